@@ -116,6 +116,23 @@ internal sealed class DetachedWritesTests
         cluster.Running.Sum(each => each.Counters.Superseded).ShouldBe(1);
     }
 
+    /// <summary>The primary logs both writes just after the split, and its log counts in the end. It has shown the fast one, and never the strong one.</summary>
+    [TestCase(WriteMode.Strong, WriteMode.Fast, "alone")]
+    [TestCase(WriteMode.Fast, WriteMode.Strong, "second")]
+    public void The_last_write_in_its_own_log_decides_whether_a_node_knew_the_record(WriteMode first, WriteMode second, string stays)
+    {
+        using var cluster = Started(1);
+        var primary = cluster.LeaderOf(Key);
+        for (var node = 1; node <= 3; node++) Isolate(cluster, node, runFor: 0);
+        cluster.Put(primary, Key, "first", first, timeoutMs: 20_000);
+        cluster.Put(primary, Key, "second", second, timeoutMs: 20_000);
+        cluster.World.RunFor(5 * Second);
+        PutDetached(cluster, primary, Key, "alone");
+        cluster.Network.Heal();
+        AwaitMerged(cluster);
+        cluster.Await(cluster.Get(primary, Key)).Value.ShouldBe(stays, cluster.Told);
+    }
+
     [Test]
     public void Of_two_nodes_that_were_alone_the_later_write_wins([Values] bool lowerIsLater)
     {

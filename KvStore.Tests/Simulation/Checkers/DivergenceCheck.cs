@@ -70,12 +70,23 @@ internal sealed class DivergenceCheck : IHistoryCheck
         for (var i = log.CountThrough(version.Index) - 1; i >= 0; i--)
         {
             if (log[i].Version.Index >= version.Index) continue;
-            if (!log[i].IsStrong && log[i].Revision.Node == write.Revision.Node) return null;
+            if (history.WritesByKey[key].Any(fast => IsOwnAtOrBehind(fast, log[i], write))) return null;
             if (IsUnseen(log[i], write, history)) return log[i];
         }
 
         return null;
     }
+
+    /// <summary>
+    /// Whether the author of a detached write may have logged a fast one in the place of <paramref name="logged"/>, or behind it. The merge can replace that
+    /// one before anybody reads it, so it need not be known to be committed.
+    /// </summary>
+    private static bool IsOwnAtOrBehind(ObservedWrite fast, ObservedWrite logged, ObservedWrite write) => !fast.IsStrong && fast.Outcome switch
+    {
+        Outcome.Applied => fast.Revision.Node == write.Revision.Node && fast.Version.Term >= logged.Version.Term && fast.Version.Index >= logged.Version.Index,
+        Outcome.Unknown => logged.Revision.Node == write.Revision.Node && fast.CompletedNs >= logged.InvokedNs && fast.InvokedNs <= write.CompletedNs,
+        _ => false,
+    };
 
     /// <summary>Whether the author of a detached write cannot have known one that a primary took.</summary>
     private static bool IsUnseen(ObservedWrite logged, ObservedWrite write, ObservedHistory history) => history.Merges is { } merges

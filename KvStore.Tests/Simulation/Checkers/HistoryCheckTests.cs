@@ -76,6 +76,11 @@ internal sealed class HistoryCheckTests
             .Alone("k", "a", 7, 500, 510).Alone("k", "b", 8, 600, 610).Replica(2, "2.9", ("k", "b", "2.8")));
         yield return Allowed("a write without a primary that somebody replaced when its node was back", new HandHistory().Away(0, 1_000)
             .Alone("k", "a", 7, 500, 510).Write("k", "b", "2.9", 1_100, 1_110).Replica(2, "2.9", ("k", "b", "2.9")));
+        yield return Allowed("a write without a primary behind a strong one that a fast one of its node had replaced", new HandHistory().Away(0, 1_000)
+            .Write("k", "b", "1.5", 10, 1_100).Fast("k", "c", "1.6", 20, 30).Alone("k", "a", 8, 500, 510).Replica(2, "2.9", ("k", "a", "2.8")));
+        yield return Allowed("the same, if nobody knows what became of the fast one", new HandHistory().Away(0, 1_000)
+            .Write("k", "b", "1.5", 10, 1_100).Failed("k", "c", KvError.DeadlineExceeded, Outcome.Unknown, 20, 30, but: w => w with { Mode = WriteMode.Fast })
+            .Alone("k", "a", 8, 500, 510).Replica(2, "2.9", ("k", "a", "2.8")));
     }
 
     private static IEnumerable<TestCaseData> WrongAlone()
@@ -90,6 +95,8 @@ internal sealed class HistoryCheckTests
             .Fast("k", "a", "1.5", 90, 99).Write("j", "c", "2.5", 300, 310).Write("k", "b", "2.6", 320, 330).Replica(2, "2.9", ("k", "b", "2.6"), ("j", "c", "2.5")));
         yield return Forbidden("divergence", "a write without a primary in the place of a strong one that its node cannot have known", new HandHistory().Away(0, 1_000)
             .Write("k", "b", "2.5", 300, 310).Alone("k", "a", 8, 500, 510).Replica(2, "2.9", ("k", "a", "2.8")));
+        yield return Forbidden("divergence", "a write without a primary in the place of a strong one that its node had logged, but not shown", new HandHistory().Away(0, 1_000)
+            .Fast("k", "c", "1.4", 5, 8).Write("k", "b", "1.5", 10, 1_100).Alone("k", "a", 8, 500, 510).Replica(2, "2.9", ("k", "a", "2.8")));
     }
 
     private static IEnumerable<TestCaseData> Wrong()
