@@ -18,6 +18,12 @@ internal sealed class FinalContents(KvClient client, TopologyReply topology)
     private const int AtOnce = 16;
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(20);
 
+    /// <summary>
+    /// What each replica had applied when its partition was at rest. Later answers may differ from each other, because the cluster goes on to log entries of
+    /// its own, for example when a primary hands over.
+    /// </summary>
+    private readonly Dictionary<(ushort Partition, ushort Node), RecordVersion> _appliedAtRest = [];
+
     /// <summary>Waits until the replicas of each partition have applied the same, all there is, and no write waits to be merged.</summary>
     /// <returns>What still differed when <paramref name="patience"/> was over; null if nothing.</returns>
     public async Task<string?> RestAsync(TimeSpan patience)
@@ -45,7 +51,7 @@ internal sealed class FinalContents(KvClient client, TopologyReply topology)
             var reply = await client.ExplainAsync(Encoding.UTF8.GetBytes(key), s_patience, cancellation);
             foreach (var replica in reply.Replicas)
             {
-                var content = contents.GetOrAdd((reply.Partition, replica.Node), _ => (new RecordVersion(replica.Term, replica.AppliedIndex), new()));
+                var content = contents.GetOrAdd((reply.Partition, replica.Node), place => (_appliedAtRest.GetValueOrDefault(place, new RecordVersion(replica.Term, replica.AppliedIndex)), new()));
                 if (replica.Revision.IsNone) continue;
 
                 // An expired record is explained as a deleted one that has an expiry.
@@ -87,6 +93,7 @@ internal sealed class FinalContents(KvClient client, TopologyReply topology)
                 var last = reply.Replicas.Max(r => r.LastIndex);
                 if (reply.Replicas.Any(r => !r.Reachable || r.AppliedIndex != last || r.Term != reply.Replicas[0].Term || r.DetachedWrites > 0))
                     return $"partition {reply.Partition}: {string.Join("; ", reply.Replicas.Select(r => $"{r.Name} {(r.Reachable ? $"{r.Role} term {r.Term} applied {r.AppliedIndex} commit {r.CommitIndex} last {r.LastIndex}, {r.DetachedWrites} writes to merge" : r.Reason)}"))}";
+                foreach (var replica in reply.Replicas) _appliedAtRest[(reply.Partition, replica.Node)] = new RecordVersion(replica.Term, replica.AppliedIndex);
             }
             catch (KvException failure)
             {
