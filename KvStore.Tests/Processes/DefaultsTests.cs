@@ -11,7 +11,7 @@ namespace KvStore.Tests.Processes;
 [NonParallelizable]
 internal sealed class DefaultsTests
 {
-    private const int Rounds = 300;
+    private const int Rounds = 1_000;
 
     [TestCase(false)]
     [TestCase(true)]
