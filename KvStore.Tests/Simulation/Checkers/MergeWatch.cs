@@ -1,6 +1,7 @@
 using KvStore.Core.Node;
 using KvStore.Core.Node.Entries;
 using KvStore.Core.Primitives;
+using KvStore.Core.Raft;
 
 namespace KvStore.Tests.Simulation.Checkers;
 
@@ -30,10 +31,16 @@ internal sealed class MergeWatch
         var replicas = running.SelectMany(node => node.Replicas).ToLookup(replica => replica.Id);
         foreach (var (place, write) in _logged.OrderBy(merge => merge.Key.Index).ToList())
         {
-            if (replicas[place.Partition].FirstOrDefault(replica => replica.Raft.Commit >= place.Index && place.Index >= replica.Raft.Log.SnapshotIndex) is not { } replica) continue;
+            if (replicas[place.Partition].FirstOrDefault(replica => Knows(replica.Raft, place.Index, place.Term)) is not { Raft.Log: var log }) continue;
             _logged.Remove(place);
-            if (replica.Raft.Log.TermAt(place.Index) == place.Term)
+            if (log.TermAt(LogIndex.Max(place.Index, log.SnapshotIndex)) == place.Term)
                 _merged.TryAdd((place.Partition.Value, write.Node.Value, write.Time), new ObservedMerge(new RecordVersion(place.Term.Value, place.Index.Value), write.Seen.Value));
         }
     }
+
+    /// <summary>
+    /// Whether a replica knows what became of an entry. Its log may have dropped the entry since the last look. If a later one of the same term is committed,
+    /// so is this one.
+    /// </summary>
+    private static bool Knows(RaftNode raft, LogIndex index, Term term) => raft.Commit >= index && (index >= raft.Log.SnapshotIndex || raft.Log.SnapshotTerm == term);
 }

@@ -64,7 +64,9 @@ internal sealed class SimOperator(SimCluster cluster, Action<string> say)
     public void BeginAnew(int node)
     {
         var member = cluster.Topology.Find(new NodeId((ushort)node))!;
-        if (MayJoin) Ask(new ChangeRequest.Replace(member.Name, new NewMember(member.Name, member.Address, NewIncarnation())));
+
+        // A host that has been accepted, and has not started yet, has no disk to give up.
+        if (MayJoin && cluster.IsMember(node)) Ask(new ChangeRequest.Replace(member.Name, new NewMember(member.Name, member.Address, NewIncarnation())));
     }
 
     private NewMember NewHost()
