@@ -108,6 +108,17 @@ internal sealed class CopyTests
         cluster[10 - three.Sum()].Counters.SnapshotsInstalled.ShouldBe(1);
     }
 
+    /// <summary>Only what a receiver cannot store is tried again after minutes. Here, a replica would be missing for that long, and a good disk would be blamed.</summary>
+    [Test]
+    public void Copies_that_break_on_their_way_are_repeated_at_once()
+    {
+        using var cluster = Started(moveRate: 64 << 20, out _);
+        var parts = 0;
+        cluster.Network.IsLost = (_, _, type) => type == PeerFrame.SnapshotPart && ++parts < 100 && parts % 3 == 0;
+        MoveEverythingToFourth(cluster);
+        cluster.World.RunUntil(cluster.IsSettled, 55 * Second).ShouldBeTrue(cluster.Told);
+    }
+
     [Test]
     public void A_node_that_is_down_for_long_gets_its_copies_when_it_is_back()
     {

@@ -16,6 +16,7 @@ internal enum CopyAnswer : byte
     /// <summary>Its replica has what the copy would bring.</summary>
     Installed = 1,
 
+    /// <summary>It cannot store what it has got.</summary>
     Failed = 2,
 
     /// <summary>Not now, because others are under way.</summary>
@@ -24,7 +25,7 @@ internal enum CopyAnswer : byte
     /// <summary>Its disk has too little room.</summary>
     Full = 4,
 
-    /// <summary>Not now, because this replica is not there yet, or is being copied already.</summary>
+    /// <summary>Not now, because this replica is not there yet, or is being copied already. Or a part of the copy was lost on its way.</summary>
     Later = 5,
 }
 

@@ -164,7 +164,7 @@ internal sealed class SnapshotReceiver(
         {
             // A block was damaged, or the disk is full. The leader tries again later. Any other failure of the disk has already stopped the node.
             context.Log.Warn($"partition {incoming.Into.Id.Value}: a snapshot from {context.NameOf(key.From)} was given up ({failure.Message})");
-            Abandon(key, incoming);
+            Abandon(key, incoming, CopyAnswer.Failed);
             return false;
         }
 
@@ -192,7 +192,7 @@ internal sealed class SnapshotReceiver(
         incoming.Block.Clear();
     }
 
-    private void Abandon((NodeId From, ulong Stream) key, Incoming incoming, CopyAnswer answer = CopyAnswer.Failed)
+    private void Abandon((NodeId From, ulong Stream) key, Incoming incoming, CopyAnswer answer = CopyAnswer.Later)
     {
         _incoming.Remove(key);
         incoming.Ingest?.Abort();

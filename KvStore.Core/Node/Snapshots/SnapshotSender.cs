@@ -186,6 +186,9 @@ internal sealed class SnapshotSender(
             case CopyAnswer.Busy or CopyAnswer.Full or CopyAnswer.Later when outgoing.Export is null:
                 Postpone(outgoing, (CopyAnswer)body[4]);
                 break;
+            case CopyAnswer.Later:
+                End(outgoing, false);
+                break;
             default:
                 Fail(outgoing);
                 break;
@@ -250,8 +253,8 @@ internal sealed class SnapshotSender(
     }
 
     /// <summary>
-    /// The receiver has given up. The next attempt comes at once, the one after that in a minute, then in two and so on, up to an hour. Silence does not
-    /// count, because nothing was copied in vain.
+    /// The receiver cannot store the copy. The next attempt comes at once, the one after that in a minute, then in two and so on, up to an hour. A broken
+    /// connection does not count, because it says nothing about the next attempt.
     /// </summary>
     private void Fail(OutgoingCopy outgoing)
     {
