@@ -86,6 +86,7 @@ public sealed class KvNode : IPeerListener, IDisposable
         _pieces = new PieceReceiver(seams.Transport, OnLargeFrame);
         _raftInbox = new RaftInbox(_shards);
         _context.LeaderChanged = OnLeaderChanged;
+        _context.Forked = OnForked;
         _context.LeaderOf = _heartbeats.LeaderHint;
         _context.SystemChanged = _documents.LookAtRecord;
         _context.Pieces.Lost = OnLargeFrameLost;
@@ -450,6 +451,9 @@ public sealed class KvNode : IPeerListener, IDisposable
     {
         if (type == PeerFrame.Forward) Coordinator.OnForwardLost(requestId);
     }
+
+    private void OnForked(PartitionId partition, NodeId other) => _seams.Fatal(new PromisesLostException(
+        $"this node and {_context.NameOf(other)} have committed different writes in partition {partition.Value}, because a member ran on an old copy of its data. Read 'Two histories' in docs/operations.md"));
 
     private void OnLeaderChanged(PartitionId partition)
     {

@@ -88,6 +88,12 @@ public sealed class RaftNode
     public long IgnoredMessages { get; private set; }
 
     /// <summary>
+    /// The leader lacks an entry that a follower has committed, and this replica is one of the two. That happens only if a voter has forgotten what it
+    /// acknowledged. The two logs can never become one, so the driver has to give this replica up.
+    /// </summary>
+    public bool HasForked { get; private set; }
+
+    /// <summary>
     /// Set by the driver: the node of a replica that leads this group in this very term was heard within the timeout. While true no
     /// election timer runs, and (pre-)votes are denied unless the leader itself asked for them. Falls back to false when the term changes.
     /// Setting it to false starts a full election timeout; <see cref="CampaignAt"/> after it brings the campaign nearer.
@@ -292,6 +298,9 @@ public sealed class RaftNode
     public bool OnSnapshotInstalled(LogIndex index, Term term, RaftConfiguration configuration)
     {
         if (_standing.Leads) StepDown();
+
+        // The leader of an older term may lack what the snapshot holds.
+        Observe(term, default, _nowMs);
         var kept = _log.InstallSnapshot(index, term, Term);
         ApplyConfiguration(configuration);
         if (!Leader.IsNone) _followership.ConfirmMatch(Leader);
@@ -406,7 +415,8 @@ public sealed class RaftNode
                 _election.OnReply(message, _nowMs);
                 break;
             case RaftMessageType.AppendReply when _standing.Leads:
-                if (!_leadership.OnAppendReply(message, _nowMs)) IgnoredMessages++;
+                if (message.Commit > Log.LastIndex) HasForked = true;
+                else if (!_leadership.OnAppendReply(message, _nowMs)) IgnoredMessages++;
                 break;
             case RaftMessageType.ReadConfirm when Follow(message.From):
                 _followership.ConfirmRead(message);
@@ -441,6 +451,8 @@ public sealed class RaftNode
     private AppendDecision OnAppend(in RaftMessage message, ReadOnlySpan<EntryMeta> entries, int room)
     {
         if (!Follow(message.From)) return default;
+        HasForked |= _log.IsContradictedBy(message, entries);
+        if (HasForked) return default;
         if (!_followership.TryAppend(message, entries, room, out var decision)) IgnoredMessages++;
         return decision;
     }

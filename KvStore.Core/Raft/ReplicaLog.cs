@@ -72,6 +72,18 @@ internal sealed class ReplicaLog
     public bool HasPrevious(in RaftMessage append) =>
         append.Index <= Commit || Entries.Holds(append.Index, append.LogTerm);
 
+    /// <summary>Whether the sender of an append has another entry than one that is committed here.</summary>
+    public bool IsContradictedBy(in RaftMessage append, ReadOnlySpan<EntryMeta> entries)
+    {
+        for (var offset = 0; offset <= entries.Length && append.Index + (ulong)offset <= Commit; offset++)
+        {
+            var index = append.Index + (ulong)offset;
+            if (index >= Entries.SnapshotIndex && Entries.TermAt(index) != (offset == 0 ? append.LogTerm : entries[offset - 1].Term)) return true;
+        }
+
+        return false;
+    }
+
     /// <summary>
     /// Accepts the entries of an append whose previous entry is here. False, and no change, if the message contradicts what is committed, or what the
     /// leader of this term showed before. No correct leader sends that.

@@ -103,6 +103,33 @@ internal sealed class LostDataTests
         Put(cluster.Endpoints, "k0", "again");
     }
 
+    /// <summary>Only n1 knows that n3 is old, and n1 is off. So n2 and n3 go on without what n1 and n3 had acknowledged.</summary>
+    [Test]
+    public void Two_histories_wait_for_an_operator()
+    {
+        using var cluster = new KvdCluster(16);
+        var (witness, unaware, old) = (cluster["n1"], cluster["n2"], cluster["n3"]);
+        unaware.Stop();
+        old.Stop();
+        old.CopyDataTo(old.DataDirectory + ".image");
+        old.Start(cluster.Options);
+        for (var i = 0; i < 100; i++) Put(witness.Endpoint, $"k{i}", "first history");
+        witness.Stop();
+        old.Stop();
+        Directory.Delete(old.DataDirectory, recursive: true);
+        Directory.Move(old.DataDirectory + ".image", old.DataDirectory);
+        unaware.Start(cluster.Options);
+        old.Start(cluster.Options);
+        for (var i = 0; i < 10; i++) Put(unaware.Endpoint, $"k{i}", "second history");
+
+        witness.Start(cluster.Options);
+        AwaitStatus(witness, "have committed different writes", "'sudo kvctl cluster recover --plan'");
+        KvdCluster.Within(30, () => Kvctl.Run(witness.LocalSocket, "cluster", "recover", "--yes"), recovered => recovered.ExitCode == 0);
+        cluster.WaitUntilWritable();
+        KvdCluster.Within(60, () => Kvctl.Run(witness.LocalSocket, "repair"), repair => repair.ExitCode == 0).Out.ShouldContain("equal");
+        cluster.Nodes.ShouldAllBe(node => !node.Log.Contains("bug in kvd", StringComparison.Ordinal));
+    }
+
     /// <summary>The hosts of the others hang while somebody gives them up. They have all strong writes.</summary>
     [Test]
     public void A_node_that_went_on_alone_by_mistake_gives_way_to_the_majority()

@@ -75,6 +75,36 @@ public sealed class OldDiskTests
         cluster.IsUp(3).ShouldBeFalse();
     }
 
+    /// <summary>
+    /// Only n1 knows that n3 is old, and n1 is off. So n2 and n3 go on without what n1 and n3 had acknowledged. Nobody may then choose between the two histories
+    /// without saying so.
+    /// </summary>
+    [Test]
+    public void Nodes_that_have_committed_different_entries_do_not_go_on_together([Range(1, 4)] int seed, [Values(0, 1, 10)] int secondsOfWrites)
+    {
+        // A replica that is replaced by a snapshot compares no entries.
+        using var cluster = new SimCluster((ulong)seed, 3, 16, SimCluster.SmallOptions with { WalRetentionBytes = 64 << 20 }).Led();
+        var reasons = new List<string>();
+        cluster.Failed = (node, cause) =>
+        {
+            if (node != 3) reasons.Add(cause.ShouldBeOfType<PromisesLostException>().Message);
+            cluster.Kill(node);
+        };
+        cluster.Kill(2);
+        var copy = cluster.DiskOf(3).Clone();
+        cluster.World.RunFor(3 * Second);
+        WriteFor(cluster, [], Second);
+        cluster.World.RunFor(2 * Second);
+        foreach (var node in (int[])[1, 3]) cluster.Kill(node);
+        cluster.PutDisk(3, copy);
+        foreach (var node in (int[])[2, 3]) cluster.Restart(node);
+        cluster.World.RunFor(5 * Second);
+        WriteFor(cluster, [], secondsOfWrites * Second, through: 2);
+        cluster.Restart(1);
+        cluster.World.RunUntil(() => reasons.Count > 0, 10 * Second).ShouldBeTrue(cluster.Told);
+        reasons[0].ShouldContain("have committed different writes");
+    }
+
     /// <summary>The store is on a disk of its own, and only that was restored. The log says as much as ever, so the others notice nothing.</summary>
     [Test]
     public void A_store_that_is_older_than_the_log_does_not_start()
@@ -104,12 +134,12 @@ public sealed class OldDiskTests
     }
 
     /// <summary>A strong write every two milliseconds.</summary>
-    private static void WriteFor(SimCluster cluster, Dictionary<string, SimReply> writes, long durationNs)
+    private static void WriteFor(SimCluster cluster, Dictionary<string, SimReply> writes, long durationNs, int through = 1)
     {
         for (var left = durationNs; left > 0; left -= 2 * Ms)
         {
             var key = $"k{writes.Count}";
-            writes[key] = cluster.Put(1, key, "v");
+            writes[key] = cluster.Put(through, key, "v");
             cluster.World.RunFor(2 * Ms);
         }
     }

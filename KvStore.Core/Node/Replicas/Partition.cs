@@ -149,12 +149,14 @@ internal sealed class Partition : IDisposable
         {
             _leader.TellRaft();
             _raft.Step(message, default, _shard.NowMs);
+            if (_raft.HasForked) Context.Forked?.Invoke(Id, node);
             return;
         }
 
         if (!_intake.TryRead(entries, message.EntryCount, out var meta, out var room)) return;
         _leader.TellRaft();
         var decision = _raft.Step(message, meta, _shard.NowMs, room);
+        if (_raft.HasForked) Context.Forked?.Invoke(Id, node);
         if (!decision.Accepted) return;
         if (decision.TruncateFrom is { } from) Truncate(from);
         var index = message.Index + (ulong)decision.FirstNew;

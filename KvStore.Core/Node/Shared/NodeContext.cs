@@ -97,6 +97,9 @@ internal sealed class NodeContext
     /// </summary>
     public Action<PartitionId>? LeaderChanged { get; set; }
 
+    /// <summary>The replica here and the one on another node have committed different entries. Called on the partition's shard, perhaps more than once.</summary>
+    public Action<PartitionId, NodeId>? Forked { get; set; }
+
     /// <summary>The primary of a partition, as far as this node knows. It need not hold the partition. Any thread.</summary>
     public Func<PartitionId, NodeId> LeaderOf { get; set; } = _ => default;
 
