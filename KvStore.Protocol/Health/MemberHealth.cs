@@ -18,6 +18,10 @@ public sealed class MemberHealth
         HealthState.Forgetful, "has forgotten writes that it had acknowledged",
         "An old copy of its data directory was started, or its disk lost what was synced. Start it: it begins anew when the others can do without its data.");
 
+    /// <summary>A disk that hangs looks the same, until writes have waited for it.</summary>
+    internal static readonly Finding SlowDisk = new(
+        HealthState.Slow, "has a slow disk: syncs take longer than half a second", "Check what else uses the disk, and whether the disk is healthy.");
+
     private readonly bool _isFull;
 
     /// <param name="answer">What it says about itself.</param>
@@ -242,8 +246,7 @@ public sealed class MemberHealth
     {
         if (condition.HasFlag(NodeCondition.DiskFull))
             yield return new Finding(HealthState.Full, Status is { FreeBytes: > 0 and var free } ? Text($"has a full disk: {free >> 20:N0} MiB are free") : "has a full disk", "Make room on that disk. The node then continues by itself.");
-        if (condition.HasFlag(NodeCondition.SlowDisk))
-            yield return new Finding(HealthState.Slow, "has a slow disk: syncs take longer than half a second", "Check what else uses the disk, and whether the disk is healthy.");
+        if (condition.HasFlag(NodeCondition.SlowDisk)) yield return SlowDisk;
         if (condition.HasFlag(NodeCondition.Starved))
             yield return new Finding(HealthState.Slow, "gets too little processor time or memory: it loses more than a fifth of its time", "Check what else runs on its host.");
         if (condition.HasFlag(NodeCondition.ClockWrong))

@@ -69,10 +69,10 @@ public sealed record StopSafety(int PartitionCount, int WithoutMajority, int Wit
 
     /// <summary>
     /// A node that has just started, is behind or stops, or whose copies are being replaced, cannot take the place of one that stops. Nor can one whose disk
-    /// is full, because its log has room for a few more seconds only, or one that does not answer: it may have ended a moment ago.
+    /// is full, because its log has room for a few more seconds only. One whose disk is slow may hang, and one that does not answer may have ended a moment ago.
     /// </summary>
-    private static bool CannotStepIn(Finding finding) =>
-        finding.State is HealthState.Starting or HealthState.CatchingUp or HealthState.Damaged or HealthState.Full or HealthState.Stopping or >= HealthState.Silent;
+    private static bool CannotStepIn(Finding finding) => finding == MemberHealth.SlowDisk
+        || finding.State is HealthState.Starting or HealthState.CatchingUp or HealthState.Damaged or HealthState.Full or HealthState.Stopping or >= HealthState.Silent;
 
     /// <summary>The node has its data, but may not be able to lead, or to follow.</summary>
     private static bool Hinders(Finding finding) => finding.State is HealthState.Outdated or HealthState.LinkCut;

@@ -41,6 +41,16 @@ internal sealed class HealthTests
         cluster.World.RunUntil(() => IsHealthy(cluster), 30 * Second).ShouldBeTrue(Told(cluster));
     }
 
+    [Test]
+    public void A_disk_that_hangs_while_nobody_writes_is_not_healthy()
+    {
+        using var cluster = Healthy();
+        cluster.World.RunFor(30 * Second);
+        cluster.SchedulerOf(3).IsHeld = lane => lane == "wal";
+        cluster.World.RunUntil(() => States(cluster).All(state => state.StartsWith("degraded", StringComparison.Ordinal)), 14 * Second).ShouldBeTrue(Told(cluster));
+        StopSafety.Of(cluster[1].Health!, [2]).IsSafe.ShouldBeFalse();
+    }
+
     /// <summary>All nodes are up, but one has what would be lost with it.</summary>
     [Test]
     public void Fast_writes_that_are_not_merged_yet_are_not_healthy()

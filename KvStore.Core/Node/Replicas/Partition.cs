@@ -318,7 +318,13 @@ internal sealed class Partition : IDisposable
     /// </summary>
     public void LogCommit()
     {
-        if (_raft.Commit == LoggedCommit || !_shard.Log.HasRoomFor(0)) return;
+        if (_raft.Commit != LoggedCommit) LogHardState();
+    }
+
+    /// <summary>Writes term, vote and commit index, if the disk has room. To repeat them changes nothing.</summary>
+    public void LogHardState()
+    {
+        if (!_shard.Log.HasRoomFor(0)) return;
         _shard.MarkDirty(this);
         _shard.Log.AddHardState(this, _raft.HardState);
     }

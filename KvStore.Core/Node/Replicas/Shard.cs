@@ -420,6 +420,7 @@ public sealed class Shard : IWorkItem
     {
         _nextLagNs = NowNs + 1_000_000_000;
         var lags = new Dictionary<NodeId, ReplicationLag>();
+        if (Log.NeedsProbe(NowNs)) _partitions.Values.FirstOrDefault()?.LogHardState();
         foreach (var partition in _partitions.Values)
         {
             partition.LogCommit();

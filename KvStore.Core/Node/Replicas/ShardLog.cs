@@ -16,11 +16,15 @@ internal sealed class ShardLog(NodeContext context, IReadOnlyList<Partition> act
 {
     private const int MaxSubmissionBytes = 8 << 20;
 
+    /// <summary>A disk that hangs or has died is noticed only by a write. So a log that has been idle for this long gets one.</summary>
+    private const long ProbeAfterNs = 10_000_000_000;
+
     private readonly WalWriteBuffer _buffer = new();
     private readonly List<(Partition? Partition, LogIndex Index, DetachedWrite? Write)> _owners = [];
     private Queue<DurableWait> _waits = new();
     private WalAddress[] _addresses = new WalAddress[64];
     private WriteAheadLog? _wal;
+    private (Lsn Last, long SinceNs) _idle;
 
     private readonly record struct DurableWait(Lsn After, Partition? Partition, Term Term, LogIndex Index, Term HardStateTerm, Action? Next = null);
 
@@ -47,6 +51,13 @@ internal sealed class ShardLog(NodeContext context, IReadOnlyList<Partition> act
         if (!context.Storage().LacksSpace) return true;
         var half = context.Options.WalSegmentBytes / 2;
         return bytes <= half && _wal!.ReservedBytes - _buffer.Bytes >= bytes + half;
+    }
+
+    /// <summary>Whether the disk has to show that it still works. Called once a second.</summary>
+    public bool NeedsProbe(long nowNs)
+    {
+        if (_idle.Last != LastSubmitted) _idle = (LastSubmitted, nowNs);
+        return nowNs - _idle.SinceNs >= ProbeAfterNs && Durable == _idle.Last;
     }
 
     /// <summary>Hands an entry to the WAL, and keeps it in the partition's log: a large one stands in the same array for both, and for the followers.</summary>

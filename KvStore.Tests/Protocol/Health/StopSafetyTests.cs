@@ -38,6 +38,15 @@ public sealed class StopSafetyTests
         StopSafety.Of(new ClusterHealth(topology, [first, second, fourth]), [1]).IsSafe.ShouldBeTrue();
     }
 
+    /// <summary>A disk that hangs looks the same, until writes have waited for it.</summary>
+    [Test]
+    public void A_node_with_a_slow_disk_cannot_step_in()
+    {
+        var cluster = HealthSamples.Third(view => view with { Condition = NodeCondition.SlowDisk });
+        StopSafety.Of(cluster, [1]).Reasons.ShouldBe(["n3 has a slow disk: syncs take longer than half a second"]);
+        StopSafety.Of(cluster, [3]).IsSafe.ShouldBeTrue();
+    }
+
     /// <summary>It may have worse troubles, with which it could still vote.</summary>
     [Test]
     public void A_node_that_is_behind_does_not_count_whatever_else_is_said_of_it()
