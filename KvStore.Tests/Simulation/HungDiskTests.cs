@@ -36,6 +36,19 @@ internal sealed class HungDiskTests
         cluster.Await(cluster.Get(primary, Key)).Value.ShouldBe("after");
     }
 
+    /// <summary>As long as entries come, the followers do not stand for election. And neither of them is well enough to be asked first.</summary>
+    [Test]
+    public void Busy_partitions_go_to_drained_nodes([Range(1, 3)] int seed)
+    {
+        using var cluster = new SimCluster((ulong)seed).Led(12 * Second);
+        foreach (var node in (int[])[2, 3]) cluster.Await(cluster.Send(node, FrameType.Drain, new DrainRequest(false).Encode));
+        cluster.World.RunUntil(() => cluster[1].PrimaryCount == 16, 5 * Second).ShouldBeTrue(cluster.Told);
+        var probe = new SimProbe(cluster);
+        cluster.SchedulerOf(1).IsHeld = lane => lane is "wal" or "wal-supply" or "flush";
+        cluster.World.RunFor(10 * Second);
+        probe.LongestGapMs.ShouldBeLessThan(2_500, cluster.Told);
+    }
+
     /// <summary>The others go on without it, and send it everything that they commit.</summary>
     [Test]
     public void A_follower_takes_only_so_much_into_memory_and_catches_up_later()

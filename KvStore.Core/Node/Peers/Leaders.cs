@@ -29,8 +29,7 @@ internal sealed class Leaders(NodeContext context, Holdings holdings, WriteAhead
     /// <summary>Claims what is led here now.</summary>
     public void Claim(long now)
     {
-        var syncing = log.OldestPendingSinceNs;
-        var diskHangs = syncing != 0 && now - syncing > context.Options.TimeoutNs;
+        var diskHangs = DiskHangs(now);
         foreach (var held in holdings.All)
         {
             var status = held.Status;
@@ -93,12 +92,16 @@ internal sealed class Leaders(NodeContext context, Holdings holdings, WriteAhead
     public void HandOver(long now)
     {
         succession.BeginRound(now);
+        var diskHangs = DiskHangs(now);
         foreach (var held in holdings.All)
         {
             succession.JudgeReturn(held.Status, now);
             if (!Own[held.Id.Value].IsWithdrawn) succession.HandOver(held.Status, OwnSinceNs(held.Id), now);
+            else if (diskHangs && held.Status.Role == RaftRole.Leader) succession.HandToWorkingDisk(held.Status);
         }
     }
+
+    private bool DiskHangs(long now) => log.OldestPendingSinceNs is not 0 and var since && now - since > context.Options.TimeoutNs;
 
     /// <summary>
     /// A claim may be older than what this node knows. It then comes from a leader that has been replaced by another one or by this node.

@@ -85,6 +85,19 @@ internal sealed class Succession(
         }
     }
 
+    /// <summary>
+    /// The disk here hangs, so any replica whose disk works leads better, even a drained one. It is not enough to claim the partition no longer, because
+    /// the followers do not stand for election while they get entries.
+    /// </summary>
+    public void HandToWorkingDisk(PartitionStatus status)
+    {
+        foreach (var voter in status.Configuration.Voters)
+        {
+            if (!peers.TryGetValue(voter.Node, out var peer) || !peer.Alive || peer.Exceptions.Contains(status.Id)) continue;
+            if ((peer.Condition & (NodeCondition.SlowDisk | NodeCondition.DiskFull | NodeCondition.Leaving)) == NodeCondition.None) Transfer(status.Id, peer.Id);
+        }
+    }
+
     /// <summary>Whether a partition that was returned to the preferred node stayed there.</summary>
     public void JudgeReturn(PartitionStatus status, long now)
     {
