@@ -11,7 +11,7 @@ public sealed record OperationProgress(ClusterOperation Operation, double Done, 
     public static OperationProgress Of(ClusterOperation operation, ClusterHealth cluster)
     {
         if (!operation.IsOpen) return new OperationProgress(operation, operation.Result == OperationResult.Done ? 1 : 0, []);
-        var reports = cluster.Members.Select(member => member.Status).OfType<StatusReply>().ToList();
+        var reports = cluster.Members.Where(member => !member.IsMissing).Select(member => member.Status).OfType<StatusReply>().ToList();
         var moves = cluster.Moves.Values.ToList();
 
         // A member that does not have the topology yet cannot say what is left.
@@ -30,8 +30,8 @@ public sealed record OperationProgress(ClusterOperation Operation, double Done, 
 
     /// <summary>A node that leaves has no data any more that others need, but may have the last fast writes.</summary>
     private static IEnumerable<string> Absentees(ClusterOperation operation, List<PartitionMove> moves, ClusterHealth cluster) => moves.Count > 0 ? []
-        : cluster.Members.Where(member => member.Member.State == MemberState.Leaving && member.State == HealthState.Down && operation.IsAbout(member.Member.Node))
-            .Select(member => $"{member.Member.Name} is down, and may have fast writes that the others lack ({Remedy.GiveUp(member.Member.Name)} ends the waiting)");
+        : cluster.Members.Where(member => member.Member.State == MemberState.Leaving && member.State is HealthState.Down or HealthState.CutOff && operation.IsAbout(member.Member.Node))
+            .Select(member => $"{member.Member.Name} is {(member.State == HealthState.Down ? "down" : "cut off")}, and may have fast writes that the others lack ({Remedy.GiveUp(member.Member.Name)} ends the waiting)");
 
     private static IEnumerable<string> Obstacles(List<PartitionMove> moves, ClusterHealth cluster)
     {

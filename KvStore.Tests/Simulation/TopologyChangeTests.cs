@@ -120,6 +120,29 @@ internal sealed class TopologyChangeTests
         cluster.World.RunUntil(() => AreDone(cluster, 1) && cluster.IsSettled(), 120 * Second).ShouldBeTrue(cluster.Told);
     }
 
+    /// <summary>The new node makes the next topology, and cannot know since when the old one has been silent.</summary>
+    [Test]
+    public void A_dead_node_is_replaced_although_its_successor_never_heard_it([Range(1, 3)] int seed)
+    {
+        using var cluster = new SimCluster((ulong)seed, 3, 16, SimCluster.SmallOptions with { MoveRate = 1 << 20 }).Led();
+        var first = new PartitionId(0);
+
+        // The other partitions take so long to copy that the new node leads the first one before the end.
+        var large = new byte[100_000];
+        new Random(1).NextBytes(large);
+        foreach (var key in Enumerable.Range(0, 300).Select(i => $"k{i}").Where(key => cluster.PartitionOf(key) != first)) cluster.Await(cluster.Put(1, key, Convert.ToBase64String(large)));
+        var dead = cluster.WantedOf(first)[0].Value;
+        var (asked, successor) = ((dead % 3) + 1, SimCluster.Member(4));
+        cluster.Kill(dead);
+        cluster.World.RunFor(5 * Second);
+        Change(cluster, asked, new ChangeRequest.Replace(SimCluster.Member(dead).Name, new NewMember(successor.Name, successor.Address, successor.Incarnation)));
+        cluster.World.RunFor(Second);
+        cluster.Join(4, cluster[asked].Topology);
+        cluster.World.RunUntil(() => cluster[asked].LeaderOf(first).Value == 4, 60 * Second).ShouldBeTrue(cluster.Told);
+        AreDone(cluster, 1).ShouldBeFalse();
+        cluster.World.RunUntil(() => AreDone(cluster, 1), 120 * Second).ShouldBeTrue(cluster.Told);
+    }
+
     /// <summary>Another failure would stop it, and a pause may take days.</summary>
     [Test]
     public void A_node_that_has_lost_its_data_gets_it_back_during_a_pause()

@@ -130,7 +130,8 @@ internal sealed class ClusterWatch(
     public ClusterSight Sight(Topology newest) => ClusterSight.Of(
         newest, [.. heartbeats.Peers.Select(peer => peer.Report).OfType<StatusReply>(), Report()], (ulong)context.Clock.WallMs) with
     {
-        SilentMs = heartbeats.Peers.ToDictionary(
+        // A node that has never met a member cannot know since when that one has been silent.
+        SilentMs = heartbeats.Peers.Where(peer => peer.Alive || marks.Knows(peer.Id)).ToDictionary(
             peer => peer.Id,
             peer => peer.Alive ? 0 : (ulong)Math.Max(0, context.Clock.BootTimeNs - (peer.LastHeardNs > 0 ? peer.LastHeardNs : peer.DownSinceNs)) / 1_000_000),
         TombstoneMs = (ulong)context.Options.TombstoneMs,

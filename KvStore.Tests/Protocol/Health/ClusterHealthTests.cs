@@ -374,6 +374,23 @@ public sealed class ClusterHealthTests
         OperationProgress.Of(topology.Operations[0], cluster).WaitsFor.ShouldBe(["n3 is down, and may have fast writes that the others lack ('sudo kvctl cluster leave n3' ends the waiting)"]);
     }
 
+    /// <summary>It answers kvctl, but has never heard of the operation.</summary>
+    [Test]
+    public void A_node_that_is_cut_off_hides_no_progress()
+    {
+        var topology = Samples.Topology();
+        topology = topology with
+        {
+            Members = [.. topology.Members.Select(member => member.Node == 3 ? member with { State = MemberState.Leaving, Liveness = Liveness.Down } : member)],
+            Operations = [Samples.Joining with { Id = topology.Version, Kind = OperationKind.Leave, Node = 3, Name = "n3" }],
+        };
+        var third = Samples.Answering(topology, 3);
+        var cluster = new ClusterHealth(topology, [Samples.Answering(topology, 1), Samples.Answering(topology, 2), third with { Status = third.Status! with { TopologyVersion = topology.Version - 1 } }]);
+        var progress = OperationProgress.Of(topology.Operations[0], cluster);
+        progress.Done.ShouldBe(1);
+        progress.WaitsFor.ShouldHaveSingleItem().ShouldStartWith("n3 is cut off, and may have fast writes");
+    }
+
     [Test]
     public void Two_nodes_down_is_critical()
     {
