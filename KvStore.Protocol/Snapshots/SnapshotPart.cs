@@ -37,7 +37,7 @@ public static class SnapshotPart
         if (size == packed.Length) return packed;
         if (size > SnapshotBlock.MostBodyBytes) throw new SnapshotException($"a part has {size} bytes of records");
         if (buffer.Length < size) buffer = GC.AllocateUninitializedArray<byte>((int)size);
-        return LZ4Codec.Decode(packed, buffer.AsSpan(0, (int)size)) == (int)size
+        return Lz4Block.TryDecode(packed, buffer.AsSpan(0, (int)size))
             ? buffer.AsSpan(0, (int)size)
             : throw new SnapshotException("a part cannot be decompressed");
     }

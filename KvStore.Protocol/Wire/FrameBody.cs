@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using K4os.Compression.LZ4;
 
 namespace KvStore.Protocol.Wire;
 
@@ -60,13 +59,10 @@ public ref struct FrameBody
         var block = bytes[sizeof(uint)..];
         if (rawLength == 0 || rawLength / 255 > (uint)block.Length) throw BadCompression();
         var raw = FrameMemory.Rent((int)rawLength);
-
-        // The decoder accepts matches with offset 0, which leave bytes as they were: those of another client.
-        raw.AsSpan(0, (int)rawLength).Clear();
-        if (LZ4Codec.Decode(block, raw.AsSpan(0, (int)rawLength)) == (int)rawLength) return new FrameBody(raw.AsSpan(0, (int)rawLength), raw);
+        if (Lz4Block.TryDecode(block, raw.AsSpan(0, (int)rawLength))) return new FrameBody(raw.AsSpan(0, (int)rawLength), raw);
         FrameMemory.Return(raw);
         throw BadCompression();
     }
 
-    private static WireException BadCompression() => new(WireError.BadCompression, "a compressed body does not decompress to its stated size");
+    private static WireException BadCompression() => new(WireError.BadCompression, "a compressed body is not an LZ4 block of its stated size");
 }

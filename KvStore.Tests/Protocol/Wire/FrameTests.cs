@@ -211,24 +211,18 @@ public sealed class FrameTests
         return output.WrittenSpan.ToArray();
     }
 
-    /// <summary>LZ4 forbids offset 0. A decoder that accepts it skips the bytes of the match.</summary>
-    [Test]
-    public void A_compressed_body_shows_nothing_of_what_was_in_its_memory_before()
+    /// <summary>LZ4 forbids offset 0. A decoder that accepts it fills the match with whatever was in memory.</summary>
+    [TestCase(1, 1, true)]
+    [TestCase(0, 1, false)]
+    [TestCase(1, 0, false)]
+    public void A_match_with_offset_0_is_refused(byte first, byte second, bool isValid)
     {
-        const int length = 16 + 4 + 16;
-        var former = FrameMemory.Rent(length);
-        former.AsSpan().Fill(0xaa);
-        FrameMemory.Return(former);
-        byte[] block = [0xf0, 1, .. "sixteen literals"u8, 0, 0, 0xf0, 1, .. "sixteen literals"u8];
-        try
-        {
-            using var body = FrameBody.Open(Compressed(length, block));
-            body.Span.Contains((byte)0xaa).ShouldBeFalse();
-        }
-        catch (WireException refused)
-        {
-            refused.Error.ShouldBe(WireError.BadCompression);
-        }
+        const int length = 16 + (4 + 15 + 255) + 4 + 16;
+        byte[] block = [0xff, 1, .. "sixteen literals"u8, first, 0, 255, 0, 0x00, second, 0, 0xf0, 1, .. "sixteen literals"u8];
+        if (isValid) Open();
+        else Should.Throw<WireException>(Open).Error.ShouldBe(WireError.BadCompression);
+
+        void Open() => FrameBody.Open(Compressed(length, block)).Dispose();
     }
 
     private static Frame Compressed(uint rawLength, byte[] block)

@@ -1,0 +1,46 @@
+using K4os.Compression.LZ4;
+
+namespace KvStore.Protocol.Wire;
+
+/// <summary>Decompresses LZ4 blocks that anybody may have made.</summary>
+internal static class Lz4Block
+{
+    private const int OffsetBytes = 2;
+
+    /// <summary>In each half of a token, this says that the length goes on in the next bytes.</summary>
+    private const int GoesOn = 15;
+
+    /// <summary>False if the block is not valid, or does not fill the destination exactly.</summary>
+    public static bool TryDecode(ReadOnlySpan<byte> block, Span<byte> destination) =>
+        !HasOffsetZero(block) && LZ4Codec.Decode(block, destination) == destination.Length;
+
+    /// <summary>The format forbids such a match. The decoder accepts it, and fills it with what was in memory before: perhaps with the data of another client.</summary>
+    private static bool HasOffsetZero(ReadOnlySpan<byte> block)
+    {
+        while (!block.IsEmpty)
+        {
+            var token = block[0];
+            block = block[1..];
+            var literals = TakeLength(ref block, token >> 4);
+            if (literals > block.Length - OffsetBytes) return false; // The last sequence has no match.
+            block = block[(int)literals..];
+            if ((block[0] | block[1]) == 0) return true;
+            block = block[OffsetBytes..];
+            TakeLength(ref block, token & GoesOn);
+        }
+
+        return false;
+    }
+
+    private static long TakeLength(ref ReadOnlySpan<byte> block, int inToken)
+    {
+        long length = inToken;
+        for (var goesOn = inToken == GoesOn; goesOn && !block.IsEmpty; block = block[1..])
+        {
+            length += block[0];
+            goesOn = block[0] == byte.MaxValue;
+        }
+
+        return length;
+    }
+}
