@@ -103,6 +103,15 @@ internal sealed class DetachedWritesTests
     }
 
     [Test]
+    public void An_error_names_the_disk_that_hangs_and_no_primary()
+    {
+        using var cluster = Started(1);
+        Isolate(cluster, 1);
+        cluster.SchedulerOf(1).IsHeld = lane => lane == "wal";
+        cluster.Await(cluster.Put(1, Key, "value", WriteMode.Fast)).Error.ShouldNotBeNull().Message.ShouldBe("the disk of sim1 did not sync the write in time");
+    }
+
+    [Test]
     public void A_majority_goes_on_and_keeps_what_it_wrote()
     {
         using var cluster = Started(1);

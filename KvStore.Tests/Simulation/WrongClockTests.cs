@@ -91,6 +91,35 @@ internal sealed class WrongClockTests
         MustHoldAll(cluster, "k", "alone");
     }
 
+    /// <summary>With a clock that is behind, the record would have expired when it is merged, and would take the place of the old one all the same.</summary>
+    [Test]
+    public void A_node_that_starts_alone_takes_no_time_to_live()
+    {
+        using var cluster = Started(6);
+        for (var node = 1; node <= 3; node++) cluster.Crash(node);
+        cluster.ClockOf(1).WallOffsetMs = -HourMs;
+        cluster.Restart(1);
+        cluster.World.RunFor(6 * SecondNs);
+        var refused = cluster.Await(cluster.Send(1, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Fast, WriteKind.Put, "k"u8, "v"u8, ttlMs: 60_000))).Error.ShouldNotBeNull();
+        (refused.Code, refused.Outcome).ShouldBe((KvError.NoQuorum, Outcome.NotApplied));
+        refused.Message.ShouldContain("time to live");
+    }
+
+    /// <summary>The clocks were ahead, so the time in the log says that the record has expired.</summary>
+    [Test]
+    public void A_delete_finds_no_record_that_a_get_does_not([Values] WriteMode mode)
+    {
+        using var cluster = Started(6);
+        Put(cluster, "k", HalfAnHourMs);
+        for (var node = 1; node <= 3; node++) cluster.ClockOf(node).WallOffsetMs = HourMs;
+        cluster.World.RunFor(5 * SecondNs);
+        cluster.Await(cluster.Put(1, "{k}other", "v")).Type.ShouldBe(FrameType.WriteReply);
+        for (var node = 1; node <= 3; node++) cluster.ClockOf(node).WallOffsetMs = 0;
+        cluster.World.RunFor(5 * SecondNs);
+        cluster.Await(cluster.Get(1, "k")).Value.ShouldBeNull();
+        cluster.Await(cluster.Delete(1, "k", mode)).Written.Existed.ShouldBeFalse();
+    }
+
     /// <summary>It is elected before it has compared its clock with that of the other node.</summary>
     [Test]
     public void A_node_that_was_alone_for_a_while_lets_nothing_expire_when_it_leads([Range(1, 4)] int seed)

@@ -43,11 +43,19 @@ internal sealed class Admission(Shard shard, RaftNode raft, ApplyQueue applies, 
     {
         if (shard.NowNs >= operation.DeadlineNs) return WriteVerdict.Expired;
         if (raft.Role == RaftRole.Leader || !raft.Configuration.IsVoter(raft.Self) || applies.IsHalted || intake.IsInstalling || !detached.ShowsAll) return WriteVerdict.NotPrimary;
+        if (!Context.Clock.IsAgreed && Expires(operation)) return WriteVerdict.TimeUnknown; // With a clock that is behind, it would vanish at its merge.
         if (raft.Applied < raft.Commit) return WriteVerdict.Overloaded; // What is decided, and not shown here yet, must not count as unseen.
         if (operation.Records?.Damage is not null) return WriteVerdict.Damaged;
         if (Context.Storage().Pressure == WritePressure.DiskFull || !shard.Log.HasRoomFor(operation.EntryLength)) return WriteVerdict.DiskFull;
         var bytes = (Context.Counters.DetachedBytes * 5 / 4) + (Context.Counters.DetachedWrites * DetachedOverhead); // A quarter may be replaced ones.
         return bytes > MostDetachedBytes || operation.Records is { MustReadAgain: true } ? WriteVerdict.Overloaded : null;
+    }
+
+    private static bool Expires(PendingWrite write)
+    {
+        foreach (var operation in EntryOperations.Of(write.Payload))
+            if (operation.ExpiryMs != 0) return true;
+        return false;
     }
 
     /// <summary>

@@ -28,7 +28,7 @@ internal sealed class FastDeletes(Shard shard, PartitionStore store)
                 lookup = records.TryGet(at, out info) ? Lookup.Found : Lookup.Absent;
             }
 
-            write.Existed = lookup == Lookup.Found && !info.IsDead(shard.Context.Clock.WallMs);
+            write.Existed = lookup == Lookup.Found && !info.IsDead(shard.Context.Clock.ExpiryNowMs(view.LogTime));
             if (write.Existed) return true;
         }
 

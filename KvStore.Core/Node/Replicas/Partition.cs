@@ -111,8 +111,7 @@ internal sealed class Partition : IDisposable
         var payload = operation.Payload;
         var ticks = operation.IsDetached && !Context.Clock.IsAgreed ? ++_lastTicks : NextTicks(); // Nobody could contradict a wrong clock.
 
-        // Log time decides about expiry, and may be ahead of this node's wall clock.
-        WriteOperationView.MakeExpiriesAbsolute(payload[EntryOperations.StartOf(payload)..], Math.Max(Context.Clock.WallMs, (long)(ticks >> 16)));
+        WriteOperationView.MakeExpiriesAbsolute(payload[EntryOperations.StartOf(payload)..], Context.Clock.ExpiryNowMs(ticks));
         if (operation.IsDetached)
         {
             Detached.Take(operation, ticks);

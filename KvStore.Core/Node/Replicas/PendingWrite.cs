@@ -24,6 +24,9 @@ public enum WriteVerdict : byte
     /// <summary>Refused before it had an index: earlier writes wait for a majority without success.</summary>
     NoMajority,
 
+    /// <summary>Refused without a primary: it has a time to live, and this node has not compared its clock with others since it started.</summary>
+    TimeUnknown,
+
     /// <summary>Refused before it had an index: no space.</summary>
     DiskFull,
 

@@ -47,7 +47,7 @@ internal sealed class Explanation(NodeContext node, LocalReads reads, Heartbeats
 
             // A sick node still answers. One that holds no replica, or has halted, says nothing of a role.
             LocalRead = replicas.Any(replica => replica is { Reachable: true, Role: not ReplicaRole.Unknown })
-                ? new ExplainVerdict(true, "answered by the primary, or by another replica if it cannot be reached")
+                ? new ExplainVerdict(true, leader.IsNone ? "answered by any replica, because no primary is known" : "answered by the primary, or by another replica if it cannot be reached")
                 : new ExplainVerdict(false, reach.Live > 0 ? "no node that can be reached has a replica that works" : "no replica can be reached"),
             QuorumRead = quorum,
             StrongWrite = !quorum.Possible ? quorum
@@ -66,7 +66,7 @@ internal sealed class Explanation(NodeContext node, LocalReads reads, Heartbeats
         var baseNs = reads.BaseNs(partition);
         using var view = reads.PinAny(partition);
         var found = view.TryGet(key, includeOverlay: true, out var info);
-        var live = found && !info.IsDead(reads.ExpiryNowMs(view.LogTime));
+        var live = found && !info.IsDead(node.Clock.ExpiryNowMs(view.LogTime));
         return new ExplainReplica
         {
             Node = node.Self.Value,

@@ -140,7 +140,7 @@ internal sealed class Exports(NodeContext context, ulong starts, Holdings holdin
     private bool Read(PinnedRecords records, ByteBuffer part)
     {
         // Records that expire later are kept with their expiry, and those that have expired are gone for readers, too.
-        var nowMs = Math.Max((long)(records.State.LogTime >> 16), context.Clock.WallMs);
+        var nowMs = context.Clock.ExpiryNowMs(records.State.LogTime);
         var writer = new WireWriter(part);
         long bytes = 0;
         for (; !records.IsAtEnd; records.Next())

@@ -72,9 +72,6 @@ internal sealed class LocalReads(NodeContext context, Holdings holdings, Heartbe
         ? ReachableVoters.Of(group, isReachable)
         : ReachableVoters.Of(VotersOf(partition), isReachable);
 
-    /// <summary>Milliseconds since the Unix epoch by which expiry is judged: log time or the clock, whichever is later.</summary>
-    public long ExpiryNowMs(ulong logTime) => Math.Max((long)(logTime >> 16), context.Clock.WallMs);
-
     /// <summary>The bound of a replica's staleness in ms, and whether no primary is reachable from here.</summary>
     public (long? BoundMs, bool Detached, bool IsPrimary) Origin(PartitionId partition, long baseNs)
     {
@@ -159,7 +156,7 @@ internal sealed class LocalReads(NodeContext context, Holdings holdings, Heartbe
         var found = lookup != Lookup.Absent;
 
         // Most records do not expire, so nobody need ask the clock.
-        var live = found && !info.IsTombstone && (info.ExpiresAtMs == 0 || !info.IsDead(ExpiryNowMs(logTime)));
+        var live = found && !info.IsTombstone && (info.ExpiresAtMs == 0 || !info.IsDead(context.Clock.ExpiryNowMs(logTime)));
         if (live && lookup == Lookup.ValueTooLarge) return ReadEnd.NoRoom;
         var (boundMs, detached, isPrimary) = Origin(partition, baseNs);
         var result = new ReadResult

@@ -12,6 +12,8 @@ namespace KvStore.Core.Node.Requests;
 internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext context, FrameType type, ReadOnlySpan<byte> body, PartitionId partition)
     : RoutedRequest(coordinator, context, type, body, partition), IWriteCompletion
 {
+    private string NodeName => Coordinator.ThisNode.Member.Name;
+
     /// <summary>Called on the shard's thread, which must not end with the request.</summary>
     public void Complete(PendingWrite write, in WriteEnd end)
     {
@@ -74,16 +76,19 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
                 End(Failure.Refusal(KvError.NotFound, "the write has had no effect, and never will", isWrite: true, Partition));
                 break;
             case WriteVerdict.IdTooLate:
-                End(Failure.Refusal(KvError.IdReused, "'kvctl outcome' has ended the write with this idempotency id: it never took effect, and never will", isWrite: true, Partition) with { Advice = "send it with a new id" });
+                End(Failure.Refusal(KvError.IdReused, "a question for its outcome has ended the write with this idempotency id: it never took effect, and never will", isWrite: true, Partition) with { Advice = "send it with a new id" });
                 break;
             case WriteVerdict.Overloaded:
-                EndWithError(KvError.Overloaded, "too much is waiting to be written");
+                EndWithError(KvError.Overloaded, write.IsDetached ? $"too many fast writes on {NodeName} wait to be applied or merged" : "too much is waiting to be written");
                 break;
             case WriteVerdict.NoMajority:
                 EndWithError(KvError.NoQuorum, "fewer than two of the partition's replicas can store writes");
                 break;
+            case WriteVerdict.TimeUnknown:
+                EndWithError(KvError.NoQuorum, $"{NodeName} has not reached the others since it started, so it cannot trust its clock, and takes no write with a time to live");
+                break;
             case WriteVerdict.DiskFull:
-                EndWithError(KvError.DiskFull, "the primary's disk is full");
+                EndWithError(KvError.DiskFull, write.IsDetached ? $"the disk of {NodeName} is full" : "the primary's disk is full");
                 break;
             case WriteVerdict.Damaged:
                 EndWithError(KvError.Internal, write.Records!.Damage!.Message);
@@ -99,6 +104,12 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
                 break;
             case WriteVerdict.Unknown when Coordinator.IsLeaving:
                 OnLost(KvError.ShuttingDown, "the node stopped after logging the write, before a majority confirmed it");
+                break;
+            case WriteVerdict.Unknown when Coordinator.ThisNode.NowNs < DeadlineNs:
+                OnLost(KvError.DeadlineExceeded, "the primary logged the write, but lost the partition before it could confirm the write");
+                break;
+            case WriteVerdict.Unknown when write.Fast:
+                OnLost(KvError.DeadlineExceeded, $"the disk of {NodeName} did not sync the write in time");
                 break;
             default:
                 OnLost(KvError.DeadlineExceeded, "the primary logged the write, but no majority confirmed it in time");

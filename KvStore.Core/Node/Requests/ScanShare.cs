@@ -133,7 +133,7 @@ internal sealed class ScanShare : IBarrierCompletion
         for (var looks = 1; merge.MoveNext(); looks++)
         {
             var info = merge.Info;
-            if (!info.IsDead(_coordinator.Reads.ExpiryNowMs(merge.LogTime)))
+            if (!info.IsDead(_coordinator.ThisNode.Clock.ExpiryNowMs(merge.LogTime)))
             {
                 // A value that may not be in the page is not read. The first key is not counted, so that the largest value fits into the largest page.
                 var valueBytes = _scan.KeysOnly ? 0 : merge.ValueBytes;

@@ -68,6 +68,9 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs) : IClo
 
     private long BootMs => clock.BootTimeNs / 1_000_000;
 
+    /// <summary>The time by which expiry is judged, in ms since the Unix epoch: that of a partition's log or of the clock, whichever is later. Any thread.</summary>
+    public long ExpiryNowMs(ulong logTime) => Math.Max((long)(logTime >> 16), WallMs);
+
     /// <summary>Members came or went: from now on only the clocks of these count. On the thread of <see cref="Hear"/>.</summary>
     /// <param name="members">How many nodes the cluster has: a majority of their clocks must be known.</param>
     /// <param name="isMember">Whether a node is one of them.</param>
