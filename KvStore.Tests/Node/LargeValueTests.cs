@@ -38,6 +38,41 @@ internal sealed class LargeValueTests
         (BytesRead(cluster) - beforeValues).ShouldBeGreaterThan(MiB, "else the values were not in tables, and this test shows nothing");
     }
 
+    /// <summary>Each node reads one value, and knows the key of its next. So the page reaches up to the first of these keys.</summary>
+    [Test]
+    public void A_page_reaches_as_far_as_the_nodes_know()
+    {
+        using var cluster = Start(1);
+        const int count = 45;
+        for (var i = 0; i < count; i++) cluster.Await(Put(cluster, 1, $"large/{i:D2}", MiB * 3 / 2)).Type.ShouldBe(FrameType.WriteReply);
+        var sizes = new List<int>();
+        for (ReadOnlyMemory<byte> cursor = default; sizes.Count == 0 || !cursor.IsEmpty;)
+        {
+            var page = ScanReply.Decode(cluster.Await(Scan(cluster, 1, "large/", keysOnly: false, limit: 6, cursor)).Body);
+            sizes.Add(page.Records.Count);
+            cursor = page.More ? page.Cursor : default;
+        }
+
+        sizes.Sum().ShouldBe(count);
+        sizes.Average().ShouldBeGreaterThan(1.5);
+    }
+
+    [Test]
+    public void A_get_of_many_keys_reads_little_more_than_it_returns_while_the_primary_changes()
+    {
+        using var cluster = Start(1, Options with { BlockCacheBytes = MiB });
+        cluster.Await(Put(cluster, 1, "large", 6 * MiB)).Type.ShouldBe(FrameType.WriteReply);
+        cluster.World.RunFor(5_000_000_000);
+        var primary = cluster.LeaderOf("large");
+        cluster.Kill(primary);
+        var before = BytesRead(cluster);
+        GetKey[] keys = [.. Enumerable.Repeat(new GetKey("large"u8.ToArray()), 100)];
+        var results = GetReply.Decode(cluster.Await(cluster.Send((primary % 3) + 1, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Quorum, keys))).Body);
+        results.Count(result => result.Found).ShouldBe(2);
+        results.Count(result => result.Error == KvError.TooLarge).ShouldBe(98);
+        (BytesRead(cluster) - before).ShouldBeInRange(6 * MiB, 20 * MiB);
+    }
+
     /// <summary>Each node would read one, and only one of them is the first.</summary>
     [Test]
     public void A_page_of_one_large_value_reads_that_value_alone([Values(1u, 10u)] uint limit)

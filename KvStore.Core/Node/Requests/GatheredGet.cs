@@ -14,6 +14,9 @@ internal sealed class GatheredGet : Gathering
     private readonly PooledBytes _request;
     private readonly ReadResult[] _results;
     private readonly List<List<int>> _shares = [];
+
+    /// <summary>For a key that is asked for alone: the one that follows when it has its answer. Null if there is none.</summary>
+    private readonly int?[] _next;
     private readonly long _startedNs;
     private long _room = Limits.ReplyBytes;
 
@@ -22,6 +25,7 @@ internal sealed class GatheredGet : Gathering
     {
         _request = PooledBytes.CopyOf(view.Encoded);
         _results = new ReadResult[view.Count];
+        _next = new int?[view.Count];
         _startedNs = coordinator.ThisNode.NowNs;
     }
 
@@ -44,14 +48,17 @@ internal sealed class GatheredGet : Gathering
     /// <summary>The answer to a share, whose number begins after those of the keys, or to one key.</summary>
     protected override void Take(int position, in Answer answer)
     {
-        if (Keep(answer) is { } refusal)
+        if (position >= _results.Length)
         {
-            foreach (var place in position >= _results.Length ? _shares[position - _results.Length] : [position]) _results[place] = Failed(refusal);
+            TakeShare(_shares[position - _results.Length], answer);
             return;
         }
 
-        if (position >= _results.Length) TakeShare(_shares[position - _results.Length], answer);
+        if (Keep(answer) is { } refusal) _results[position] = Failed(refusal);
         else Put(position, answer.TryRead(FrameType.GetReply, GetReply.DecodeSingle, out var result) ? result : Failed(answer.Error));
+
+        // Not on this stack, because each of a thousand answers may come at once.
+        if (_next[position] is { } next) Continue(() => AskFor(next));
     }
 
     protected override void End()
@@ -97,6 +104,12 @@ internal sealed class GatheredGet : Gathering
 
     private void TakeShare(List<int> places, in Answer answer)
     {
+        if (Keep(answer) is { } refusal)
+        {
+            foreach (var place in places) _results[place] = Failed(refusal);
+            return;
+        }
+
         // One key has the reply of one key, which has no room for an error of its own.
         if (answer.TryRead(FrameType.GetReply, GetReply.Decode, out var results) && results.Length == places.Count)
         {
@@ -114,24 +127,39 @@ internal sealed class GatheredGet : Gathering
         }
     }
 
+    /// <summary>
+    /// The keys of a partition go one after the other, because each may bring as much as the whole reply has room for. Those that wait for the newest
+    /// revisions come last, so that they hold up no others.
+    /// </summary>
     private void AskAlone(List<int> places)
     {
         if (places.Count == 0) return;
         ExpectMore(places.Count);
+        var keys = new List<(PartitionId Partition, ulong Awaited)>();
+        foreach (var key in GetRequestView.Decode(_request.Span))
+            keys.Add((ThisNode.Topology.PartitionOf(key.Key), key.AtLeast is { IsNone: false, Index: 0 } ? ulong.MaxValue : key.AtLeast.Index));
+        foreach (var partition in places.OrderBy(place => keys[place].Awaited).GroupBy(place => keys[place].Partition))
+        {
+            foreach (var (place, next) in partition.Zip(partition.Skip(1))) _next[place] = next;
+            AskFor(partition.First());
+        }
+    }
+
+    private void AskFor(int place)
+    {
         var view = GetRequestView.Decode(_request.Span);
         var body = SpareBuffers.Rent();
-        foreach (var place in places)
-        {
-            body.Clear();
-            GetRequest.Encode(body, view, [place]);
-            Coordinator.Submit(GetKeys.Of(body.Written), ContextOf(place));
-        }
-
+        GetRequest.Encode(body, view, [place]);
+        var one = GetRequestView.Decode(body.Written);
+        if (Volatile.Read(ref _room) < 0) ContextOf(place).Reply(NoRoomIn(ThisNode.Topology.PartitionOf(one.First.Key)));
+        else Coordinator.Submit(new GetKeys(one), ContextOf(place));
         SpareBuffers.Return(body);
     }
+
+    private static ErrorReply NoRoomIn(PartitionId partition) => Failure.Refusal(KvError.TooLarge, Failure.ReplyIsFull, isWrite: false, partition);
 
     /// <summary>A value that no longer fits into the reply is dropped when it arrives.</summary>
     private void Put(int place, in ReadResult result) => _results[place] = Interlocked.Add(ref _room, -result.Value.Length) >= 0
         ? result
-        : Failed(Failure.Refusal(KvError.TooLarge, Failure.ReplyIsFull, isWrite: false, new PartitionId(result.Partition)));
+        : Failed(NoRoomIn(new PartitionId(result.Partition)));
 }

@@ -57,7 +57,7 @@ internal sealed class GatheredPage : Gathering
     protected override void Take(int position, in Answer answer)
     {
         var refusal = Keep(answer);
-        if (refusal is null && answer.TryRead(FrameType.ScanReply, ScanReply.Decode, out var share) && (!share.More || !EndOf(share).IsEmpty)) _shares[position] = share;
+        if (refusal is null && answer.TryRead(FrameType.ScanReply, ScanReply.Decode, out var share) && (!share.More || !share.Cursor.IsEmpty)) _shares[position] = share;
         else Interlocked.CompareExchange(ref _error, refusal ?? answer.Error, null);
     }
 
@@ -133,8 +133,8 @@ internal sealed class GatheredPage : Gathering
         if (error is null)
         {
             ScanPage[] shares = [.. _earlier, .. _shares.Select(share => share!)];
-            var cut = shares.Where(share => share.More).MinBy(EndOf, s_byBytes);
-            var page = Merge(shares, cut is null ? _end : EndOf(cut));
+            var cut = shares.Where(share => share.More).MinBy(share => share.Cursor, s_byBytes);
+            var page = Merge(shares, cut is null ? _end : cut.Cursor);
             if (page.Records.Count == 0 && cut is { IsTooLarge: true })
             {
                 ReadAlone(cut.Cursor, shares);
@@ -183,9 +183,6 @@ internal sealed class GatheredPage : Gathering
 
         return shares;
     }
-
-    /// <summary>Where a share was cut short: at the last of many deleted records, or at its last record.</summary>
-    private static ReadOnlyMemory<byte> EndOf(ScanPage share) => share.Cursor.IsEmpty && share.Records.Count > 0 ? share.Records[^1].Key : share.Cursor;
 
     /// <summary>
     /// The first record is too large for a share. Now that it is known to be the first, its node reads it. The node begins where the page does, because

@@ -62,8 +62,11 @@ internal abstract class Gathering(Coordinator coordinator, in RequestContext con
     {
         if (Interlocked.Decrement(ref _left) > 0) return;
         if (Interlocked.Read(ref _bytes) <= NodeContext.MostBytesNow) End();
-        else if (!ThisNode.LongWork.TryPost(_context.Client, 0, () => Run(End))) ThisNode.Scheduler.Post(new WorkItem(() => Run(End)));
+        else if (!ThisNode.LongWork.TryPost(_context.Client, 0, () => Run(End))) Continue(End);
     }
+
+    /// <summary>Goes on in a moment, on another thread.</summary>
+    protected void Continue(Action step) => ThisNode.Scheduler.Post(new WorkItem(() => Run(step)));
 
     /// <summary>Goes on after a pause.</summary>
     protected void Continue(long pauseNs, Action step) => ThisNode.Scheduler.PostAfter(pauseNs, new WorkItem(() => Run(step)));

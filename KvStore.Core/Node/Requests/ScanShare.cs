@@ -29,7 +29,7 @@ internal sealed class ScanShare : IBarrierCompletion
 
     /// <summary>Where a page ends.</summary>
     /// <param name="More">There may be more records.</param>
-    /// <param name="Cursor">If it does not end with its last record: the last key that it has passed, or the first record, if that is too large.</param>
+    /// <param name="Cursor">The key at which it has stopped: a record that did not fit, or the last of many deleted ones. No other node has that key.</param>
     /// <param name="IsTooLarge">See <see cref="ScanPage.IsTooLarge"/>.</param>
     private readonly record struct PageEnd(bool More, byte[] Cursor, bool IsTooLarge = false);
 
@@ -137,8 +137,8 @@ internal sealed class ScanShare : IBarrierCompletion
             {
                 // A value that may not be in the page is not read. The first key is not counted, so that the largest value fits into the largest page.
                 var valueBytes = _scan.KeysOnly ? 0 : merge.ValueBytes;
-                if (bytes + valueBytes > _scan.LimitBytes) return records > 0 ? new PageEnd(More: true, []) : new PageEnd(More: true, merge.Key.ToArray(), IsTooLarge: true);
-                if (records == _scan.LimitRecords) return new PageEnd(More: true, []);
+                if (bytes + valueBytes > _scan.LimitBytes) return new PageEnd(More: true, merge.Key.ToArray(), IsTooLarge: records == 0);
+                if (records == _scan.LimitRecords) return new PageEnd(More: true, merge.Key.ToArray());
                 ScanReply.AppendRecord(ref writer, merge.Key, _scan.KeysOnly ? default : merge.Value, info.Revision.ToWire(), info.ExpiresAtMs == 0 ? null : (ulong)info.ExpiresAtMs);
                 bytes += merge.Key.Length + valueBytes;
                 records++;
