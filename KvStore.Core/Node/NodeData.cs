@@ -43,7 +43,7 @@ internal sealed record NodeData(
         if (damage is null) return new NodeData(storage, log!, report, replicas, replay.Strangers, replay.Detached);
         log?.Dispose();
         storage.Dispose();
-        throw new PromisesLostException(damage);
+        throw new PromisesLostException(damage) { IsDamage = log is null };
     }
 
     private static string? ObstacleIn(Dictionary<PartitionId, PartitionRecovery> replicas, string directory) =>

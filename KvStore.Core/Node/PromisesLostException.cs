@@ -8,7 +8,11 @@ namespace KvStore.Core.Node;
 /// more. It must not vote, acknowledge or lead. Its data stays as it is.
 /// </summary>
 /// <param name="message">A sentence without the full stop, for the operator.</param>
-public sealed class PromisesLostException(string message) : Exception(message);
+public sealed class PromisesLostException(string message) : Exception(message)
+{
+    /// <summary>Whether the disk has changed what was written.</summary>
+    public bool IsDamage { get; init; }
+}
 
 /// <summary>This process runs on a copy of a member's data directory, and another process is the member.</summary>
 public sealed class CopiedDirectoryException(string message) : Exception(message);

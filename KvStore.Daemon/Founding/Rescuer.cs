@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Security.Cryptography;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Rescue;
@@ -28,6 +29,8 @@ internal sealed class Rescuer(Membership membership, string name, IClock clock, 
     /// <summary>A node that stands still reads its whole log before it answers, and applies it before it goes on.</summary>
     private static readonly TimeSpan s_patience = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan s_patienceForConnection = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_patienceForMerges = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan s_lookEvery = TimeSpan.FromMilliseconds(50);
 
     private readonly RescueTurn _turn = new(name);
 
@@ -44,6 +47,7 @@ internal sealed class Rescuer(Membership membership, string name, IClock clock, 
             try
             {
                 if (!request.IsPlan && plan.Partitions.Length > 0) await CarryOutAsync(plan, survivors, hasChanged: broken is not null);
+                if (!request.IsPlan) await AwaitMergesAsync();
                 return new RecoverReply
                 {
                     PartitionCount = (uint)plan.Document.PartitionCount,
@@ -79,6 +83,16 @@ internal sealed class Rescuer(Membership membership, string name, IClock clock, 
     }
 
     public void Dispose() => _turn.Dispose();
+
+    /// <summary>
+    /// As a primary, this node does not show the fast writes that it took alone until they are merged. Whoever goes on after the command would read older
+    /// values, and write over the newer ones.
+    /// </summary>
+    private async Task AwaitMergesAsync()
+    {
+        var began = Stopwatch.GetTimestamp();
+        while (membership.Node is { Counters.DetachedWrites: > 0 } && Stopwatch.GetElapsedTime(began) < s_patienceForMerges) await Task.Delay(s_lookEvery);
+    }
 
     /// <summary>After a node broke off. It may have had its order or not, so all are asked again.</summary>
     /// <exception cref="KvException">It does not come back.</exception>

@@ -58,7 +58,7 @@ internal sealed class RunningNode(
             Volatile.Write(ref _node, opened);
             return marked;
         }
-        catch (CorruptionException)
+        catch (Exception e) when (e is CorruptionException or PromisesLostException { IsDamage: true })
         {
             FormerTotals += NodeTotals.None with { Corruptions = 1 }; // No store has opened that could count it.
             throw;

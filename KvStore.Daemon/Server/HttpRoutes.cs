@@ -58,7 +58,7 @@ internal static class HttpRoutes
         [
             ("replay_done", !host.IsStarting), ("topology_known", host.Node is not null), ("majority_heard", host.Node is { HearsMajority: true }),
             ("primaries_known", health is not { IsMostlyLeaderless: true }), ("caught_up", host.Node is { HasCaughtUp: true }), ("not_stopping", !host.IsDraining),
-            health is null ? ("well", true) : Wellness(health, self),
+            host.Membership.Standstill is { Length: > 0 } reason ? ($"well: stands still: {reason}", false) : health is null ? ("well", true) : Wellness(health, self),
         ];
         var text = new StringBuilder();
         foreach (var (name, ok) in checks) text.Append(CultureInfo.InvariantCulture, $"{(ok ? "[+]" : "[-]")} {name}\n");

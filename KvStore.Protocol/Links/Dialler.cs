@@ -44,7 +44,12 @@ public static class Dialler
                 throw new KvException(KvError.Overloaded, $"{address}: this process gets no socket now: {exception.Message}") { Advice = "free descriptors or memory on this host; that may also pass by itself" };
             if (cancellation.IsCancellationRequested) throw new KvException(KvError.Cancelled, "given up while connecting");
             var why = exception is OperationCanceledException ? $"no answer within {patience.TotalMilliseconds:0} ms" : ReasonOf(exception);
-            throw new KvException(KvError.Unreachable, $"{address}: {why}") { HasOtherKey = exception is AuthenticationException };
+            var hasOtherKey = exception is AuthenticationException;
+            throw new KvException(KvError.Unreachable, $"{address}: {why}")
+            {
+                HasOtherKey = hasOtherKey,
+                Advice = hasOtherKey ? "if the cluster has changed its key, ask its operator for a new line or invitation. If not, check the address" : "",
+            };
         }
     }
 

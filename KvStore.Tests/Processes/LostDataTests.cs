@@ -48,7 +48,9 @@ internal sealed class LostDataTests
         Kvctl.Run(left.LocalSocket, "cluster", "recover", "--lost", "n1", "--lost", "n2", "--lost", "n3", "--yes").Error.ShouldContain("n1 is this node itself");
         Told(Kvctl.Run(left.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--plan")).ShouldSatisfyAllConditions(
             said => said.ShouldContain("n1            16  2"), said => said.ShouldContain("Nothing has changed"));
+        KvdCluster.Within(20, () => Kvctl.Run(left.Endpoint, "put", "alone", "v", "--fast"), put => put.ExitCode == 0);
         Told(Kvctl.Run(left.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes")).ShouldContain("16 of 16 partitions go on");
+        Kvctl.Run(left.Endpoint, "get", "alone").Out.ShouldBe("v\n");
         KvdCluster.Within(20, () => Kvctl.Run(left.Endpoint, "get", "key", "--quorum"), read => read.Out == "v\n");
         AwaitStatus(left, "n2 is lost, n3 is lost", "take no strong writes");
         Told(Kvctl.Run(left.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes")).ShouldContain("Done already");

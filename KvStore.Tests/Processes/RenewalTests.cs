@@ -33,6 +33,10 @@ internal sealed class RenewalTests
         status.ShouldContain(reason);
         Kvctl.Run(node.Endpoint, "get", "key").Error.ShouldContain("n2 stands still");
         Directory.GetFiles(kept, "old-*").ShouldBeEmpty();
+        using var http = new HttpClient();
+        using var ready = http.Send(new HttpRequestMessage(HttpMethod.Get, $"http://127.0.0.1:{node.HttpPort}/readyz"));
+        ready.Content.ReadAsStringAsync().GetAwaiter().GetResult().ShouldContain("[-] well: stands still");
+        node.MetricAsync("kvd_corruptions_total").GetAwaiter().GetResult().ShouldBe(reason.Contains("damaged", StringComparison.Ordinal) ? 1 : 0);
 
         other.Start(cluster.Options);
         BeginsAnew(cluster, node);

@@ -57,7 +57,8 @@ public sealed class SecuredClusterTests
     {
         var right = ConnectionString.Parse(Create("right"));
         using var other = TlsKey.Draw();
-        Kvctl.Run((right with { Credentials = right.Credentials with { Cluster = other.Pin } }).Reveal(), "get", "shop/1").Error.ShouldContain("does not have the key of this cluster");
+        Kvctl.Run((right with { Credentials = right.Credentials with { Cluster = other.Pin } }).Reveal(), "get", "shop/1").Error.ReplaceLineEndings(" ")
+            .ShouldSatisfyAllConditions(said => said.ShouldContain("does not have the key of this cluster"), said => said.ShouldContain("if the cluster has changed its key"));
         var guessed = right with { Credentials = right.Credentials with { Secret = new byte[AccessToken.SecretBytes] } };
         Kvctl.Run(guessed.Reveal(), "get", "shop/1").ExitCode.ShouldBe(Unauthorized);
     }
