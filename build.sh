@@ -146,8 +146,8 @@ dev() {
 
 # Ends with what failed and the line "N passed, N failed"; fails if a test failed, if none ran, or if the run was cut short.
 run_tests() {
-  build
   need_test_tools
+  build
   dotnet build KvStore.Tests -c Release -nologo -v quiet
   local report status=0 passed failed
   report=$(mktemp)

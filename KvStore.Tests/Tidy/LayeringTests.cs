@@ -34,7 +34,7 @@ public sealed partial class LayeringTests
         ["KvStore.Protocol.Checksums"] = [],
         ["KvStore.Protocol"] = ["KvStore.Protocol.Checksums"],
         ["KvStore.Core.Primitives"] = [],
-        ["KvStore.Core.Io"] = ["KvStore.Core.Primitives", "KvStore.Protocol"],
+        ["KvStore.Core.Io"] = ["KvStore.Protocol"],
         ["KvStore.Core.Storage"] = ["KvStore.Core.Primitives", "KvStore.Core.Io", "KvStore.Protocol.Checksums"],
         ["KvStore.Core.Ring"] = ["KvStore.Core.Primitives", "KvStore.Protocol"],
         ["KvStore.Core.Raft"] = ["KvStore.Core.Primitives"],

@@ -332,7 +332,16 @@ public sealed class Coordinator
         else if (request.Forwarded) request.OnNotPrimary(target);
         else if (!request.MayWait) request.EndWithError(KvError.Unavailable, "the node that must answer cannot be reached");
         else if (_leaving) request.EndWithError(KvError.ShuttingDown, Failure.IsStopping);
-        else if ((request.IsWrite || Heartbeats.IsSilent(target)) && request.MayActAlone) request.ActAlone();
+        else DoWithoutPrimary(request, target);
+    }
+
+    /// <summary>
+    /// The primary is not known, or cannot be reached. A fast write on a node that is cut off goes on at once, and so does a local read whose primary is silent.
+    /// Other requests wait while an election is possible. If it is not, local reads are answered here, and fast writes wait until the node counts as cut off.
+    /// </summary>
+    private void DoWithoutPrimary(RoutedRequest request, NodeId target)
+    {
+        if ((request.IsWrite || Heartbeats.IsSilent(target)) && request.MayActAlone) request.ActAlone();
         else if (MayHavePrimarySoon(request.Partition)) WaitForPrimary(request);
         else if (request.MayActAlone) request.ActAlone();
         else if (request.WillActAlone) Park(request);
@@ -390,7 +399,7 @@ public sealed class Coordinator
         !Heartbeats.KnowsWhoIsDown || Reads.ReachOf(partition, Heartbeats.IsReachable).IsMajority;
 
     /// <summary>
-    /// Whether this node has known no primary of a partition for so long, and heard so few of its replicas, that it takes fast writes by itself. That another
+    /// Whether this node takes fast writes by itself: it knows no primary of the partition, and has heard no majority of the replicas for a while. That another
     /// node hears them is no help, because nobody is elected through a third one. Safety does not depend on this. A process that stood still is not cut off
     /// (<see cref="Heartbeats"/>).
     /// </summary>

@@ -22,7 +22,7 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
 
     public override bool HasId { get; } = view.RequestId.Length > 0;
 
-    /// <summary>While leadership changes, this node may hear of the next primary from a third one in a moment. What it takes alone is merged only when the links are mended.</summary>
+    /// <summary>Waits a second if other nodes still reach a majority. They may name a primary soon, and a detached write stays here until the links are mended.</summary>
     public override bool MayActAlone => WillActAlone && Coordinator.IsCutOff(Partition)
         && (Forwarded || !Coordinator.MayHavePrimarySoon(Partition) || Coordinator.HasWaitedLong(StartedNs));
 

@@ -24,8 +24,8 @@ internal sealed class DetachedWrites(Shard shard, Partition partition, RaftNode 
     private bool _isReading;
 
     /// <summary>
-    /// Whether local reads show all detached writes of this node. Until then it takes no more. A client could not know what it replaces, and the conflict
-    /// rule says that it does.
+    /// Whether local reads show all detached writes of this node. Until they do, the replica takes no new ones: the conflict rule assumes that a
+    /// writer could read this node's earlier writes.
     /// </summary>
     public bool ShowsAll => partition.Store.ShowsDetached || shard.FindDetached(partition.Id) is not { Writes.IsEmpty: false };
 
