@@ -12,19 +12,22 @@ internal static class Lz4Block
 
     /// <summary>False if the block is not valid, or does not fill the destination exactly.</summary>
     public static bool TryDecode(ReadOnlySpan<byte> block, Span<byte> destination) =>
-        !HasOffsetZero(block) && LZ4Codec.Decode(block, destination) == destination.Length;
+        HasSoundSequences(block) && LZ4Codec.Decode(block, destination) == destination.Length;
 
-    /// <summary>The format forbids such a match. The decoder accepts it, and fills it with what was in memory before: perhaps with the data of another client.</summary>
-    private static bool HasOffsetZero(ReadOnlySpan<byte> block)
+    /// <summary>
+    /// The decoder accepts a match with offset 0, and fills it with what was in memory before: perhaps with the data of another client. It also counts lengths in
+    /// 32 bits, so it would find further sequences behind literals that seem to reach far beyond the block.
+    /// </summary>
+    private static bool HasSoundSequences(ReadOnlySpan<byte> block)
     {
         while (!block.IsEmpty)
         {
             var token = block[0];
             block = block[1..];
             var literals = TakeLength(ref block, token >> 4);
-            if (literals > block.Length - OffsetBytes) return false; // The last sequence has no match.
+            if (literals > block.Length - OffsetBytes) return literals == block.Length; // The last sequence has no match.
             block = block[(int)literals..];
-            if ((block[0] | block[1]) == 0) return true;
+            if ((block[0] | block[1]) == 0) return false;
             block = block[OffsetBytes..];
             TakeLength(ref block, token & GoesOn);
         }

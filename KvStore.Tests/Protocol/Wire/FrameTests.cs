@@ -225,6 +225,16 @@ public sealed class FrameTests
         void Open() => FrameBody.Open(Compressed(length, block)).Dispose();
     }
 
+    /// <summary>The decoder counts 15 literals, and goes on to a match with offset 0.</summary>
+    [Test]
+    public void A_length_beyond_32_bits_is_refused()
+    {
+        const int zeros = 100_000;
+        byte[] Length(long more) => [.. Enumerable.Repeat((byte)255, (int)(more / 255)), (byte)(more % 255)];
+        byte[] block = [0xff, .. Length(1L << 32), .. "fifteen literal"u8, 0, 0, .. Length(zeros - 4 - 15), 0xf0, 1, .. "sixteen literals"u8];
+        Should.Throw<WireException>(() => FrameBody.Open(Compressed(15 + zeros + 16, block)).Dispose()).Error.ShouldBe(WireError.BadCompression);
+    }
+
     private static Frame Compressed(uint rawLength, byte[] block)
     {
         var body = new byte[4 + block.Length];
