@@ -49,6 +49,20 @@ internal sealed class HungDiskTests
         probe.LongestGapMs.ShouldBeLessThan(2_500, cluster.Told);
     }
 
+    /// <summary>All disks hang, so a majority lives, and elects nobody.</summary>
+    [Test]
+    public void The_keys_of_a_local_get_wait_for_a_primary_only_once()
+    {
+        using var cluster = new SimCluster(1).Led(3 * Second);
+        var primary = cluster.LeaderOf(Key);
+        for (var node = 1; node <= 3; node++) cluster.SchedulerOf(node).IsHeld = lane => lane == "wal";
+        cluster.Kill(primary);
+        cluster.World.RunFor(2 * Second);
+        GetKey[] keys = [.. Enumerable.Range(0, 20).Select(i => new GetKey(Encoding.UTF8.GetBytes($"{{{Key}}}{i}")))];
+        var results = GetReply.Decode(cluster.Await(cluster.Send((primary % 3) + 1, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Local, keys))).Body);
+        results.ShouldAllBe(result => result.Error == KvError.None && result.Achieved == ReadConsistency.Nearest);
+    }
+
     /// <summary>The others go on without it, and send it everything that they commit.</summary>
     [Test]
     public void A_follower_takes_only_so_much_into_memory_and_catches_up_later()

@@ -58,7 +58,7 @@ internal sealed class GatheredGet : Gathering
         else Put(position, answer.TryRead(FrameType.GetReply, GetReply.DecodeSingle, out var result) ? result : Failed(answer.Error));
 
         // Not on this stack, because each of a thousand answers may come at once.
-        if (_next[position] is { } next) Continue(() => AskFor(next));
+        if (_next[position] is { } next) Continue(() => AskFor(next, _results[position] is { Error: KvError.None, Achieved: ReadConsistency.Nearest }));
     }
 
     protected override void End()
@@ -141,15 +141,23 @@ internal sealed class GatheredGet : Gathering
         foreach (var partition in places.OrderBy(place => keys[place].Awaited).GroupBy(place => keys[place].Partition))
         {
             foreach (var (place, next) in partition.Zip(partition.Skip(1))) _next[place] = next;
-            AskFor(partition.First());
+            AskFor(partition.First(), isPrimaryMissing: false);
         }
     }
 
-    private void AskFor(int place)
+    /// <param name="isPrimaryMissing">The key before this one has waited for the primary in vain, so this one does not wait again.</param>
+    private void AskFor(int place, bool isPrimaryMissing)
     {
         var view = GetRequestView.Decode(_request.Span);
         var body = SpareBuffers.Rent();
-        GetRequest.Encode(body, view, [place]);
+        var position = 0;
+        foreach (var key in view)
+        {
+            if (position++ != place) continue;
+            GetRequest.Encode(body, isPrimaryMissing ? ReadConsistency.Nearest : view.Consistency, key.Key, key.AtLeast);
+            break;
+        }
+
         var one = GetRequestView.Decode(body.Written);
         if (Volatile.Read(ref _room) < 0) ContextOf(place).Reply(NoRoomIn(ThisNode.Topology.PartitionOf(one.First.Key)));
         else Coordinator.Submit(new GetKeys(one), ContextOf(place));
