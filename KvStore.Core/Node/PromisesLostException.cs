@@ -14,6 +14,13 @@ public sealed class PromisesLostException(string message) : Exception(message)
     public bool IsDamage { get; init; }
 }
 
+/// <summary>
+/// This node and another one have committed different entries. It must not take part any more. Nor may it begin anew, because it may have the only copy of
+/// acknowledged writes.
+/// </summary>
+/// <param name="message">A sentence without the full stop, for the operator.</param>
+public sealed class ForkedHistoryException(string message) : Exception(message);
+
 /// <summary>This process runs on a copy of a member's data directory, and another process is the member.</summary>
 public sealed class CopiedDirectoryException(string message) : Exception(message);
 

@@ -69,7 +69,7 @@ internal sealed class Candidacy(Membership membership, IFileSystem files, KvdCon
         if (membership.Cluster is { } cluster)
         {
             if (!Invitation.IsGenuine(proof, cluster.MemberSecrets)) throw AlreadyMember(cluster);
-            if (membership is { OwnStandstill: { Length: > 0 } reason, Stance: NodeState.Superseded }) throw new KvException(KvError.AlreadyInitialized, $"this node still has its data, and stands still: {reason}");
+            if (membership is { OwnStandstill: { Length: > 0 } reason, Stance: NodeState.Superseded or NodeState.Forked }) throw new KvException(KvError.AlreadyInitialized, $"this node still has its data, and stands still: {reason}");
             if (cluster.Topology.Find(Invitation.ReplacedIn(proof.Span)) is { TakesReplicas: true } replaced) throw NotReplaced(replaced);
             return;
         }

@@ -379,6 +379,7 @@ internal sealed class Membership : IDisposable
     private void OnFatal(Exception cause)
     {
         if (cause is PromisesLostException lost) _ = Task.Run(() => ForgetAsync(lost)); // it may wait for the disk, and others for the calling thread
+        else if (cause is ForkedHistoryException) _ = Task.Run(() => AwaitOperatorAsync(cause.Message));
         else if (cause is RemovedException removed) _ = Task.Run(() => _splitBrain.JudgeAsync(this, () => RetireAsync(removed)));
         else _fatal(cause);
     }
@@ -394,6 +395,19 @@ internal sealed class Membership : IDisposable
 
         await VacateAsync();
         BeginAnew();
+    }
+
+    /// <summary>Nothing is written down, so that an operator can start this node alone, and export its data. With the others, it stands still again.</summary>
+    private async Task AwaitOperatorAsync(string reason)
+    {
+        lock (_changing)
+        {
+            if (Node is null) return;
+            StandStill(reason, NodeState.Forked);
+            _ = _running.TryTakeOut();
+        }
+
+        await VacateAsync();
     }
 
     /// <summary>The caller may be one of the threads that have to end.</summary>

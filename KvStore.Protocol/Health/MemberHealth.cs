@@ -168,6 +168,7 @@ public sealed class MemberHealth
             HealthState.StandingStill, "stands still",
             $"Its data is not complete: {Status.Standstill}. When the others can do without this data, the node begins anew with an empty store."),
         NodeState.Superseded => new Finding(HealthState.StandingStill, "stands still, because the others go on without it", Remedy.Parted),
+        NodeState.Forked => new Finding(HealthState.StandingStill, "stands still, because it and another node have committed different writes", Remedy.Forked),
         NodeState.Leaving => new Finding(HealthState.Stopping, "was removed from the cluster", "It hands over the fast writes that only it may have. Then it stops, or says why it does not."),
         _ => null,
     };

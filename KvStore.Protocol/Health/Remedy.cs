@@ -12,6 +12,9 @@ public static class Remedy
     /// <summary>After a rescue, for a node on either side while both have their data.</summary>
     internal const string Parted = "Since a 'kvctl cluster recover', each side may have writes that the other one lacks. Before you delete any data, read 'A recover by mistake' in docs/operations.md.";
 
+    /// <summary>For a node whose log contradicts that of another one.</summary>
+    internal const string Forked = "A member ran on an old copy of its data, so each side may have acknowledged writes that the other one lacks. Before you delete any data, read 'Two histories' in docs/operations.md.";
+
     /// <summary>For a member that is gone while the others do without it.</summary>
     public static string Replace(string name) => $"type 'sudo kvctl cluster replace {name}' on another node, and then 'sudo kvctl cluster join' on the host that takes its place";
 

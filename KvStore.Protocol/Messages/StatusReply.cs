@@ -29,6 +29,9 @@ public enum NodeState : byte
     /// came back. It takes no part in the cluster, and keeps its data.
     /// </summary>
     Superseded = 8,
+
+    /// <summary>It and another node have committed different writes. It takes no part in the cluster, and keeps its data.</summary>
+    Forked = 9,
 }
 
 /// <summary>

@@ -105,31 +105,41 @@ internal sealed class LostDataTests
         Put(cluster.Endpoints, "k0", "again");
     }
 
-    /// <summary>Only n1 knows that n3 is old, and n1 is off. So n2 and n3 go on without what n1 and n3 had acknowledged.</summary>
     [Test]
     public void Two_histories_wait_for_an_operator()
     {
         using var cluster = new KvdCluster(16);
-        var (witness, unaware, old) = (cluster["n1"], cluster["n2"], cluster["n3"]);
-        unaware.Stop();
-        old.Stop();
-        old.CopyDataTo(old.DataDirectory + ".image");
-        old.Start(cluster.Options);
-        for (var i = 0; i < 100; i++) Put(witness.Endpoint, $"k{i}", "first history");
-        witness.Stop();
-        old.Stop();
-        Directory.Delete(old.DataDirectory, recursive: true);
-        Directory.Move(old.DataDirectory + ".image", old.DataDirectory);
-        unaware.Start(cluster.Options);
-        old.Start(cluster.Options);
-        for (var i = 0; i < 10; i++) Put(unaware.Endpoint, $"k{i}", "second history");
-
+        var witness = cluster["n1"];
+        Fork(cluster, firstWrites: 100, secondWrites: 10);
         witness.Start(cluster.Options);
         AwaitStatus(witness, "have committed different writes", "'sudo kvctl cluster recover --plan'");
         KvdCluster.Within(30, () => Kvctl.Run(witness.LocalSocket, "cluster", "recover", "--yes"), recovered => recovered.ExitCode == 0);
         cluster.WaitUntilWritable();
         KvdCluster.Within(60, () => Kvctl.Run(witness.LocalSocket, "repair"), repair => repair.ExitCode == 0).Out.ShouldContain("equal");
         cluster.Nodes.ShouldAllBe(node => !node.Log.Contains("bug in kvd", StringComparison.Ordinal));
+    }
+
+    /// <summary>n3 has written so much since, and was restarted, that n1 does not refuse it. So the others could do without n1, but they lack its writes.</summary>
+    [Test]
+    public void A_node_with_another_history_keeps_it()
+    {
+        using var cluster = new KvdCluster(16);
+        var (witness, others) = (cluster["n1"], cluster.Nodes.Skip(1).ToList());
+        Fork(cluster, firstWrites: 100, secondWrites: 1);
+
+        // Entries of a later term take the places of those that n1 has.
+        foreach (var other in others) other.Stop();
+        foreach (var other in others) other.Start(cluster.Options);
+        KvdCluster.Within(60, () => Kvctl.Run(others[0].Endpoint, "bench", "--mix", "put=1", "--ops", "2000", "--keys", "2000", "--no-fill"), bench => bench.ExitCode == 0);
+        others[1].Stop();
+        others[1].Start(cluster.Options);
+        Put(others[0].Endpoint, "k0", "second history");
+        witness.Start(cluster.Options);
+        AwaitStatus(others[0], "n1 stands still, because it and another node have committed different writes", "'Two histories'");
+
+        foreach (var node in cluster.Nodes) node.Stop();
+        witness.Start(cluster.Options);
+        KvdCluster.Within(30, () => Kvctl.Run(witness.Endpoint, "get", "k99"), read => read.Out == "first history\n");
     }
 
     /// <summary>The hosts of the others hang while somebody gives them up. They have all strong writes.</summary>
@@ -247,6 +257,24 @@ internal sealed class LostDataTests
         KvdCluster.Within(40, () => away.IsRunning, isRunning => !isRunning);
         away.ExitCode.ShouldBe(0, away.Log);
         Kvctl.Run(cluster["n3"].Endpoint, "get", "alone", "--quorum").Out.ShouldBe("v\n", away.Log);
+    }
+
+    /// <summary>Only n1 knows that n3 is old, and n1 is off. So n2 and n3 go on without what n1 and n3 had acknowledged.</summary>
+    private static void Fork(KvdCluster cluster, int firstWrites, int secondWrites)
+    {
+        var (witness, unaware, old) = (cluster["n1"], cluster["n2"], cluster["n3"]);
+        unaware.Stop();
+        old.Stop();
+        old.CopyDataTo(old.DataDirectory + ".image");
+        old.Start(cluster.Options);
+        for (var i = 0; i < firstWrites; i++) Put(witness.Endpoint, $"k{i}", "first history");
+        witness.Stop();
+        old.Stop();
+        Directory.Delete(old.DataDirectory, recursive: true);
+        Directory.Move(old.DataDirectory + ".image", old.DataDirectory);
+        unaware.Start(cluster.Options);
+        old.Start(cluster.Options);
+        for (var i = 0; i < secondWrites; i++) Put(unaware.Endpoint, $"k{i}", "second history");
     }
 
     private static void Put(string endpoints, string key, string value) => KvdCluster.Within(20, () => Kvctl.Run(endpoints, "put", key, value, "--strong"), put => put.ExitCode == 0);

@@ -87,7 +87,7 @@ public sealed class OldDiskTests
         var reasons = new List<string>();
         cluster.Failed = (node, cause) =>
         {
-            if (node != 3) reasons.Add(cause.ShouldBeOfType<PromisesLostException>().Message);
+            if (node != 3) reasons.Add(cause.ShouldBeOfType<ForkedHistoryException>().Message);
             cluster.Kill(node);
         };
         cluster.Kill(2);

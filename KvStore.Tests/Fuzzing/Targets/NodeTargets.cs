@@ -21,7 +21,7 @@ namespace KvStore.Tests.Fuzzing.Targets;
 
 /// <summary>
 /// A whole node that a peer sends changed frames: u8 frame type, u8 request id, u32 length, body, one after the other. Whatever they hold, the
-/// node does not fail. It may only stand still, if it is told that it has lost what it promised. A malformed body may end the connection (<see cref="WireException"/>); what the connection brought before counts.
+/// node does not fail. It may only stand still, if they contradict what it has committed. A malformed body may end the connection (<see cref="WireException"/>); what the connection brought before counts.
 /// </summary>
 internal static class NodeTargets
 {
@@ -181,7 +181,7 @@ internal static class NodeTargets
             var asked = Ask(node, world);
             var heard = Hear(node, world, input.Span);
             world.RunFor(PatienceNs);
-            if (fatal.Find(cause => cause is not PromisesLostException) is { } cause) throw new InvalidOperationException("the node stopped", cause);
+            if (fatal.Find(cause => cause is not ForkedHistoryException) is { } cause) throw new InvalidOperationException("the node stopped", cause);
             if (asked.Find(reply => !reply.IsDone) is { } silent) throw new InvalidOperationException($"request {asked.IndexOf(silent)} was never answered");
 
             // A roster may have closed it.
