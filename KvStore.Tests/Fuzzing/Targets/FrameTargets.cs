@@ -19,7 +19,7 @@ internal static class FrameTargets
         new DecoderTarget
         {
             Name = "frames",
-            Covers = [$"{nameof(FrameReader)}.{nameof(FrameReader.TryRead)}", $"{nameof(FrameBody)}.{nameof(FrameBody.Open)}", "WireReader"],
+            Covers = [$"{nameof(FrameReader)}.{nameof(FrameReader.TryRead)}", $"{nameof(FrameBody)}.{nameof(FrameBody.Open)}", nameof(Lz4Block), "WireReader"],
             Valid = Frames,
             Read = ReadInPieces,
             Refuses = [typeof(WireException)],
