@@ -382,6 +382,7 @@ public sealed class ClusterHealthTests
         topology = topology with
         {
             Members = [.. topology.Members.Select(member => member.Node == 3 ? member with { State = MemberState.Leaving, Liveness = Liveness.Down } : member)],
+            Leaders = [.. topology.Leaders.Select(_ => (ushort)1)],
             Operations = [Samples.Joining with { Id = topology.Version, Kind = OperationKind.Leave, Node = 3, Name = "n3" }],
         };
         var third = Samples.Answering(topology, 3);
