@@ -19,6 +19,7 @@ internal sealed class SimOperator(SimCluster cluster, Action<string> say)
     private const int LookEveryMs = 20;
     private const int PatienceMs = 500;
     private const int RemindMs = 10_000;
+    private readonly HashSet<string> _beginningAnew = [];
     private int _joined;
     private int _underWay;
     private int _asked;
@@ -65,8 +66,8 @@ internal sealed class SimOperator(SimCluster cluster, Action<string> say)
     {
         var member = cluster.Topology.Find(new NodeId((ushort)node))!;
 
-        // A host that has been accepted, and has not started yet, has no disk to give up.
-        if (MayJoin && cluster.IsMember(node)) Ask(new ChangeRequest.Replace(member.Name, new NewMember(member.Name, member.Address, NewIncarnation())));
+        // As a real host, it asks for one new life at a time. A second request would replace a life that has not begun, and has no disk.
+        if (MayJoin && cluster.IsMember(node) && _beginningAnew.Add(member.Name)) Ask(new ChangeRequest.Replace(member.Name, new NewMember(member.Name, member.Address, NewIncarnation())));
     }
 
     private NewMember NewHost()
@@ -115,7 +116,13 @@ internal sealed class SimOperator(SimCluster cluster, Action<string> say)
         say(answer.Error is { } refusal ? $"refused: {refusal.Message}" : $"accepted: {ChangeReply.Decode(answer.Body).Operation?.Title}");
         var newcomer = change switch { ChangeRequest.Join join => join.Node, ChangeRequest.Replace replace => replace.By, _ => null };
         if (answer.Error is null && newcomer is not null) StartHost(newcomer, ChangeReply.Decode(answer.Body).Version);
-        else _underWay--;
+        else End(newcomer);
+    }
+
+    private void End(NewMember? newcomer)
+    {
+        if (newcomer is not null) _beginningAnew.Remove(newcomer.Name);
+        _underWay--;
     }
 
     /// <summary>As soon as a member has the document that names it. The host may have been removed again by then.</summary>
@@ -137,6 +144,6 @@ internal sealed class SimOperator(SimCluster cluster, Action<string> say)
             if (newest.Operations.FirstOrDefault(operation => operation.Successor == member.Id.Value && operation.Name == host.Name) is { } renewal) cluster.HandOver(cluster.DiskOf(renewal.Node));
         }
 
-        _underWay--;
+        End(host);
     }
 }
