@@ -57,7 +57,7 @@ internal sealed class ApplyQueue(
     public bool IsFull => StandsStill && (log.MemoryBytes > Context.Options.MaxGroupUncommittedBytes
         || Volatile.Read(ref Context.StandingBytes) > Context.Options.MaxNodeUncommittedBytes);
 
-    private bool StandsStill => IsHalted || _head is not null || WaitsForRoom;
+    public bool StandsStill => IsHalted || _head is not null || WaitsForRoom;
 
     /// <summary>Told of each detached write that is merged while this replica leads.</summary>
     public Action<MergeHead>? Merged { get; set; }

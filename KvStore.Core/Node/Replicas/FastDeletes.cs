@@ -12,6 +12,8 @@ internal sealed class FastDeletes(Shard shard, PartitionStore store)
 {
     private readonly List<PendingWrite> _reading = [];
 
+    public bool IsReading => _reading.Count > 0;
+
     /// <summary>Sets <see cref="PendingWrite.Existed"/>. False if only the disk knows, and it was not read yet.</summary>
     public bool TryJudge(PendingWrite write)
     {

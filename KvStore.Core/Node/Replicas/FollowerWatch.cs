@@ -27,7 +27,7 @@ internal sealed class FollowerWatch(PartitionId id, RaftNode raft, PartitionStat
     /// <summary>Whether this primary is the only voter, because an operator gave up the others. A strong write promises more than one copy.</summary>
     public bool IsAlone => raft.Role == RaftRole.Leader && raft.Configuration.Voters.Length == 1;
 
-    /// <summary>Publishes how far the members are. Called several times a second.</summary>
+    /// <summary>Publishes how far the members are. Called at least once a second, and at every tick while there are learners.</summary>
     public void LookAtMembers(long nowMs)
     {
         if (_newest.Term != raft.Term || raft.Role != RaftRole.Leader)

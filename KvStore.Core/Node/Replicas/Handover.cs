@@ -30,7 +30,7 @@ internal sealed class Handover(Shard shard, RaftNode raft, PartitionStatus statu
 
     /// <summary>
     /// Some records of this replica cannot be read. It continues, and heartbeats say so, until the primary rebuilds it. If it is the primary itself,
-    /// another replica has to take over first. If both others are damaged, this one continues to lead. Called several times a second.
+    /// another replica has to take over first. If both others are damaged, this one continues to lead. Called at least once a second.
     /// </summary>
     /// <param name="damage">Null if there is none.</param>
     /// <returns>Whether a handover has begun.</returns>

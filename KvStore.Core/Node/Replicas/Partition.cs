@@ -81,6 +81,14 @@ internal sealed class Partition : IDisposable
 
     public bool IsDirty { get; set; }
 
+    /// <inheritdoc cref="AwakePartitions"/>
+    public bool IsAwake { get; set; }
+
+    /// <summary>Whether <see cref="Tick"/> has nothing to do until the next event.</summary>
+    public bool IsAtRest =>
+        NextDeadlineMs == long.MaxValue && Writes.IsEmpty && Reads.IsEmpty && !Detached.HasUnsynced && !_fastDeletes.IsReading && !_applies.StandsStill
+        && !Status.HasDamage && _raft.Configuration.Learners.IsEmpty && Status.Members.Length == 0;
+
     /// <summary>The last entry handed to the WAL in this slice and Raft's term then; index 0 = none.</summary>
     public (Term Term, LogIndex Index) LastLogged { get; set; }
 

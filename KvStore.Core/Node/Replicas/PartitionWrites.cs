@@ -29,6 +29,8 @@ internal sealed class PartitionWrites(NodeContext context)
     /// <summary>0 = no acknowledged write is waiting for a majority.</summary>
     public long OldestAtRiskNs => _atRisk.TryPeek(out var oldest) ? oldest.AtNs : 0;
 
+    public bool IsEmpty => _strong.Count + _fast.Count + _atRisk.Count == 0;
+
     public void Add(LogIndex index, Term term, ulong ticks, PendingWrite operation)
     {
         var pending = new Pending(index, term, ticks, operation);

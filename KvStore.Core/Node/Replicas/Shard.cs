@@ -31,6 +31,7 @@ public sealed class Shard : IWorkItem
     private readonly ConcurrentQueue<ShardEvent> _queue = new();
     private readonly Dictionary<PartitionId, Partition> _partitions = [];
     private readonly List<Partition> _dirty = [];
+    private readonly AwakePartitions _awake = new();
     private readonly Dictionary<PartitionId, MergeQueue> _detached = [];
     private readonly Action<Partition> _markDirty;
     private readonly int _number;
@@ -107,6 +108,7 @@ public sealed class Shard : IWorkItem
     internal void Add(Partition partition)
     {
         _partitions.Add(partition.Id, partition);
+        _awake.Wake(partition);
         if (FindDetached(partition.Id) is { } queue) partition.StampAfter(queue.Writes.LastTime);
     }
 
@@ -206,6 +208,7 @@ public sealed class Shard : IWorkItem
         if (partition.IsDirty) return;
         partition.IsDirty = true;
         _dirty.Add(partition);
+        _awake.Wake(partition);
     }
 
     private bool TryReserve(int bytes)
@@ -262,9 +265,11 @@ public sealed class Shard : IWorkItem
             case ShardEventKind.PeerConnected:
             case ShardEventKind.PeerLost:
                 foreach (var partition in _partitions.Values) partition.OnPeer(item.Node, item.Kind == ShardEventKind.PeerConnected);
+                WakeAll();
                 break;
             case ShardEventKind.PeerReturned:
                 foreach (var partition in _partitions.Values) partition.OnPeerReturned(item.Node);
+                WakeAll();
                 break;
             case ShardEventKind.Opened:
                 Add((Partition)item.Object!);
@@ -314,6 +319,7 @@ public sealed class Shard : IWorkItem
         Log.Submit();
         Log.Forget(partition);
         _dirty.Remove(partition);
+        _awake.Forget(partition);
         partition.Stop();
         Log.WhenDurable(() => closed(partition));
     }
@@ -374,8 +380,12 @@ public sealed class Shard : IWorkItem
     {
         while (_slowed.TryTake(NowNs, Context.Storage().IsFull, out var write)) Take(write);
         _nextDeadlineMs = _slowed.NextLookMs(NowNs);
+
+        // Damage in a table is no event: other threads note it in the store.
+        var looksAtAll = NowNs >= _nextLagNs;
+        if (looksAtAll) WakeAll();
         var oldest = 0L;
-        foreach (var partition in _partitions.Values)
+        foreach (var partition in _awake)
         {
             if (partition.Tick()) MarkDirty(partition);
             var atRisk = partition.Writes.OldestAtRiskNs;
@@ -389,7 +399,13 @@ public sealed class Shard : IWorkItem
         if (_timerDueMs <= NowMs) _timerDueMs = long.MaxValue;
 
         Volatile.Write(ref _oldestAtRiskNs, oldest);
-        if (NowNs >= _nextLagNs) LookAtLogs();
+        if (looksAtAll) LookAtLogs();
+        _awake.LetRest();
+    }
+
+    private void WakeAll()
+    {
+        foreach (var partition in _partitions.Values) _awake.Wake(partition);
     }
 
     /// <summary>

@@ -29,6 +29,8 @@ internal sealed class DetachedWrites(Shard shard, Partition partition, RaftNode 
     /// </summary>
     public bool ShowsAll => partition.Store.ShowsDetached || shard.FindDetached(partition.Id) is not { Writes.IsEmpty: false };
 
+    public bool HasUnsynced => _unsynced.Count > 0;
+
     /// <summary>Takes a fast write without a primary, if <see cref="ShowsAll"/>.</summary>
     /// <param name="operation">Its expiries are points in time.</param>
     /// <param name="time">Greater than all earlier ones here.</param>
