@@ -40,6 +40,10 @@ internal sealed class Reception(Membership membership, IFileSystem files, KvdCon
     public string Progress => _own.Newcomer is not { Last: var last } ? "this node is not a member of a cluster yet"
         : $"this node waits to get into its cluster: {last.Arrived.Count} of {last.Size} nodes have come{(last.Obstacle.Length > 0 ? $", and {last.Obstacle}" : "")}";
 
+    /// <summary>What to do about <see cref="Progress"/>. A node that waits has lost nothing, and nobody should found a second cluster for it.</summary>
+    public string Advice => _own.Newcomer is null ? KvError.NotInitialized.Advice()
+        : "it gets in by itself when all have come and reach each other. Type 'sudo kvctl cluster join' on the hosts that are missing";
+
     /// <summary>Of the cluster that this node founds, as long as it waits for others. Null if there is none, or if it will be open.</summary>
     public TlsKey? FoundingKey => _own.Newcomer?.Key;
 

@@ -277,6 +277,7 @@ internal sealed class NodeHost : IDisposable
     private void Refuse(in RequestFrame request)
     {
         var (code, message) = WhyNot;
-        request.Context.Reply(ErrorReply.Refusal(code, message, request.Type.HasEffect()));
+        var refusal = ErrorReply.Refusal(code, message, request.Type.HasEffect());
+        request.Context.Reply(code == KvError.NotInitialized ? refusal with { Advice = _reception.Advice } : refusal);
     }
 }

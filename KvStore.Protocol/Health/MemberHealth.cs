@@ -251,11 +251,16 @@ public sealed class MemberHealth
         if (condition.HasFlag(NodeCondition.Starved))
             yield return new Finding(HealthState.Slow, "gets too little processor time or memory: it loses more than a fifth of its time", "Check what else runs on its host.");
         if (condition.HasFlag(NodeCondition.ClockWrong))
-            yield return new Finding(HealthState.WrongClock, "leads nothing, because its clock differs from most others", "Set the clocks that are wrong, and keep all of them right with NTP.");
-        if (condition.HasFlag(NodeCondition.Leaving)) yield return new Finding(HealthState.Stopping, "leads nothing, because it is about to stop");
+            yield return new Finding(HealthState.WrongClock, Unfit("its clock differs from most others"), "Set the clocks that are wrong, and keep all of them right with NTP.");
+        if (condition.HasFlag(NodeCondition.Leaving)) yield return new Finding(HealthState.Stopping, Unfit("it is about to stop"));
         else if (condition.HasFlag(NodeCondition.Drained))
-            yield return new Finding(HealthState.Drained, "leads nothing, because an operator drains it", $"To end that: 'sudo kvctl node drain {Member.Name} --undo'.");
+            yield return new Finding(HealthState.Drained, Unfit("an operator drains it"), $"To end that: 'sudo kvctl node drain {Member.Name} --undo'.");
     }
+
+    /// <summary>Such a node hands over what it leads. That takes a moment, and needs another one that can lead.</summary>
+    private string Unfit(string why) => Status?.Leaders.Count(leader => leader == Member.Node) is { } led and > 0
+        ? $"still leads {Count(led, "partition")}, although {why}"
+        : $"leads nothing, because {why}";
 
     private static string Count(long number, string noun) =>
         Text($"{number:N0} {(noun, number) switch { ("entr", 1) => "entry", ("entr", _) => "entries", (_, 1) => noun, _ => noun + "s" }}");

@@ -27,6 +27,7 @@ public sealed class FoundingTests
         second.ExitCode.ShouldBe(0, second.Error);
         second.Out.ShouldContain("waits for one more node");
         Kvctl.Run(nodes[1].Endpoint, "get", "k").Error.ShouldContain("2 of 3 nodes have come");
+        Kvctl.Run(nodes[1].LocalSocket, "cluster", "status").Error.ShouldEndWith("Type 'sudo kvctl cluster join' on the hosts that are missing\n");
 
         Join(nodes[2], invitation).Out.ShouldStartWith($"The cluster has 3 nodes: n1 {nodes[0].Endpoint}");
         Kvctl.Run(nodes[2].Endpoint, "put", "k", "v").ExitCode.ShouldBe(0);

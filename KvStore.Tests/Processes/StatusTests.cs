@@ -37,7 +37,8 @@ internal sealed class StatusTests
         KvdCluster.Within(10, () => Page("n3", "clusterz"), page => page.Text.StartsWith("healthy: all 3 nodes are up", StringComparison.Ordinal)).Status.ShouldBe(200);
 
         Kvctl.Run(cluster.Endpoints, "node", "drain", "n3").ExitCode.ShouldBe(0);
-        Page("n3", "readyz", status: 503).Text.ShouldEndWith("[-] well: leads nothing, because an operator drains it\n");
+        KvdCluster.Within(10, () => Page("n3", "readyz"), page => page.Text.EndsWith("[-] well: leads nothing, because an operator drains it\n", StringComparison.Ordinal))
+            .Status.ShouldBe(503);
         Page("n3", "clusterz").Text.ShouldContain("\nn3 leads nothing, because an operator drains it\n");
         Page("n1", "readyz").Status.ShouldBe(200);
         Kvctl.Run(cluster.Endpoints, "node", "drain", "n3", "--undo").ExitCode.ShouldBe(0);

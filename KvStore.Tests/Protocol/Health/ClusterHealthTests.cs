@@ -42,6 +42,15 @@ public sealed class ClusterHealthTests
     }
 
     [Test]
+    public void A_drained_node_leads_nothing_only_when_it_has_handed_over()
+    {
+        static PeerView Drained(PeerView view) => view with { Condition = NodeCondition.Drained };
+        HealthSamples.Third(Drained).Members[2].Findings[0].What.ShouldBe("still leads 5 partitions, although an operator drains it");
+        HealthSamples.Third(Drained, status => status with { Leaders = [.. status.Leaders.Select(leader => leader == 3 ? (ushort)1 : leader)] })
+            .Members[2].Findings[0].What.ShouldBe("leads nothing, because an operator drains it");
+    }
+
+    [Test]
     public void A_new_address_that_the_others_do_not_take_is_a_reason_to_keep_the_old_one()
     {
         var cluster = HealthSamples.Third(view => view, status => status with { AddressObstacle = "n1 does not reach it at 10.0.0.9:7400" });

@@ -75,7 +75,7 @@ public sealed class StopSafetyTests
     {
         var cluster = HealthSamples.Third(view => view with { Condition = NodeCondition.Leaving });
         StopSafety.Of(cluster, [1]).WithoutMajority.ShouldBe(16);
-        StopSafety.Of(cluster, [1]).Reasons.ShouldBe(["n3 leads nothing, because it is about to stop"]);
+        StopSafety.Of(cluster, [1]).Reasons.ShouldBe(["n3 still leads 5 partitions, although it is about to stop"]);
         StopSafety.Of(cluster, [3]).IsSafe.ShouldBeTrue();
     }
 
