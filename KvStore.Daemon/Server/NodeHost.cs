@@ -222,8 +222,9 @@ internal sealed class NodeHost : IDisposable
     {
         try
         {
-            if (ChangeRequest.Decode(body) is ChangeRequest.Admit { Token: var token }) _log.LogWarning("{Remote} asks to create or change the token {Token}", remote, token.Name);
-            else if (ChangeRequest.Decode(body) is ChangeRequest.Revoke { Token: var name }) _log.LogWarning("{Remote} asks to revoke the token {Token}", remote, name);
+            // These are no warnings, because equal warnings stand in the log only once a minute.
+            if (ChangeRequest.Decode(body) is ChangeRequest.Admit { Token: var token }) _log.LogInformation("{Remote} asks to create or change the token {Token}", remote, token.Name);
+            else if (ChangeRequest.Decode(body) is ChangeRequest.Revoke { Token: var name }) _log.LogInformation("{Remote} asks to revoke the token {Token}", remote, name);
         }
         catch (WireException)
         {

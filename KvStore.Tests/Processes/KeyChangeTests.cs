@@ -1,4 +1,6 @@
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Links;
+using KvStore.Protocol.Messages;
 using NUnit.Framework;
 using Shouldly;
 
@@ -51,6 +53,11 @@ internal sealed class KeyChangeTests
         await load.StopAsync();
         load.Failures.ShouldBeEmpty();
 
+        var (old, now) = (ConnectionString.Parse(line), ConnectionString.Parse(renewed));
+        var mixed = now.Credentials with { Cluster = old.Credentials.Cluster };
+        using var underOldKey = (await Dialler.DialAsync(cluster.Nodes[0].Endpoint, new Hello(), TimeSpan.FromSeconds(10), CancellationToken.None, credentials: mixed)).Connection;
+        var ended = underOldKey.Input.CopyToAsync(Stream.Null);
+
         cluster.Nodes[2].Stop();
         cluster.Operate("cluster", "rotate-key", "--finish", "--force").Error.ShouldContain("n3 would be locked out");
         cluster.Nodes[2].Start();
@@ -58,7 +65,7 @@ internal sealed class KeyChangeTests
         Kvctl.Run(line, "get", "shop/1").ExitCode.ShouldBe(Unreachable);
         Kvctl.Run(renewed, "get", "shop/1").Out.ShouldBe("book\n");
         Kvctl.Run(later, "get", "shop/1").Out.ShouldBe("book\n", "its line was made with the new key");
-        var (old, now) = (ConnectionString.Parse(line), ConnectionString.Parse(renewed));
+        await ended.WaitAsync(TimeSpan.FromSeconds(10));
         Kvctl.Run((old with { Credentials = old.Credentials with { Cluster = now.Credentials.Cluster } }).Reveal(), "get", "shop/1").ExitCode.ShouldBe(Unauthorized, "the new key is public");
         cluster.Nodes[1].Stop();
         cluster.Nodes[1].Start();

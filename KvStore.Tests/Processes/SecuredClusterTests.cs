@@ -81,6 +81,19 @@ public sealed class SecuredClusterTests
         Kvctl.Run(_cluster.Nodes[0].LocalSocket, "token", "list", "--json").Out.ShouldNotContain(secret);
     }
 
+    [Test]
+    public void Each_change_of_a_token_is_in_the_log()
+    {
+        Create("twice");
+        _cluster.Operate("token", "revoke", "twice").ExitCode.ShouldBe(0);
+        Create("twice");
+        KvdCluster.Within(10, () => _cluster.Nodes[0].Log, log => log.AsSpan().Count("asks to create or change the token twice") == 2);
+    }
+
+    [Test]
+    public void A_monitor_has_no_prefixes() =>
+        _cluster.Operate("token", "create", "watcher", "--role", "monitor", "--prefix", "a").Error.ShouldContain("--prefix needs the role read or write");
+
     /// <summary>Its disk is not mounted, for example.</summary>
     [Test]
     public void A_member_without_its_data_is_a_stranger()

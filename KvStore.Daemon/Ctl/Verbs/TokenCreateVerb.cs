@@ -28,6 +28,7 @@ internal sealed class TokenCreateVerb : OrderVerb
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
+        if (parse.GetValue(_role) == AccessRole.Monitor && parse.GetValue(_prefixes) is [_, ..]) throw new UsageException("--prefix needs the role read or write, because a monitor reads no keys");
         await using var client = await context.ConnectAsync();
         var known = await client.TokensAsync(cancellation: context.Interrupted);
         var name = parse.GetRequiredValue(_name);
