@@ -36,6 +36,8 @@ internal sealed class Gate : IDisposable
 
     private const int SilentMs = 1_000;
 
+    private const int MostGreeters = 8;
+
     /// <summary>So many go at a time, because it takes a while to find them.</summary>
     private const int GoingTogether = 64;
 
@@ -59,9 +61,10 @@ internal sealed class Gate : IDisposable
     private readonly FairShares _places;
     private readonly ClientMemory _memory = new();
     private readonly LargeFrames _large;
+    private readonly Greeters _greeters;
 
     /// <param name="localSocket">Its path.</param>
-    /// <param name="scheduler">Makes the thread for large requests.</param>
+    /// <param name="scheduler">Makes the threads for large requests and for greetings.</param>
     /// <param name="loops">Serve the connections.</param>
     public Gate(IPEndPoint address, string localSocket, NodeHost host, IClock clock, IScheduler scheduler, EventLoops loops, ILogger log, int maxConnections)
     {
@@ -83,6 +86,7 @@ internal sealed class Gate : IDisposable
         }
 
         _large = new LargeFrames(scheduler.CreateLane("large-requests"));
+        _greeters = new Greeters(scheduler, Math.Clamp(Environment.ProcessorCount / 2, 1, MostGreeters));
         _sweep = new Timer(_ => Sweep(), null, SweepEvery, SweepEvery);
         foreach (var each in _listeners) _ = AcceptLoop.RunAsync(each, OnAccepted, log, _stop.Token);
     }
@@ -115,6 +119,7 @@ internal sealed class Gate : IDisposable
         List<FrameConnection> open;
         lock (_gate) open = [.. _greeting, .. _clients.Select(c => c.Connection)];
         foreach (var connection in open) connection.Dispose();
+        _greeters.Dispose();
         _large.Dispose();
         _stop.Dispose();
     }
@@ -174,6 +179,7 @@ internal sealed class Gate : IDisposable
             _greeting.ExceptWith(silent);
         }
 
+        _log.LogWarning("{Remote} has {Count} connections that have not said who they are, so some of its connections are closed", FrameConnection.PlainAddressOf(remote).Address, MostGreetingOfHost);
         foreach (var each in silent) each.Dispose();
         return silent.Count > 0;
     }
@@ -223,7 +229,8 @@ internal sealed class Gate : IDisposable
     private async Task SecureAsync(FrameConnection connection)
     {
         using var patience = new CancellationTokenSource(Limits.HandshakeTimeoutMs);
-        var secured = await connection.SecureAsync(_host.Keys, patience.Token);
+        var isMember = _host.Membership.Cluster?.Topology.Members.Any(member => IPEndPoint.TryParse(member.Address, out var at) && at.Address.Equals(connection.Remote!.Address));
+        var secured = await connection.SecureAsync(_host.Keys, () => _greeters.TurnAsync(connection, isMember == true), patience.Token);
         lock (_gate)
         {
             _greeting.Remove(connection);
@@ -237,7 +244,7 @@ internal sealed class Gate : IDisposable
     private void NoteCopy(Hello hello, string remote)
     {
         if (_host.Membership.Identity is var identity && hello.Incarnation == identity.Incarnation && hello.BootId != identity.Boot)
-            _log.LogWarning("a process at {Remote} says that it is this node: if it runs on a copy of this node's data directory, it stops now", remote);
+            _log.LogWarning("a process at {Remote} says, without proof, that it is this node: if it runs on a copy of this node's data directory, it stops now", remote);
     }
 
     /// <summary>Which node this is, and nothing else.</summary>

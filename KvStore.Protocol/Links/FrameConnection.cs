@@ -136,8 +136,8 @@ public sealed class FrameConnection : IDisposable
     /// <summary>Puts TLS on top of this connection, for a caller that has begun to speak it. Only within <see cref="ReceiveAsync"/>, which has to last as long.</summary>
     /// <exception cref="IOException">The connection has ended.</exception>
     /// <exception cref="System.Security.Authentication.AuthenticationException">That was no TLS.</exception>
-    public async Task<FrameConnection> SecureAsync(IReadOnlyList<TlsKey> keys, CancellationToken cancellation) =>
-        new(await TlsLink.AnswerAsync(_link, keys, cancellation).ConfigureAwait(false), Remote!) { MostPendingBytes = MostPendingBytes };
+    public async Task<FrameConnection> SecureAsync(IReadOnlyList<TlsKey> keys, Func<Task> takeTurn, CancellationToken cancellation) =>
+        new(await TlsLink.AnswerAsync(_link, keys, cancellation, takeTurn).ConfigureAwait(false), Remote!) { MostPendingBytes = MostPendingBytes };
 
     /// <summary>Runs the loop that reads <see cref="Input"/>; not at all once the connection is closed. One at a time.</summary>
     public async Task ReceiveAsync(Func<Task> loop)

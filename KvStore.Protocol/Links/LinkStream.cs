@@ -5,22 +5,15 @@ namespace KvStore.Protocol.Links;
 
 /// <summary>A link as the stream that <see cref="System.Net.Security.SslStream"/> needs: one reader and one writer at a time, and no blocking calls.</summary>
 /// <param name="link">Below.</param>
-/// <param name="greetings">Limits how many greetings are computed at a time. Null: nothing does.</param>
-internal sealed class LinkStream(ILink link, SemaphoreSlim? greetings = null) : Stream
+/// <param name="takeTurn">
+/// A greeting takes a millisecond to compute, and the thread that serves the link has others to serve. So each part of a greeting that has come waits
+/// for this, which ends on another thread.
+/// </param>
+internal sealed class LinkStream(ILink link, Func<Task> takeTurn) : Stream
 {
-    /// <summary>
-    /// A greeting takes a millisecond to compute. The thread that serves the link has others to serve, so the pool does that, between two calls of this
-    /// stream. Whoever waits for the other side keeps nobody from it.
-    /// </summary>
     private bool _isGreeting = true;
 
-    private bool _hasTurn;
-
-    public void EndGreeting()
-    {
-        _isGreeting = false;
-        EndTurn();
-    }
+    public void EndGreeting() => _isGreeting = false;
 
     public override bool CanRead => true;
 
@@ -42,19 +35,17 @@ internal sealed class LinkStream(ILink link, SemaphoreSlim? greetings = null) : 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {
-        EndTurn();
         var read = await link.Input.ReadAsync(cancellationToken).ConfigureAwait(false);
         var bytes = (int)Math.Min(buffer.Length, read.Buffer.Length);
         read.Buffer.Slice(0, bytes).CopyTo(buffer.Span);
         link.Input.AdvanceTo(read.Buffer.GetPosition(bytes));
-        if (_isGreeting && bytes > 0) await TakeTurnAsync(cancellationToken).ConfigureAwait(false);
+        if (_isGreeting && bytes > 0) await takeTurn().ConfigureAwait(false);
         return bytes;
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
     public override async ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
     {
-        EndTurn();
         if (!await link.SendAsync(buffer).ConfigureAwait(false)) throw new IOException("the other side takes nothing any more");
     }
 
@@ -72,19 +63,4 @@ internal sealed class LinkStream(ILink link, SemaphoreSlim? greetings = null) : 
     public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
 
     public override void SetLength(long value) => throw new NotSupportedException();
-
-    private async Task TakeTurnAsync(CancellationToken cancellation)
-    {
-        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-        if (greetings is null) return;
-        await greetings.WaitAsync(cancellation).ConfigureAwait(false);
-        _hasTurn = true;
-    }
-
-    private void EndTurn()
-    {
-        if (!_hasTurn) return;
-        _hasTurn = false;
-        greetings!.Release();
-    }
 }

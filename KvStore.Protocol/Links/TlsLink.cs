@@ -13,9 +13,6 @@ public sealed class TlsLink : ILink
 
     private const int LeastBuffer = 4 << 10;
 
-    /// <summary>Whoever calls costs this side a millisecond. So many callers at a time leave half of the processors to the others.</summary>
-    private static readonly SemaphoreSlim s_answers = new(Math.Max(1, Environment.ProcessorCount / 2));
-
     /// <summary>So much is decrypted before the reader looks at it. A frame may be larger, because bytes that the reader has examined do not count.</summary>
     private const int PauseBytes = 32 << 10;
 
@@ -43,9 +40,10 @@ public sealed class TlsLink : ILink
     /// <param name="below">Taken over, unless this fails.</param>
     /// <param name="keys">The caller says which one it expects. If that is none of them, the last one answers.</param>
     /// <param name="cancellation">Ends the waiting.</param>
+    /// <param name="takeTurn">Ends on the thread that computes the next part of the greeting. Null: any of the pool.</param>
     /// <exception cref="IOException">The connection has ended.</exception>
     /// <exception cref="AuthenticationException">The other side does not speak TLS, or has not the right key.</exception>
-    public static Task<TlsLink> AnswerAsync(ILink below, IReadOnlyList<TlsKey> keys, CancellationToken cancellation)
+    public static Task<TlsLink> AnswerAsync(ILink below, IReadOnlyList<TlsKey> keys, CancellationToken cancellation, Func<Task>? takeTurn = null)
     {
         var shown = keys[^1];
         return GreetAsync(
@@ -57,7 +55,7 @@ public sealed class TlsLink : ILink
                     return ValueTask.FromResult(shown.ForAnswers());
                 }, state: null, cancellation),
             _ => shown.Pin,
-            s_answers);
+            takeTurn);
     }
 
     /// <summary>Greets the other side.</summary>
@@ -93,9 +91,9 @@ public sealed class TlsLink : ILink
     /// <summary>The receiving half ends by itself, because the link below does.</summary>
     public void Dispose() => _below.Dispose();
 
-    private static async Task<TlsLink> GreetAsync(ILink below, Func<SslStream, Task> greet, Func<SslStream, KeyPin> keyOf, SemaphoreSlim? turns = null)
+    private static async Task<TlsLink> GreetAsync(ILink below, Func<SslStream, Task> greet, Func<SslStream, KeyPin> keyOf, Func<Task>? takeTurn = null)
     {
-        var stream = new LinkStream(below, turns);
+        var stream = new LinkStream(below, takeTurn ?? SwitchToPoolAsync);
         var tls = new SslStream(stream, leaveInnerStreamOpen: true);
         try
         {
@@ -114,6 +112,8 @@ public sealed class TlsLink : ILink
         _ = link.ReceiveAsync();
         return link;
     }
+
+    private static async Task SwitchToPoolAsync() => await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
 
     private async Task ReceiveAsync()
     {

@@ -1,10 +1,10 @@
 namespace KvStore.Core.Node.Shared;
 
 /// <summary>
-/// Reads that wait, as a tree: hosts take turns, and the connections of one host share its turns. So a client that asks for much delays
+/// Work that waits, mostly reads, as a tree: hosts take turns, and the connections of one host share its turns. So a client that asks for much delays
 /// itself, and others only by one read. One thread at a time.
 /// </summary>
-internal sealed class FairQueue
+public sealed class FairQueue
 {
     private readonly Queue<(Action Run, long DeadlineNs)> _own = new();
     private readonly Dictionary<ulong, FairQueue> _parts = [];
