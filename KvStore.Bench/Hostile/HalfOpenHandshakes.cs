@@ -2,13 +2,15 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using KvStore.Bench.Peers.Kvd;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Bench.Hostile;
 
-/// <summary>Begins to speak TLS on many connections, and falls silent. The node has computed its answer by then. Where it hangs up, another one follows.</summary>
+/// <summary>Begins to speak TLS on many connections, and falls silent. The node has computed its answer by then. When it must have hung up, another one follows.</summary>
+/// <remarks>They do not come back sooner, because this process shares the processors with the nodes, and its own work would be what is measured.</remarks>
 internal sealed class HalfOpenHandshakes(int connections) : IHostileClient
 {
-    private static readonly TimeSpan PauseAfterRefusal = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan Silence = TimeSpan.FromMilliseconds(Limits.HandshakeTimeoutMs);
 
     public string Name => "half-open-tls";
 
@@ -16,7 +18,7 @@ internal sealed class HalfOpenHandshakes(int connections) : IHostileClient
     {
         IPEndPoint node = IPEndPoint.Parse(cluster.Endpoints[0]);
         byte[] greeting = await GreetingAsync(node);
-        await Task.WhenAll(Enumerable.Range(0, connections).Select(_ => Task.Run(() => GreetForeverAsync(node, greeting, stop), CancellationToken.None)));
+        await Task.WhenAll(Enumerable.Range(0, connections).Select(i => GreetForeverAsync(node, greeting, Silence * i / connections, stop)));
     }
 
     /// <summary>The first bytes of a real one. They can be sent again.</summary>
@@ -35,9 +37,9 @@ internal sealed class HalfOpenHandshakes(int connections) : IHostileClient
         return written.ToArray();
     }
 
-    private static async Task GreetForeverAsync(IPEndPoint node, byte[] greeting, CancellationToken stop)
+    private static async Task GreetForeverAsync(IPEndPoint node, byte[] greeting, TimeSpan firstPause, CancellationToken stop)
     {
-        var answer = new byte[4 << 10];
+        await Task.Delay(firstPause, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         while (!stop.IsCancellationRequested)
         {
             using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
@@ -45,15 +47,12 @@ internal sealed class HalfOpenHandshakes(int connections) : IHostileClient
             {
                 await socket.ConnectAsync(node, stop);
                 await socket.SendAsync(greeting, stop);
-                while (await socket.ReceiveAsync(answer, stop) > 0)
-                {
-                }
             }
             catch (Exception error) when (error is SocketException or OperationCanceledException)
             {
                 // Thrown out, or told to stop.
             }
-            await Task.Delay(PauseAfterRefusal, CancellationToken.None);
+            await Task.Delay(Silence, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

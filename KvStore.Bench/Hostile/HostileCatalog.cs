@@ -8,7 +8,7 @@ internal static class HostileCatalog
         new FrameSender("17mb-frames", connections: 2, Frames.GetWithRubbish(compressed: false)),
         new FrameSender("lz4-bombs", connections: 8, Frames.GetWithRubbish(compressed: true)),
         new LargeValues("scans-of-nothing", clients: 4, LargeValues.ScanNothingAsync, holdsDisk: false),
-        new HalfOpenHandshakes(connections: 1_000),
+        new HalfOpenHandshakes(connections: 10_000),
         new LargeValues("16mb-puts", clients: 1, LargeValues.PutAsync, holdsDisk: true),
     ];
 
