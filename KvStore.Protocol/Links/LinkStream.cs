@@ -39,7 +39,7 @@ internal sealed class LinkStream(ILink link, Func<Task> takeTurn) : Stream
         var bytes = (int)Math.Min(buffer.Length, read.Buffer.Length);
         read.Buffer.Slice(0, bytes).CopyTo(buffer.Span);
         link.Input.AdvanceTo(read.Buffer.GetPosition(bytes));
-        if (_isGreeting && bytes > 0) await takeTurn().ConfigureAwait(false);
+        if (_isGreeting && bytes > 0) await takeTurn().WaitAsync(cancellationToken).ConfigureAwait(false);
         return bytes;
     }
 

@@ -108,6 +108,9 @@ public sealed class TlsLink : ILink
         }
 
         stream.EndGreeting();
+
+        // Others wait for the thread that has computed the greeting, and a caller that sends without a pause would keep it.
+        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         var link = new TlsLink(below, tls, keyOf(tls));
         _ = link.ReceiveAsync();
         return link;

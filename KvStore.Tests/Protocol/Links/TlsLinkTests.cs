@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Net;
 using System.Net.Sockets;
 using System.Security.Authentication;
+using System.Threading.Channels;
 using KvStore.Core.Io;
 using KvStore.Protocol.Links;
 using NUnit.Framework;
@@ -50,6 +51,41 @@ public sealed class TlsLinkTests(bool isOnLoop)
         var (caller, called) = await GreetAsync();
         await Task.WhenAll(ExchangeAsync(caller, called, 1), ExchangeAsync(called, caller, 2)).WaitAsync(Patience);
         caller.BytesSent.ShouldBe(called.BytesSent);
+    }
+
+    /// <summary>Otherwise a caller that sends without a pause would keep that thread, and nobody else would be greeted.</summary>
+    [Test]
+    public async Task What_follows_a_greeting_does_not_run_on_the_thread_that_computed_it()
+    {
+        var turns = Channel.CreateUnbounded<TaskCompletionSource>();
+        var answering = TlsLink.AnswerAsync(_called, [_key], Never, () =>
+        {
+            var turn = new TaskCompletionSource();
+            turns.Writer.TryWrite(turn);
+            return turn.Task;
+        });
+        var isOnPool = answering.ContinueWith(_ => Thread.CurrentThread.IsThreadPoolThread, Never, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        _ = isOnPool.ContinueWith(_ => turns.Writer.Complete(), TaskScheduler.Default);
+        var calling = TlsLink.CallAsync(_caller, new Credentials(_key.Pin, default), Never);
+        await foreach (var turn in turns.Reader.ReadAllAsync()) new Thread(turn.SetResult).Start();
+        await Task.WhenAll(answering, calling).WaitAsync(Patience);
+        (await isOnPool).ShouldBeTrue();
+    }
+
+    [Test]
+    public async Task A_greeting_that_gets_no_turn_can_be_given_up()
+    {
+        using var patience = new CancellationTokenSource();
+        var asked = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var answering = TlsLink.AnswerAsync(_called, [_key], patience.Token, () =>
+        {
+            asked.SetResult();
+            return new TaskCompletionSource().Task;
+        });
+        _ = TlsLink.CallAsync(_caller, new Credentials(_key.Pin, default), Never);
+        await asked.Task.WaitAsync(Patience);
+        await patience.CancelAsync();
+        await Should.ThrowAsync<OperationCanceledException>(answering.WaitAsync(Patience));
     }
 
     [Test]
