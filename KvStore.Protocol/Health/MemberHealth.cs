@@ -60,6 +60,9 @@ public sealed class MemberHealth
     /// <summary>The place of a member that was lost. A new node has to take it.</summary>
     public bool IsVacant => Member.State == MemberState.Vacant && State is HealthState.CutOff or HealthState.Down;
 
+    /// <inheritdoc cref="NodeState.Forked"/>
+    public bool IsForked => Status?.State == NodeState.Forked;
+
     /// <summary>Whether its replicas do not count, so that each of their partitions has one copy less.</summary>
     public bool IsMissing => State >= HealthState.Forgetful;
 

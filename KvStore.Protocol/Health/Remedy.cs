@@ -15,6 +15,9 @@ public static class Remedy
     /// <summary>For a node whose log contradicts that of another one.</summary>
     internal const string Forked = "A member ran on an old copy of its data, so each side may have acknowledged writes that the other one lacks. Before you delete any data, read 'Two histories' in docs/operations.md.";
 
+    /// <summary>A rescue keeps one copy of each partition, so it mixes two histories, and drops the rest of both.</summary>
+    public const string SaveBothHistories = "The nodes have two histories, and 'kvctl cluster recover' drops acknowledged writes of both. Save them first, as 'Two histories' in docs/operations.md says.";
+
     /// <summary>For a member that is gone while the others do without it.</summary>
     public static string Replace(string name) => $"type 'sudo kvctl cluster replace {name}' on another node, and then 'sudo kvctl cluster join' on the host that takes its place";
 
@@ -38,6 +41,8 @@ public static class Remedy
         var down = members.Where(member => member.State == HealthState.Down && !member.IsVacant).Select(member => member.Member.Name).ToList();
         var gone = members.Where(member => member.State is HealthState.Down or HealthState.Stranger && !member.IsVacant).Select(member => member.Member.Name).ToList();
         var plan = $"'sudo kvctl cluster recover{string.Concat(gone.Select(name => $" --lost {name}"))} --plan'";
+
+        if (members.Any(member => member.IsForked)) return $"{SaveBothHistories} Then {plan} shows how the cluster can go on.";
 
         // Who sees no majority may be the one that is cut off. The command then costs all that the others acknowledge.
         if (down.Count > 0)

@@ -1,3 +1,4 @@
+using System.Text;
 using NUnit.Framework;
 using Shouldly;
 
@@ -112,11 +113,31 @@ internal sealed class LostDataTests
         var witness = cluster["n1"];
         Fork(cluster, firstWrites: 100, secondWrites: 10);
         witness.Start(cluster.Options);
-        AwaitStatus(witness, "have committed different writes", "'sudo kvctl cluster recover --plan'");
+        AwaitStatus(witness, "have committed different writes", "Save them first", "'sudo kvctl cluster recover --plan'");
+        Told(Kvctl.Run(witness.LocalSocket, "cluster", "recover", "--plan")).ShouldContain("drops acknowledged writes of both");
+
+        // As docs/operations.md says.
+        foreach (var node in cluster.Nodes) node.Stop();
+        string[] saved = [ExportAlone(witness), ExportAlone(cluster["n2"])];
+        saved[0].AsSpan().Count("first history").ShouldBe(100);
+        saved[1].AsSpan().Count("second history").ShouldBe(10);
+        foreach (var node in cluster.Nodes) node.Start(cluster.Options);
+        AwaitStatus(witness, "'sudo kvctl cluster recover --plan'");
         KvdCluster.Within(30, () => Kvctl.Run(witness.LocalSocket, "cluster", "recover", "--yes"), recovered => recovered.ExitCode == 0);
         cluster.WaitUntilWritable();
         KvdCluster.Within(60, () => Kvctl.Run(witness.LocalSocket, "repair"), repair => repair.ExitCode == 0).Out.ShouldContain("equal");
         cluster.Nodes.ShouldAllBe(node => !node.Log.Contains("bug in kvd", StringComparison.Ordinal));
+        foreach (var records in saved) Kvctl.RunWithInput(witness.LocalSocket, Encoding.UTF8.GetBytes(records), "import", "--if-absent", "-").ExitCode.ShouldBe(0);
+        Kvctl.Run(witness.LocalSocket, "export", "k").Out.AsSpan().Count(" history").ShouldBe(100);
+
+        string ExportAlone(KvdProcess node)
+        {
+            node.Start(cluster.Options);
+            var export = KvdCluster.Within(30, () => Kvctl.Run(node.LocalSocket, "export", "--local"), result => result.ExitCode == 0);
+            node.Stop();
+            export.Error.ShouldContain("may be old");
+            return export.Out;
+        }
     }
 
     /// <summary>n3 has written so much since, and was restarted, that n1 does not refuse it. So the others could do without n1, but they lack its writes.</summary>

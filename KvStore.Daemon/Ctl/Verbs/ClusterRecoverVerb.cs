@@ -3,6 +3,8 @@ using System.Net.NetworkInformation;
 using System.Text;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Operations;
+using KvStore.Daemon.Ctl.Output;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
@@ -31,7 +33,12 @@ internal sealed class ClusterRecoverVerb : Verb
     {
         var request = new RecoverRequest { IsPlan = parse.GetValue(_plan), Lost = parse.GetValue(_lost) ?? [] };
         if (parse.GetValue(_yes)) RequireNetwork(request.Lost);
-        else if (!request.IsPlan) await AskAsync(context, request.Lost);
+        else
+        {
+            if (await HasTwoHistoriesAsync(context)) context.Say(HumanText.Wrap(Remedy.SaveBothHistories));
+            if (!request.IsPlan) await AskAsync(context, request.Lost);
+        }
+
         try
         {
             await using var client = await context.ConnectAsync();
@@ -42,6 +49,20 @@ internal sealed class ClusterRecoverVerb : Verb
         catch (KvException e)
         {
             return context.Fail(CtlError.OfOrder(e, request.IsPlan));
+        }
+    }
+
+    private static async Task<bool> HasTwoHistoriesAsync(CtlContext context)
+    {
+        try
+        {
+            await using var client = await context.ConnectAsync();
+            return (await ClusterSurvey.AskAsync(client, context)).Members.Any(member => member.IsForked);
+        }
+        catch (KvException e) when (e.Code != KvError.Cancelled)
+        {
+            // The rescue itself will say what is wrong.
+            return false;
         }
     }
 

@@ -16,32 +16,39 @@ internal sealed class ExportVerb : Verb
 
     private readonly Argument<string?> _prefix = Words.OptionalOperand("PREFIX", "only keys with this prefix");
     private readonly Option<bool> _keyBase64 = Words.Flag("--key-base64", "PREFIX is in base64");
+    private readonly Option<bool> _local = Words.Flag("--local", "needs no majority: where there is no primary, any replica answers, and may be old");
 
     public ExportVerb() : base("export", "print records as JSON lines", "kvctl export user/")
     {
         Arguments.Add(_prefix);
         Options.Add(_keyBase64);
+        Options.Add(_local);
     }
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var prefix = parse.GetValue(_prefix) is { } word ? ValueSource.Text(word, parse.GetValue(_keyBase64)) : [];
-        var request = new ScanRequest { Consistency = ReadConsistency.Quorum, Prefix = prefix, LimitRecords = Limits.ScanRecords, LimitBytes = PageBytes };
+        var consistency = parse.GetValue(_local) ? ReadConsistency.Local : ReadConsistency.Quorum;
+        var request = new ScanRequest { Consistency = consistency, Prefix = prefix, LimitRecords = Limits.ScanRecords, LimitBytes = PageBytes };
         await using var client = await context.ConnectToAllAsync();
-        await ClusterSurvey.AwaitMergesAsync(client, context);
-        await PrintAsync(client, request, context);
+        if (consistency == ReadConsistency.Quorum) await ClusterSurvey.AwaitMergesAsync(client, context);
+        var achieved = await PrintAsync(client, request, context);
+        if (ReadModeOptions.Warning(consistency, achieved, stalenessMs: null) is { } warning) context.Say($"kvctl: {warning}");
         return ExitCode.Done;
     }
 
     /// <summary>The next page is on its way while one is printed.</summary>
-    private static async Task PrintAsync(KvClient client, ScanRequest request, CtlContext context)
+    /// <returns>The least that a page has achieved.</returns>
+    private static async Task<ReadConsistency> PrintAsync(KvClient client, ScanRequest request, CtlContext context)
     {
+        var achieved = request.Consistency;
         var bytes = 0L;
         // On a terminal the records themselves are there to be seen.
         using var progress = context.Streams.OutIsTerminal || context.Settings.Json ? null : new Progress(context, "exporting", () => (Interlocked.Read(ref bytes), null));
         for (var pending = ReadAsync(request); ;)
         {
             var page = await pending;
+            if (page.Achieved == ReadConsistency.Nearest) achieved = page.Achieved;
             request = request with { Cursor = page.Cursor };
             if (page.More) pending = ReadAsync(request);
             foreach (var record in page.Records)
@@ -50,7 +57,7 @@ internal sealed class ExportVerb : Verb
                 Interlocked.Add(ref bytes, record.Key.Length + record.Value.Length);
             }
 
-            if (!page.More) return;
+            if (!page.More) return achieved;
         }
 
         Task<ScanPage> ReadAsync(ScanRequest page) => context.Patience.RunAsync(async _ => await client.ScanPageAsync(page, cancellation: context.Interrupted), context.Interrupted);

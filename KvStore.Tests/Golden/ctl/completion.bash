@@ -68,7 +68,7 @@ _kvctl() {
         'scan') asks=keys words='--start --end --limit --keys-only --quorum --local --nearest --cursor --key-base64 --help --endpoints --json --timeout --consistency --no-color' ;;
         'batch') words='--strong --fast --request-id --per-partition --help --endpoints --json --timeout --consistency --no-color' ;;
         'outcome') words='--key --key-base64 --help --endpoints --json --timeout --consistency --no-color' ;;
-        'export') asks=keys words='--key-base64 --help --endpoints --json --timeout --consistency --no-color' ;;
+        'export') asks=keys words='--key-base64 --local --help --endpoints --json --timeout --consistency --no-color' ;;
         'import') words='--strong --fast --if-absent --offset --help --endpoints --json --timeout --consistency --no-color' ;;
         'conflicts') words='list show restore --help --endpoints --json --timeout --consistency --no-color' ;;
         'conflicts list') words='--key --key-base64 --help --endpoints --json --timeout --consistency --no-color' ;;

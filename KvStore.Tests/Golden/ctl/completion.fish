@@ -85,6 +85,7 @@ complete -c kvctl -n '__fish_seen_subcommand_from outcome' -l key -x -a '(__kvct
 complete -c kvctl -n '__fish_seen_subcommand_from outcome' -l key-base64 -d 'KEY is in base64'
 complete -c kvctl -n '__fish_seen_subcommand_from export' -a '(__kvctl_ask keys)'
 complete -c kvctl -n '__fish_seen_subcommand_from export' -l key-base64 -d 'PREFIX is in base64'
+complete -c kvctl -n '__fish_seen_subcommand_from export' -l local -d 'needs no majority: where there is no primary, any replica answers, and may be old'
 complete -c kvctl -n '__fish_seen_subcommand_from import' -l strong -d 'answer when two of three replicas have it on disk; linearizable (the default)'
 complete -c kvctl -n '__fish_seen_subcommand_from import' -l fast -d 'answer when the primary has it on disk'
 complete -c kvctl -n '__fish_seen_subcommand_from import' -l if-absent -d 'only keys that have no record; implies --strong'

@@ -174,6 +174,7 @@ _kvctl() {
             ) ;;
         'export') asks=keys offers=(
             '--key-base64:PREFIX is in base64'
+            '--local:needs no majority\: where there is no primary, any replica answers, and may be old'
             '--help:show help'
             '--endpoints:nodes to ask, any will do; or the path of a local socket (or KVCTL_ENDPOINTS, which also takes a kvd\:// line; default\: the node on this host)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
