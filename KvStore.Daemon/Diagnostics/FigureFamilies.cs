@@ -39,6 +39,7 @@ internal sealed class FigureFamilies(IMetricFactory factory)
     private readonly Gauge _floorAge = factory.CreateGauge("kvd_floor_age_seconds", "For how long deleted records of a partition led by this node have had to stay on the disks: the longest of these times. See kvctl gc why.");
     private readonly Gauge _connections = factory.CreateGauge("kvd_connections", "Client connections that are open, and those of either kind that have not said yet who they are.");
     private readonly Counter _frames = factory.CreateCounter("kvd_frames_total", "Frames received and sent.", ["direction"]);
+    private readonly Counter _accessRefusals = factory.CreateCounter("kvd_access_refusals_total", "Connections and requests refused because of their token or key.");
     private readonly Counter _overloadRejections = factory.CreateCounter("kvd_overload_rejections_total", "Requests refused because a queue or a quota was full.");
     private readonly Counter _raftMessagesDropped = factory.CreateCounter("kvd_raft_messages_dropped_total", "Messages between replicas that were dropped because too many waited; they are sent again.");
     private readonly Counter _writeStalls = factory.CreateCounter("kvd_write_stall_seconds_total", "For how long writes were held up because flush or compaction was behind, over all writes.");
@@ -83,6 +84,7 @@ internal sealed class FigureFamilies(IMetricFactory factory)
         _connections.Set(figures.Connections);
         _frames.WithLabels("in").IncTo(figures.FramesReceived);
         _frames.WithLabels("out").IncTo(figures.FramesSent);
+        _accessRefusals.IncTo(figures.AccessRefusals);
         _overloadRejections.IncTo(totals.OverloadRejections);
         _raftMessagesDropped.IncTo(totals.RaftMessagesDropped);
         _writeStalls.IncTo(totals.WriteStallNs / 1e9);

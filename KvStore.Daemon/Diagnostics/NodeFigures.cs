@@ -60,6 +60,8 @@ public sealed record NodeFigures
 
     public long Connections { get; init; }
 
+    public long AccessRefusals { get; init; }
+
     public long FramesReceived { get; init; }
 
     public long FramesSent { get; init; }

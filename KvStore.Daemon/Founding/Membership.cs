@@ -221,6 +221,7 @@ internal sealed class Membership : IDisposable
 
             var cluster = _cluster! with { Topology = newer };
             cluster.Write(_files, _config.DataDirectory);
+            foreach (var change in TokenChanges.Between(_cluster!.Topology.Tokens ?? [], newer.Tokens ?? [])) _log.LogInformation(CountedLog.AnyMessage, change);
             _cluster = cluster;
             if (Node is not { } node)
             {

@@ -64,15 +64,15 @@ internal sealed class Access(AccessToken? token)
         };
     }
 
-    private string Allowed
+    /// <summary>What a token allows, as a clause that follows "to".</summary>
+    public static string Rights(AccessToken token)
     {
-        get
-        {
-            var what = token!.Role switch { AccessRole.Monitor => "see how the cluster is", AccessRole.Read => "read", _ => "read and write" };
-            var where = token.Role == AccessRole.Monitor || token.Prefixes.Count == 0 ? "" : $" keys that begin with {string.Join(" or ", token.Prefixes.Select(prefix => Encoding.UTF8.GetString(prefix.Span)))}";
-            return $"the token {token.Name} allows to {what}{where}, and nothing else";
-        }
+        var what = token.Role switch { AccessRole.Monitor => "see how the cluster is", AccessRole.Read => "read", _ => "read and write" };
+        return token.Role == AccessRole.Monitor || token.Prefixes.Count == 0 ? what
+            : $"{what} keys that begin with {string.Join(" or ", token.Prefixes.Select(prefix => Encoding.UTF8.GetString(prefix.Span)))}";
     }
+
+    private string Allowed => $"the token {token!.Name} allows to {Rights(token)}, and nothing else";
 
     private string? Refuse(in GetRequestView request)
     {

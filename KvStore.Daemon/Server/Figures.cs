@@ -13,7 +13,7 @@ internal static class Figures
     {
         var totals = host.Membership.FormerTotals;
         var figures = host.Node is { } node ? Of(node, clock) with { Totals = totals + TotalsOf(node) } : NodeFigures.None with { Totals = totals };
-        return figures with { Connections = host.Connections, FramesReceived = host.FramesReceived, FramesSent = host.FramesSent };
+        return figures with { Connections = host.Connections, FramesReceived = host.FramesReceived, FramesSent = host.FramesSent, AccessRefusals = host.AccessRefusals };
     }
 
     public static NodeTotals TotalsOf(KvNode node)

@@ -47,6 +47,7 @@ internal sealed class NodeHost : IDisposable
     private readonly Lock _opening = new();
     private Gate? _gate;
     private HttpEndpoint? _http;
+    private long _accessRefusals;
     private long _framesReceived;
     private long _framesSent;
     private bool _disposed;
@@ -163,7 +164,13 @@ internal sealed class NodeHost : IDisposable
     }
 
     /// <summary>A client has asked for what it may not do. The log says that once a minute.</summary>
-    public void NoteRefusal(string remote, string reason) => _log.LogWarning("refused {Remote}: {Reason}", remote, reason);
+    public void NoteRefusal(string remote, string reason)
+    {
+        Interlocked.Increment(ref _accessRefusals);
+        _log.LogWarning("refused {Remote}: {Reason}", remote, reason);
+    }
+
+    public long AccessRefusals => Volatile.Read(ref _accessRefusals);
 
     public void CountFrameReceived() => Interlocked.Increment(ref _framesReceived);
 

@@ -86,6 +86,9 @@ public sealed class FrameConnection : IDisposable
     /// <inheritdoc cref="TlsLink.Key"/>
     public KeyPin Key => (_link as TlsLink)?.Key ?? default;
 
+    /// <inheritdoc cref="TlsLink.WantedOtherKey"/>
+    public bool WantedOtherKey => _link is TlsLink { WantedOtherKey: true };
+
     /// <inheritdoc cref="ILink.TakesTurns"/>
     public bool TakesTurns => _link.TakesTurns;
 

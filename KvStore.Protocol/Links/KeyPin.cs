@@ -10,6 +10,8 @@ namespace KvStore.Protocol.Links;
 /// <param name="Low">The others.</param>
 public readonly record struct KeyPin(UInt128 High, UInt128 Low)
 {
+    internal const string ServerNameEnd = ".kvd";
+
     private const int Bytes = 32;
 
     public static KeyPin Of(X509Certificate2 certificate) => TryRead(SHA256.HashData(certificate.PublicKey.ExportSubjectPublicKeyInfo()), out var pin) ? pin : default;
@@ -32,7 +34,7 @@ public readonly record struct KeyPin(UInt128 High, UInt128 Low)
     public override string ToString() => Base64Url.EncodeToString(ToBytes());
 
     /// <summary>The name by which a caller asks for this key: a node may have two.</summary>
-    public string ServerName => $"{(ulong)(High >> 64):x16}.kvd";
+    public string ServerName => $"{(ulong)(High >> 64):x16}{ServerNameEnd}";
 
     public byte[] ToBytes()
     {

@@ -87,6 +87,7 @@ internal sealed class KeyChangeTests
         var line = Kvctl.Run(asked.LocalSocket, "token", "create", "shop").Out.Trim();
         Kvctl.Run(line, "get", "shop/1").Out.ShouldBe("book\n");
         Kvctl.Run(asked.LocalSocket, "token", "list").Out.ShouldContain("anybody: write; ");
+        Kvctl.Run(asked.LocalSocket, "doctor").Out.ShouldContain("may write without a token");
         await load.StopAsync();
         load.Failures.ShouldBeEmpty();
 

@@ -59,6 +59,7 @@ public sealed class SecuredClusterTests
         using var other = TlsKey.Draw();
         Kvctl.Run((right with { Credentials = right.Credentials with { Cluster = other.Pin } }).Reveal(), "get", "shop/1").Error.ReplaceLineEndings(" ")
             .ShouldSatisfyAllConditions(said => said.ShouldContain("does not have the key of this cluster"), said => said.ShouldContain("if the cluster has changed its key"));
+        KvdCluster.Within(10, () => _cluster.Nodes.Any(node => node.Log.Contains("it expects the key of another cluster", StringComparison.Ordinal)), isSaid => isSaid);
         var guessed = right with { Credentials = right.Credentials with { Secret = new byte[AccessToken.SecretBytes] } };
         Kvctl.Run(guessed.Reveal(), "get", "shop/1").ExitCode.ShouldBe(Unauthorized);
     }
@@ -84,10 +85,18 @@ public sealed class SecuredClusterTests
     [Test]
     public void Each_change_of_a_token_is_in_the_log()
     {
-        Create("twice");
+        Create("twice", "--role", "monitor");
+        _cluster.LineOf("token", "rotate", "twice");
+        _cluster.Operate("doctor").Out.ShouldContain("The old line of the token twice still works");
+        _cluster.Operate("token", "rotate", "twice", "--finish", "--force").ExitCode.ShouldBe(0);
         _cluster.Operate("token", "revoke", "twice").ExitCode.ShouldBe(0);
-        Create("twice");
-        KvdCluster.Within(10, () => _cluster.Nodes[0].Log, log => log.AsSpan().Count("asks to create or change the token twice") == 2);
+        Create("twice", "--prefix", "a/");
+        string[] changes =
+        [
+            "the token twice was created: it allows to see how the cluster is", "the token twice has a second line", "the older line of the token twice has ended",
+            "the token twice was revoked", "the token twice was created: it allows to read and write keys that begin with a/",
+        ];
+        KvdCluster.Within(10, () => _cluster.Nodes[0].Log, log => changes.All(log.Contains) && log.AsSpan().Count("asks to create or change the token twice") >= 3);
     }
 
     [Test]

@@ -41,6 +41,18 @@ internal static class Diagnosis
                 foreach (var complaint in Of(member, status)) yield return complaint;
     }
 
+    public static IEnumerable<Complaint> Of(TokensReply access)
+    {
+        if (access.Tokens.FirstOrDefault(token => token.Name == AccessToken.Anybody) is { Role: AccessRole.Write })
+            yield return new("Whoever reaches a node may write without a token", $"Give each client a token, and then type 'sudo kvctl token revoke {AccessToken.Anybody}'.");
+        if (access.IsChangingKey) yield return new("The old key of the cluster still counts", "When all clients have new lines, type 'sudo kvctl cluster rotate-key --finish'.");
+        else
+        {
+            foreach (var token in access.Tokens.Where(token => token.IsBeingReplaced))
+                yield return new($"The old line of the token {token.Name} still works", $"When its clients have the new one, type 'sudo kvctl token rotate {token.Name} --finish'.");
+        }
+    }
+
     public static IEnumerable<Complaint> Of(HostFacts host)
     {
         if (!host.HasService) yield break;

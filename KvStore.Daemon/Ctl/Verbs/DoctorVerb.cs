@@ -3,6 +3,7 @@ using KvStore.Daemon.Ctl.Checkup;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Operations;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Links;
 
 namespace KvStore.Daemon.Ctl.Verbs;
 
@@ -19,6 +20,9 @@ internal sealed class DoctorVerb() : Verb("doctor", "look for what will do harm:
             await using var client = await context.ConnectAsync();
             var cluster = await ClusterSurvey.AskAsync(client, context);
             complaints.InsertRange(0, Diagnosis.Of(cluster, context.Streams.Time.GetUtcNow()));
+
+            // Only operators may see the tokens.
+            if (context.Settings.Endpoints.All(NodeAddress.IsPath)) complaints.AddRange(Diagnosis.Of(await client.TokensAsync(cancellation: context.Interrupted)));
             seen = $"{cluster.Members.Count} nodes";
         }
         catch (KvException e) when (complaints.Count > 0 && !context.Interrupted.IsCancellationRequested)

@@ -191,6 +191,7 @@ public sealed class NodeMetricsTests
             },
             Connections = 10,
             FramesReceived = 11,
+            AccessRefusals = 71,
             FramesSent = 12,
             Storage = new StorageStatistics(14, 0, 0, 19, 20, 21, [new(15, 100), new(16, 400)], 22, 1000, 23, 2000, 24, 26, 25, WritePressure.SlowDown),
             PartitionsHalted = 26,
@@ -215,6 +216,7 @@ public sealed class NodeMetricsTests
         Series(text, "kvd_leader_changes_total").ShouldBe("8");
         Series(text, "kvd_detached_taken_total{cause=\"salvaged\"}").ShouldBe("9");
         Series(text, "kvd_merges_total{result=\"superseded\"}").ShouldBe("30");
+        Series(text, "kvd_access_refusals_total").ShouldBe("71");
         Series(text, "kvd_connections").ShouldBe("10");
         Series(text, "kvd_frames_total{direction=\"in\"}").ShouldBe("11");
         Series(text, "kvd_frames_total{direction=\"out\"}").ShouldBe("12");
