@@ -385,13 +385,13 @@ public static class Change
         var missing = new HashSet<NodeId>();
         foreach (var partition in document.Partitions)
         {
-            var voters = held.NodesOf(partition).ToArray();
-            var hasOthers = !voters.Contains(old.Id) || voters.Count(HasData) * 2 > voters.Length;
+            var sets = sight.Joint.GetValueOrDefault(partition) ?? [held.NodesOf(partition).ToArray()];
+            var hasOthers = sets.All(voters => !voters.Contains(old.Id) || voters.Count(HasData) * 2 > voters.Length);
 
             // Only a primary knows who the voters are. Without one, they may be others than the wanted nodes.
             if (hasOthers && !sight.WithoutPrimary.Contains(partition)) continue;
             needed++;
-            missing.UnionWith(voters.Where(node => node != old.Id && document.Find(node) is not null && !sight.IsUp(node)));
+            missing.UnionWith(sets.SelectMany(voters => voters).Where(node => node != old.Id && document.Find(node) is not null && !sight.IsUp(node)));
         }
 
         if (needed == 0) return;

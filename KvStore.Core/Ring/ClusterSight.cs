@@ -26,6 +26,9 @@ public sealed record ClusterSight
     /// </summary>
     public IReadOnlyDictionary<PartitionId, NodeId[]> Unsettled { get; init; } = new Dictionary<PartitionId, NodeId[]>();
 
+    /// <summary>The two sets of voters of each partition that is changing from one to the other. It needs a majority in both.</summary>
+    public IReadOnlyDictionary<PartitionId, NodeId[][]> Joint { get; init; } = new Dictionary<PartitionId, NodeId[][]>();
+
     /// <summary>Whether all members that are up act on the newest topology. Others may report where an older one wanted the data.</summary>
     public bool IsCurrent { get; init; } = true;
 
@@ -57,13 +60,12 @@ public sealed record ClusterSight
     {
         var all = Enumerable.Range(0, document.PartitionCount);
         var withoutPrimary = all.Where(i => !reports.Any(report => report.LeaderOf(i) == report.Node)).ToHashSet();
-        var unsettled = new Dictionary<PartitionId, NodeId[]>();
         var led = new HashSet<int>();
 
         // Several nodes may speak for a partition if one has just taken over, or if it has no primary. The newest voters count.
         var moves = reports.SelectMany(report => report.Moves.Where(move => report.LeaderOf(move.Partition) == report.Node || withoutPrimary.Contains(move.Partition)));
-        foreach (var move in moves.OrderBy(move => move.VotersIndex))
-            unsettled[new PartitionId(move.Partition)] = [.. move.Voters.Union(move.VotersOutgoing).Select(node => new NodeId(node))];
+        var newest = new Dictionary<PartitionId, PartitionMove>();
+        foreach (var move in moves.OrderBy(move => move.VotersIndex)) newest[new PartitionId(move.Partition)] = move;
         foreach (var report in reports.Where(report => report.TopologyVersion >= document.Version)) led.UnionWith(all.Where(i => report.LeaderOf(i) == report.Node));
 
         return new ClusterSight
@@ -71,7 +73,8 @@ public sealed record ClusterSight
             WithoutPrimary = withoutPrimary.Select(i => new PartitionId((ushort)i)).ToHashSet(),
             NowMs = nowMs,
             Down = [.. document.Members.Select(member => member.Id).Where(node => !reports.Any(report => report.Node == node.Value))],
-            Unsettled = unsettled,
+            Unsettled = newest.ToDictionary(move => move.Key, move => Nodes(move.Value.Voters.Union(move.Value.VotersOutgoing))),
+            Joint = newest.Where(move => move.Value.VotersOutgoing.Count > 0).ToDictionary(move => move.Key, move => (NodeId[][])[Nodes(move.Value.Voters), Nodes(move.Value.VotersOutgoing)]),
             IsCurrent = reports.All(report => report.TopologyVersion >= document.Version),
             Unreported = all.Where(i => !led.Contains(i)).Select(i => new PartitionId((ushort)i)).ToHashSet(),
             Empty = [.. reports.Where(report => report is { Replicas: 0, DetachedWrites: 0 }).Select(report => new NodeId(report.Node))],
@@ -79,6 +82,8 @@ public sealed record ClusterSight
             AwaitRestart = [.. reports.Where(report => report.AwaitsRestart).Select(report => new NodeId(report.Node))],
             ReplicaBytes = (long)(reports.Sum(report => (double)report.DataBytes) / Math.Max(1, reports.Sum(report => report.Replicas))),
         };
+
+        static NodeId[] Nodes(IEnumerable<ushort> numbers) => [.. numbers.Select(number => new NodeId(number))];
     }
 
     public bool IsUp(NodeId node) => !node.IsNone && !Down.Contains(node);

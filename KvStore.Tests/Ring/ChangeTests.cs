@@ -229,6 +229,22 @@ public sealed class ChangeTests
         Change.Apply(replaced, next, AllIsWell).Replicas.ShouldBe(Partitions);
     }
 
+    /// <summary>n4 is about to take the place of n1, which has begun anew. Until that is committed, n2 needs n3 for a majority of the old voters.</summary>
+    [Test]
+    public void A_node_keeps_its_data_while_the_old_voters_of_a_partition_need_it()
+    {
+        var replaced = Change.Apply(Form(3), new ChangeRequest.Replace("n1", new NewMember("n1", "10.0.0.1:7400", 77)), AllIsWell).Document;
+        var next = new ChangeRequest.Replace("n3", new NewMember("n3", "10.0.0.3:7400", 78));
+        var joint = new PartitionMove { Partition = 5, Voters = [2, 3, 4], VotersOutgoing = [1, 2, 3] };
+        Refused(replaced, next, ClusterSight.Of(replaced, [Leading(replaced, 2) with { Moves = [joint] }, Following(replaced, 4)], nowMs: 0))
+            .ShouldStartWith("the data of n3 may still be needed, because 1 of 64 partitions");
+        Change.Apply(replaced, next, ClusterSight.Of(replaced, [Leading(replaced, 2), Following(replaced, 4)], nowMs: 0)).Operation.ShouldNotBeNull();
+    }
+
+    private static StatusReply Following(Topology document, ushort node) => new() { Node = node, State = NodeState.Up, TopologyVersion = document.Version };
+
+    private static StatusReply Leading(Topology document, ushort node) => Following(document, node) with { Leaders = [.. Enumerable.Repeat(node, Partitions)] };
+
     [Test]
     public void A_heavier_member_gets_more()
     {

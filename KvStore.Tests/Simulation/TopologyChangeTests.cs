@@ -13,6 +13,19 @@ internal sealed class TopologyChangeTests
 {
     private const long Second = 1_000_000_000;
 
+    /// <summary>Its last report still says that it leads, and nobody knows yet whether the others can.</summary>
+    [Test]
+    public void A_primary_begins_anew_only_when_others_lead_its_partitions([Range(1, 3)] int seed)
+    {
+        using var cluster = Started(seed);
+        var steward = cluster.Running.Single(node => node.StatusOf(new PartitionId(0))!.Role == Core.Raft.RaftRole.Leader).Self.Value;
+        var gone = cluster.Topology.Members.First(member => member.Id.Value != steward);
+        cluster.Kill(gone.Id.Value);
+        cluster.EveryPartitionIsLed().ShouldBeFalse();
+        Change(cluster, steward, new ChangeRequest.Replace(gone.Name, new NewMember(gone.Name, gone.Address, 77))).Operation.ShouldNotBeNull();
+        cluster.EveryPartitionIsLed().ShouldBeTrue(cluster.Told);
+    }
+
     [Test]
     public void A_change_reaches_all_and_stays([Range(1, 3)] int seed)
     {
@@ -150,8 +163,8 @@ internal sealed class TopologyChangeTests
         using var cluster = Started(1);
         Change(cluster, 1, new ChangeRequest.Pause());
         var old = SimCluster.Member(3);
-        Change(cluster, 1, new ChangeRequest.Replace(old.Name, new NewMember(old.Name, old.Address, 77)));
         cluster.Kill(3);
+        Change(cluster, 1, new ChangeRequest.Replace(old.Name, new NewMember(old.Name, old.Address, 77)));
         cluster.World.RunUntil(() => cluster[1].Topology.Version == 3, Second).ShouldBeTrue(cluster.Told);
         cluster.Join(4, cluster[1].Topology);
         cluster.World.RunUntil(() => AreDone(cluster, 1) && cluster.IsSettled(), 120 * Second).ShouldBeTrue(cluster.Told);

@@ -127,8 +127,9 @@ internal sealed class ClusterWatch(
     }
 
     /// <summary>What the members that are up have reported. Any thread.</summary>
-    public ClusterSight Sight(Topology newest) => ClusterSight.Of(
-        newest, [.. heartbeats.Peers.Select(peer => peer.Report).OfType<StatusReply>(), Report()], (ulong)context.Clock.WallMs) with
+    /// <param name="gone">The address of a member whose last report does not count any more. Null if there is none.</param>
+    public ClusterSight Sight(Topology newest, string? gone = null) => ClusterSight.Of(
+        newest, [.. heartbeats.Peers.Select(peer => peer.Report).OfType<StatusReply>().Append(Report()).Where(report => report.Address != gone)], (ulong)context.Clock.WallMs) with
     {
         // A node that has never met a member cannot know since when that one has been silent.
         SilentMs = heartbeats.Peers.Where(peer => peer.Alive || marks.Knows(peer.Id)).ToDictionary(

@@ -79,7 +79,9 @@ internal sealed class RoutedChange(Coordinator coordinator, in RequestContext co
         // After a rescue, the nodes have a newer one than the record.
         var (document, revision) = TopologyRecord.Read(store) ?? (Coordinator.ThisNode.Topology, Revision.None);
         if (document.Version < Coordinator.ThisNode.Topology.Version) document = Coordinator.ThisNode.Topology;
-        var sight = Coordinator.Watch.Sight(document);
+
+        // A member whose host begins anew may be the only one that knew the newest voters of what it led. So others have to show that they can lead that.
+        var sight = Coordinator.Watch.Sight(document, gone: (change as ChangeRequest.Replace)?.By.Address);
         if ((!sight.IsCurrent || sight.WithoutPrimary.Count > 0) && Coordinator.ThisNode.NowNs - StartedNs < PatienceNs)
         {
             Coordinator.ThisNode.Scheduler.PostAfter(LookAgainNs, new WorkItem(() => Coordinator.Route(this)));
