@@ -1,3 +1,6 @@
+using KvStore.Daemon.Ctl.Operations;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
 using NUnit.Framework;
 using Shouldly;
 
@@ -25,6 +28,18 @@ internal sealed class StatusTests
         AwaitDegraded(cluster, "n3", "stranger");
         Kvctl.Run(cluster["n3"].LocalSocket, "cluster", "init").ExitCode.ShouldBe(0);
         Kvctl.Run(cluster.Nodes[0].Endpoint, "cluster", "status").ExitCode.ShouldBe(10);
+    }
+
+    /// <summary>Otherwise the last screen of 'kvctl top' would blame a node for the user's Ctrl-C.</summary>
+    [Test]
+    public async Task A_survey_that_is_interrupted_says_nothing_about_the_members()
+    {
+        using var cluster = new KvdCluster();
+        await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [cluster["n1"].Endpoint], CoordinatorOnly = true });
+        cluster["n3"].Signal(19);
+        using var interrupted = new CancellationTokenSource(TimeSpan.FromMilliseconds(300));
+        var ended = await Should.ThrowAsync<KvException>(ClusterSurvey.AskAsync(client, TimeSpan.FromSeconds(30), interrupted.Token));
+        ended.Code.ShouldBe(KvError.Cancelled);
     }
 
     [Test]

@@ -72,7 +72,7 @@ internal static class ClusterSurvey
         {
             return new MemberAnswer(member, await client.StatusAsync(member.Address, patience, interrupted));
         }
-        catch (KvException e)
+        catch (KvException e) when (e.Code != KvError.Cancelled)
         {
             return new MemberAnswer(member, Status: null, e.Message, IsFull: e.Code == KvError.Overloaded, HasOtherKey: e.HasOtherKey);
         }

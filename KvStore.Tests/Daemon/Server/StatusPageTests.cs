@@ -39,6 +39,14 @@ public sealed partial class StatusPageTests
         LostSection().IsMatch(page).ShouldBeFalse();
     }
 
+    [TestCase("healthy", "healthy all the time")]
+    [TestCase("critical", "healthy until a moment ago")]
+    public async Task The_past_does_not_contradict_the_present(string name, string said)
+    {
+        var page = await ReadAsync(() => HttpResponse.Json(new OverviewDocument("n1", "", s_clusters[name], [Glance.At(HealthSamples.Healthy)], Samples.WallMs).Json().Finish()));
+        page.ShouldContain($"In the last 10 s: {said}<");
+    }
+
     [Test]
     public async Task Names_are_text_and_never_html()
     {
