@@ -148,7 +148,13 @@ internal sealed class TraceTests
         LineOf(cluster, primary).ShouldContain("deadline_exceeded: confirmation 5");
     }
 
-    private static SimCluster NewCluster() => new SimCluster(1).Led();
+    /// <summary>The logs are idle. A lane that still works for the elections would take the next write along, before its delay counts.</summary>
+    private static SimCluster NewCluster()
+    {
+        var cluster = new SimCluster(1).Led();
+        cluster.World.RunFor(50 * Millisecond);
+        return cluster;
+    }
 
     private static int OtherThan(int node) => node == 1 ? 2 : 1;
 
