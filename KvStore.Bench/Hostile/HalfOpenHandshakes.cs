@@ -6,8 +6,8 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Bench.Hostile;
 
-/// <summary>Begins to speak TLS on many connections, and falls silent. The node has computed its answer by then. When it must have hung up, another one follows.</summary>
-/// <remarks>They do not come back sooner, because this process shares the processors with the nodes, and its own work would be what is measured.</remarks>
+/// <summary>Sends the first message of TLS on many connections, and falls silent. Each connection is replaced after the node's time limit.</summary>
+/// <remarks>Faster replacement would measure this process, because it shares the processors with the nodes.</remarks>
 internal sealed class HalfOpenHandshakes(int connections) : IHostileClient
 {
     private static readonly TimeSpan Silence = TimeSpan.FromMilliseconds(Limits.HandshakeTimeoutMs);

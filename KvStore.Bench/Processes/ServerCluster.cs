@@ -54,7 +54,7 @@ internal abstract class ServerCluster : IAsyncDisposable
     {
         for (int server = 0; server < Servers; server++)
             Add(server);
-        await WaitUntilReadyAsync(cancellation);
+        await WaitUntilAsync(IsReadyAsync, cancellation);
     }
 
     /// <summary>Ends all servers, at the same time: SIGTERM, or kill -9 if not <paramref name="cleanly"/>.</summary>
@@ -108,11 +108,12 @@ internal abstract class ServerCluster : IAsyncDisposable
     /// <summary>`127.0.0.1:port` of the cluster's port number <paramref name="offset"/>, 0 to 9.</summary>
     protected string Address(int offset) => string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{FirstPort + offset}");
 
-    private async Task WaitUntilReadyAsync(CancellationToken cancellation)
+    /// <exception cref="ServerStartException">A process has ended, or the wait took too long.</exception>
+    protected async Task WaitUntilAsync(Func<CancellationToken, Task<bool>> isReady, CancellationToken cancellation)
     {
         using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         patience.CancelAfter(StartPatience);
-        while (!await IsReadyAsync(cancellation))
+        while (!await isReady(cancellation))
         {
             if (Processes.FirstOrDefault(static process => process.HasExited) is { } dead)
                 throw new ServerStartException($"{dead.Name} ended while starting:\n{dead.LogTail()}");

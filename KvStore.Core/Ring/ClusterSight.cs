@@ -26,7 +26,7 @@ public sealed record ClusterSight
     /// </summary>
     public IReadOnlyDictionary<PartitionId, NodeId[]> Unsettled { get; init; } = new Dictionary<PartitionId, NodeId[]>();
 
-    /// <summary>The two sets of voters of each partition that is changing from one to the other. It needs a majority in both.</summary>
+    /// <summary>The new and the old voters of each partition whose configuration is joint. Such a partition needs a majority of both.</summary>
     public IReadOnlyDictionary<PartitionId, NodeId[][]> Joint { get; init; } = new Dictionary<PartitionId, NodeId[][]>();
 
     /// <summary>Whether all members that are up act on the newest topology. Others may report where an older one wanted the data.</summary>

@@ -42,7 +42,7 @@ internal sealed class Reception(Membership membership, IFileSystem files, KvdCon
 
     /// <summary>What to do about <see cref="Progress"/>. A node that waits has lost nothing, and nobody should found a second cluster for it.</summary>
     public string Advice => _own.Newcomer is null ? KvError.NotInitialized.Advice()
-        : "it gets in by itself when all have come and reach each other. Type 'sudo kvctl cluster join' on the hosts that are missing";
+        : "this node gets in by itself when all nodes have come and reach each other. Type 'sudo kvctl cluster join' on the hosts that are missing";
 
     /// <summary>Of the cluster that this node founds, as long as it waits for others. Null if there is none, or if it will be open.</summary>
     public TlsKey? FoundingKey => _own.Newcomer?.Key;

@@ -134,7 +134,7 @@ internal sealed class ClientSession : IReplySink, IDisposable
         if (ReferenceEquals(cluster.Topology, _lookedAt)) return Access.Token is not { EndsMs: > 0 and var endMs } || endMs > nowMs;
         if (Access.Of(cluster, Secret.Span, nowMs) is not { } access) return false;
 
-        // Whoever has stolen a key that has ended may be in the middle of this connection.
+        // A key may have ended because it was stolen. The thief could read every connection that was made with it.
         if (access.Token is not null && Connection.IsEncrypted && !cluster.Keys.Any(key => key.Pin == Connection.Key)) return false;
         (Access, _lookedAt) = (access, cluster.Topology);
         return true;

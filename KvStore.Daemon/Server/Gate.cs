@@ -195,8 +195,12 @@ internal sealed class Gate : IDisposable
             }
 
             var hello = await ReadHelloAsync(connection);
-            if (hello is null && connection.WantedOtherKey) _host.NoteRefusal(connection.RemoteName, "it expects the key of another cluster, or one that has ended");
-            if (hello is null) return;
+            if (hello is null)
+            {
+                if (connection.WantedOtherKey) _host.NoteRefusal(connection.RemoteName, "it expects the key of another cluster, or one that has ended");
+                return;
+            }
+
             if (hello.Role == ConnectionRole.Client && hello.Incarnation != 0) NoteCopy(hello, connection.RemoteName);
             if (ProtocolVersion.Choose(hello.MinVersion, hello.MaxVersion) == 0)
             {

@@ -5,8 +5,8 @@ using KvStore.Protocol.Links;
 namespace KvStore.Daemon.Server;
 
 /// <summary>
-/// The threads that compute TLS greetings. Anybody can make a node compute one, and it takes a millisecond. So they run in the background, and hosts take
-/// turns: whoever calls all the time delays only his own calls.
+/// The threads that compute TLS greetings. Anybody can send a greeting, and each takes a millisecond or more. So the threads run in the background,
+/// and hosts take turns. A host that calls all the time delays the greeting of another host by one turn.
 /// </summary>
 /// <param name="threads">How many.</param>
 internal sealed class Greeters(IScheduler scheduler, int threads) : IWorkItem, IDisposable
@@ -38,7 +38,7 @@ internal sealed class Greeters(IScheduler scheduler, int threads) : IWorkItem, I
         }
     }
 
-    /// <summary>Each post stands for one turn, but not for the one that it came with.</summary>
+    /// <summary>Each post gives one turn. The queue decides who gets it.</summary>
     void IWorkItem.Execute()
     {
         Action give;

@@ -35,7 +35,7 @@ public enum HealthState
     /// <summary>Its disk is full.</summary>
     Full,
 
-    /// <summary>It leads nothing, because an operator drains it.</summary>
+    /// <summary>An operator drains it, so it leads only what no other node can.</summary>
     Drained,
 
     /// <summary>It hands over what it leads, because it is about to stop.</summary>

@@ -6,8 +6,7 @@ namespace KvStore.Protocol.Links;
 /// <summary>A link as the stream that <see cref="System.Net.Security.SslStream"/> needs: one reader and one writer at a time, and no blocking calls.</summary>
 /// <param name="link">Below.</param>
 /// <param name="takeTurn">
-/// A greeting takes a millisecond to compute, and the thread that serves the link has others to serve. So each part of a greeting that has come waits
-/// for this, which ends on another thread.
+/// Moves the work on a greeting to another thread. A greeting takes a millisecond or more, and the thread of the link serves other links, too.
 /// </param>
 internal sealed class LinkStream(ILink link, Func<Task> takeTurn) : Stream
 {

@@ -30,7 +30,7 @@ public sealed class TlsLink : ILink
     /// <summary>That the side has which was called.</summary>
     public KeyPin Key { get; }
 
-    /// <summary>Whether the caller has asked for a key of kvd by its name, and it is not <see cref="Key"/>.</summary>
+    /// <summary>Whether the server name that the caller sent names another key than <see cref="Key"/>.</summary>
     public bool WantedOtherKey =>
         _tls.TargetHostName.EndsWith(KeyPin.ServerNameEnd, StringComparison.OrdinalIgnoreCase) && !_tls.TargetHostName.Equals(Key.ServerName, StringComparison.OrdinalIgnoreCase);
 

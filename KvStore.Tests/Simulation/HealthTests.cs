@@ -153,9 +153,8 @@ internal sealed class HealthTests
         Explained(cluster, "k1").StrongWrite.Possible.ShouldBeTrue();
         cluster[3].PendingSyncNs.ShouldBeGreaterThan(2 * Second);
 
-        // A second each for the timeout, for the next report of n3, and for the next judgement of n1. Three would end at the moment of that judgement.
         cluster.Kill(2);
-        cluster.World.RunFor(7 * Second / 2);
+        cluster.World.RunFor(3 * Second);
         States(cluster)[0].ShouldBe("critical: up down not_storing", Told(cluster));
         cluster[1].Health!.Sentence.ShouldEndWith("16 of 16 partitions take no strong writes, because fewer than two of their replicas can store them");
         Explained(cluster, "k1").StrongWrite.Possible.ShouldBeFalse();

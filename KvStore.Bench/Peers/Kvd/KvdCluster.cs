@@ -34,8 +34,7 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     public async Task<ServerProcess> JoinAsync(CancellationToken cancellation)
     {
         ServerProcess process = Add(Newcomer);
-        while (!await AnswersAsync(Newcomer, "/livez", cancellation))
-            await Task.Delay(10, cancellation);
+        await WaitUntilAsync(stop => AnswersAsync(Newcomer, "/livez", stop), cancellation);
         await OrderAsync(Newcomer, cancellation, "join", "--detach", InvitationIn(await OrderAsync(0, cancellation, "invite")));
         return process;
     }

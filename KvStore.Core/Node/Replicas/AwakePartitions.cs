@@ -1,8 +1,8 @@
 namespace KvStore.Core.Node.Replicas;
 
 /// <summary>
-/// The partitions of a shard that a tick visits: those that had an event, until they wait for nothing any more. A busy shard has sixty ticks a second. If
-/// each visited all partitions, a write would cost more the more partitions there are.
+/// The partitions that a tick of their shard visits. An event wakes a partition, and it stays awake while it waits for something. A busy shard has sixty
+/// ticks a second, which is too often to visit thousands of partitions.
 /// </summary>
 internal sealed class AwakePartitions
 {
@@ -21,6 +21,10 @@ internal sealed class AwakePartitions
     /// <summary>The partition is closed.</summary>
     public void Forget(Partition partition) => _awake.Remove(partition);
 
-    /// <summary>Lets those sleep that wait for nothing. One that takes part in this slice may yet begin to wait.</summary>
-    public void LetRest() => _awake.RemoveAll(static partition => !(partition.IsAwake = partition.IsDirty || !partition.IsAtRest));
+    /// <summary>Partitions that wait for nothing go to sleep. A dirty one stays awake, because the end of the slice may give it a deadline.</summary>
+    public void LetRest()
+    {
+        foreach (var partition in _awake) partition.IsAwake = partition.IsDirty || !partition.IsAtRest;
+        _awake.RemoveAll(static partition => !partition.IsAwake);
+    }
 }

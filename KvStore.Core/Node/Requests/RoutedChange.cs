@@ -80,7 +80,7 @@ internal sealed class RoutedChange(Coordinator coordinator, in RequestContext co
         var (document, revision) = TopologyRecord.Read(store) ?? (Coordinator.ThisNode.Topology, Revision.None);
         if (document.Version < Coordinator.ThisNode.Topology.Version) document = Coordinator.ThisNode.Topology;
 
-        // A member whose host begins anew may be the only one that knew the newest voters of what it led. So others have to show that they can lead that.
+        // Only a primary is sure to know the newest voters. So a member may begin anew only when other nodes lead its partitions.
         var sight = Coordinator.Watch.Sight(document, gone: (change as ChangeRequest.Replace)?.By.Address);
         if ((!sight.IsCurrent || sight.WithoutPrimary.Count > 0) && Coordinator.ThisNode.NowNs - StartedNs < PatienceNs)
         {

@@ -64,7 +64,6 @@ internal sealed class CatchUp : ISnapshots, IDisposable
     private readonly SnapshotReceiver _receiver;
     private readonly Lock _stopGate = new();
     private volatile bool _stopped;
-    private volatile bool _isIdle = true;
     private int _isTicking;
 
     /// <param name="context">The node's.</param>
@@ -121,9 +120,6 @@ internal sealed class CatchUp : ISnapshots, IDisposable
     /// <summary>Ends streams without progress. Any thread.</summary>
     public void Tick()
     {
-        // Nothing has a time limit while no copy is under way, and an idle node should not wake a thread for that.
-        if (_isIdle) return;
-
         // While the disk hangs, these would pile up.
         if (Interlocked.Exchange(ref _isTicking, 1) != 0) return;
         Run(() =>
@@ -152,7 +148,6 @@ internal sealed class CatchUp : ISnapshots, IDisposable
             _lane.Post(new WorkItem(() =>
             {
                 if (!_stopped) work();
-                _isIdle = _sender.IsIdle && _receiver.IsIdle;
             }));
         }
     }

@@ -47,9 +47,6 @@ internal sealed class SnapshotReceiver(
         public PartitionIngest? Ingest { get; set; }
     }
 
-    /// <summary>Whether <see cref="Tick"/> has nothing to do.</summary>
-    public bool IsIdle => _incoming.Count == 0;
-
     public void OnPeerLost(NodeId node)
     {
         foreach (var (key, incoming) in _incoming.Where(i => i.Key.From == node).ToList()) Abandon(key, incoming);

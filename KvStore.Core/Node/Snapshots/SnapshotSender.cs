@@ -62,9 +62,6 @@ internal sealed class SnapshotSender(
     /// <summary>Of all copies under way, or waiting. Any thread may read it.</summary>
     public ConcurrentDictionary<(PartitionId Partition, NodeId To), CopyState> States { get; } = [];
 
-    /// <summary>Whether <see cref="Tick"/> has nothing to do.</summary>
-    public bool IsIdle => _outgoing.Count + _waiting.Count + _keptUntilNs.Count == 0;
-
     private readonly record struct Failures(int Count, long RetryNs);
 
     public void OnPeerLost(NodeId node)

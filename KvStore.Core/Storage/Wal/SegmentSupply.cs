@@ -135,9 +135,6 @@ internal sealed class SegmentSupply(
         var bytes = (int)Math.Min(StepBytes, file.Length - from);
         file.Write(from, Zeros.AsSpan(0, bytes));
         file.DataSync();
-
-        // Linux would keep the step in memory as one piece, and walk through all its blocks for each small write and each sync.
-        file.DropCached(from, bytes);
         return from + bytes;
     }
 
