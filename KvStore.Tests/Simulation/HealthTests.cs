@@ -142,6 +142,17 @@ internal sealed class HealthTests
         Explained(cluster, "k1").LocalRead.Possible.ShouldBeTrue(Told(cluster));
     }
 
+    /// <summary>It takes a second to miss the node, and at most another one until the next judgement. The report of the third node adds nothing.</summary>
+    [Test]
+    public void A_dead_node_is_called_down_within_two_and_a_half_seconds([Range(0, 900, 100)] int phaseMs)
+    {
+        using var cluster = Healthy();
+        cluster.World.RunFor(phaseMs * Second / 1000);
+        cluster.Kill(2);
+        cluster.World.RunFor(5 * Second / 2);
+        States(cluster).ShouldAllBe(state => state.EndsWith(": up down up", StringComparison.Ordinal), Told(cluster));
+    }
+
     [Test]
     public void A_replica_whose_disk_hangs_does_not_count_towards_a_majority([Range(1, 3)] int seed)
     {

@@ -55,7 +55,7 @@ internal sealed class ClusterWatch(
 
     /// <summary>
     /// Called on the heartbeats' thread, at every beat. A peer that has just come up gets a report at once, because it would count as silent without
-    /// one. So do all peers after a change of the topology.
+    /// one. So do all peers after a change of the topology, and after a peer has gone down: an older report would say that it is still heard.
     /// </summary>
     public void Tick()
     {
@@ -64,9 +64,8 @@ internal sealed class ClusterWatch(
         if (context.Counters.DetachedWrites == 0) Volatile.Write(ref _detachedSinceNs, 0);
         else if (_detachedSinceNs == 0) Volatile.Write(ref _detachedSinceNs, now);
         if (!_hasCaughtUp && LacksNothing(now)) Volatile.Write(ref _hasCaughtUp, true);
-        if (_toldVersion != context.Topology.Version) _told.Clear();
+        if (_toldVersion != context.Topology.Version || !_told.All(heartbeats.IsAlive)) _told.Clear();
         _toldVersion = context.Topology.Version;
-        _told.RemoveWhere(node => !heartbeats.IsAlive(node));
         var peers = heartbeats.Peers.Where(peer => peer.Alive && (isDue || !_told.Contains(peer.Id))).ToList();
         if (!isDue && peers.Count == 0) return;
         var own = Report();
