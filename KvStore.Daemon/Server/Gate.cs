@@ -62,6 +62,7 @@ internal sealed class Gate : IDisposable
     private readonly ClientMemory _memory = new();
     private readonly LargeFrames _large;
     private readonly Greeters _greeters;
+    private readonly HandshakeAllowance _handshakes = new();
 
     /// <param name="localSocket">Its path.</param>
     /// <param name="scheduler">Makes the threads for large requests and for greetings.</param>
@@ -233,9 +234,17 @@ internal sealed class Gate : IDisposable
     /// <summary>The same again, inside TLS. Returns when the connection has ended.</summary>
     private async Task SecureAsync(FrameConnection connection)
     {
+        var host = ClientSession.AddressOf(connection.Remote).Host;
+        if (!_handshakes.TryBegin(host, _clock.BootTimeNs))
+        {
+            _log.LogWarning("{Remote} begins many TLS handshakes that it does not finish, so some of its connections are closed", connection.RemoteName);
+            return;
+        }
+
         using var patience = new CancellationTokenSource(Limits.HandshakeTimeoutMs);
         var isMember = _host.Membership.Cluster?.Topology.Members.Any(member => IPEndPoint.TryParse(member.Address, out var at) && at.Address.Equals(connection.Remote!.Address));
         var secured = await connection.SecureAsync(_host.Keys, () => _greeters.TurnAsync(connection, isMember == true), patience.Token);
+        _handshakes.Finish(host);
         lock (_gate)
         {
             _greeting.Remove(connection);
@@ -438,6 +447,7 @@ internal sealed class Gate : IDisposable
             if (_host.Membership.Cluster is { } cluster && !client.Renew(cluster, _host.Membership.Node?.Coordinator.TimeMs ?? 0)) ended.Add(client.Connection);
         }
 
+        _handshakes.Sweep(_clock.BootTimeNs);
         foreach (var connection in silent) connection.TrySend(FrameType.Ping, 0, default);
         foreach (var connection in ended) connection.Dispose();
     }

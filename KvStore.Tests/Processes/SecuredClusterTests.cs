@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using System.Text;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
@@ -62,6 +64,27 @@ public sealed class SecuredClusterTests
         KvdCluster.Within(10, () => _cluster.Nodes.Any(node => node.Log.Contains("it expects the key of another cluster", StringComparison.Ordinal)), isSaid => isSaid);
         var guessed = right with { Credentials = right.Credentials with { Secret = new byte[AccessToken.SecretBytes] } };
         Kvctl.Run(guessed.Reveal(), "get", "shop/1").ExitCode.ShouldBe(Unauthorized);
+    }
+
+    [Test]
+    public void A_host_that_leaves_its_handshakes_unfinished_is_turned_away_and_others_are_not()
+    {
+        var line = Create("beside-a-flood");
+        KvdCluster.Within(30, Flood, log => log.Contains("127.0.0.66 begins many TLS handshakes that it does not finish", StringComparison.Ordinal));
+        Kvctl.Run(line, "get", "shop/1").Out.ShouldBe("book\n");
+
+        string Flood()
+        {
+            for (var i = 0; i < 100; i++)
+            {
+                using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+                socket.Bind(IPEndPoint.Parse("127.0.0.66:0"));
+                socket.Connect(IPEndPoint.Parse(_cluster.Nodes[0].Endpoint));
+                socket.Send([0x16, 0x03, 0x01]);
+            }
+
+            return _cluster.Nodes[0].Log;
+        }
     }
 
     /// <summary>Whoever may open the socket of one node gets into all.</summary>
