@@ -161,7 +161,9 @@ public sealed class ClusterHealth
     public string Advice { get; } = "";
 
     /// <summary>The state of the cluster in a sentence, without the full stop.</summary>
-    public string Sentence => $"{Sick()}; {Consequence()}{Expiring()}{Moving()}";
+    public string Sentence => Remedy.WithOldKey(Members) is { } old
+        ? $"most nodes have another key than {old}, so {old} cannot tell how they are"
+        : $"{Sick()}; {Consequence()}{Expiring()}{Moving()}";
 
     /// <summary>Whether any one node may fail, if partitions take writes at all.</summary>
     private bool IsSound => _withMissing + Differing == 0 && Members.All(member => member.IsWell);

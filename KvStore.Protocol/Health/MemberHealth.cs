@@ -79,7 +79,7 @@ public sealed class MemberHealth
     internal void LeaveAdviceToCluster()
     {
         if (State is not (HealthState.Down or HealthState.Stranger) || IsVacant) return;
-        Findings = [new Finding(State, State == HealthState.Down ? "cannot be reached" : Findings[0].What), .. Findings.Skip(1)];
+        Findings = [new Finding(State, State == HealthState.Down ? "cannot be reached" : HasOtherKey ? "has another key" : Findings[0].What), .. Findings.Skip(1)];
     }
 
     /// <summary>Whether it has heard of fewer rescues than a topology, or of more.</summary>

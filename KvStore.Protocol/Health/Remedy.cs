@@ -28,14 +28,19 @@ public static class Remedy
     internal static string LateExpiry(string delay) =>
         $"The log is {delay} ahead of the clocks: they are behind, or they were ahead before. If they are behind, set them. If they are right, this ends by itself in {delay}. Until then, delete locks and the like yourself.";
 
+    /// <summary>The name of the member that is the odd one, because most others have another key than the caller. Null if they have not.</summary>
+    internal static string? WithOldKey(IReadOnlyList<MemberHealth> members) => members.Count(member => member.HasOtherKey) * 2 > members.Count
+        ? members.Where(member => !member.HasOtherKey).MaxBy(member => member.Status is not null)?.Member.Name
+        : null;
+
     /// <summary>For the whole cluster, as sentences. Empty if the findings about the members say what to do.</summary>
     internal static string For(IReadOnlyList<MemberHealth> members)
     {
         if (members.All(member => member is { Status: null, Failure.Length: > 0 })) return NewAddresses;
-        if (members.Count(member => member.HasOtherKey) * 2 > members.Count)
+        if (WithOldKey(members) is { } old)
         {
-            var old = members.First(member => !member.HasOtherKey).Member.Name;
-            return $"Most nodes have another key than {old}: they have changed it while its data, or this copy of it, was away. Type 'sudo kvctl cluster replace {old}' on one of them. Then empty the data directory of {old}, and let it join again.";
+            return $"They have changed the key while the data of {old}, or this copy of it, was away. Stop kvd on {old}. If they still list {old} as a member, type "
+                + $"'sudo kvctl cluster replace {old}' on one of them. To let {old} join again, empty its data directory first.";
         }
 
         var down = members.Where(member => member.State == HealthState.Down && !member.IsVacant).Select(member => member.Member.Name).ToList();

@@ -79,6 +79,8 @@ public sealed class ClusterHealthTests
         topology = topology with { Members = [topology.Members[0], topology.Members[1] with { Liveness = Liveness.Down }, topology.Members[2]] };
         var cluster = new ClusterHealth(topology,
             [Samples.Answering(topology, 1), Samples.Silent(topology, 2) with { HasOtherKey = true }, Samples.Silent(topology, 3) with { HasOtherKey = true }]);
+        cluster.Sentence.ShouldBe("most nodes have another key than n1, so n1 cannot tell how they are");
+        cluster.Members[1].Findings[0].What.ShouldBe("has another key");
         cluster.Advice.ShouldContain("'sudo kvctl cluster replace n1' on one of them");
         cluster.Advice.ShouldNotContain("recover");
     }
