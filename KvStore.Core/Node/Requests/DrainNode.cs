@@ -4,7 +4,7 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Requests;
 
-/// <summary>Asks this node to lead nothing until it restarts, or to lead again. Answered by a <see cref="DrainReply"/>.</summary>
+/// <summary>Asks this node to let others lead until it restarts, or to lead again. Answered by a <see cref="DrainReply"/>.</summary>
 public readonly ref struct DrainNode(DrainRequest request) : IRequest<DrainNode>
 {
     private readonly bool _isUndo = request.IsUndo;
@@ -17,7 +17,7 @@ public readonly ref struct DrainNode(DrainRequest request) : IRequest<DrainNode>
 
     void IRequest<DrainNode>.Run(Coordinator coordinator, in RequestContext context)
     {
-        if (coordinator.ThisNode.Drained == _isUndo) coordinator.ThisNode.Log.Info(_isUndo ? "this node may lead partitions again" : "this node leads nothing until it restarts, because an operator drains it");
+        if (coordinator.ThisNode.Drained == _isUndo) coordinator.ThisNode.Log.Info(_isUndo ? "this node may lead partitions again" : "an operator drains this node: until it restarts, it leads only what no other node can");
         context.Reply(FrameType.DrainReply, coordinator.Drain(_isUndo).Encode);
     }
 }

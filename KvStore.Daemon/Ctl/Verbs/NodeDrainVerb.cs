@@ -8,7 +8,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Verbs;
 
-/// <summary>`node drain`: a node hands over what it leads and the fast writes that only it may have, and leads nothing until it restarts.</summary>
+/// <summary>`node drain`: a node hands over what it leads and the fast writes that only it may have, and lets others lead until it restarts.</summary>
 internal sealed class NodeDrainVerb : OrderVerb
 {
     private static readonly TimeSpan s_askAgain = TimeSpan.FromMilliseconds(100);
@@ -19,7 +19,7 @@ internal sealed class NodeDrainVerb : OrderVerb
     private readonly Argument<string> _node = Words.Operand("NODE", "its name");
     private readonly Option<bool> _undo = Words.Flag("--undo", "let it lead again");
 
-    public NodeDrainVerb() : base("drain", "let a node lead nothing until it restarts", "kvctl node drain n3")
+    public NodeDrainVerb() : base("drain", "let others lead for a node until it restarts", "kvctl node drain n3")
     {
         Arguments.Add(_node);
         Options.Add(_undo);
@@ -43,7 +43,7 @@ internal sealed class NodeDrainVerb : OrderVerb
             await Task.Delay(s_askAgain, context.Interrupted);
         }
 
-        context.Print(DrainDocument.Json(member.Name, request.IsUndo), request.IsUndo ? $"{member.Name} may lead again.\n" : $"{member.Name} leads nothing until it restarts. To undo that: 'sudo kvctl node drain {member.Name} --undo'.\n");
+        context.Print(DrainDocument.Json(member.Name, request.IsUndo), request.IsUndo ? $"{member.Name} may lead again.\n" : $"{member.Name} is drained. Until it restarts, it leads only what no other node can. To undo that: 'sudo kvctl node drain {member.Name} --undo'.\n");
         return ExitCode.Done;
     }
 
