@@ -25,21 +25,10 @@ internal sealed class Gate : IDisposable
 
     private const int SilenceBeforeCloseMs = 3 * Limits.PingAfterMs;
 
-    /// <summary>
-    /// Connections that have not said yet who they are. When there are more, the oldest ones of the host with the most have to go. So others still get in,
-    /// whatever that host does.
-    /// </summary>
-    public const int MaxGreeting = 512;
-
-    /// <summary>Those of one host. If it makes more within a second, the new ones are closed at once, which costs next to nothing.</summary>
-    private const int MostGreetingOfHost = MaxGreeting / 2;
-
-    private const int SilentMs = 1_000;
+    /// <summary>Connections that have not said yet who they are.</summary>
+    public const int MaxGreeting = Lobby<FrameConnection>.Most;
 
     private const int MostGreeters = 8;
-
-    /// <summary>So many go at a time, because it takes a while to find them.</summary>
-    private const int GoingTogether = 64;
 
     /// <summary>For who has no place: the questions of new nodes, and of operators when all places are taken.</summary>
     private const int MostGreetingBytes = 64 << 10;
@@ -54,7 +43,7 @@ internal sealed class Gate : IDisposable
     private readonly ILogger _log;
     private readonly int _maxConnections;
     private readonly CancellationTokenSource _stop = new();
-    private readonly HashSet<FrameConnection> _greeting = [];
+    private readonly Lobby<FrameConnection> _greeting = new();
     private readonly HashSet<ClientSession> _clients = [];
     private readonly Lock _gate = new();
     private readonly Timer _sweep;
@@ -100,6 +89,8 @@ internal sealed class Gate : IDisposable
         }
     }
 
+    private long NowMs => _clock.BootTimeNs / 1_000_000;
+
     /// <summary>
     /// Lets nobody in any more, and says goodbye to each client as soon as it has its answers. The node must be refusing requests already.
     /// </summary>
@@ -118,7 +109,7 @@ internal sealed class Gate : IDisposable
         StopListening();
         _sweep.Dispose();
         List<FrameConnection> open;
-        lock (_gate) open = [.. _greeting, .. _clients.Select(c => c.Connection)];
+        lock (_gate) open = [.. _greeting.All, .. _clients.Select(c => c.Connection)];
         foreach (var connection in open) connection.Dispose();
         _greeters.Dispose();
         _large.Dispose();
@@ -149,38 +140,34 @@ internal sealed class Gate : IDisposable
             return;
         }
 
-        List<FrameConnection> going = [];
-        lock (_gate)
-        {
-            if (_greeting.Count >= MaxGreeting)
-            {
-                going.AddRange(_greeting.GroupBy(other => ClientSession.AddressOf(other.Remote).Host).MaxBy(host => (host.Count(), host.Max(other => other.AgeMs)))!.OrderByDescending(other => other.AgeMs).Take(GoingTogether));
-                _greeting.ExceptWith(going);
-            }
-
-            _greeting.Add(connection);
-        }
-
+        var host = CallerAt(connection.Remote).Host;
+        List<FrameConnection> going;
+        lock (_gate) going = _greeting.Enter(connection, host, NowMs);
         foreach (var each in going) each.Dispose();
         _ = ServeAsync(connection);
     }
+
+    private (ulong Host, bool IsMember) CallerAt(IPEndPoint? remote) => CallerAt(remote, _host.Membership.Cluster?.Topology.Members.Select(member => member.Address) ?? []);
+
+    /// <summary>Whose limits a new connection uses. A member has its own, because with IPv6 a whole network counts as one host.</summary>
+    internal static (ulong Host, bool IsMember) CallerAt(IPEndPoint? remote, IEnumerable<string> members) =>
+        members.ToList().FindIndex(member => IPEndPoint.TryParse(member, out var at) && at.Address.Equals(remote?.Address)) is >= 0 and var index
+            ? (ulong.MaxValue - (ulong)index, true)
+            : (ClientSession.AddressOf(remote).Host, false);
 
     /// <summary>A host that has as many as it may gets another one only for those that have been silent for a while.</summary>
     private bool TryMakeRoom(Socket socket)
     {
         if (socket.RemoteEndPoint is not IPEndPoint remote) return true;
-        var host = ClientSession.AddressOf(FrameConnection.PlainAddressOf(remote)).Host;
+        var host = CallerAt(FrameConnection.PlainAddressOf(remote)).Host;
         List<FrameConnection> silent;
         lock (_gate)
         {
-            if (_greeting.Count < MostGreetingOfHost) return true;
-            var same = _greeting.Where(other => ClientSession.AddressOf(other.Remote).Host == host).ToList();
-            if (same.Count < MostGreetingOfHost) return true;
-            silent = same.FindAll(other => other.AgeMs > SilentMs);
-            _greeting.ExceptWith(silent);
+            if (!_greeting.IsFullFor(host)) return true;
+            silent = _greeting.TakeSilent(host, NowMs);
         }
 
-        _log.LogWarning("{Remote} has {Count} connections that have not said who they are, so some of its connections are closed", FrameConnection.PlainAddressOf(remote).Address, MostGreetingOfHost);
+        _log.LogWarning("{Remote} has {Count} connections that have not said who they are, so some of its connections are closed", FrameConnection.PlainAddressOf(remote).Address, Lobby<FrameConnection>.MostOfHost);
         foreach (var each in silent) each.Dispose();
         return silent.Count > 0;
     }
@@ -226,7 +213,7 @@ internal sealed class Gate : IDisposable
         }
         finally
         {
-            lock (_gate) _greeting.Remove(connection);
+            lock (_gate) _greeting.Leave(connection);
             await connection.CloseAfterSendingAsync();
         }
     }
@@ -234,24 +221,21 @@ internal sealed class Gate : IDisposable
     /// <summary>The same again, inside TLS. Returns when the connection has ended.</summary>
     private async Task SecureAsync(FrameConnection connection)
     {
-        var host = ClientSession.AddressOf(connection.Remote).Host;
+        var (host, isMember) = CallerAt(connection.Remote);
         if (!_handshakes.TryBegin(host, _clock.BootTimeNs))
         {
             _log.LogWarning("{Remote} begins many TLS handshakes that it does not finish, so some of its connections are closed", connection.RemoteName);
             return;
         }
 
+        lock (_gate) _greeting.BeginTls(connection);
         using var patience = new CancellationTokenSource(Limits.HandshakeTimeoutMs);
-        var isMember = _host.Membership.Cluster?.Topology.Members.Any(member => IPEndPoint.TryParse(member.Address, out var at) && at.Address.Equals(connection.Remote!.Address));
-        var secured = await connection.SecureAsync(_host.Keys, () => _greeters.TurnAsync(connection, isMember == true), patience.Token);
+        var secured = await connection.SecureAsync(_host.Keys, () => _greeters.TurnAsync(connection, isMember), patience.Token);
         _handshakes.Finish(host);
-        lock (_gate)
-        {
-            _greeting.Remove(connection);
-            _greeting.Add(secured);
-        }
-
-        await ServeAsync(secured);
+        bool hasPlace;
+        lock (_gate) hasPlace = _greeting.Replace(connection, secured, NowMs);
+        if (hasPlace) await ServeAsync(secured);
+        else secured.Dispose();
     }
 
     /// <summary>A node asks who runs here.</summary>
@@ -317,7 +301,7 @@ internal sealed class Gate : IDisposable
             return;
         }
 
-        lock (_gate) _greeting.Remove(connection);
+        lock (_gate) _greeting.Leave(connection);
         await links.RunAsync(connection, peer.Lane, peer.Start);
     }
 
@@ -396,7 +380,7 @@ internal sealed class Gate : IDisposable
     {
         lock (_gate)
         {
-            _greeting.Remove(session.Connection);
+            _greeting.Leave(session.Connection);
             _clients.Add(session);
         }
     }
@@ -431,7 +415,7 @@ internal sealed class Gate : IDisposable
         lock (_gate)
         {
             clients = [.. _clients];
-            ended.AddRange(_greeting.Where(connection => connection.AgeMs > Limits.HandshakeTimeoutMs));
+            ended.AddRange(_greeting.Late(NowMs));
             foreach (var session in _clients)
             {
                 var care = CareFor(session.Connection.SilentMs, session.Connection.StalledMs());

@@ -12,7 +12,6 @@ namespace KvStore.Protocol.Links;
 public sealed class FrameConnection : IDisposable
 {
     private readonly ILink _link;
-    private readonly long _openedMs = Environment.TickCount64;
     private long _lastReceivedMs = Environment.TickCount64;
     private long _lastSentBytes;
     private long _lastProgressMs = Environment.TickCount64;
@@ -70,9 +69,6 @@ public sealed class FrameConnection : IDisposable
     public long MostPendingBytes { get; init; } = 64L << 20;
 
     public bool IsClosed => Volatile.Read(ref _closed) != 0;
-
-    /// <summary>Milliseconds since it was accepted: a Hello must be complete in time, however many bytes of it trickle in.</summary>
-    public long AgeMs => Environment.TickCount64 - _openedMs;
 
     /// <summary>When something was received last (<see cref="Environment.TickCount64"/>), as far as the receiver has told: <see cref="Touch"/>.</summary>
     public long LastReceivedMs => Volatile.Read(ref _lastReceivedMs);

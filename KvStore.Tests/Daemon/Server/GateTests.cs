@@ -1,3 +1,4 @@
+using System.Net;
 using KvStore.Daemon.Server;
 using NUnit.Framework;
 using Shouldly;
@@ -13,4 +14,13 @@ public sealed class GateTests
     [TestCase(0, 31_000, "Close")]
     public void A_silent_client_is_asked_before_it_is_given_up(int silentMs, int stalledMs, string care) =>
         Gate.CareFor(silentMs, stalledMs).ToString().ShouldBe(care);
+
+    [Test]
+    public void A_member_does_not_share_its_limits_with_its_network()
+    {
+        string[] members = ["[2001:db8::1]:7400", "[2001:db8::2]:7400", "host3:7400"];
+        var callers = ((int[])[1, 2, 66, 67]).Select(last => Gate.CallerAt(IPEndPoint.Parse($"[2001:db8::{last}]:50000"), members)).ToList();
+        callers.Select(caller => caller.IsMember).ShouldBe([true, true, false, false]);
+        callers.DistinctBy(caller => caller.Host).ShouldBe(callers[..3]);
+    }
 }
