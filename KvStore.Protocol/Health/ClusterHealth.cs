@@ -73,6 +73,10 @@ public sealed class ClusterHealth
         {
             Advice = Remedy.For(Members);
             foreach (var member in Members) member.LeaveAdviceToCluster();
+
+            // Nothing of that node is merged or catches up by itself.
+            if (Remedy.AloneWithKey(Members) is not null)
+                foreach (var member in Members) member.AwaitDecision();
         }
         else if (Members.FirstOrDefault(member => member.State == HealthState.CutOff && member.DisagreesAboutRescue(topology.Version)) is { } parted)
         {
@@ -161,8 +165,8 @@ public sealed class ClusterHealth
     public string Advice { get; } = "";
 
     /// <summary>The state of the cluster in a sentence, without the full stop.</summary>
-    public string Sentence => Remedy.WithOldKey(Members) is { } old
-        ? $"most nodes have another key than {old}, so {old} cannot tell how they are"
+    public string Sentence => Remedy.AloneWithKey(Members) is { } alone
+        ? $"most nodes have another key than {alone}, so {alone} cannot tell how they are"
         : $"{Sick()}; {Consequence()}{Expiring()}{Moving()}";
 
     /// <summary>Whether any one node may fail, if partitions take writes at all.</summary>

@@ -28,8 +28,8 @@ public static class Remedy
     internal static string LateExpiry(string delay) =>
         $"The log is {delay} ahead of the clocks: they are behind, or they were ahead before. If they are behind, set them. If they are right, this ends by itself in {delay}. Until then, delete locks and the like yourself.";
 
-    /// <summary>The name of the member that is the odd one, because most others have another key than the caller. Null if they have not.</summary>
-    internal static string? WithOldKey(IReadOnlyList<MemberHealth> members) => members.Count(member => member.HasOtherKey) * 2 > members.Count
+    /// <summary>The member that has the key of the caller, although most have another one. Null if most have the same.</summary>
+    internal static string? AloneWithKey(IReadOnlyList<MemberHealth> members) => members.Count(member => member.HasOtherKey) * 2 > members.Count
         ? members.Where(member => !member.HasOtherKey).MaxBy(member => member.Status is not null)?.Member.Name
         : null;
 
@@ -37,10 +37,11 @@ public static class Remedy
     internal static string For(IReadOnlyList<MemberHealth> members)
     {
         if (members.All(member => member is { Status: null, Failure.Length: > 0 })) return NewAddresses;
-        if (WithOldKey(members) is { } old)
+        if (AloneWithKey(members) is { } alone)
         {
-            return $"They have changed the key while the data of {old}, or this copy of it, was away. Stop kvd on {old}. If they still list {old} as a member, type "
-                + $"'sudo kvctl cluster replace {old}' on one of them. To let {old} join again, empty its data directory first.";
+            return $"Either the other nodes run without their data directories, or {alone} has missed a change of the key. So type 'sudo kvctl cluster status' on one of them first. "
+                + $"If they have no cluster, give them their directories back, and leave {alone} as it is. If they work, stop kvd on {alone}, and keep a copy of its data directory: "
+                + $"fast writes that only {alone} has will not be merged. If they still list {alone}, type 'sudo kvctl cluster replace {alone}' on one of them. Then {alone} can join with an empty directory.";
         }
 
         var down = members.Where(member => member.State == HealthState.Down && !member.IsVacant).Select(member => member.Member.Name).ToList();

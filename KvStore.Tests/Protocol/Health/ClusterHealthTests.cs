@@ -77,10 +77,15 @@ public sealed class ClusterHealthTests
     {
         var topology = Samples.Topology(Liveness.Down);
         topology = topology with { Members = [topology.Members[0], topology.Members[1] with { Liveness = Liveness.Down }, topology.Members[2]] };
+        var old = Samples.Answering(topology, 1);
+        old = old with { Status = old.Status! with { DetachedWrites = 1, DetachedOldestMs = 60_000 } };
         var cluster = new ClusterHealth(topology,
-            [Samples.Answering(topology, 1), Samples.Silent(topology, 2) with { HasOtherKey = true }, Samples.Silent(topology, 3) with { HasOtherKey = true }]);
+            [old, Samples.Silent(topology, 2) with { HasOtherKey = true }, Samples.Silent(topology, 3) with { HasOtherKey = true }]);
         cluster.Sentence.ShouldBe("most nodes have another key than n1, so n1 cannot tell how they are");
         cluster.Members[1].Findings[0].What.ShouldBe("has another key");
+        cluster.Members[0].Findings.ShouldSatisfyAllConditions(found => found.ShouldNotBeEmpty(), found => found.ShouldAllBe(finding => finding.Advice == ""));
+        cluster.Advice.ShouldStartWith("Either the other nodes run without their data directories");
+        cluster.Advice.ShouldContain("will not be merged");
         cluster.Advice.ShouldContain("'sudo kvctl cluster replace n1' on one of them");
         cluster.Advice.ShouldNotContain("recover");
     }
