@@ -4,7 +4,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Messages;
 
 /// <summary>
-/// Tells the node that gets it to hand over what it leads, and to take nothing until it restarts. Repeat it until the <see cref="DrainReply"/> is all zeros.
+/// Tells the node that gets it to hand over what it leads, and to let others lead until it restarts. Repeat it until the <see cref="DrainReply"/> is all zeros.
 /// <code>
 /// u8 flags (1 undo)
 /// </code>

@@ -120,7 +120,7 @@ internal sealed class NodeContext
     /// <summary>Whether this node hands over everything that it leads, because it will stop. Any thread.</summary>
     public volatile bool Leaving;
 
-    /// <summary>Whether an operator wants this node to lead nothing until it restarts. Any thread.</summary>
+    /// <summary>Whether an operator wants this node to let others lead until it restarts. Any thread.</summary>
     public volatile bool Drained;
 
     /// <summary>Why the others do not take this node's new address. Empty if it has none.</summary>

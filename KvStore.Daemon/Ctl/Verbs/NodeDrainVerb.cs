@@ -19,7 +19,7 @@ internal sealed class NodeDrainVerb : OrderVerb
     private readonly Argument<string> _node = Words.Operand("NODE", "its name");
     private readonly Option<bool> _undo = Words.Flag("--undo", "let it lead again");
 
-    public NodeDrainVerb() : base("drain", "let others lead for a node until it restarts", "kvctl node drain n3")
+    public NodeDrainVerb() : base("drain", "let other nodes take over what a node leads", "kvctl node drain n3")
     {
         Arguments.Add(_node);
         Options.Add(_undo);

@@ -138,7 +138,7 @@ complete -c kvctl -n '__fish_seen_subcommand_from op; and __fish_seen_subcommand
 complete -c kvctl -n '__fish_seen_subcommand_from op; and __fish_seen_subcommand_from cancel' -l detach -d 'do not wait for the end'
 complete -c kvctl -n '__fish_seen_subcommand_from node; and not __fish_seen_subcommand_from safe-to-stop safe-to-wipe drain' -a safe-to-stop -d 'check whether nodes may stop now; status 0 or 5'
 complete -c kvctl -n '__fish_seen_subcommand_from node; and not __fish_seen_subcommand_from safe-to-stop safe-to-wipe drain' -a safe-to-wipe -d 'check whether their data may be deleted; status 0 or 5'
-complete -c kvctl -n '__fish_seen_subcommand_from node; and not __fish_seen_subcommand_from safe-to-stop safe-to-wipe drain' -a drain -d 'let a node lead nothing until it restarts'
+complete -c kvctl -n '__fish_seen_subcommand_from node; and not __fish_seen_subcommand_from safe-to-stop safe-to-wipe drain' -a drain -d 'let other nodes take over what a node leads'
 complete -c kvctl -n '__fish_seen_subcommand_from node; and __fish_seen_subcommand_from safe-to-stop' -a '(__kvctl_ask nodes)'
 complete -c kvctl -n '__fish_seen_subcommand_from node; and __fish_seen_subcommand_from safe-to-wipe' -a '(__kvctl_ask nodes)'
 complete -c kvctl -n '__fish_seen_subcommand_from node; and __fish_seen_subcommand_from drain' -a '(__kvctl_ask nodes)'

@@ -433,7 +433,7 @@ _kvctl() {
         'node') offers=(
             'safe-to-stop:check whether nodes may stop now; status 0 or 5'
             'safe-to-wipe:check whether their data may be deleted; status 0 or 5'
-            'drain:let a node lead nothing until it restarts'
+            'drain:let other nodes take over what a node leads'
             '--help:show help'
             '--endpoints:nodes to ask, any will do; or the path of a local socket (or KVCTL_ENDPOINTS, which also takes a kvd\:// line; default\: the node on this host)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
