@@ -23,7 +23,7 @@ public enum HealthState
     /// <summary>Its disk is slow, or its process does not get to run.</summary>
     Slow,
 
-    /// <summary>Its clock differs from most others.</summary>
+    /// <summary>Its clock differs from the time of the cluster.</summary>
     WrongClock,
 
     /// <summary>Some of its replicas have halted at damaged records, until they are rebuilt.</summary>

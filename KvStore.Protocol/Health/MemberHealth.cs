@@ -254,7 +254,7 @@ public sealed class MemberHealth
         if (condition.HasFlag(NodeCondition.Starved))
             yield return new Finding(HealthState.Slow, "gets too little processor time or memory: it loses more than a fifth of its time", "Check what else runs on its host.");
         if (condition.HasFlag(NodeCondition.ClockWrong))
-            yield return new Finding(HealthState.WrongClock, Unfit("its clock differs from most others"), "Set the clocks that are wrong, and keep all of them right with NTP.");
+            yield return new Finding(HealthState.WrongClock, Unfit("its clock differs from others"), "Compare all clocks with one that you trust, because the others may be the wrong ones. Keep them right with NTP.");
         if (condition.HasFlag(NodeCondition.Leaving)) yield return new Finding(HealthState.Stopping, Unfit("it is about to stop"));
         else if (condition.HasFlag(NodeCondition.Drained))
             yield return new Finding(HealthState.Drained, Unfit("an operator drains it"), $"To end that: 'sudo kvctl node drain {Member.Name} --undo'.");

@@ -20,7 +20,7 @@ public enum NodeCondition : uint
     /// <summary>It is about to stop.</summary>
     Leaving = 8,
 
-    /// <summary>Its wall clock differs from most others by more than max_clock_skew.</summary>
+    /// <summary>Its wall clock differs from the time of the cluster by more than max_clock_skew.</summary>
     ClockWrong = 16,
 
     /// <summary>An operator drains it.</summary>

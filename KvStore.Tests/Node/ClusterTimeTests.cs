@@ -147,6 +147,18 @@ public sealed class ClusterTimeTests
         ErrorMs.ShouldBe(0);
     }
 
+    /// <summary>A peer that calls its own clock wrong may have heard only this node's.</summary>
+    [Test]
+    public void A_time_to_live_counts_from_the_later_of_two_clocks_until_a_third_decides([Values(Hour, -Hour)] long ahead, [Values] bool isContradicted)
+    {
+        _host.AheadMs = ahead;
+        _time.Hear(new NodeId(2), _host.RightMs, isContradicted);
+        Later();
+        (_time.LifeBeginsMs(0) - _host.RightMs).ShouldBe(Math.Max(0, ahead));
+        Hear(0, 0);
+        _time.LifeBeginsMs(0).ShouldBe(_host.RightMs);
+    }
+
     [Test]
     public void A_node_that_starts_does_not_begin_with_a_clock_that_others_know_to_be_wrong()
     {

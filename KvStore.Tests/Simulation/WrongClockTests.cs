@@ -72,6 +72,29 @@ internal sealed class WrongClockTests
         cluster.Await(cluster.Get(1, "new0", ReadConsistency.Local)).Value.ShouldBeNull();
     }
 
+    /// <summary>Two clocks cannot tell which of them is right. A lock that counted from the earlier one would be gone when the third node is back.</summary>
+    [Test]
+    public void Two_nodes_whose_clocks_differ_let_nothing_expire_early([Values(HourMs, -HourMs)] long aheadMs, [Values] bool bothRestart, [Range(1, 2)] int seed)
+    {
+        using var cluster = Started((ulong)seed);
+        cluster.Crash(3);
+        cluster.Crash(2);
+        if (bothRestart) cluster.Crash(1);
+        cluster.ClockOf(2).WallOffsetMs = aheadMs;
+        if (bothRestart) cluster.Restart(1);
+        cluster.Restart(2);
+        cluster.World.RunFor(70 * SecondNs);
+        for (var i = 0; i < Keys; i++) Put(cluster, $"lock{i}", ttlMs: 60_000);
+        cluster.Restart(3);
+        cluster.World.RunFor(5 * SecondNs);
+        MustHoldAll(cluster, "lock");
+
+        // Three clocks can tell, so new records expire in time.
+        Put(cluster, "short", ttlMs: 1_000);
+        cluster.World.RunFor(2 * SecondNs);
+        cluster.Await(cluster.Get(1, "short", ReadConsistency.Quorum)).Value.ShouldBeNull();
+    }
+
     /// <summary>Nobody contradicts its clock. What it writes in that time must not carry it into the log.</summary>
     [Test]
     public void A_node_that_starts_alone_takes_writes_and_lets_nothing_expire()

@@ -119,7 +119,7 @@ internal sealed class Partition : IDisposable
         var payload = operation.Payload;
         var ticks = operation.IsDetached && !Context.Clock.IsAgreed ? ++_lastTicks : NextTicks(); // Nobody could contradict a wrong clock.
 
-        WriteOperationView.MakeExpiriesAbsolute(payload[EntryOperations.StartOf(payload)..], Context.Clock.ExpiryNowMs(ticks));
+        WriteOperationView.MakeExpiriesAbsolute(payload[EntryOperations.StartOf(payload)..], Context.Clock.LifeBeginsMs(ticks));
         if (operation.IsDetached)
         {
             Detached.Take(operation, ticks);

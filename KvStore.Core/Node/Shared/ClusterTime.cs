@@ -11,7 +11,7 @@ namespace KvStore.Core.Node.Shared;
 /// <remarks>
 /// A clock contradicts another one if they differ by more than max_clock_skew. In an even number of clocks, for example on two of three nodes,
 /// neither half has a majority, so the time stays as it was. A node that has just started takes the earlier time, because a record that expires too
-/// early is lost.
+/// early is lost. For the same reason, a time to live then counts from the later one.
 /// </remarks>
 /// <param name="clock">Of the host.</param>
 /// <param name="members">See <see cref="Follow"/>.</param>
@@ -32,6 +32,12 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs) : IClo
     private long _earliestMs = long.MaxValue;
     private long _waitsSinceNs = long.MaxValue;
     private int _members = members;
+
+    /// <summary>The latest clock that a peer has told. It counts until <see cref="_isConfirmed"/>.</summary>
+    private long _latestMs = Unknown;
+
+    /// <summary>Whether the clocks have decided, at least once since the start. In a tie, the time is only a careful choice.</summary>
+    private volatile bool _isConfirmed;
 
     public long BootTimeNs => clock.BootTimeNs;
 
@@ -55,10 +61,10 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs) : IClo
     public bool IsAgreed => Volatile.Read(ref _offsetMs) != Unknown;
 
     /// <summary>
-    /// Whether the time is certain: most clocks are known, or there was enough time to hear them. A node can be elected before that. A wrong clock would then
+    /// Whether the time is as certain as it gets: the clocks have decided, or there was enough time to hear them. A node can be elected before that. A wrong clock would then
     /// leave wrong times in the log. Any thread.
     /// </summary>
-    public bool IsKnown => IsAgreed || clock.BootTimeNs - PatienceNs > Volatile.Read(ref _waitsSinceNs);
+    public bool IsKnown => _isConfirmed || clock.BootTimeNs - PatienceNs > Volatile.Read(ref _waitsSinceNs);
 
     /// <summary>
     /// Whether the peers contradict the host's clock. A few early ones prove nothing: if they did, nodes that start together would not listen to each other.
@@ -70,6 +76,10 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs) : IClo
 
     /// <summary>The time by which expiry is judged, in ms since the Unix epoch: that of a partition's log or of the clock, whichever is later. Any thread.</summary>
     public long ExpiryNowMs(ulong logTime) => Math.Max((long)(logTime >> 16), WallMs);
+
+    /// <summary>From when a time to live counts: the latest time that may be right. Any thread.</summary>
+    public long LifeBeginsMs(ulong logTime) =>
+        _isConfirmed ? ExpiryNowMs(logTime) : Math.Max(ExpiryNowMs(logTime), Math.Max(clock.WallMs, BootMs + Volatile.Read(ref _latestMs)));
 
     /// <summary>Members came or went: from now on only the clocks of these count. On the thread of <see cref="Hear"/>.</summary>
     /// <param name="members">How many nodes the cluster has: a majority of their clocks must be known.</param>
@@ -90,8 +100,10 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs) : IClo
     /// <param name="isContradicted">Whether that peer's own peers contradict it: a node that has just started does not begin with it.</param>
     public void Hear(NodeId peer, long wallMs, bool isContradicted)
     {
+        var aheadMs = Math.Clamp(wallMs, 0, LargestMs) - BootMs;
+        Volatile.Write(ref _latestMs, Math.Max(_latestMs, aheadMs));
         if (isContradicted && !IsAgreed) return;
-        _peers[peer] = Math.Clamp(wallMs, 0, LargestMs) - BootMs;
+        _peers[peer] = aheadMs;
         Look();
     }
 
@@ -110,8 +122,10 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs) : IClo
         var offset = _offsetMs;
         long[] clocks = [own, .. _peers.Values];
         Array.Sort(clocks);
-        var agreed = Math.Clamp(offset, clocks[(clocks.Length - 1) / 2], clocks[clocks.Length / 2]);
+        var (lower, upper) = (clocks[(clocks.Length - 1) / 2], clocks[clocks.Length / 2]);
+        var agreed = Math.Clamp(offset, lower, upper);
         if (Math.Abs(own - agreed) <= maxSkewMs) Volatile.Write(ref _offsetMs, own);
         else if (offset == Unknown || Math.Abs(offset - agreed) > maxSkewMs) Volatile.Write(ref _offsetMs, agreed);
+        if (upper - lower <= maxSkewMs) _isConfirmed = true;
     }
 }
