@@ -115,7 +115,11 @@ internal sealed class KeyChangeTests
         private readonly KvClient _client;
         private readonly Task _work;
 
-        public Writing(KvClient client) => (_client, _work) = (client, Task.Run(RunAsync));
+        public Writing(KvClient client)
+        {
+            _client = client;
+            _work = Task.Run(RunAsync);
+        }
 
         public List<string> Failures { get; } = [];
 
