@@ -74,7 +74,7 @@ public sealed class ClusterHealth
             Advice = Remedy.For(Members);
             foreach (var member in Members) member.LeaveAdviceToCluster();
 
-            // Nothing of that node is merged or catches up by itself.
+            // The usual advice promises merges and catching up. Neither happens between nodes with different keys.
             if (Remedy.AloneWithKey(Members) is not null)
                 foreach (var member in Members) member.AwaitDecision();
         }

@@ -36,7 +36,7 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs) : IClo
     /// <summary>The latest clock that a peer has told. It counts until <see cref="_isConfirmed"/>.</summary>
     private long _latestMs = Unknown;
 
-    /// <summary>Whether the clocks have decided, at least once since the start. In a tie, the time is only a careful choice.</summary>
+    /// <summary>Whether the known clocks were without a tie, at least once since the start. In a tie, either half may be right.</summary>
     private volatile bool _isConfirmed;
 
     public long BootTimeNs => clock.BootTimeNs;
@@ -61,8 +61,8 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs) : IClo
     public bool IsAgreed => Volatile.Read(ref _offsetMs) != Unknown;
 
     /// <summary>
-    /// Whether the time is as certain as it gets: the clocks have decided, or there was enough time to hear them. A node can be elected before that. A wrong clock would then
-    /// leave wrong times in the log. Any thread.
+    /// Whether waiting for more clocks is over: most are known without a tie, or there was enough time to hear them. A node can be elected before that.
+    /// A wrong clock would then leave wrong times in the log. Any thread.
     /// </summary>
     public bool IsKnown => _isConfirmed || clock.BootTimeNs - PatienceNs > Volatile.Read(ref _waitsSinceNs);
 
