@@ -2,10 +2,10 @@ using System.Globalization;
 
 namespace KvStore.Daemon.Notation;
 
-/// <summary>Durations as people write them: a whole number and a unit, <c>250ms</c>, <c>5s</c>, <c>2m</c>, <c>1h</c>.</summary>
+/// <summary>Durations as people write them: a whole number and a unit, <c>250ms</c>, <c>5s</c>, <c>2m</c>, <c>1h</c>, <c>7d</c>. A day has 24 hours.</summary>
 public static class DurationText
 {
-    private static readonly (string Suffix, long Ms)[] Units = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000)];
+    private static readonly (string Suffix, long Ms)[] Units = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
 
     /// <summary>Milliseconds; false for anything else than digits and a unit, and for what does not fit a long.</summary>
     public static bool TryParse(string text, out long milliseconds)

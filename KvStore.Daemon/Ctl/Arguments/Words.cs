@@ -12,7 +12,7 @@ internal delegate bool WordParser<T>(string word, out T value);
 internal static class Words
 {
     /// <summary>A hundred years.</summary>
-    private const int LongestHours = 876_000;
+    private const int LongestDays = 36_500;
 
     public static Option<bool> Flag(string name, string description) => new(name) { Description = description };
 
@@ -63,10 +63,10 @@ internal static class Words
             otherwise: null);
 
     public static Option<TimeSpan?> Duration(string name, string description) =>
-        Word<TimeSpan?>(name, "DURATION", description, $"a duration from 1ms to {LongestHours}h such as 250ms, 5s, 2m or 1h",
+        Word<TimeSpan?>(name, "DURATION", description, $"a duration from 1ms to {LongestDays}d such as 250ms, 5s, 2m, 1h or 7d",
             (string word, out TimeSpan? value) =>
             {
-                var ok = DurationText.TryParse(word, out var ms) && ms is > 0 and <= LongestHours * 3_600_000L;
+                var ok = DurationText.TryParse(word, out var ms) && ms is > 0 and <= LongestDays * 86_400_000L;
                 value = ok ? TimeSpan.FromMilliseconds(ms) : null;
                 return ok;
             },

@@ -37,7 +37,7 @@ public sealed class CommandLineTests
     [TestCase("get k l --at-least 7.318@1.0.n1", "--at-least works with one key only, because a revision belongs to one partition")]
     [TestCase("get --key-base64 %", "--key-base64: '%' is not base64")]
     [TestCase("put k v --strong --fast", "--strong and --fast cannot be used together")]
-    [TestCase("put k v --ttl 5", "--ttl: '5' is not a duration from 1ms to 876000h such as 250ms, 5s, 2m or 1h")]
+    [TestCase("put k v --ttl 5", "--ttl: '5' is not a duration from 1ms to 36500d such as 250ms, 5s, 2m, 1h or 7d")]
     [TestCase("put k v --if-absent --if-version 1.1", "--if-absent and --if-version cannot be used together")]
     [TestCase("put k v --if-absent --fast", "a write with a condition is always strong: leave out --fast")]
     [TestCase("put k v --request-id 1795360600000:a --fast", "a write with --request-id is always strong: leave out --fast")]

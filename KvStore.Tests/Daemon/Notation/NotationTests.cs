@@ -11,6 +11,7 @@ public sealed class NotationTests
     [TestCase("5s", 5_000)]
     [TestCase("2m", 120_000)]
     [TestCase("1h", 3_600_000)]
+    [TestCase("7d", 604_800_000)]
     [TestCase("0s", 0)]
     public void A_duration_is_a_number_and_a_unit(string text, long milliseconds)
     {
@@ -27,7 +28,7 @@ public sealed class NotationTests
     [TestCase(" 5s")]
     [TestCase("5 s")]
     [TestCase("5S")]
-    [TestCase("5d")]
+    [TestCase("5w")]
     [TestCase("9223372036854775807h")]
     public void Other_durations_are_refused(string text) => DurationText.TryParse(text, out _).ShouldBeFalse();
 
@@ -63,6 +64,7 @@ public sealed class NotationTests
     {
         DurationText.Format(60_000).ShouldBe("1m");
         DurationText.Format(1_500).ShouldBe("1500ms");
+        DurationText.Format(720 * 3_600_000L).ShouldBe("30d");
         SizeText.Format(64L << 20).ShouldBe("64MiB");
         SizeText.Format(1_000).ShouldBe("1000B");
     }
