@@ -13,7 +13,8 @@ usage: ./build.sh VERB [arguments]
   build               out/kvd, one native executable, and its second name out/kvctl
   dev [arguments]     build if a source is newer, then run a three-node cluster in one process (kvd dev)
   quick NAME          run the tests whose full name contains NAME, without a native build
-  test [arguments]    build everything and run all tests; --filter EXPRESSION runs some
+  test [--slow] [--filter EXPRESSION] [arguments]
+                      build everything and run the tests, except the slow tier; with --slow, run only the slow tier
   simulate [arguments]
                       run whole clusters under faults: [--seeds N] [--first S] [--seconds T] [--threads K] [--timeline] [--shrink] [--stop];
                       with --planted [NAME,...]: with bugs planted in a copy of the sources, which must be found
@@ -26,6 +27,7 @@ usage: ./build.sh VERB [arguments]
   bench WHAT [arguments]
                       WHAT is micro, engine, peers, cluster, hostile, 'moves rate' or 'moves latency'; [--quick] [--json FILE]
   format [--verify]   put the sources into the house style, or only check them
+  lint                check the shell scripts with shellcheck
   package             out/kvd_VERSION_ARCHITECTURE.deb
   release             out/release: packages, archives and a list of components for x86-64 and arm64, built twice and compared
   clean               remove everything that was built
@@ -88,15 +90,20 @@ need_package_tools() {
   need jq jq
 }
 
-# Without the others, the tests of the status page, of the alerts, and of real processes under faults are left out.
+# Without the optional tools, the tests of the alerts and of real processes under faults are skipped.
 need_test_tools() {
   need_package_tools
-  need apt-ftparchive apt-utils
-  need gpg gpg
   if [[ $(id -u) != 0 ]]; then return; fi
   (need ip iproute2 && need mkfs.ext4 e2fsprogs) || say "going on without"
-  (need chromium chromium) || say "going on without"
   command -v promtool > /dev/null || apt_install_idle prometheus || say "going on without"
+}
+
+# Without Chromium, the tests of the status page are skipped.
+need_slow_test_tools() {
+  need apt-ftparchive apt-utils
+  need gpg gpg
+  need git git
+  if [[ $(id -u) == 0 ]]; then (need chromium chromium) || say "going on without"; fi
 }
 
 need_peers() {
@@ -146,18 +153,36 @@ dev() {
 
 # Ends with what failed and the line "N passed, N failed"; fails if a test failed, if none ran, or if the run was cut short.
 run_tests() {
+  local tier='TestCategory!=Slow' filter='' arguments=()
+  while [[ $# != 0 ]]; do
+    case $1 in
+      --slow) tier='TestCategory=Slow' ;;
+      --filter=*) filter=${1#*=} ;;
+      --filter)
+        if [[ $# == 1 ]]; then usage >&2; exit 2; fi
+        filter=$2
+        shift
+        ;;
+      *) arguments+=("$1") ;;
+    esac
+    shift
+  done
   need_test_tools
+  if [[ $tier == TestCategory=Slow ]]; then need_slow_test_tools; fi
   build
   dotnet build KvStore.Tests -c Release -nologo -v quiet
   local report status=0 passed failed
   report=$(mktemp)
   # shellcheck disable=SC2064
   trap "rm -f '$report'" EXIT
-  KVD_BINARY=$PWD/out/kvd dotnet KvStore.Tests/bin/Release/net10.0/KvStore.Tests.dll --no-ansi "$@" 2>&1 | tee "$report" || status=$?
+  # The tier is always a category: NUnit's adapter may drop a filter of names that selects very many tests, and then runs all of them.
+  KVD_BINARY=$PWD/out/kvd dotnet KvStore.Tests/bin/Release/net10.0/KvStore.Tests.dll --no-ansi \
+    --filter "$tier${filter:+&($filter)}" "${arguments[@]}" 2>&1 | tee "$report" || status=$?
   passed=$(sed -n 's/^ *succeeded: *\([0-9]*\).*/\1/p' "$report" | tail -n 1)
   failed=$(sed -n 's/^ *failed: *\([0-9]*\).*/\1/p' "$report" | tail -n 1)
   # Again, because of a long run often only the end is kept.
   grep --no-group-separator -A 12 '^failed ' "$report" | tail -n 200 || true
+  if [[ $tier != TestCategory=Slow ]]; then echo "The slow tier was left out. './build.sh test --slow' runs it."; fi
   echo "${passed:-0} passed, ${failed:-0} failed"
   if [[ $status == 0 && ${passed:-0} == 0 ]]; then status=1; fi
   return "$status"
@@ -227,6 +252,17 @@ format() {
   esac
 }
 
+# Checks every file that begins with the line of a shell.
+lint() {
+  need shellcheck shellcheck
+  local file scripts=()
+  while IFS= read -r -d '' file; do
+    if head -c 80 "$file" | head -n 1 | grep -aqE '^#!.*[/ ](ba)?sh\b'; then scripts+=("$file"); fi
+  done < <(find . \( -name .git -o -name out -o -name bin -o -name obj \) -prune -o -type f ! -name '*.cs' -print0)
+  shellcheck "${scripts[@]}"
+  say "shellcheck passed ${#scripts[@]} scripts"
+}
+
 package() {
   need_package_tools
   build_if_older
@@ -286,6 +322,7 @@ case $verb in
   fuzz) fuzz "$@" ;;
   bench) bench "$@" ;;
   format) format "$@" ;;
+  lint) lint ;;
   package) package ;;
   release) release ;;
   clean) clean ;;

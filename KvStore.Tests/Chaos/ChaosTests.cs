@@ -8,6 +8,7 @@ namespace KvStore.Tests.Chaos;
 /// <summary>Short runs of the chaos command; `./build.sh chaos` makes the long ones.</summary>
 [TestFixture]
 [NonParallelizable]
+[Slow]
 internal sealed class ChaosTests
 {
     private const string SeedVariable = "KVD_CHAOS_SEED";

@@ -48,6 +48,7 @@ public sealed partial class PackagingTests
 
     /// <summary>With the real executable, which writes its manuals and completions itself.</summary>
     [Test]
+    [Slow]
     public void The_package_is_built_and_holds_what_it_must()
     {
         var output = Directory.CreateTempSubdirectory("kvd-package-").FullName;
@@ -65,6 +66,7 @@ public sealed partial class PackagingTests
 
     /// <summary>As apt sees it on a host that knows the key, and nothing else of this machine.</summary>
     [Test]
+    [Slow]
     public void Apt_takes_the_package_from_a_signed_repository_and_notices_a_change()
     {
         var home = Directory.CreateTempSubdirectory("kvd-apt-").FullName;

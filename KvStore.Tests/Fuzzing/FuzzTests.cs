@@ -24,6 +24,7 @@ public sealed class FuzzTests
     private static IEnumerable<string> Names => DecoderTargets.All.Select(target => target.Name);
 
     [TestCaseSource(nameof(Attacked))]
+    [Slow]
     public void A_decoder_keeps_its_promises(string name)
     {
         var target = DecoderTargets.All.Single(t => t.Name == name);

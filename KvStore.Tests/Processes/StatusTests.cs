@@ -69,6 +69,7 @@ internal sealed class StatusTests
 
     /// <summary>In a browser, on the page of a node that sees it.</summary>
     [Test]
+    [Slow]
     public void The_page_for_people_says_the_same()
     {
         using var cluster = new KvdCluster();

@@ -8,6 +8,7 @@ namespace KvStore.Tests.Processes;
 /// <summary>This release and the next one, as far as that can be invented, in one cluster.</summary>
 [TestFixture]
 [NonParallelizable]
+[Slow]
 internal sealed class UpgradeTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);

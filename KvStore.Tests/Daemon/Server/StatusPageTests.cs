@@ -27,6 +27,7 @@ public sealed partial class StatusPageTests
     private static IEnumerable<string> Clusters => s_clusters.Keys;
 
     [TestCaseSource(nameof(Clusters))]
+    [Slow]
     public async Task It_says_what_kvctl_says(string name)
     {
         var cluster = s_clusters[name];
@@ -41,6 +42,7 @@ public sealed partial class StatusPageTests
 
     [TestCase("healthy", "healthy all the time")]
     [TestCase("critical", "healthy until a moment ago")]
+    [Slow]
     public async Task The_past_does_not_contradict_the_present(string name, string said)
     {
         var page = await ReadAsync(() => HttpResponse.Json(new OverviewDocument("n1", "", s_clusters[name], [Glance.At(HealthSamples.Healthy)], Samples.WallMs).Json().Finish()));
@@ -48,6 +50,7 @@ public sealed partial class StatusPageTests
     }
 
     [Test]
+    [Slow]
     public async Task Names_are_text_and_never_html()
     {
         const string name = "<img src=x onerror=\"document.title='taken'\">";
@@ -61,6 +64,7 @@ public sealed partial class StatusPageTests
     }
 
     [Test]
+    [Slow]
     public async Task It_says_when_it_has_lost_the_node()
     {
         var asked = 0;
@@ -72,6 +76,7 @@ public sealed partial class StatusPageTests
     }
 
     [Test]
+    [Slow]
     public async Task A_node_without_a_cluster_says_so()
     {
         var page = await ReadAsync(() => HttpResponse.Json(new OverviewDocument("n1", "this node is not a member of a cluster yet", null, [null, null], 0).Json().Finish()));

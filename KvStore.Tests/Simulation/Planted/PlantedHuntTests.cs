@@ -5,6 +5,7 @@ namespace KvStore.Tests.Simulation.Planted;
 
 /// <summary>A planted bug of each part is hunted with every change; <c>./build.sh simulate --planted</c> hunts all.</summary>
 [TestFixture]
+[Slow]
 internal sealed class PlantedHuntTests
 {
     private const int Seeds = 60;
