@@ -94,7 +94,9 @@ internal static class DaemonCommands
         {
             // Without --config it is the service that is looked at, and systemd gives it variables that this shell does not have.
             if (sources.File is null) sources = sources with { EnvironmentFile = Settings.EnvironmentFile };
-            ConfigReport.Write(Console.Out, KvdConfig.Load(sources));
+            var config = KvdConfig.Load(sources);
+            ConfigReport.Write(Console.Out, config);
+            foreach (var warning in config.Warnings) Console.Error.WriteLine($"kvd: warning: {warning}");
             return 0;
         });
 

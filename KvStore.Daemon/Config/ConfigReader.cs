@@ -1,14 +1,14 @@
-using Microsoft.Extensions.Configuration.Ini;
-
 namespace KvStore.Daemon.Config;
 
 /// <summary>Gathers the text of every setting from its sources, the later over the earlier, and refuses what it does not know.</summary>
 internal sealed class ConfigReader
 {
-    private const string Prefix = "KVD_";
+    public const string VariablePrefix = "KVD_";
 
     private readonly Dictionary<string, ConfigValue> _values =
         Settings.All.ToDictionary(s => s.Key, s => new ConfigValue(s, s.Default, "default"), StringComparer.OrdinalIgnoreCase);
+
+    private readonly List<string> _warnings = [];
 
     public static ConfigReader Read(ConfigSources sources)
     {
@@ -16,7 +16,8 @@ internal sealed class ConfigReader
         reader.ReadFile(sources.File ?? sources.DefaultFile, mustExist: sources.File is not null);
         if (sources.EnvironmentFile is { } variables)
         {
-            foreach (var (name, value) in EnvironmentFile.Read(variables)) reader.ReadVariable(name, value, $"{name} in {variables}");
+            foreach (var (line, name, value) in EnvironmentFile.Read(variables, reader._warnings.Add))
+                reader.ReadVariable(name, value, $"{ConfigText.Excerpt(name)} in {variables}, line {line}");
         }
 
         foreach (var (name, value) in sources.Environment.OrderBy(v => v.Key, StringComparer.Ordinal)) reader.ReadVariable(name, value, name);
@@ -27,6 +28,9 @@ internal sealed class ConfigReader
     /// <summary>In the order of <see cref="Settings.All"/>.</summary>
     public IReadOnlyList<ConfigValue> Values => [.. Settings.All.Select(s => _values[s.Key])];
 
+    /// <inheritdoc cref="KvdConfig.Warnings"/>
+    public IReadOnlyList<string> Warnings => _warnings;
+
     public ConfigValue this[Setting setting] => _values[setting.Key];
 
     /// <summary>
@@ -35,37 +39,41 @@ internal sealed class ConfigReader
     /// </summary>
     private void ReadFile(string path, bool mustExist)
     {
-        IDictionary<string, string?> entries;
+        IReadOnlyList<string> lines;
         try
         {
-            using var stream = File.OpenRead(path);
-            entries = IniStreamConfigurationProvider.Read(stream);
+            lines = ConfigText.ReadLines(path, followsByteOrderMark: true);
         }
-        catch (Exception e) when (!mustExist && e is FileNotFoundException or DirectoryNotFoundException && !File.Exists(path))
+        catch (FileNotFoundException) when (!mustExist && !File.Exists(path))
         {
             return;
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException or FormatException)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            var remedy = e is UnauthorizedAccessException ? $" This process runs as the user {Environment.UserName}; 'namei -l {path}' shows what keeps it out" : "";
+            var remedy = e is UnauthorizedAccessException ? $". This process runs as the user {Environment.UserName}; 'namei -l {path}' shows what keeps it out" : "";
             throw new ConfigException($"configuration file {path} cannot be read: {e.Message}{remedy}");
         }
 
-        foreach (var (name, value) in entries) Set(name.Replace(':', '.'), value ?? "", path);
+        foreach (var (line, key, text, written) in ConfigFile.Parse(path, lines))
+        {
+            var setting = Find(key, $"{path}, line {line}");
+            _values[setting.Key] = new ConfigValue(setting, text, path) { Line = line, Written = written };
+        }
     }
 
     private void ReadVariable(string name, string value, string origin)
     {
-        if (!name.StartsWith(Prefix, StringComparison.Ordinal)) return;
-        var parts = name[Prefix.Length..].Split("__");
+        if (!name.StartsWith(VariablePrefix, StringComparison.Ordinal)) return;
+        var parts = name[VariablePrefix.Length..].Split("__");
         if (parts.Length == 2)
         {
-            Set($"{parts[0]}.{parts[1]}".ToLowerInvariant(), value, origin);
+            var setting = Find($"{parts[0]}.{parts[1]}".ToLowerInvariant(), origin);
+            _values[setting.Key] = new ConfigValue(setting, value.Trim(), origin);
         }
-        else if (Settings.All.FirstOrDefault(s => name.StartsWith($"{Prefix}{s.Section}_".ToUpperInvariant(), StringComparison.Ordinal)) is { } near)
+        else if (Settings.All.FirstOrDefault(s => name.StartsWith($"{VariablePrefix}{s.Section}_".ToUpperInvariant(), StringComparison.Ordinal)) is { } near)
         {
             // KVD_NODE_NAME would otherwise be ignored in silence. Other KVD_ variables belong to somebody else (KVD_BINARY).
-            var meant = NearestName.Of($"{near.Section}.{name[(Prefix.Length + near.Section.Length + 1)..]}");
+            var meant = NearestName.Of(ConfigText.Excerpt($"{near.Section}.{name[(VariablePrefix.Length + near.Section.Length + 1)..]}"));
             throw new ConfigException($"environment variable {origin} names no key: section and key are separated by two underscores; did you mean {meant.EnvironmentVariable}?");
         }
     }
@@ -77,13 +85,11 @@ internal sealed class ConfigReader
         _values[setting.Key] = new ConfigValue(setting, value, flag);
     }
 
-    private void Set(string key, string value, string origin)
+    private Setting Find(string key, string place)
     {
-        if (!_values.TryGetValue(key, out var known))
-        {
-            throw new ConfigException($"unknown key {key} in {origin}; did you mean {NearestName.Of(key).Key}?");
-        }
-
-        _values[key] = new ConfigValue(known.Setting, value.Trim(), origin);
+        if (_values.TryGetValue(key, out var known)) return known.Setting;
+        var shown = ConfigText.Excerpt(key);
+        var nearest = NearestName.Of(shown);
+        throw new ConfigException($"unknown key {shown} in {place}; did you mean {nearest.Key}?{(shown.Contains('.') ? "" : $" It belongs below the line [{nearest.Section}]")}");
     }
 }

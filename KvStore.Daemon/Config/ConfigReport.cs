@@ -19,6 +19,7 @@ public static class ConfigReport
         if (value.Setting == Settings.Advertise) return config.Advertise?.ToString() ?? "(the one that this host uses towards others)";
         if (value.Setting == Settings.Listen) return Resolved(value.Text, config.ListenOn);
         if (value.Setting == Settings.Http) return Resolved(value.Text, config.HttpOn);
+        if (value.Setting == Settings.Snapshots) return config.SnapshotDirectory;
         return value.Setting == Settings.DataDirectory ? config.DataDirectory : value.Text;
     }
 

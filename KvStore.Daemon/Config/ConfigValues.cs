@@ -26,9 +26,11 @@ internal static class ConfigValues
         throw Refuse(value, $"a size from {SizeText.Format(least)} to {SizeText.Format(most)}, such as {value.Setting.Default}");
     }
 
-    public static int Milliseconds(ConfigValue value, int least, int most)
+    public static int Milliseconds(ConfigValue value, int least, int most) => (int)Milliseconds(value, least, (long)most);
+
+    public static long Milliseconds(ConfigValue value, long least, long most)
     {
-        if (DurationText.TryParse(value.Text, out var milliseconds) && milliseconds >= least && milliseconds <= most) return (int)milliseconds;
+        if (DurationText.TryParse(value.Text, out var milliseconds) && milliseconds >= least && milliseconds <= most) return milliseconds;
         throw Refuse(value, $"a duration from {DurationText.Format(least)} to {DurationText.Format(most)}, such as {value.Setting.Default}");
     }
 
@@ -45,9 +47,15 @@ internal static class ConfigValues
         throw Refuse(value, $"1 to {longest} letters, digits, dots, hyphens or underscores");
     }
 
-    public static string Directory(ConfigValue value) =>
-        value.Text.Length > 0 && !value.Text.Contains('\0') ? Path.GetFullPath(value.Text) : throw Refuse(value, "a directory");
+    /// <summary>Host names or "*", separated by commas or spaces.</summary>
+    public static string[] HostNames(ConfigValue value)
+    {
+        var names = value.Text.Split([',', ' ', '\t'], StringSplitOptions.RemoveEmptyEntries);
+        return Array.TrueForAll(names, name => name == "*" || HostPort.TryParse($"{name}:1", out _))
+            ? names
+            : throw Refuse(value, "host names without ports, separated by commas, or * for every name");
+    }
 
     public static ConfigException Refuse(ConfigValue value, string wanted) =>
-        new($"{value.Setting.Key} = \"{value.Text}\" (from {value.Origin}) cannot be used: it must be {wanted}");
+        new($"{value.Setting.Key} = \"{ConfigText.Excerpt(value.Text)}\" (from {value.Place}) cannot be used: it must be {wanted}");
 }

@@ -12,6 +12,8 @@ public sealed record KvdConfig
     /// <summary>A flush makes one table, and its filter has to fit into a block (80 MiB): there is room for all of the smallest records in this.</summary>
     private const long MostMemTableBytes = 2L << 30;
 
+    private const long LongestIntervalMs = 365L * 24 * 3_600_000;
+
     /// <summary>Set by systemd, for RuntimeDirectory= in the unit.</summary>
     private const string RuntimeDirectoryVariable = "RUNTIME_DIRECTORY";
 
@@ -43,6 +45,9 @@ public sealed record KvdConfig
 
     public required IPEndPoint HttpOn { get; init; }
 
+    /// <summary>Further names under which the HTTP port answers; "*" is every name.</summary>
+    public IReadOnlyList<string> HttpHosts { get; init; } = [];
+
     public required int MaxConnections { get; init; }
 
     public required bool Insecure { get; init; }
@@ -58,7 +63,7 @@ public sealed record KvdConfig
 
     public required int WalSegmentBytes { get; init; }
 
-    public required int ScrubIntervalMs { get; init; }
+    public required long ScrubIntervalMs { get; init; }
 
     public required long ScrubRate { get; init; }
 
@@ -68,7 +73,7 @@ public sealed record KvdConfig
 
     public required int MaxClockSkewMs { get; init; }
 
-    public required int DeadNodeTimeoutMs { get; init; }
+    public required long DeadNodeTimeoutMs { get; init; }
 
     public required int TombstoneDays { get; init; }
 
@@ -78,10 +83,13 @@ public sealed record KvdConfig
 
     public required long MaxUncommittedBytes { get; init; }
 
-    public required int SlowRequestMs { get; init; }
+    public required long SlowRequestMs { get; init; }
 
     /// <summary>Every setting's text and origin, in the order of <see cref="Settings.All"/>, as they were read.</summary>
     public required IReadOnlyList<ConfigValue> Values { get; init; }
+
+    /// <summary>Lines that are meant as settings and have no effect.</summary>
+    public IReadOnlyList<string> Warnings { get; init; } = [];
 
     /// <summary>Reads and checks a configuration. Throws <see cref="ConfigException"/> for the first thing that is wrong.</summary>
     /// <exception cref="AddressException">A name to listen on has no address now.</exception>
@@ -90,38 +98,40 @@ public sealed record KvdConfig
         var reader = ConfigReader.Read(sources);
         var (listen, http) = (ConfigValues.Address(reader[Settings.Listen]), ConfigValues.Address(reader[Settings.Http]));
         var listenOn = ListenAddress.Of(reader[Settings.Listen], listen, sources.Resolve);
-        var dataDirectory = ConfigValues.Directory(reader[Settings.DataDirectory]);
+        var dataDirectory = ConfigPath.Of(reader[Settings.DataDirectory]);
         var config = new KvdConfig
         {
             NodeName = ConfigValues.Name(reader[Settings.NodeName], mayBeEmpty: false),
             Zone = ConfigValues.Name(reader[Settings.Zone], mayBeEmpty: true),
             DataDirectory = dataDirectory,
             LocalSocket = Path.Combine(sources.Environment.GetValueOrDefault(RuntimeDirectoryVariable, dataDirectory), "kvd.sock"),
-            SnapshotDirectory = ConfigValues.Directory(reader[Settings.Snapshots]),
+            SnapshotDirectory = ConfigPath.Of(reader[Settings.Snapshots]),
             Listen = listen,
             ListenOn = listenOn,
             Advertise = ReadAdvertise(reader[Settings.Advertise], listen, listenOn),
             IsAdvertiseGiven = reader[Settings.Advertise].Text.Length > 0,
             Http = http,
             HttpOn = ListenAddress.Of(reader[Settings.Http], http, sources.Resolve),
+            HttpHosts = ConfigValues.HostNames(reader[Settings.HttpHosts]),
             MaxConnections = ConfigValues.Count(reader[Settings.MaxConnections], 16, 1_000_000),
             Insecure = ConfigValues.Switch(reader[Settings.Insecure]),
             MemTableBytes = ConfigValues.Bytes(reader[Settings.MemTable], 1 << 20, MostMemTableBytes),
             BlockCacheBytes = ConfigValues.Bytes(reader[Settings.BlockCache], 1 << 20, 1L << 40),
             WalRetentionBytes = ConfigValues.Bytes(reader[Settings.WalRetention], 1 << 20, 1L << 44),
             WalSegmentBytes = (int)ConfigValues.Bytes(reader[Settings.WalSegment], 1 << 20, 1 << 30),
-            ScrubIntervalMs = ConfigValues.Milliseconds(reader[Settings.ScrubInterval], 1_000, int.MaxValue),
+            ScrubIntervalMs = ConfigValues.Milliseconds(reader[Settings.ScrubInterval], 1_000, LongestIntervalMs),
             ScrubRate = ConfigValues.Bytes(reader[Settings.ScrubRate], 1 << 20, 1L << 40),
             HeartbeatMs = ConfigValues.Milliseconds(reader[Settings.Heartbeat], 10, 60_000),
             TimeoutMs = ConfigValues.Milliseconds(reader[Settings.Timeout], 30, 600_000),
             MaxClockSkewMs = ConfigValues.Milliseconds(reader[Settings.MaxClockSkew], 1, 3_600_000),
-            DeadNodeTimeoutMs = ConfigValues.Milliseconds(reader[Settings.DeadNodeTimeout], 0, int.MaxValue),
+            DeadNodeTimeoutMs = ConfigValues.Milliseconds(reader[Settings.DeadNodeTimeout], 0, LongestIntervalMs),
             TombstoneDays = ConfigValues.Count(reader[Settings.TombstoneDays], 1, 3_650),
             MoveRate = ConfigValues.Bytes(reader[Settings.MoveRate], 1 << 20, 1L << 40),
             MaxPartitionUncommittedBytes = (int)ConfigValues.Bytes(reader[Settings.UncommittedPerPartition], 1 << 20, 1 << 30),
             MaxUncommittedBytes = ConfigValues.Bytes(reader[Settings.Uncommitted], 1 << 20, 1L << 40),
-            SlowRequestMs = ConfigValues.Milliseconds(reader[Settings.SlowRequest], 0, int.MaxValue),
+            SlowRequestMs = ConfigValues.Milliseconds(reader[Settings.SlowRequest], 0, LongestIntervalMs),
             Values = reader.Values,
+            Warnings = reader.Warnings,
         };
         CheckTogether(config, reader);
         return config;

@@ -7,6 +7,8 @@ namespace KvStore.Daemon.Config;
 /// <summary>The address that is bound for `listen` and `http`, where people may write a name.</summary>
 internal static class ListenAddress
 {
+    private const string Remedy = "write an IP address of this host, or 0.0.0.0 for all of them";
+
     /// <param name="resolve">Asks the system for the addresses of a name.</param>
     /// <exception cref="AddressException">The name has no address now, or only one that leads nowhere from other hosts.</exception>
     public static IPEndPoint Of(ConfigValue value, HostPort written, Func<string, IPAddress[]> resolve)
@@ -22,8 +24,9 @@ internal static class ListenAddress
         if (isName && IPAddress.IsLoopback(address))
         {
             throw new AddressException(
-                $"{value.Setting.Key} = {written} (from {value.Origin}) is {address} on this host, where no other host reaches it: "
-                + "the network is not up yet, or /etc/hosts says so. Then write an IP address of this host, or 0.0.0.0 for all of them");
+                $"{value.Setting.Key} = {written} (from {value.Place}) is {address} on this host, where no other host reaches it: "
+                + "the network is not up yet, or /etc/hosts says so",
+                Remedy);
         }
 
         return new IPEndPoint(address, written.Port);
@@ -38,7 +41,7 @@ internal static class ListenAddress
         }
         catch (SocketException e)
         {
-            throw new AddressException($"{value.Setting.Key} = {value.Text} (from {value.Origin}): the name {name} has no address: {e.Message}; write an IP address of this host, or 0.0.0.0 for all of them");
+            throw new AddressException($"{value.Setting.Key} = {value.Text} (from {value.Place}): the name {name} has no address: {e.Message}", Remedy);
         }
     }
 }

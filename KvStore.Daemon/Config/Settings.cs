@@ -17,6 +17,7 @@ public static class Settings
     public static readonly Setting Listen = new("network", "listen", "0.0.0.0:7400", "address for clients and peers", "--listen");
     public static readonly Setting Advertise = new("network", "advertise", "", "address at which others reach this node; empty: where it listens, or the address that this host uses towards others", "--advertise");
     public static readonly Setting Http = new("network", "http", "127.0.0.1:7401", "address of the status page, /metrics, /livez, /readyz and /clusterz", "--http");
+    public static readonly Setting HttpHosts = new("network", "http_hosts", "");
     public static readonly Setting MaxConnections = new("network", "max_connections", "20000");
     public static readonly Setting Insecure = new("network", "insecure", "false");
 
@@ -24,7 +25,7 @@ public static class Settings
     public static readonly Setting BlockCache = new("storage", "block_cache", "128MiB");
     public static readonly Setting WalRetention = new("storage", "wal_retention", "1GiB");
     public static readonly Setting WalSegment = new("storage", "wal_segment", "64MiB");
-    public static readonly Setting ScrubInterval = new("storage", "scrub_interval", "168h");
+    public static readonly Setting ScrubInterval = new("storage", "scrub_interval", "7d");
     public static readonly Setting ScrubRate = new("storage", "scrub_rate", "16MiB");
 
     public static readonly Setting Heartbeat = new("replication", "heartbeat", "100ms");
@@ -42,7 +43,7 @@ public static class Settings
     public static readonly IReadOnlyList<Setting> All =
     [
         NodeName, Zone, DataDirectory, Snapshots,
-        Listen, Advertise, Http, MaxConnections, Insecure,
+        Listen, Advertise, Http, HttpHosts, MaxConnections, Insecure,
         MemTable, BlockCache, WalRetention, WalSegment, ScrubInterval, ScrubRate,
         Heartbeat, Timeout, MaxClockSkew, DeadNodeTimeout, TombstoneDays, MoveRate,
         UncommittedPerPartition, Uncommitted, SlowRequest,

@@ -131,7 +131,13 @@ internal sealed class Comparisons : IDisposable
     private bool HasGoneSilent(Round round) =>
         round.HeardNs.Any(heard => !round.Answers.ContainsKey(heard.Key) && _context.NowNs - heard.Value > SilenceNs);
 
-    private Plan NewPlan() => new() { SinceNs = _context.NowNs, DueNs = _context.NowNs + (_random.Next(_context.Options.ScrubIntervalMs) * 1_000_000L) };
+    private Plan NewPlan()
+    {
+        // An interval of more than 24 days has more milliseconds than one draw covers.
+        var stepMs = (_context.Options.ScrubIntervalMs / int.MaxValue) + 1;
+        var delayMs = _random.Next((int)(_context.Options.ScrubIntervalMs / stepMs)) * stepMs;
+        return new() { SinceNs = _context.NowNs, DueNs = _context.NowNs + (delayMs * 1_000_000) };
+    }
 
     private RepairState StateOf(PartitionStatus status, Plan plan, long fromNs)
     {

@@ -53,13 +53,13 @@ public sealed record NodeOptions
     public long MoveRate { get; init; } = 64L << 20;
 
     /// <summary>How often all replicas of a partition are read and compared.</summary>
-    public int ScrubIntervalMs { get; init; } = 7 * 24 * 3_600_000;
+    public long ScrubIntervalMs { get; init; } = 7 * 24 * 3_600_000;
 
     /// <summary>How many bytes a node reads for that in a second.</summary>
     public long ScrubRate { get; init; } = 16L << 20;
 
     /// <summary>Others take the places of a member that nobody has heard for so long. 0 = never.</summary>
-    public int DeadNodeTimeoutMs { get; init; } = 30 * 60_000;
+    public long DeadNodeTimeoutMs { get; init; } = 30 * 60_000;
 
     /// <summary>How often a floor rises, if something was deleted or may expire. Compaction then drops what is dead below it.</summary>
     public int FloorIntervalMs { get; init; } = 10 * 60_000;
@@ -77,7 +77,7 @@ public sealed record NodeOptions
     public long TrialHourMs { get; init; } = 3_600_000;
 
     /// <summary>The log says where the time of a request went that took longer. 0 = never.</summary>
-    public int SlowRequestMs { get; init; } = 100;
+    public long SlowRequestMs { get; init; } = 100;
 
     /// <summary>How far a clock may differ from most others before it counts as wrong. Timestamps from further in the future are refused.</summary>
     public int MaxClockSkewMs { get; init; } = 10_000;
