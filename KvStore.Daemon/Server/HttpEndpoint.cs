@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
@@ -6,7 +7,7 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Daemon.Server;
 
 /// <summary>
-/// A small HTTP/1.1 server for GET and HEAD of a few fixed paths (<see cref="HttpRoutes"/>). One request per connection.
+/// A small HTTP/1.1 server for GET, HEAD and OPTIONS of a few fixed paths (<see cref="HttpRoutes"/>). One request per connection.
 /// A peer that sends slowly, too much or garbage costs at most one of <see cref="MaxConnections"/> places for <see cref="ExchangeTimeout"/>,
 /// and when all places are taken the oldest connection gives way, so that a prober is served even then.
 /// </summary>
@@ -18,6 +19,7 @@ public sealed class HttpEndpoint : IAsyncDisposable
     public const int MaxHeadBytes = 8192;
 
     private readonly IReadOnlyDictionary<string, Func<HttpResponse>> _routes;
+    private readonly HostCheck _hosts;
     private readonly ILogger _log;
     private readonly TimeSpan _exchangeTimeout;
     private readonly Socket _listener;
@@ -25,9 +27,9 @@ public sealed class HttpEndpoint : IAsyncDisposable
     private readonly List<Connection> _connections = [];
     private readonly Task _accepting;
 
-    private HttpEndpoint(Socket listener, IReadOnlyDictionary<string, Func<HttpResponse>> routes, ILogger log, TimeSpan exchangeTimeout)
+    private HttpEndpoint(Socket listener, IReadOnlyDictionary<string, Func<HttpResponse>> routes, HostCheck hosts, ILogger log, TimeSpan exchangeTimeout)
     {
-        (_listener, _routes, _log, _exchangeTimeout) = (listener, routes, log, exchangeTimeout);
+        (_listener, _routes, _hosts, _log, _exchangeTimeout) = (listener, routes, hosts, log, exchangeTimeout);
         _accepting = AcceptLoop.RunAsync(listener, Accepted, log, _stop.Token);
     }
 
@@ -51,8 +53,8 @@ public sealed class HttpEndpoint : IAsyncDisposable
     /// if it throws, the answer is 500. Throws <see cref="SocketException"/> when the address cannot be bound.
     /// </summary>
     public static HttpEndpoint Start(
-        IPEndPoint address, IReadOnlyDictionary<string, Func<HttpResponse>> routes, ILogger log, TimeSpan? exchangeTimeout = null) =>
-        new(Binding.Open(address, MaxConnections), routes, log, exchangeTimeout ?? ExchangeTimeout);
+        IPEndPoint address, IReadOnlyDictionary<string, Func<HttpResponse>> routes, ILogger log, TimeSpan? exchangeTimeout = null, HostCheck? hosts = null) =>
+        new(Binding.Open(address, MaxConnections), routes, hosts ?? HostCheck.Default, log, exchangeTimeout ?? ExchangeTimeout);
 
     /// <summary>Stops listening, closes every connection and waits until no route's function runs any more.</summary>
     public async ValueTask DisposeAsync()
@@ -118,13 +120,16 @@ public sealed class HttpEndpoint : IAsyncDisposable
         }
 
         var valid = HttpRequestHead.TryParse(buffer.AsSpan(0, headBytes), out var request);
-        var response = valid ? Respond(request) : HttpResponse.Text(400, "not an HTTP/1.1 request\n");
+        var response = valid ? await RespondAsync(request, ((IPEndPoint)socket.LocalEndPoint!).Address, deadline) : HttpResponse.Text(400, "not an HTTP/1.1 request\n");
         await AnswerAsync(socket, response, withBody: request.Method != "HEAD", buffer, deadline);
     }
 
-    private HttpResponse Respond(HttpRequestHead request)
+    /// <summary>OPTIONS gets the answer of GET, because HAProxy probes with it unless it is told otherwise.</summary>
+    private async Task<HttpResponse> RespondAsync(HttpRequestHead request, IPAddress local, CancellationToken deadline)
     {
-        if (request.Method is not ("GET" or "HEAD")) return HttpResponse.Text(405, "GET only\n");
+        if (request.Method is not ("GET" or "HEAD" or "OPTIONS")) return HttpResponse.Text(405, "GET only\n");
+        if (!await _hosts.AllowsAsync(request.Path, request.Authority, local).WaitAsync(deadline))
+            return HttpResponse.Text(421, "kvd does not know this host name. Use an IP address, or add the name to network.http_hosts in kvd.conf\n");
         if (!_routes.TryGetValue(request.Path, out var route)) return HttpResponse.Text(404, $"not found; there is {string.Join(", ", _routes.Keys)}\n");
         try
         {
@@ -141,9 +146,10 @@ public sealed class HttpEndpoint : IAsyncDisposable
     {
         var head = new StringBuilder()
             .Append("HTTP/1.1 ").Append(response.Status).Append(' ').Append(ReasonOf(response.Status)).Append("\r\n")
+            .Append("Date: ").Append(DateTime.UtcNow.ToString("R", CultureInfo.InvariantCulture)).Append("\r\n")
             .Append("Content-Type: ").Append(response.ContentType).Append("\r\n")
             .Append("Content-Length: ").Append(response.Body.Length).Append("\r\n")
-            .Append(response.Status == 405 ? "Allow: GET, HEAD\r\n" : "")
+            .Append("Allow: GET, HEAD, OPTIONS\r\n")
             .Append("Cache-Control: no-store\r\nConnection: close\r\n\r\n");
         await SendAllAsync(socket, Encoding.ASCII.GetBytes(head.ToString()), deadline);
         if (withBody) await SendAllAsync(socket, response.Body, deadline);
@@ -166,6 +172,7 @@ public sealed class HttpEndpoint : IAsyncDisposable
         400 => "Bad Request",
         404 => "Not Found",
         405 => "Method Not Allowed",
+        421 => "Misdirected Request",
         431 => "Request Header Fields Too Large",
         500 => "Internal Server Error",
         503 => "Service Unavailable",

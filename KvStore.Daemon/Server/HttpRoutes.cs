@@ -1,8 +1,10 @@
 using System.Globalization;
 using System.Text;
+using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Protocol.Health;
+using KvStore.Protocol.Links;
 
 namespace KvStore.Daemon.Server;
 
@@ -18,6 +20,15 @@ internal static class HttpRoutes
         ["/readyz"] = () => Ready(host),
         ["/clusterz"] = () => Cluster(host),
     };
+
+    /// <summary>The names in the configuration, and the one under which the cluster knows this node.</summary>
+    public static HostCheck HostsOf(NodeHost host, KvdConfig config) => new(
+        () =>
+        [
+            .. config.HttpHosts, config.NodeName, config.Http.Host, config.Listen.Host, config.Advertise?.Host ?? "",
+            HostPort.TryParse(host.Membership.Cluster?.Topology.Find(host.Membership.Self)?.Address ?? "", out var known) ? known.Host : "",
+        ],
+        HostCheck.SystemNamesAsync);
 
     /// <summary>Event loops make progress; never disk, quorum or load, because a restart would not mend these.</summary>
     private static HttpResponse Live(NodeHost host) => host.IsLive

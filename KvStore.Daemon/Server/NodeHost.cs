@@ -105,7 +105,8 @@ internal sealed class NodeHost : IDisposable
     public void Start()
     {
         var connections = DescriptorLimit.Connections(_config.MaxConnections, _log);
-        _http = Binding.Listen(_config.Http, _config.HttpOn, Settings.Http, address => HttpEndpoint.Start(address, HttpRoutes.Of(this, _metrics), _log));
+        _http = Binding.Listen(_config.Http, _config.HttpOn, Settings.Http, address =>
+            HttpEndpoint.Start(address, HttpRoutes.Of(this, _metrics), _log, hosts: HttpRoutes.HostsOf(this, _config)));
         _metrics.ReadFiguresFrom(() => Figures.Of(this, _clock) with { NewestSnapshot = SnapshotDirectory.Newest(_config.SnapshotDirectory, DateTime.UtcNow) });
 
         // As soon as the data port is open this node may become a member; that is then not this method's work.

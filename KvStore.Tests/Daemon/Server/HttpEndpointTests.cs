@@ -64,6 +64,20 @@ public sealed class HttpEndpointTests
         answer.ShouldEndWith("\r\n\r\n");
     }
 
+    [TestCase("OPTIONS /livez HTTP/1.0\r\n\r\n", "HTTP/1.1 200 ")]
+    [TestCase("OPTIONS /readyz HTTP/1.0\r\n\r\n", "HTTP/1.1 503 ")]
+    [TestCase("GET http://n1:7401/livez?x=/y HTTP/1.1\r\nHost: n1:7401\r\n\r\n", "HTTP/1.1 200 ")]
+    [TestCase("GET HTTP://n1 HTTP/1.1\r\n\r\n", "HTTP/1.1 404 ")]
+    public async Task Probes_of_HAProxy_and_requests_through_a_proxy_are_answered(string request, string answer) =>
+        (await ExchangeAsync(request)).ShouldStartWith(answer);
+
+    [Test]
+    public async Task An_answer_has_a_date() =>
+        (await ExchangeAsync(ValidRequest)).ShouldMatch(@"\r\nDate: \w{3}, \d\d \w{3} \d{4} \d\d:\d\d:\d\d GMT\r\n");
+
+    [TestCase("GET /large HTTP/1.1\r\nAccept: */*\r\nhOsT:other.example:7401\r\n\r\n", "HTTP/1.1 421 ")]
+    [TestCase("GET http://other.example/large HTTP/1.1\r\nHost: localhost\r\n\r\n", "HTTP/1.1 421 ")]
+    [TestCase("GET /large HTTP/1.1\r\nHost: localhost\r\nHost: other.example\r\n\r\n", "HTTP/1.1 400 ")]
     [TestCase("POST /livez HTTP/1.1\r\n\r\nbody", "HTTP/1.1 405 ")]
     [TestCase("garbage\r\n\r\n", "HTTP/1.1 400 ")]
     [TestCase("\r\n\r\n", "HTTP/1.1 400 ")]
