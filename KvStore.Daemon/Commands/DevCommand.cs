@@ -33,6 +33,7 @@ internal static class DevCommand
             if (nodes is < 3 or > 100) throw new UsageException($"--nodes {nodes}: a cluster has 3 to 100 nodes");
             if (!HostPort.TryParse(listen, out var first)) throw new UsageException($"--listen {listen} is not HOST:PORT");
             if (!first.IsLoopback) throw new UsageException($"--listen {listen}: this cluster is for this host alone. Name a loopback address, such as 127.0.0.1:{first.Port}");
+            if (HttpOf(first, nodes - 1).Port is > ushort.MaxValue and var last) throw new UsageException($"--listen {listen}: {nodes} nodes would need ports up to {last}. Name a lower port");
             var temporary = directory is null;
             SweepTemporaries();
             directory ??= Directory.CreateTempSubdirectory(TemporaryPrefix + Environment.ProcessId + "-").FullName;
@@ -44,6 +45,10 @@ internal static class DevCommand
             {
                 if (temporary) Directory.Delete(directory, true);
             }
+        }
+        catch (AddressException busy) when (busy.Cause is not null)
+        {
+            return DaemonCommands.ExitCodeOf(new AddressException(busy.Cause, "--listen sets the address of the first node, and all other ports follow from it"));
         }
         catch (Exception trouble)
         {
@@ -171,7 +176,7 @@ internal static class DevCommand
         Console.Out.Flush();
     }
 
-    private static bool IsMemory(string directory) => HostFacts.FileSystemOf(directory, File.ReadLines("/proc/mounts")) is "tmpfs" or "ramfs";
+    private static bool IsMemory(string directory) => HostFacts.FileSystemOf(directory, InputFile.ReadLines("/proc/mounts")) is "tmpfs" or "ramfs";
 
     /// <summary>Directories of runs that were killed, whose process is gone.</summary>
     private static void SweepTemporaries()

@@ -40,10 +40,12 @@ internal static class Binding
             {
                 SocketError.AddressAlreadyInUse => $"another process listens there (ss -ltnp 'sport = :{address.Port}' names it)",
                 SocketError.AddressNotAvailable => $"this host does not have the address {address.Address}, or not yet",
-                SocketError.AccessDenied => "kvd may not use ports below 1024. To allow it, type 'sudo systemctl edit kvd', and add [Service] AmbientCapabilities=CAP_NET_BIND_SERVICE and CapabilityBoundingSet=CAP_NET_BIND_SERVICE",
+                SocketError.AccessDenied => "kvd may not use ports below 1024",
                 _ => e.Message,
             };
-            throw new AddressException($"cannot listen on {written}: {what}; {setting.Key} ({setting.Flag}) sets another address");
+            var allow = e.SocketErrorCode != SocketError.AccessDenied ? ""
+                : ". To allow this one, type 'sudo systemctl edit kvd', and add [Service] AmbientCapabilities=CAP_NET_BIND_SERVICE and CapabilityBoundingSet=CAP_NET_BIND_SERVICE";
+            throw new AddressException($"cannot listen on {written}: {what}", $"{setting.Key} ({setting.Flag}) sets another address{allow}");
         }
     }
 }

@@ -1,9 +1,13 @@
+using System.Diagnostics;
+using System.Net;
+using System.Net.Sockets;
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Commands;
 using KvStore.Daemon.Ctl;
 using KvStore.Protocol.Links;
+using KvStore.Tests.Processes;
 using KvStore.Tests.Simulation;
 using NUnit.Framework;
 using Shouldly;
@@ -12,6 +16,21 @@ namespace KvStore.Tests.Daemon.Commands;
 
 public sealed class DevCommandTests
 {
+    [Test]
+    public void A_busy_port_is_answered_with_an_option_that_dev_has()
+    {
+        using var busy = new TcpListener(IPAddress.Loopback, 0);
+        busy.Start();
+        var listen = $"127.0.0.1:{((IPEndPoint)busy.LocalEndpoint).Port - 1}";
+        using var dev = Process.Start(new ProcessStartInfo(KvdBinary.Path, ["dev", "--listen", listen]) { RedirectStandardError = true })!;
+        var error = dev.StandardError.ReadToEnd();
+        dev.WaitForExit();
+        dev.ExitCode.ShouldBe(DaemonCommands.ExitIo);
+        error.ShouldContain("another process listens there");
+        error.ShouldContain("--listen sets the address of the first node");
+        error.ShouldNotContain("--http");
+    }
+
     /// <summary>The others would be in no cluster, or without a part of the data.</summary>
     [TestCase(3, true)]
     [TestCase(4, false)]
