@@ -15,7 +15,7 @@ internal static class ServiceHost
         builder.Services.Configure<ConsoleLifetimeOptions>(o => o.SuppressStatusMessages = true);
         builder.Logging.SetMinimumLevel(least);
         builder.Logging.AddFilter("Microsoft", LogLevel.Warning);
-        builder.Services.AddSingleton<ConsoleFormatter>(new LogLine(forJournal: Environment.GetEnvironmentVariable("JOURNAL_STREAM") is not null));
+        builder.Services.AddSingleton<ConsoleFormatter>(new LogLine(forJournal: JournalStream.IsStandardError));
 
         // A journal that stands still must not stop the node.
         builder.Logging.AddConsole(o => (o.FormatterName, o.LogToStandardErrorThreshold, o.QueueFullMode) = (LogLine.FormatterName, LogLevel.Trace, ConsoleLoggerQueueFullMode.DropWrite));

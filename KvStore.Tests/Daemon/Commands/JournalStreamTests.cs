@@ -1,0 +1,35 @@
+using System.Diagnostics;
+using KvStore.Daemon.Commands;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Daemon.Commands;
+
+public sealed class JournalStreamTests
+{
+    [Test]
+    public void A_descriptor_is_named_as_systemd_names_it()
+    {
+        using var file = new FileStream(Path.GetTempFileName(), new FileStreamOptions { Options = FileOptions.DeleteOnClose });
+        using var stat = Process.Start(new ProcessStartInfo("stat", ["-c", "%d:%i", file.Name]) { RedirectStandardOutput = true })!;
+        JournalStream.NameOf((int)file.SafeFileHandle.DangerousGetHandle()).ShouldBe(stat.StandardOutput.ReadToEnd().Trim());
+    }
+
+    [Test]
+    [NonParallelizable]
+    public void An_inherited_variable_does_not_make_standard_error_the_journal()
+    {
+        var before = Environment.GetEnvironmentVariable("JOURNAL_STREAM");
+        try
+        {
+            Environment.SetEnvironmentVariable("JOURNAL_STREAM", "0:1");
+            JournalStream.IsStandardError.ShouldBeFalse();
+            Environment.SetEnvironmentVariable("JOURNAL_STREAM", JournalStream.NameOf(2));
+            JournalStream.IsStandardError.ShouldBeTrue();
+        }
+        finally
+        {
+            Environment.SetEnvironmentVariable("JOURNAL_STREAM", before);
+        }
+    }
+}
