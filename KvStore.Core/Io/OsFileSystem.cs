@@ -85,7 +85,7 @@ public sealed class OsFileSystem : IFileSystem
 
     public IDisposable Lock(string path)
     {
-        var descriptor = OpenDescriptor(path, Native.ReadOnly | Native.Create); // an existing one can be locked on a read-only file system, too
+        var descriptor = OpenForLock(path);
         while (Native.Lock(descriptor, Native.LockExclusive | Native.LockNonBlocking) != 0)
         {
             var errno = Marshal.GetLastPInvokeError();
@@ -111,6 +111,13 @@ public sealed class OsFileSystem : IFileSystem
         FileOpenMode.CreateNew => Native.ReadWrite | Native.Create | Native.Exclusive,
         _ => throw new ArgumentOutOfRangeException(nameof(mode), mode, "not an open mode"),
     };
+
+    /// <summary>NFS grants an exclusive flock only to a writer (flock(2)). Elsewhere a reader gets it, too, for example on a read-only file system.</summary>
+    private static FileDescriptor OpenForLock(string path)
+    {
+        var descriptor = Native.Open(path, Native.ReadWrite | Native.Create | Native.CloseOnExec, FileMode);
+        return descriptor >= 0 ? new FileDescriptor(descriptor) : OpenDescriptor(path, Native.ReadOnly | Native.Create);
+    }
 
     private static FileDescriptor OpenDescriptor(string path, int flags)
     {

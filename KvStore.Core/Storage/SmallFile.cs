@@ -7,6 +7,9 @@ namespace KvStore.Core.Storage;
 /// <summary>Files of a few kilobytes that are replaced as a whole.</summary>
 internal static class SmallFile
 {
+    /// <summary>Far more than the cluster file of the largest cluster.</summary>
+    private const int MaxBytes = 64 << 20;
+
     /// <summary>
     /// Writes a new file next to the old one, syncs it, renames it, and syncs the directory. After a power cut, either the old or the new one is
     /// there.
@@ -25,10 +28,11 @@ internal static class SmallFile
         fileSystem.SyncDirectory(Path.GetDirectoryName(path)!);
     }
 
+    /// <summary>Of a file that is too large to be ours, only the beginning is read. Its checksum then fails, as with any other corruption.</summary>
     public static byte[] Read(IFileSystem fileSystem, string path)
     {
         using var file = fileSystem.Open(path, FileOpenMode.Read);
-        var bytes = new byte[file.Length];
+        var bytes = new byte[Math.Min(file.Length, MaxBytes)];
         file.Read(0, bytes);
         return bytes;
     }

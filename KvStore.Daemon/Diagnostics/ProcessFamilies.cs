@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using KvStore.Daemon.Config;
 using Prometheus;
 
 namespace KvStore.Daemon.Diagnostics;
@@ -28,7 +29,7 @@ internal sealed class ProcessFamilies
         _cpu.IncTo(Environment.CpuUsage.TotalTime.TotalSeconds);
 
         // Pages: the whole address space, then what of it is in memory.
-        var pages = File.ReadAllText("/proc/self/statm").Split(' ');
+        var pages = InputFile.ReadLines("/proc/self/statm")[0].Split(' ');
         _virtualBytes.Set(Bytes(pages[0]));
         _residentBytes.Set(Bytes(pages[1]));
         _descriptors.Set(Directory.EnumerateFileSystemEntries("/proc/self/fd").Count());
@@ -38,7 +39,7 @@ internal sealed class ProcessFamilies
 
     private static double MostDescriptors()
     {
-        var limit = File.ReadLines("/proc/self/limits").First(l => l.StartsWith("Max open files", StringComparison.Ordinal)).Split(' ', StringSplitOptions.RemoveEmptyEntries)[3];
+        var limit = InputFile.ReadLines("/proc/self/limits").First(l => l.StartsWith("Max open files", StringComparison.Ordinal)).Split(' ', StringSplitOptions.RemoveEmptyEntries)[3];
         return double.TryParse(limit, CultureInfo.InvariantCulture, out var count) ? count : double.PositiveInfinity;
     }
 }

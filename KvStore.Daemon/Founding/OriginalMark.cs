@@ -2,6 +2,7 @@ using System.Runtime.InteropServices;
 using System.Text;
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
+using KvStore.Daemon.Config;
 
 namespace KvStore.Daemon.Founding;
 
@@ -51,7 +52,7 @@ internal static partial class OriginalMark
 
     /// <exception cref="IOException">The system does not say which file it is.</exception>
     private static byte[] MarkOf(string path) => Status(CurrentDirectory, path, 0, InodeWanted, out var status) == 0
-        ? Encoding.ASCII.GetBytes($"{File.ReadAllText(KernelRun).Trim()} {status.DeviceMajor:x8}:{status.DeviceMinor:x8} {status.Inode:x16}\n")
+        ? Encoding.ASCII.GetBytes($"{InputFile.ReadLines(KernelRun)[0]} {status.DeviceMajor:x8}:{status.DeviceMinor:x8} {status.Inode:x16}\n")
         : throw new IOException($"statx of {path} failed");
 
     [LibraryImport("libc.so.6", EntryPoint = "statx", StringMarshalling = StringMarshalling.Utf8)]

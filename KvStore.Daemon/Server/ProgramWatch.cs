@@ -72,7 +72,7 @@ internal sealed class ProgramWatch(Membership membership, ConfigSources sources,
     {
         try
         {
-            return File.ReadAllLines("/proc/self/maps");
+            return InputFile.ReadLines("/proc/self/maps");
         }
         catch (IOException)
         {

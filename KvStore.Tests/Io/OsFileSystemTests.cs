@@ -92,6 +92,15 @@ public sealed class OsFileSystemTests
         _fileSystem.Lock(At("lock")).Dispose();
     }
 
+    /// <summary>The flags are octal, and O_RDWR is 2.</summary>
+    [Test]
+    public void A_lock_file_is_open_for_writing_as_NFS_requires()
+    {
+        using var held = (System.Runtime.InteropServices.SafeHandle)_fileSystem.Lock(At("lock"));
+        var flags = File.ReadLines($"/proc/self/fdinfo/{held.DangerousGetHandle()}").Single(line => line.StartsWith("flags:", StringComparison.Ordinal));
+        flags.ShouldEndWith("2");
+    }
+
     [Test]
     public void A_full_device_is_reported_as_full()
     {

@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Protocol.Snapshots;
 
@@ -71,7 +72,7 @@ internal static class SnapshotDirectory
     {
         try
         {
-            using var file = File.OpenRead(path);
+            using var file = InputFile.OpenRead(path);
             return new SnapshotReader(file).Head.ClusterId;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
