@@ -14,13 +14,13 @@ public sealed class PartitionScan : IDisposable
     private readonly RecordCursor _cursor;
     private bool _started;
 
-    internal PartitionScan(PartitionStore store, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool includeOverlay)
+    internal PartitionScan(PartitionStore store, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool includeOverlay, long nowMs)
     {
         _context = ReadContext.Begin(store, StorageKey.UserSpace);
         _lease = _context.Lease;
         try
         {
-            _cursor = _context.Scan(start, end, includeOverlay);
+            _cursor = _context.Scan(start, end, includeOverlay, nowMs);
         }
         catch
         {
@@ -43,7 +43,7 @@ public sealed class PartitionScan : IDisposable
     /// <exception cref="CorruptionException">It is damaged.</exception>
     public ReadOnlySpan<byte> Value => _context.ValueOf(_cursor);
 
-    /// <summary>Moves to the next record. Tombstones are included. False at the end.</summary>
+    /// <summary>Moves to the next record. It may be a tombstone or have expired, which the caller must judge. False at the end.</summary>
     /// <exception cref="CorruptionException">A table in the way is damaged.</exception>
     public bool MoveNext() => _context.MoveNext(_cursor, ref _started);
 

@@ -1,5 +1,6 @@
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage.Compaction;
+using KvStore.Core.Storage.Iteration;
 using KvStore.Core.Storage.Manifest;
 using KvStore.Core.Storage.MemTable;
 
@@ -19,6 +20,9 @@ public sealed class PartitionStore
 
     /// <summary>Replaced detached records may take so much memory, beside a quarter of what the others take.</summary>
     private const long MostWasteBytes = ChunkPool.LargestChunk;
+
+    /// <summary>For the dead ranges of all partitions together. That is enough for about 14 million short keys.</summary>
+    private const long DeadRangeBytes = 16 << 20;
 
     private readonly StorageEngine _engine;
     private readonly Lock _gate = new();
@@ -45,6 +49,7 @@ public sealed class PartitionStore
         var active = NewMemTable(record.Applied);
         _view = new View(record.Generation, record.Floor, [], active, [], tables);
         active.Release();
+        DeadRanges = new DeadRanges(_gate, () => _view.Active, () => DeadRangeBytes / Math.Max(1, engine.CountBetween(0, StorageEngine.MaxPartitions - 1)));
     }
 
     public PartitionId Id { get; }
@@ -71,6 +76,8 @@ public sealed class PartitionStore
     public Io.CorruptionException? Damage => Volatile.Read(ref _damage) is [var first, ..] ? first : null;
 
     internal StorageEngine Engine => _engine;
+
+    internal DeadRanges DeadRanges { get; }
 
     internal Generation Generation => Volatile.Read(ref _view).Generation;
 
@@ -223,7 +230,9 @@ public sealed class PartitionStore
     }
 
     /// <summary>Opens a scan of the records from <paramref name="start"/> (inclusive) to <paramref name="end"/> (exclusive; empty: to the last key). Any thread.</summary>
-    public PartitionScan OpenScan(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool includeOverlay) => new(this, start, end, includeOverlay);
+    /// <param name="nowMs">The scan may leave out tombstones, and records that have expired by this time or by log time (ms since the Unix epoch).</param>
+    public PartitionScan OpenScan(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool includeOverlay, long nowMs) =>
+        new(this, start, end, includeOverlay, nowMs);
 
     /// <summary>Pins the applied state. Any thread.</summary>
     public ReadView Pin() => new(ReadContext.Begin(this, StorageKey.UserSpace));
@@ -388,6 +397,7 @@ public sealed class PartitionStore
         lock (_gate)
         {
             DropMemTables(_view);
+            DeadRanges.Clear();
             _durable.Set(record.Applied);
             _frozenThrough = record.Applied.Index;
             Volatile.Write(ref _newestPerishable, record.Applied.Index.Value);
@@ -409,6 +419,7 @@ public sealed class PartitionStore
         Invariant.Check(index > active.Published.Index);
         var before = active.Bytes;
         active.Put(index, key, value, info, space);
+        if (space == StorageKey.UserSpace && !info.IsTombstone) DeadRanges.Find(key)?.Invalidate();
         if (info.IsTombstone || (info.IsPerishable && space == StorageKey.UserSpace)) Volatile.Write(ref _newestPerishable, index.Value); // Others need no floor.
         if (active.Bytes != before) _engine.MemTables.OnGrown(active.Bytes - before);
     }

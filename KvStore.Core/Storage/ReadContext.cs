@@ -99,7 +99,8 @@ internal sealed unsafe class ReadContext
     }
 
     /// <summary>A cursor on the first record from <paramref name="start"/> on, which ends before <paramref name="end"/> (empty: with the space). Ends with the lease.</summary>
-    public RecordCursor Scan(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool includeOverlay)
+    /// <param name="nowMs">With a time, the cursor skips the <see cref="DeadRanges"/> of user keys. Without one, it shows every record.</param>
+    public RecordCursor Scan(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool includeOverlay, long? nowMs = null)
     {
         var view = _view!;
         var prefix = StorageKey.Prefix(_store!.Id, view.Generation, _space);
@@ -109,9 +110,14 @@ internal sealed unsafe class ReadContext
         if (includeOverlay && view.Detached is { } detached) sources.Add(new MemTableCursor(detached, prefix, LogIndex.Zero, _detachedThrough));
         if (includeOverlay)
             foreach (var overlay in view.Overlays) sources.Add(new MemTableCursor(overlay, prefix, _state.Index, _overlayThrough));
-        AddApplied(sources, view, prefix, _state.Index);
-        view.Tables.AddCursors(sources, first, last, BlockAccess.Cached);
-        var cursor = new BoundedCursor(new MergeCursor(sources), last);
+        var stored = new List<RecordCursor>();
+        AddApplied(stored, view, prefix, _state.Index);
+        view.Tables.AddCursors(stored, first, last, BlockAccess.Cached);
+        RecordCursor applied = new BoundedCursor(new MergeCursor(stored), last);
+
+        // Dead ranges know only applied records. So the overlay is merged in above them.
+        if (nowMs is { } time) applied = new SkippingCursor(applied, last, _store.DeadRanges, view.Active, _state.Index, Math.Max(time, _state.TimeMs));
+        var cursor = sources.Count == 0 ? applied : new BoundedCursor(new MergeCursor([.. sources, applied]), last);
         _cursors.Add(cursor);
         try
         {

@@ -154,22 +154,28 @@ internal sealed class EngineModel(PartitionId id, Func<ulong, byte[]>? configura
 
     public void CheckScan(PartitionStore store, string start, string end, bool overlay = false)
     {
-        using var scan = store.OpenScan(Records.Key(start), Records.Key(end), overlay);
+        using var scan = store.OpenScan(Records.Key(start), Records.Key(end), overlay, nowMs: 0);
         CheckScan(scan, overlay ? Last : store.Applied.Index.Value, start, end);
     }
 
     /// <summary>The rest of a scan that was opened when the partition's last visible entry was <paramref name="index"/>.</summary>
     public void CheckScan(PartitionScan scan, ulong index, string start, string end)
     {
+        var hasRecord = scan.MoveNext();
         foreach (var (key, entry) in StateAt(index, scan.LogTime))
         {
             if (string.CompareOrdinal(key, start) < 0 || (end.Length > 0 && string.CompareOrdinal(key, end) >= 0)) continue;
-            if (!scan.MoveNext()) throw new ShouldAssertException($"{Id}: {key} is missing from a scan at {index}");
+
+            // A scan may leave out dead records.
+            var isDead = entry.Operation.Value is null || (entry.Operation.ExpiresAtMs != 0 && (ulong)entry.Operation.ExpiresAtMs <= scan.LogTime >> 16);
+            if (isDead && !(hasRecord && scan.Key.SequenceEqual(Records.Key(key)))) continue;
+            if (!hasRecord) throw new ShouldAssertException($"{Id}: {key} is missing from a scan at {index}");
             CheckKey(scan.Key, key);
             CheckRecord(entry, scan.Info, scan.Value, index);
+            hasRecord = scan.MoveNext();
         }
 
-        scan.MoveNext().ShouldBeFalse();
+        hasRecord.ShouldBeFalse();
     }
 
     /// <summary>All records of an export, in order.</summary>

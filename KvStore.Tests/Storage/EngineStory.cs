@@ -149,7 +149,7 @@ internal sealed class EngineStory(ulong seed, bool crashes, EngineTally tally) :
     private void BeginScan(EngineModel model)
     {
         var (start, end) = _random.Chance(1, 2) ? ("", "") : (AnyKey(), AnyKey());
-        _scans.Add(new OpenScan(Store(model).OpenScan(Records.Key(start), Records.Key(end), false), model, Store(model).Applied.Index.Value, start, end));
+        _scans.Add(new OpenScan(Store(model).OpenScan(Records.Key(start), Records.Key(end), false, nowMs: 0), model, Store(model).Applied.Index.Value, start, end));
     }
 
     private void EndScan(int position)

@@ -41,7 +41,7 @@ internal sealed class LocalReads(NodeContext context, Holdings holdings, Heartbe
     public PartitionScan OpenScan(PartitionId partition, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool showsOverlay)
     {
         var held = holdings.Readable(partition);
-        return holdings.StillHeld(held, held.Store.OpenScan(start, end, showsOverlay));
+        return holdings.StillHeld(held, held.Store.OpenScan(start, end, showsOverlay, context.Clock.WallMs));
     }
 
     /// <summary>For the records that the cluster keeps for itself. Throws as <see cref="Holdings.Readable"/>.</summary>

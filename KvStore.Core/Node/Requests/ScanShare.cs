@@ -13,7 +13,7 @@ namespace KvStore.Core.Node.Requests;
 internal sealed class ScanShare : IBarrierCompletion
 {
     /// <summary>
-    /// How many records a page may look at. Others wait until it is read, and there may be any number of deleted records, which are passed one by one.
+    /// How many records a page may look at. Others wait until it is read, and there may be any number of deleted records that no earlier scan has passed.
     /// </summary>
     private const int MostLooks = Limits.ScanRecords;
 

@@ -55,6 +55,16 @@ internal sealed unsafe class PartitionMemTable(ChunkPool pool, AppliedState stat
     public MemRecord* Find(ReadOnlySpan<byte> key, LogIndex at, byte space = StorageKey.UserSpace) =>
         KeysOf(space) is { } keys ? keys.Find(key, at.Value) : null;
 
+    /// <summary>Whether an entry after <paramref name="index"/> wrote a user key from <paramref name="start"/> up to <paramref name="end"/> (exclusive).</summary>
+    public bool HasWriteAfter(LogIndex index, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end)
+    {
+        var keys = Sort(StorageKey.UserSpace);
+        var place = keys.Find(start);
+        for (MemKey* key; (key = keys.At(ref place)) != null && MemKey.Bytes(key).SequenceCompareTo(end) < 0; place.Offset++)
+            if (MemKey.Find(key, ulong.MaxValue)->Index > index.Value) return true;
+        return false;
+    }
+
     /// <summary>All keys of a space in order.</summary>
     public SortedKeys Sort(byte space) => KeysOf(space)?.Sort() ?? SortedKeys.None;
 
