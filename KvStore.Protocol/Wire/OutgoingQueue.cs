@@ -11,10 +11,19 @@ namespace KvStore.Protocol.Wire;
 /// <param name="onTaken">Called each time when the socket has taken what it was given, or most of it.</param>
 public sealed class OutgoingQueue(ILink link, Action<Exception?> onBroken, Action? onTaken = null) : IDisposable
 {
+    /// <summary>
+    /// Much that waits is kept in buffers of this size. One growing buffer would take up to twice what it holds, leave as much garbage, and be returned only
+    /// when its last byte has left.
+    /// </summary>
+    private const int ChunkBytes = 256 << 10;
+
     [ThreadStatic]
     private static FrameBuffer? t_scratch;
 
     private readonly Lock _gate = new();
+
+    /// <summary>Full buffers, oldest first. Unless it is empty, <see cref="_filling"/> has bytes, too.</summary>
+    private readonly Queue<FrameBuffer> _full = new();
     private FrameBuffer _filling = new();
     private FrameBuffer _spare = new();
     private bool _flushing;
@@ -51,10 +60,7 @@ public sealed class OutgoingQueue(ILink link, Action<Exception?> onBroken, Actio
         {
             if (_closed) return false;
             offset = _enqueued;
-
-            // Not the extension method Write, which would grow the buffer step by step while other threads wait.
-            frame.CopyTo(_filling.GetSpan(frame.Length));
-            _filling.Advance(frame.Length);
+            Append(frame);
             Volatile.Write(ref _enqueued, _enqueued + (ulong)frame.Length);
             if (_flushing) return true;
             if (FlushScope.TryDefer(this, ref _deferredBy)) return true;
@@ -87,8 +93,28 @@ public sealed class OutgoingQueue(ILink link, Action<Exception?> onBroken, Actio
             if (_closed) return;
             _closed = true;
             _filling.Dispose();
+            while (_full.TryDequeue(out var buffer)) buffer.Dispose();
+
             // A running flusher owns the spare buffer and the pipe, and ends them itself.
             if (!_flushing) End();
+        }
+    }
+
+    private void Append(ReadOnlySpan<byte> bytes)
+    {
+        while (!bytes.IsEmpty)
+        {
+            if (_filling.Length == ChunkBytes)
+            {
+                _full.Enqueue(_filling);
+                _filling = new FrameBuffer();
+            }
+
+            // Not the extension method Write, which would grow the buffer step by step while other threads wait.
+            var count = Math.Min(bytes.Length, ChunkBytes - _filling.Length);
+            bytes[..count].CopyTo(_filling.GetSpan(count));
+            _filling.Advance(count);
+            bytes = bytes[count..];
         }
     }
 
@@ -109,10 +135,10 @@ public sealed class OutgoingQueue(ILink link, Action<Exception?> onBroken, Actio
                         return;
                     }
 
-                    batch = _filling;
-                    _filling = _spare;
+                    if (_full.Count > 0) batch = _full.Dequeue();
+                    else (batch, _filling) = (_filling, _spare);
                     _spare = batch;
-                    _handedOver = _enqueued;
+                    _handedOver += (ulong)batch.Length;
                 }
 
                 var isTaken = await link.SendAsync(batch.WrittenMemory).ConfigureAwait(false);

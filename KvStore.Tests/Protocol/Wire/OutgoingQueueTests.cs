@@ -91,6 +91,27 @@ public sealed class OutgoingQueueTests
         next.ShouldAllBe(count => count == frames);
     }
 
+    /// <summary>A node counts what waits for a client. The count has to be what the queue takes.</summary>
+    [Test]
+    public async Task What_waits_for_a_slow_reader_takes_no_more_memory_than_its_size()
+    {
+        const int FrameBytes = 700_001;
+        var bytes = new byte[25 * FrameBytes];
+        new Random(1).NextBytes(bytes);
+        var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 4096, resumeWriterThreshold: 2048, useSynchronizationContext: false));
+        using var queue = new OutgoingQueue(new PipeLink(pipe), _ => { });
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        for (var at = 0; at < bytes.Length; at += FrameBytes) queue.TryAppend(bytes.AsSpan(at, FrameBytes));
+        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(bytes.Length + (2 << 20));
+        queue.IsHandedOver(0).ShouldBeTrue();
+        queue.IsHandedOver(FrameBytes).ShouldBeFalse();
+
+        var received = new byte[bytes.Length];
+        await pipe.Reader.AsStream().ReadExactlyAsync(received).AsTask().WaitAsync(Patience);
+        received.AsSpan().SequenceEqual(bytes).ShouldBeTrue();
+        queue.IsHandedOver((ulong)bytes.Length - 1).ShouldBeTrue();
+    }
+
     [Test]
     public void A_closed_queue_takes_nothing()
     {
