@@ -418,7 +418,7 @@ public sealed class Shard : IWorkItem
         var oldest = 0UL;
         foreach (var (id, queue) in _detached)
         {
-            if (!queue.Writes.IsEmpty && (oldest == 0 || queue.Writes.FirstTime < oldest)) oldest = queue.Writes.FirstTime;
+            if (!queue.Writes.IsEmpty && (oldest == 0 || queue.Writes.FirstTakenAt < oldest)) oldest = queue.Writes.FirstTakenAt;
             queue.Pinned.WriteAgain();
             if (queue.Writes.IsDone) _detached.Remove(id);
             else if (_partitions.TryGetValue(id, out var partition)) MarkDirty(partition);

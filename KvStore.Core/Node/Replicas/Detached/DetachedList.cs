@@ -30,6 +30,9 @@ internal sealed class DetachedList
     /// <summary>Only if the list is not empty.</summary>
     public ulong FirstTime => _byTime.First().Key;
 
+    /// <summary>When the first write was acknowledged, as far as that is known. Only if the list is not empty.</summary>
+    public ulong FirstTakenAt => Math.Max(FirstTime, _byTime.First().Value.TakenAt);
+
     /// <summary>The greatest time of all that were ever in the list.</summary>
     public ulong LastTime { get; private set; }
 

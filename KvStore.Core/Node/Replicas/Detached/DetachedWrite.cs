@@ -19,6 +19,12 @@ internal sealed class DetachedWrite(ulong time, LogIndex seen, int bytes)
 
     public ulong Time => time;
 
+    /// <summary>
+    /// What the node's clock read when it took the write, in ticks. 0 if that is not known. A node that started alone does not trust its clock, and
+    /// continues the time of the partition's log. So <see cref="Time"/> may be much earlier.
+    /// </summary>
+    public ulong TakenAt { get; init; }
+
     /// <summary>Falls when the log gives way: nobody may count as known what is not there any more.</summary>
     public LogIndex Seen { get; set; } = seen;
 

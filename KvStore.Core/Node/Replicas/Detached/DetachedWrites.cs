@@ -46,7 +46,7 @@ internal sealed class DetachedWrites(Shard shard, Partition partition, RaftNode 
             partition.Store.PublishDetached();
         }
 
-        queue.Keep(time, seen, operations, replaced);
+        queue.Keep(time, seen, operations, replaced, takenAt: (ulong)Math.Max(0, shard.Context.Clock.WallMs) << 16);
         if (raft.Commit != partition.LoggedCommit) shard.Log.AddHardState(partition, raft.HardState);
         Interlocked.Increment(ref shard.Context.Counters.DetachedTaken);
         _unsynced.Add(operation);

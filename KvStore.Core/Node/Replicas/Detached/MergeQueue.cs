@@ -39,9 +39,10 @@ internal sealed class MergeQueue(Shard shard, PartitionId id, DetachedList write
     /// <param name="seen">See <see cref="MergeHead.Seen"/>.</param>
     /// <param name="operations">As in a log entry: a count, then the operations.</param>
     /// <param name="replaced">The time of the write whose place it takes; 0 for none.</param>
-    public void Keep(ulong time, LogIndex seen, ReadOnlySpan<byte> operations, ulong replaced = 0)
+    /// <param name="takenAt">See <see cref="DetachedWrite.TakenAt"/>.</param>
+    public void Keep(ulong time, LogIndex seen, ReadOnlySpan<byte> operations, ulong replaced = 0, ulong takenAt = 0)
     {
-        var write = new DetachedWrite(time, seen, operations.Length);
+        var write = new DetachedWrite(time, seen, operations.Length) { TakenAt = takenAt };
         writes.Remove(replaced);
         writes.Add(write);
         shard.Log.AddDetached(id, write, replaced, operations);
