@@ -63,7 +63,8 @@ public interface IFile : IDisposable
     bool TryReadNow(long offset, Span<byte> buffer);
 
     /// <summary>The next read of this range comes from the disk itself, not from the memory of the operating system. Of what was synced; a hint.</summary>
-    void DropCached(long offset, long length);
+    /// <returns>The range that was dropped, which may be larger.</returns>
+    (long From, long To) DropCached(long offset, long length);
 
     /// <summary>Writes all bytes at <paramref name="offset"/>, growing the file if needed.</summary>
     void Write(long offset, ReadOnlySpan<byte> bytes);
@@ -81,7 +82,10 @@ public interface IFile : IDisposable
     /// </summary>
     void WriteBack(long length);
 
-    /// <summary>Reserves space for <paramref name="length"/> bytes from the start (fallocate) and sets the length.</summary>
+    /// <summary>
+    /// Reserves space for <paramref name="length"/> bytes from the start (fallocate) and sets the length. On btrfs, the space also serves for overwrites only
+    /// if the file is empty at the first call. ZFS reserves nothing.
+    /// </summary>
     void Allocate(long length);
 
     void Truncate(long length);

@@ -37,8 +37,12 @@ internal static unsafe partial class Native
     /// <summary>POSIX_FADV_DONTNEED.</summary>
     public const int DoNotNeed = 4;
 
-    /// <summary>The largest page that Linux uses for files on the supported processors.</summary>
-    public const long PageBytes = 64 << 10;
+    /// <summary>FS_IOC_GETFLAGS and FS_IOC_SETFLAGS: the attributes that chattr(1) changes.</summary>
+    public const nuint GetAttributes = 0x80086601;
+    public const nuint SetAttributes = 0x40086602;
+
+    /// <summary>FS_NOCOW_FL.</summary>
+    public const int NoCopyOnWrite = 0x00800000;
 
     /// <summary>SYNC_FILE_RANGE_WAIT_BEFORE and SYNC_FILE_RANGE_WRITE.</summary>
     public const uint WaitThenWrite = 1 | 2;
@@ -77,6 +81,9 @@ internal static unsafe partial class Native
 
     [LibraryImport(LibC, EntryPoint = "fallocate", SetLastError = true)]
     public static partial int Allocate(FileDescriptor file, int mode, long offset, long length);
+
+    [LibraryImport(LibC, EntryPoint = "ioctl")]
+    public static partial int Control(FileDescriptor file, nuint request, int* argument);
 
     [LibraryImport(LibC, EntryPoint = "ftruncate", SetLastError = true)]
     public static partial int Truncate(FileDescriptor file, long length);

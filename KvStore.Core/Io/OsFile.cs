@@ -5,6 +5,9 @@ namespace KvStore.Core.Io;
 /// <summary>A file of the operating system. After EINTR, calls are repeated if that is harmless. A sync is never repeated.</summary>
 internal sealed unsafe class OsFile(FileDescriptor descriptor, string path) : IFile
 {
+    /// <summary>The largest unit of the page cache: as many pages as a page table has entries. With pages of 4 KiB, that is 2 MiB.</summary>
+    private static readonly long s_maxFolioBytes = (long)Environment.SystemPageSize * (Environment.SystemPageSize / sizeof(long));
+
     public string Path { get; } = path;
 
     public long Length
@@ -44,11 +47,12 @@ internal sealed unsafe class OsFile(FileDescriptor descriptor, string path) : IF
         }
     }
 
-    public void DropCached(long offset, long length)
+    public (long From, long To) DropCached(long offset, long length)
     {
-        // Only whole pages are dropped.
-        var start = offset & -Native.PageBytes;
-        _ = Native.Advise(descriptor, start, (offset + length - start + Native.PageBytes - 1) & -Native.PageBytes, Native.DoNotNeed);
+        // Linux keeps a folio that reaches beyond the range. Folios are aligned to their size, so none crosses these bounds.
+        var (from, to) = (offset & -s_maxFolioBytes, (offset + length + s_maxFolioBytes - 1) & -s_maxFolioBytes);
+        _ = Native.Advise(descriptor, from, to - from, Native.DoNotNeed);
+        return (from, to);
     }
 
     public void Write(long offset, ReadOnlySpan<byte> bytes)
@@ -78,6 +82,7 @@ internal sealed unsafe class OsFile(FileDescriptor descriptor, string path) : IF
 
     public void Allocate(long length)
     {
+        if (Length == 0) DisableCopyOnWrite();
         while (Native.Allocate(descriptor, 0, 0, length) != 0)
         {
             var errno = Marshal.GetLastPInvokeError();
@@ -95,6 +100,18 @@ internal sealed unsafe class OsFile(FileDescriptor descriptor, string path) : IF
     }
 
     public void Dispose() => descriptor.Dispose();
+
+    /// <summary>
+    /// On btrfs, overwriting needs new blocks, so a full disk refuses writes to space that the file owns. With this attribute, btrfs overwrites in place.
+    /// It can be set only while the file is empty. Other file systems refuse or ignore it.
+    /// </summary>
+    private void DisableCopyOnWrite()
+    {
+        var attributes = 0;
+        if (Native.Control(descriptor, Native.GetAttributes, &attributes) != 0) return;
+        attributes |= Native.NoCopyOnWrite;
+        _ = Native.Control(descriptor, Native.SetAttributes, &attributes);
+    }
 
     /// <summary>Replaces fallocate on file systems that do not have it.</summary>
     private void FillWithZeros(long length)

@@ -23,7 +23,11 @@ internal sealed class SimFile(SimDisk disk, string path, SimInode inode, bool wr
         return disk.OnReadNow(Path, inode, offset, buffer);
     }
 
-    public void DropCached(long offset, long length) => CheckOpen(false);
+    public (long From, long To) DropCached(long offset, long length)
+    {
+        CheckOpen(false);
+        return (offset, offset + length);
+    }
 
     public void Write(long offset, ReadOnlySpan<byte> bytes)
     {

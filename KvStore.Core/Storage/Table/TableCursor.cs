@@ -130,8 +130,7 @@ internal sealed class TableCursor(TableReader table, BlockAccess access) : Recor
     private void DropCached(long from, long to)
     {
         if (from >= _dropped.From && to <= _dropped.To) return;
-        _dropped = (from, Math.Max(to, from + DroppedBytes));
-        table.DropCached(from, _dropped.To - from);
+        _dropped = table.DropCached(from, Math.Max(to - from, DroppedBytes));
     }
 
     private CorruptionException Damaged(FormatException e)

@@ -84,7 +84,7 @@ internal sealed unsafe class TableReader : IDisposable
     public void DropCachedFrame() => DropCached(FrameStart, _bytes - FrameStart);
 
     /// <inheritdoc cref="IFile.DropCached"/>
-    public void DropCached(long offset, long length) => _file.DropCached(offset, length);
+    public (long From, long To) DropCached(long offset, long length) => _file.DropCached(offset, length);
 
     /// <summary>Finds a record. Its value is in <paramref name="held"/>, which the caller releases.</summary>
     /// <param name="hash">XXH3-64 of the key.</param>
