@@ -16,6 +16,8 @@ internal sealed partial class CompleteFile : IDisposable
     private const long UsualSpaceBytes = 512L << 20;
 
     private const long BytesPerCheck = 16L << 20;
+    private const int InvalidArgumentError = 22;
+    private const int NotSupportedError = 95;
 
     private readonly string _path;
     private readonly string _part;
@@ -85,7 +87,7 @@ internal sealed partial class CompleteFile : IDisposable
     /// <exception cref="IOException">The disk did not take all of it, or the name is taken now.</exception>
     public void Complete()
     {
-        Sync(Stream.SafeFileHandle, _part);
+        if (Sync(Stream.SafeFileHandle) != 0) throw SyncFailure(_part);
         File.Move(_part, _path);
         SyncDirectory(Path.GetDirectoryName(_path)!);
         Stream.Dispose();
@@ -99,21 +101,23 @@ internal sealed partial class CompleteFile : IDisposable
     }
 
     /// <summary>Without this, a power cut could undo the renaming.</summary>
-    private static void SyncDirectory(string directory)
+    /// <exception cref="IOException">The disk has failed.</exception>
+    internal static void SyncDirectory(string directory)
     {
         using var file = new SafeFileHandle(Open(directory, flags: 0), ownsHandle: true);
-        if (!file.IsInvalid) Sync(file, directory); // Else it may be written, but not read.
+        if (file.IsInvalid) return; // It may be written, but not read.
+        if (Sync(file) != 0 && IsFailureOfDirectory(Marshal.GetLastPInvokeError())) throw SyncFailure(directory);
     }
 
-    /// <summary>Not <c>FileStream.Flush(true)</c>: that returns normally when fsync fails.</summary>
-    private static void Sync(SafeFileHandle file, string path)
-    {
-        if (Sync(file) != 0) throw new IOException($"cannot sync '{path}': {Marshal.GetPInvokeErrorMessage(Marshal.GetLastPInvokeError())}");
-    }
+    /// <summary>Some file systems, such as SMB shares, cannot sync a directory at all.</summary>
+    internal static bool IsFailureOfDirectory(int error) => error is not (InvalidArgumentError or NotSupportedError);
+
+    private static IOException SyncFailure(string path) => new($"cannot sync '{path}': {Marshal.GetPInvokeErrorMessage(Marshal.GetLastPInvokeError())}");
 
     [LibraryImport("libc.so.6", EntryPoint = "open", StringMarshalling = StringMarshalling.Utf8)]
     private static partial int Open(string path, int flags);
 
+    /// <summary>Not <c>FileStream.Flush(true)</c>: that returns normally when fsync fails.</summary>
     [LibraryImport("libc.so.6", EntryPoint = "fsync", SetLastError = true)]
     private static partial int Sync(SafeFileHandle file);
 }

@@ -62,6 +62,15 @@ public sealed class CompleteFileTests
         Directory.GetFiles(_directory).ShouldBe([FilePath]);
     }
 
+    /// <summary>Like some SMB shares, /proc answers fsync with EINVAL.</summary>
+    [Test]
+    public void A_directory_that_cannot_be_synced_is_no_failure() => Should.NotThrow(() => CompleteFile.SyncDirectory("/proc"));
+
+    [TestCase(95, false, Description = "ENOTSUP")]
+    [TestCase(5, true, Description = "EIO")]
+    [TestCase(28, true, Description = "ENOSPC")]
+    public void An_error_of_the_disk_is_one(int error, bool isFailure) => CompleteFile.IsFailureOfDirectory(error).ShouldBe(isFailure);
+
     /// <summary>With large log segments, a node needs more free space than others, and would be full after each snapshot.</summary>
     [TestCase(0UL, 512)]
     [TestCase(256UL << 20, 512)]
