@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using KvStore.Daemon.Commands;
 using KvStore.Daemon.Ctl;
+using KvStore.Daemon.Ctl.Output;
 
 namespace KvStore.Daemon;
 
@@ -17,6 +18,7 @@ internal static partial class Program
 
     private static async Task<int> Main(string[] args)
     {
+        StandardDescriptors.Reserve();
         foreach (var variable in s_authorities) _ = SetVariable(variable, "/dev/null", overwrite: 1);
         var isCalledByName = CtlMain.IsCalledByName();
         if (!isCalledByName && args is not ["ctl", ..]) return DaemonCommands.Run(args);

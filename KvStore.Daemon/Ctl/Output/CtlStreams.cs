@@ -32,10 +32,13 @@ internal sealed class CtlStreams
     /// <summary>The streams of this process.</summary>
     public static CtlStreams OfProcess() => new()
     {
-        Out = new DescriptorStream(1),
+        Out = new DescriptorStream(StandardDescriptors.OrInvalid(1)),
         // Closed or on a full disk, it must not cost the exit status. Progress bars are written by threads of their own.
-        Error = TextWriter.Synchronized(new StreamWriter(new DescriptorStream(2, dispensable: true), new UTF8Encoding(false), 1024) { AutoFlush = true }),
-        OpenInput = Console.OpenStandardInput,
+        Error = TextWriter.Synchronized(
+            new StreamWriter(new DescriptorStream(StandardDescriptors.OrInvalid(2), dispensable: true), new UTF8Encoding(false), 1024) { AutoFlush = true }),
+        OpenInput = () => StandardDescriptors.WasClosed(0)
+            ? throw new UsageException("standard input is closed, and this command reads it: give it a file or a pipe")
+            : Console.OpenStandardInput(),
         Environment = System.Environment.GetEnvironmentVariable,
         // A terminal that nobody has told its size says 0.
         ScreenSize = () => Console.WindowWidth > 0 && Console.WindowHeight > 0 ? (Console.WindowWidth, Console.WindowHeight) : (HumanText.Columns, 24),
