@@ -38,7 +38,10 @@ internal static class CtlMain
     {
         if (words is ["--version"]) words = ["version"];
         var tree = new CommandTree();
-        var parse = tree.Parse(RawArguments.MarkLiterals(words));
+        var parse = tree.Parse(RawArguments.MarkLiterals(OptionValues.Bind(tree.Root, words, out var misused)));
+        if (misused is not null) return Refuse(streams, parse, misused);
+        if (parse is { Action: HelpAction, CommandResult.Command: Verb { WritesArguments: true } writer } && writer.Arguments.Any(a => parse.GetResult(a) is { Tokens.Count: > 0 }))
+            return Refuse(streams, parse, "-h and --help ask for help, so nothing was changed; put -- before arguments that begin with -");
         if (parse.Action is HelpAction || parse is { CommandResult.Command: not Verb, UnmatchedTokens.Count: 0 })
             return Print(streams, HelpText.Of((ToolCommand)parse.CommandResult.Command));
         if (CommandLine.Complaint(parse) is { } complaint) return Refuse(streams, parse, complaint);
@@ -65,7 +68,7 @@ internal static class CtlMain
         catch (Exception e)
         {
             // Whatever it is, a script gets one line and a status, not a stack trace.
-            streams.Error.WriteLine($"kvctl: {(e is IOException ? "" : $"unexpected {e.GetType().Name}: ")}{e.Message}");
+            streams.Error.WriteLine($"kvctl: {(e is IOException ? "" : $"unexpected {e.GetType().Name}: ")}{RawArguments.Printable(e.Message)}");
             return verb.CodeOfFailure(ExitCode.Unclassified);
         }
     }
@@ -109,7 +112,7 @@ internal static class CtlMain
 
     private static int Refuse(CtlStreams streams, ParseResult parse, string message)
     {
-        streams.Error.WriteLine($"kvctl: {RawArguments.Printable(message)}");
+        streams.Error.WriteLine($"kvctl: {CommandLine.Printable(message, parse)}");
         streams.Error.WriteLine($"See '{PathOf(parse.CommandResult.Command)} --help'.");
         return (parse.CommandResult.Command as Verb)?.CodeOfFailure(ExitCode.Usage) ?? ExitCode.Usage;
     }

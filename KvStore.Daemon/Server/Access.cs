@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
-using System.Text;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Shared;
+using KvStore.Daemon.Ctl.Output;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -69,7 +69,7 @@ internal sealed class Access(AccessToken? token)
     {
         var what = token.Role switch { AccessRole.Monitor => "see how the cluster is", AccessRole.Read => "read", _ => "read and write" };
         return token.Role == AccessRole.Monitor || token.Prefixes.Count == 0 ? what
-            : $"{what} keys that begin with {string.Join(" or ", token.Prefixes.Select(prefix => Encoding.UTF8.GetString(prefix.Span)))}";
+            : $"{what} keys that begin with {string.Join(" or ", token.Prefixes.Select(prefix => KeyText.Display(prefix.Span)))}";
     }
 
     private string Allowed => $"the token {token!.Name} allows to {Rights(token)}, and nothing else";

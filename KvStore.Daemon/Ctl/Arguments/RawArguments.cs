@@ -15,8 +15,11 @@ internal static class RawArguments
     private const char Replacement = '\uFFFD';
     private const char EscapeBase = '\uDC00';
 
-    /// <summary>Begins every argument that stood behind `--`, and others that are never an option or its value. No escaped byte is this character, since bytes below 0x80 are never escaped.</summary>
-    private const char LiteralMark = EscapeBase;
+    /// <summary>Begins every argument that stood behind `--`. No escaped byte is this character, since bytes below 0x80 are never escaped.</summary>
+    private const char DashesMark = EscapeBase;
+
+    /// <summary>Begins other arguments that the library must take as they are.</summary>
+    private const char LiteralMark = (char)(EscapeBase + 1);
 
     /// <summary>The arguments with their bytes restored from the process's own command line. <paramref name="readCommandLine"/> is called only if an argument was damaged.</summary>
     public static string[] Restore(string[] arguments, Func<byte[]> readCommandLine)
@@ -45,8 +48,13 @@ internal static class RawArguments
         var end = Array.IndexOf(arguments, "--");
         var before = end < 0 ? arguments : arguments[..end];
         var behind = end < 0 ? [] : arguments[(end + 1)..];
-        return [.. before.Select(a => bool.TryParse(a, out _) ? LiteralMark + a : a), .. behind.Select(a => LiteralMark + a)];
+        return [.. before.Select(a => bool.TryParse(a, out _) ? Marked(a) : a), .. behind.Select(a => DashesMark + a)];
     }
+
+    /// <summary>The argument in a form that the library takes neither for an option nor for the value of a flag.</summary>
+    public static string Marked(string argument) => LiteralMark + argument;
+
+    public static bool StoodBehindDashes(string argument) => argument is [DashesMark, ..];
 
     /// <summary>Whether the argument reads as an option and stood before `--`.</summary>
     public static bool LooksLikeOption(string argument) => argument.Length > 1 && argument[0] == '-';
@@ -92,16 +100,17 @@ internal static class RawArguments
     }
 
     /// <summary>An argument as it was typed, without the mark of <see cref="MarkLiterals"/>.</summary>
-    public static string WithoutMark(string argument) => argument.Length > 0 && argument[0] == LiteralMark ? argument[1..] : argument;
+    public static string WithoutMark(string argument) => argument is [DashesMark or LiteralMark, ..] ? argument[1..] : argument;
 
-    /// <summary>A message as it may be printed: marks removed, escaped bytes as \xNN.</summary>
+    /// <summary>A message as it may be printed: marks removed; escaped bytes, and control characters other than the line feed, as \xNN.</summary>
     public static string Printable(string message)
     {
         var text = new StringBuilder(message.Length);
         for (var i = 0; i < message.Length; i++)
         {
-            if (message[i] == LiteralMark && !(i > 0 && char.IsHighSurrogate(message[i - 1]))) continue;
+            if (message[i] is DashesMark or LiteralMark && !(i > 0 && char.IsHighSurrogate(message[i - 1]))) continue;
             if (IsEscape(message, i)) text.Append($"\\x{message[i] - EscapeBase:x2}");
+            else if (char.IsControl(message[i]) && message[i] != '\n') text.Append($"\\x{(int)message[i]:x2}");
             else text.Append(message[i]);
         }
 

@@ -1,4 +1,5 @@
 using System.Buffers.Text;
+using KvStore.Daemon.Ctl.Snapshots;
 
 namespace KvStore.Daemon.Ctl.Arguments;
 
@@ -28,47 +29,42 @@ internal static class ValueSource
     public static async Task<byte[]> ReadValueAsync(
         string argument, bool base64, int limit, Func<Stream> openInput, CancellationToken cancellation)
     {
-        var bytes = argument switch
-        {
-            "-" => await ReadInputAsync(openInput, limit, base64, cancellation),
-            "@" => throw new UsageException("@ needs a file name; to store a value that begins with @, use - or --value-base64"),
-            ['@', .. var path] => await ReadFileAsync(path, limit, base64, cancellation),
-            _ => RawArguments.ToBytes(argument),
-        };
-        return base64 ? FromBase64(bytes, "--value-base64") : bytes;
-    }
+        if (!IsStream(argument)) return Literal(argument, base64);
 
-    private static async Task<byte[]> ReadInputAsync(Func<Stream> openInput, int limit, bool base64, CancellationToken cancellation)
-    {
-        try
-        {
-            return await ReadAsync(openInput, limit, base64, cancellation);
-        }
-        catch (IOException e)
-        {
-            throw new UsageException($"cannot read standard input: {e.Message}");
-        }
-    }
-
-    private static async Task<byte[]> ReadFileAsync(string path, int limit, bool base64, CancellationToken cancellation)
-    {
-        try
-        {
-            // The library calls a directory 'access denied'.
-            if (Directory.Exists(path)) throw new UsageException($"cannot read '{RawArguments.Printable(path)}': it is a directory");
-            return await ReadAsync(() => new FileStream(path, FileMode.Open, FileAccess.Read), limit, base64, cancellation);
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
-        {
-            throw new UsageException($"cannot read '{RawArguments.Printable(path)}': {e.Message}");
-        }
-    }
-
-    private static async Task<byte[]> ReadAsync(Func<Stream> open, int limit, bool base64, CancellationToken cancellation)
-    {
         // Base64 is four bytes for three, and line breaks may stand between them.
         var most = base64 ? (limit * 3L / 2) + 4 : limit + 1L;
-        await using var stream = open();
+        try
+        {
+            await using var stream = OpenStream(argument, openInput);
+            var bytes = await ReadAsync(stream, most, cancellation);
+
+            // What was cut off must not be decoded: it could come out short enough to be stored.
+            return base64 && bytes.Length < most ? FromBase64(bytes, "--value-base64") : bytes;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new UsageException($"cannot read {(argument == "-" ? "standard input" : $"'{argument[1..]}'")}: {e.Message}");
+        }
+    }
+
+    /// <summary>The bytes of a value that is only a value, whatever it begins with.</summary>
+    /// <exception cref="UsageException">Not base64.</exception>
+    public static byte[] Literal(string argument, bool base64) => base64 ? FromBase64(RawArguments.ToBytes(argument), "--value-base64") : RawArguments.ToBytes(argument);
+
+    /// <summary>Whether the argument is `-` or `@FILE`.</summary>
+    public static bool IsStream(string argument) => argument is "-" or ['@', ..];
+
+    /// <summary>Opens `-` or `@FILE`.</summary>
+    /// <exception cref="UsageException">It cannot be opened.</exception>
+    public static Stream OpenStream(string argument, Func<Stream> openInput) => argument switch
+    {
+        "-" => openInput(),
+        "@" => throw new UsageException("@ needs a file name; to store a value that begins with @, use --value"),
+        _ => SnapshotPath.Open(argument[1..]),
+    };
+
+    private static async Task<byte[]> ReadAsync(Stream stream, long most, CancellationToken cancellation)
+    {
         using var bytes = new MemoryStream();
         var buffer = new byte[64 * 1024];
         while (bytes.Length < most)

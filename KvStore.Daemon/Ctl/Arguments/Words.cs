@@ -35,6 +35,15 @@ internal static class Words
         DefaultValueFactory = _ => null,
     };
 
+    /// <summary>An option that takes any word, also one that looks like an option.</summary>
+    public static Option<string?> Literal(string name, string helpName, string description) => new LiteralOption(name)
+    {
+        Description = description,
+        HelpName = helpName,
+        CustomParser = result => TextOf(result.Tokens[0]),
+        DefaultValueFactory = _ => null,
+    };
+
     /// <summary>An option that is repeated for each of its words. If it took several at once, it would also take a mistyped option behind them.</summary>
     public static Option<string[]> Repeated(string name, string helpName, string description) => new(name)
     {

@@ -10,6 +10,8 @@ internal static class Schemas
         (BenchDocument.Schema, BenchDocument.JsonSchema),
         (ChangeDocument.Schema, ChangeDocument.JsonSchema),
         (ConflictDocument.Schema, ConflictDocument.JsonSchema),
+        (CountDocument.Schema, CountDocument.JsonSchema),
+        (DeleteDocument.Schema, DeleteDocument.JsonSchema),
         (DoctorDocument.Schema, DoctorDocument.JsonSchema),
         (DrainDocument.Schema, DrainDocument.JsonSchema),
         (ErrorDocument.Schema, ErrorDocument.JsonSchema),

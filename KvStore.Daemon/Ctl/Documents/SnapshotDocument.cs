@@ -1,3 +1,4 @@
+using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Protocol.Snapshots;
 
@@ -33,9 +34,9 @@ internal static class SnapshotDocument
         var tally = end.Tally;
         var expiring = tally.Expiring > 0 ? $" ({HumanText.Count((long)tally.Expiring)} of them expire)" : "";
         return $"""
-            {file}: {(verified ? "complete and undamaged" : "complete")}
+            {RawArguments.Printable(file)}: {(verified ? "complete and undamaged" : "complete")}
               taken     {DocumentWriter.MomentText((long)head.BeganAtMs)} to {DocumentWriter.MomentText((long)end.EndedAtMs)}
-              cluster   {ClusterIdText.Write(head.ClusterId)}, {head.Partitions} partitions, kvd {head.Release}
+              cluster   {ClusterIdText.Write(head.ClusterId)}, {head.Partitions} partitions, kvd {RawArguments.Printable(head.Release)}
               records   {HumanText.Count((long)tally.Records)}{expiring}
               size      {HumanText.Bytes(tally.Bytes)} of keys and values, {HumanText.Bytes((ulong)fileBytes)} in the file
 

@@ -1,3 +1,5 @@
+using KvStore.Daemon.Config;
+
 namespace KvStore.Daemon.Ctl.Snapshots;
 
 /// <summary>The path of a snapshot, as an argument gives it.</summary>
@@ -28,7 +30,7 @@ internal static class SnapshotPath
     {
         try
         {
-            return new FileStream(path, new FileStreamOptions { Options = FileOptions.SequentialScan });
+            return InputFile.OpenRead(path);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

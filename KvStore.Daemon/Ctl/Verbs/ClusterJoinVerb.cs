@@ -1,6 +1,6 @@
 using System.CommandLine;
-using System.Text;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Input;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Verbs;
@@ -35,12 +35,12 @@ internal sealed class ClusterJoinVerb : Verb
     private static async Task<string> ReadAsync(CtlContext context)
     {
         if (context.Streams.InIsTerminal) context.Say("Paste the line that 'kvctl cluster init' or 'kvctl cluster invite' printed:");
-        using var input = new StreamReader(context.Streams.OpenInput(), Encoding.UTF8);
-        var line = await input.ReadLineAsync(context.Interrupted).AsTask().WaitAsync(context.Interrupted);
+        using var input = new ShortInput(context, "the line that 'kvctl cluster invite' prints");
+        var line = await input.NextLineAsync();
 
         // All that 'cluster invite' printed may come through a pipe.
         while (!context.Streams.InIsTerminal && line?.Contains(JoinRequest.InvitationScheme, StringComparison.Ordinal) == false
-            && await input.ReadLineAsync(context.Interrupted).AsTask().WaitAsync(context.Interrupted) is { } next) line = next;
+            && await input.NextLineAsync() is { } next) line = next;
         return string.IsNullOrWhiteSpace(line) ? throw new UsageException("there is no invitation, neither as an argument nor on standard input") : line[..Math.Min(line.Length, MostInvitationBytes)];
     }
 }

@@ -1,8 +1,8 @@
 using System.CommandLine;
 using System.Net.NetworkInformation;
-using System.Text;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Input;
 using KvStore.Daemon.Ctl.Operations;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Protocol.Client;
@@ -73,8 +73,8 @@ internal sealed class ClusterRecoverVerb : Verb
         if (!context.Streams.InIsTerminal) throw new UsageException("this gives up data, and without a terminal nobody can be asked. Look at it first, with --plan. If you want it, add --yes");
         context.Say(RecoverDocument.Warning(lost).TrimEnd());
         context.Say($"\n{RecoverDocument.Question(lost)}");
-        using var input = new StreamReader(context.Streams.OpenInput(), Encoding.UTF8);
-        var typed = await input.ReadLineAsync(context.Interrupted).AsTask().WaitAsync(context.Interrupted) ?? "";
+        using var input = new ShortInput(context, "an answer");
+        var typed = await input.NextLineAsync() ?? "";
         string[] wanted = lost.Count > 0 ? [.. lost] : [RecoverDocument.Yes];
         if (!typed.Split([' ', ','], StringSplitOptions.RemoveEmptyEntries).ToHashSet().SetEquals(wanted)) throw new UsageException($"that is not '{string.Join(' ', wanted)}', so nothing has changed");
     }

@@ -5,25 +5,40 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Verbs;
 
-/// <summary>`delete KEY...`: deletes keys. That one is absent is not an error.</summary>
+/// <summary>`delete KEY...` and `delete --prefix PREFIX`: deletes keys. That one is absent is not an error.</summary>
 internal sealed class DeleteVerb : Verb
 {
-    private readonly Argument<string[]> _keys = Words.Operands("KEY", "the keys");
+    private readonly Argument<string[]> _keys = Words.OptionalOperands("KEY", "the keys");
+    private readonly Option<string?> _prefix = Words.Text("--prefix", "PREFIX", "instead of KEY: all keys that begin with this; prints how many there were");
     private readonly WriteModeOptions _mode = new();
-    private readonly Option<bool> _keyBase64 = Words.Flag("--key-base64", "every KEY is in base64");
+    private readonly Option<bool> _keyBase64 = Words.Flag("--key-base64", "every KEY, or PREFIX, is in base64");
 
     public DeleteVerb() : base("delete", "delete keys; deleting an absent key succeeds", "kvctl delete user/42 user/43")
     {
         Arguments.Add(_keys);
-        foreach (Option option in (Option[])[_mode.Strong, _mode.Fast, _mode.IfVersion, _mode.RequestId, _keyBase64]) Options.Add(option);
+        foreach (Option option in (Option[])[_prefix, _mode.Strong, _mode.Fast, _mode.IfVersion, _mode.RequestId, _keyBase64]) Options.Add(option);
         Exclusive(_mode.Strong, _mode.Fast);
+        Exclusive(_prefix, _mode.IfVersion);
+        Exclusive(_prefix, _mode.RequestId);
     }
 
     public override bool KnowsTrace => true;
 
+    public override bool WritesArguments => true;
+
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        var keys = Array.ConvertAll(parse.GetRequiredValue(_keys), key => ValueSource.Key(key, parse.GetValue(_keyBase64)));
+        var keys = Array.ConvertAll(parse.GetValue(_keys) ?? [], key => ValueSource.Key(key, parse.GetValue(_keyBase64)));
+        if (parse.GetValue(_prefix) is { } prefix)
+        {
+            if (keys.Length > 0) throw new UsageException("KEY and --prefix cannot be used together");
+            if (context.Settings.Trace) throw new UsageException("--trace and --prefix cannot be used together");
+            var bytes = ValueSource.Text(prefix, parse.GetValue(_keyBase64));
+            if (bytes.Length == 0) throw new UsageException("--prefix is empty, which would delete all keys: give at least one byte");
+            return PrefixDeletion.RunAsync(bytes, _mode.Mode(parse, context.Settings.Write, conditional: false), context.ToTheEnd());
+        }
+
+        if (keys.Length == 0) throw new UsageException("'delete' needs KEY... or --prefix");
         var condition = _mode.Condition(parse);
         if (condition is not null && keys.Length > 1) throw new UsageException("--if-version works with one key only");
         if (!_mode.IdOf(parse).IsNone && keys.Length > 1) throw new UsageException("--request-id works with one key only: each delete needs its own");

@@ -18,7 +18,7 @@ internal sealed class GetVerb : Verb
 
     private readonly Argument<string[]> _keys = Words.Operands("KEY", "the keys");
     private readonly ReadModeOptions _mode = new();
-    private readonly Option<bool> _raw = Words.Flag("--raw", "print only the values, without line feeds");
+    private readonly Option<bool> _raw = Words.Flag("--raw", "print exactly the bytes of the values, without line feeds, also on a terminal");
     private readonly Option<bool> _keyBase64 = Words.Flag("--key-base64", "every KEY is in base64");
 
     private readonly Option<WireRevision?> _atLeast = Words.Word<WireRevision?>(
@@ -107,7 +107,8 @@ internal sealed class GetVerb : Verb
             if (ReadModeOptions.Warning(requested, result.Achieved, result.StalenessMs) is { } warning) context.Say($"kvctl: {KeyText.Display(key)}: {warning}");
             if (result.Found)
             {
-                context.Print(result.Value.Span);
+                if (context.Streams.OutIsTerminal && !raw) context.Print(KeyText.DisplayLines(result.Value.Span));
+                else context.Print(result.Value.Span);
                 if (!raw) context.Print("\n"u8);
             }
             else

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Output;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -15,6 +16,8 @@ internal sealed class ScanVerb : Verb
     private readonly Option<string?> _end = Words.Text("--end", "KEY", "end before this key");
     private readonly Option<long?> _limit = Words.Number("--limit", "N", "stop after N records (default: print all)", 1, long.MaxValue);
     private readonly Option<bool> _keysOnly = Words.Flag("--keys-only", "print no values");
+    private readonly Option<bool> _null = Words.Flag("--null", "print only keys, each ended by the byte NUL, for xargs -0");
+    private readonly Option<bool> _count = Words.Flag("--count", "print only how many records there are");
     private readonly ReadModeOptions _mode = new();
     private readonly Option<bool> _keyBase64 = Words.Flag("--key-base64", "PREFIX, --start and --end are in base64");
 
@@ -32,17 +35,28 @@ internal sealed class ScanVerb : Verb
     public ScanVerb() : base("scan", "print records in key order", "kvctl scan user/ --limit 10")
     {
         Arguments.Add(_prefix);
-        foreach (Option option in (Option[])[_start, _end, _limit, _keysOnly, .. _mode.All, _cursor, _keyBase64])
+        _null.Aliases.Add("-0");
+        foreach (Option option in (Option[])[_start, _end, _limit, _keysOnly, _null, _count, .. _mode.All, _cursor, _keyBase64])
             Options.Add(option);
         Exclusive(_mode.All);
+        Exclusive(_null, _count);
+    }
+
+    private enum Form
+    {
+        Records,
+        NulTerminatedKeys,
+        Count,
     }
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
+        var form = parse.GetValue(_count) ? Form.Count : parse.GetValue(_null) ? Form.NulTerminatedKeys : Form.Records;
+        if (form == Form.NulTerminatedKeys && context.Settings.Json) throw new UsageException("--null and --json cannot be used together");
         var request = new ScanRequest
         {
             Consistency = _mode.Consistency(parse, context.Settings.Read),
-            KeysOnly = parse.GetValue(_keysOnly),
+            KeysOnly = parse.GetValue(_keysOnly) || form != Form.Records,
             Prefix = Bound(parse.GetValue(_prefix), parse),
             Start = Bound(parse.GetValue(_start), parse),
             End = Bound(parse.GetValue(_end), parse),
@@ -51,7 +65,7 @@ internal sealed class ScanVerb : Verb
         try
         {
             await using var client = await context.ConnectAsync();
-            await PrintAsync(client, request, parse.GetValue(_limit) ?? long.MaxValue, context);
+            await PrintAsync(client, request, parse.GetValue(_limit) ?? long.MaxValue, form, context);
             return ExitCode.Done;
         }
         catch (KvException e)
@@ -61,8 +75,9 @@ internal sealed class ScanVerb : Verb
     }
 
     /// <summary>Page after page; the next one is on its way while one is printed.</summary>
-    private static async Task PrintAsync(KvClient client, ScanRequest request, long left, CtlContext context)
+    private static async Task PrintAsync(KvClient client, ScanRequest request, long limit, Form form, CtlContext context)
     {
+        var left = limit;
         var pending = PageAsync(client, request, left, context);
         ScanPage? oldest = null;
         while (true)
@@ -73,7 +88,8 @@ internal sealed class ScanVerb : Verb
             var ends = !page.More || left <= 0;
             request = request with { Cursor = page.Cursor };
             if (!ends) pending = PageAsync(client, request, left, context);
-            Print(page, request, ends, context);
+            if (form != Form.Count) Print(page, request, ends, form, context);
+            else if (ends) context.Print(CountDocument.Json(limit - left, request.Consistency, oldest, page), HumanText.Invariant($"{limit - left}\n"));
             context.Flush();
             if (!ends) continue;
             if (context.Settings.Json) return;
@@ -93,7 +109,7 @@ internal sealed class ScanVerb : Verb
         return client.ScanPageAsync(request with { LimitRecords = wanted }, cancellation: context.Interrupted).AsTask();
     }
 
-    private static void Print(ScanPage page, ScanRequest request, bool ends, CtlContext context)
+    private static void Print(ScanPage page, ScanRequest request, bool ends, Form form, CtlContext context)
     {
         for (var i = 0; i < page.Records.Count; i++)
         {
@@ -105,15 +121,29 @@ internal sealed class ScanVerb : Verb
                 continue;
             }
 
-            context.Print(record.Key.Span);
+            // The reader would take its parts for other keys, and perhaps delete those.
+            if (form == Form.NulTerminatedKeys && record.Key.Span.Contains((byte)0))
+            {
+                context.Flush();
+                throw new IOException($"the key {KeyText.Display(record.Key.Span)} contains the byte NUL, so --null cannot print it: use --json, or 'kvctl delete --prefix'");
+            }
+
+            PrintBytes(record.Key.Span, context);
             if (!request.KeysOnly)
             {
                 context.Print("\t"u8);
-                context.Print(record.Value.Span);
+                PrintBytes(record.Value.Span, context);
             }
 
-            context.Print("\n"u8);
+            context.Print(form == Form.NulTerminatedKeys ? "\0"u8 : "\n"u8);
         }
+    }
+
+    /// <summary>Any client may have written them, and a terminal would obey their escape sequences.</summary>
+    private static void PrintBytes(ReadOnlySpan<byte> bytes, CtlContext context)
+    {
+        if (context.Streams.OutIsTerminal) context.Print(KeyText.Display(bytes));
+        else context.Print(bytes);
     }
 
     private byte[] Bound(string? word, ParseResult parse) =>

@@ -32,7 +32,8 @@ internal sealed class TokenCreateVerb : OrderVerb
         await using var client = await context.ConnectAsync();
         var known = await client.TokensAsync(cancellation: context.Interrupted);
         var name = parse.GetRequiredValue(_name);
-        if (known.Tokens.Any(token => token.Name == name)) throw new KvException(KvError.InvalidRequest, $"there is a token called {name} already", Outcome.NotApplied) { Advice = $"take another name, or first 'sudo kvctl token revoke {name}'" };
+        if (known.Tokens.Any(token => token.Name == name))
+            throw new KvException(KvError.InvalidRequest, $"there is a token called {name} already", Outcome.NotApplied) { Advice = AdviceForExisting(name) };
         if (parse.GetValue(_expires) is not null && client.ClusterTimeMs == 0) throw new KvException(KvError.Unavailable, "the node does not know yet which clocks are right", Outcome.NotApplied) { Advice = "try again in a moment" };
         AccessToken With(ReadOnlyMemory<byte> hash) => new(name, parse.GetValue(_role))
         {
@@ -44,6 +45,11 @@ internal sealed class TokenCreateVerb : OrderVerb
         else await TokenLine.PrintAsync(context, client, With);
         return ExitCode.Done;
     }
+
+    /// <summary>The token for callers without a secret has none to rotate.</summary>
+    private static string AdviceForExisting(string name) => name == AccessToken.Anybody
+        ? $"to change what it allows, first type 'sudo kvctl token revoke {name}'; that disconnects all clients without a token"
+        : $"'sudo kvctl token rotate {name}' prints a new connection string, and the old one keeps working. For other rights, take another name";
 
     /// <summary>Nobody has to know a secret for it, so there is nothing to hand out.</summary>
     private static async Task AdmitAnybodyAsync(CtlContext context, KvClient client, AccessToken token, bool wasOpen)

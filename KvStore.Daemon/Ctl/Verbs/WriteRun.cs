@@ -72,6 +72,8 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
 
         context.Print(WriteDocument.Json(key, kind, write.Result, names, write.ElapsedUs, options.RequestId).Trace(write.Steps, names), WriteDocument.Text(key, kind, write.Result, names, namesKey));
         if (!context.Settings.Json) RequestTrace.Say(write.Steps, names, write.ElapsedUs, context);
+        if (kind == WriteKind.Delete && !write.Result.Existed && key[^1] == '*' && !context.Settings.Json)
+            context.Say("kvctl: a key is no pattern; to delete all keys with the same beginning, use --prefix");
         return ExitCode.Done;
     }
 

@@ -21,7 +21,8 @@ internal sealed record CtlRun(int Code, byte[] OutBytes, string Error)
     public static Task<CtlRun> AtAsync(ScriptedNode node, params string[] words) => OfAsync(["--endpoints", node.Address, "--timeout", "30s", .. words], []);
 
     public static async Task<CtlRun> OfAsync(
-        string[] words, Dictionary<string, string> environment, byte[]? input = null, bool isTerminal = false, CancellationToken interrupted = default)
+        string[] words, Dictionary<string, string> environment, byte[]? input = null, bool isTerminal = false, bool outIsTerminal = false,
+        CancellationToken interrupted = default)
     {
         using var output = new MemoryStream();
         var error = new StringWriter { NewLine = "\n" };
@@ -31,6 +32,7 @@ internal sealed record CtlRun(int Code, byte[] OutBytes, string Error)
             Error = error,
             OpenInput = () => new MemoryStream(input ?? []),
             InIsTerminal = isTerminal,
+            OutIsTerminal = outIsTerminal,
             Environment = name => environment.GetValueOrDefault(name),
             Time = new TimeWithoutPauses(),
         };

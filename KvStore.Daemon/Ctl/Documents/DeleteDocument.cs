@@ -1,0 +1,21 @@
+using KvStore.Daemon.Ctl.Output;
+
+namespace KvStore.Daemon.Ctl.Documents;
+
+/// <summary>The result of `delete --prefix`.</summary>
+internal static class DeleteDocument
+{
+    public const string Schema = "kvd.delete/1";
+
+    public static DocumentWriter Json(ReadOnlySpan<byte> prefix, long deleted) =>
+        new DocumentWriter(Schema, ok: true).Bytes("prefix", prefix).Wide("deleted", (ulong)deleted);
+
+    public static string Text(long deleted) => $"Records deleted: {HumanText.Count(deleted)}.\n";
+
+    public static string JsonSchema() => Shape.Document(
+        Schema, ok: true, "A deletion by prefix that is complete.",
+        [
+            new("prefix", Shape.Bytes, "bytes with which the keys began"),
+            new("deleted", Shape.Wide, "records that were found and deleted"),
+        ]);
+}
