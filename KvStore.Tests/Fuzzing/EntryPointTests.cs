@@ -45,6 +45,7 @@ public sealed partial class EntryPointTests
         ["DescriptorStream.Read"] = "a stream that is only written to",
         ["Invariant.Check"] = "checks a condition",
         ["ValueSource.ReadValueAsync"] = "reads a file to its end; what is in it goes through ValueSource.Text",
+        ["ValueSource.OpenStream"] = "opens a file or standard input; what is in it goes through JsonRecordReader, or is a value",
         ["HostFacts.Read"] = "reads what the kernel writes; the configuration is a target",
         ["InputFile"] = "opens paths, and reads what the kernel writes",
         ["ConfigText.ReadLines"] = "through the targets config-file and config-environment",

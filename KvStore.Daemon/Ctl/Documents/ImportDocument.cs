@@ -2,20 +2,33 @@ using KvStore.Daemon.Ctl.Output;
 
 namespace KvStore.Daemon.Ctl.Documents;
 
-/// <summary>What an import did.</summary>
-internal static class ImportDocument
+/// <summary>What an import did. The fields are explained in the schema.</summary>
+internal sealed record ImportDocument(long Written, long Kept, long Expired = 0, long Leased = 0, long Flagged = 0)
 {
     public const string Schema = "kvd.import/1";
 
-    public static DocumentWriter Json(long written, long kept) => new DocumentWriter(Schema, ok: true).Wide("written", (ulong)written).Wide("kept", (ulong)kept);
+    public DocumentWriter Json() => new DocumentWriter(Schema, ok: true)
+        .Wide("written", (ulong)Written)
+        .Wide("kept", (ulong)Kept)
+        .Wide("expired", (ulong)Expired)
+        .Wide("leased", (ulong)Leased)
+        .Wide("flags_dropped", (ulong)Flagged);
 
-    public static string Text(long written, long kept) =>
-        $"Records written: {HumanText.Count(written)}{(kept == 0 ? "" : $"; kept as they were: {HumanText.Count(kept)}")}.\n";
+    public string Text() =>
+        $"Records written: {HumanText.Count(Written)}{(Kept == 0 ? "" : $"; kept as they were: {HumanText.Count(Kept)}")}.\n"
+        + Line("Records left out because they have expired", Expired)
+        + Line("Keys left out because they have a lease in etcd", Leased)
+        + Line("Records that lost their Consul flags", Flagged);
 
     public static string JsonSchema() => Shape.Document(
         Schema, ok: true, "An import that is complete.",
         [
             new("written", Shape.Wide, "records that were written"),
             new("kept", Shape.Wide, "with --if-absent: records that were not written, because their keys had one"),
+            new("expired", Shape.Wide, "records that were left out, because they have expired"),
+            new("leased", Shape.Wide, "keys that were left out, because they have a lease in etcd"),
+            new("flags_dropped", Shape.Wide, "records of Consul whose flags were not 0; kvd stores no flags"),
         ]);
+
+    private static string Line(string what, long count) => count == 0 ? "" : $"{what}: {HumanText.Count(count)}.\n";
 }

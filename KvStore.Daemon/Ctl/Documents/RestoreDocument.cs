@@ -27,10 +27,17 @@ internal sealed record RestoreDocument(long Written, long Kept, long Expired, Sn
     public string Text()
     {
         var expired = Expired == 0 ? "" : $"Records that have expired since the snapshot: {HumanText.Count(Expired)}.\n";
-        var result = IsEqual
-            ? "The cluster was read back: it holds exactly the data of the snapshot."
-            : $"The cluster was read back: it differs from the snapshot. It has {HumanText.Count((long)Cluster.Lasting)} records that do not expire, and the snapshot {HumanText.Count((long)Snapshot.Lasting)}.";
-        return $"{ImportDocument.Text(Written, Kept)}{expired}{result}\n";
+        return $"{new ImportDocument(Written, Kept).Text()}{expired}The cluster was read back: {Comparison()}\n";
+    }
+
+    private string Comparison()
+    {
+        if (IsEqual) return "it holds exactly the data of the snapshot.";
+        var (here, there) = (HumanText.Count((long)Cluster.Lasting), HumanText.Count((long)Snapshot.Lasting));
+        var difference = Cluster.Lasting == Snapshot.Lasting
+            ? $"it has as many records that do not expire as the snapshot ({there}), but some keys or values differ."
+            : $"it differs from the snapshot. It has {here} records that do not expire, and the snapshot {there}.";
+        return Kept == 0 ? difference : $"{difference}\nA restore changes no record that exists, so the records that were kept may have other values.";
     }
 
     public static string JsonSchema() => Shape.Document(

@@ -56,6 +56,9 @@ internal sealed class BulkWriter(
     /// <summary>Whether some record was written, or may have been.</summary>
     public bool HasWritten => Written > 0 || _isUncertain;
 
+    /// <summary>The time by which a record has expired. It is the cluster's if that is known, because the clock of this host may be wrong.</summary>
+    public static ulong NowMs(KvClient client) => client.ClusterTimeMs is > 0 and var ms ? ms : (ulong)DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+
     /// <summary>Takes a copy of a record. Waits while too much is under way.</summary>
     /// <param name="put">The record.</param>
     /// <param name="position">Where it is in the source. Never less than that of the record before.</param>

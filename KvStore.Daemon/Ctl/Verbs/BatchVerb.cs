@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Diagnostics;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Input;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -11,7 +12,7 @@ namespace KvStore.Daemon.Ctl.Verbs;
 /// <summary>`batch -|@FILE`: puts and deletes that take effect together. Speaks JSON lines on both sides.</summary>
 internal sealed class BatchVerb : Verb
 {
-    private readonly Argument<string> _source = Words.Operand("-|@FILE", "standard input or a file, with one JSON operation per line");
+    private readonly Argument<string> _source = Words.Operand("-|@FILE", "standard input or a file, with JSON operations: lines or an array");
     private readonly WriteModeOptions _mode = new();
     private readonly Option<bool> _perPartition = Words.Flag("--per-partition", "allow keys of several partitions; each partition is atomic and has its own outcome");
 
@@ -25,13 +26,12 @@ internal sealed class BatchVerb : Verb
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var source = parse.GetRequiredValue(_source);
-        if (source is not ("-" or ['@', ..])) throw new UsageException($"'{RawArguments.Printable(source)}': the operations come from - or @FILE");
-        var text = await ValueSource.ReadValueAsync(source, base64: false, OperationLines.MostBytes, context.Streams.OpenInput, context.Interrupted);
+        if (!ValueSource.IsStream(source)) throw new UsageException($"'{source}': the operations come from - or @FILE");
+        await using var input = ValueSource.OpenStream(source, context.Streams.OpenInput);
+        var operations = (await BatchOperations.ReadAsync(input, context.Interrupted))?.ToArray();
         context = context.WithJson().ToTheEnd();
-        if (text.Length > OperationLines.MostBytes) return context.Fail(TooLarge($"the input is longer than any batch ({OperationLines.MostBytes} bytes)"));
-        var operations = OperationLines.Parse(text).ToArray();
+        if (operations is null) return context.Fail(TooLarge($"a batch has at most {Limits.BatchOperations} operations and {Limits.BatchBytes >> 20} MiB, and the input has more"));
         if (operations.Length == 0) return ExitCode.Done;
-        if (operations.Length > Limits.BatchOperations) return context.Fail(TooLarge($"{operations.Length} operations are more than {Limits.BatchOperations}"));
         var conditional = operations.Any(operation => operation.Condition.Kind != ConditionKind.None);
         var options = new WriteOptions(_mode.Mode(parse, context.Settings.Write, conditional), RequestId: _mode.IdOf(parse));
         return await SendAsync(operations, options, parse.GetValue(_perPartition), context);

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Input;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Protocol.Client;
@@ -8,18 +9,30 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Verbs;
 
-/// <summary>`import FILE|-`: writes the records that `export` has printed. If two lines have the same key, the later one wins.</summary>
+/// <summary>`import FILE|-`: writes records that `export`, etcd or Consul have printed. If two have the same key, the later one wins.</summary>
 internal sealed class ImportVerb : Verb
 {
-    private readonly Argument<string> _source = Words.Operand("FILE|-", "a file with one JSON record on each line, or - for standard input");
+    private readonly Argument<string> _source = Words.Operand("FILE|-", "a file with JSON records, as lines or an array, also gzipped; or - for standard input");
     private readonly WriteModeOptions _mode = new();
     private readonly Option<bool> _ifAbsent = Words.Flag("--if-absent", "only keys that have no record; implies --strong");
     private readonly Option<long?> _offset = Words.Number("--offset", "BYTES", "begin there: continues an import that stopped", 0, long.MaxValue);
+    private readonly Option<string?> _prefix = Words.Text("--prefix", "PREFIX", "put this before every key");
 
-    public ImportVerb() : base("import", "write records from JSON lines", "kvctl import users.jsonl")
+    private readonly Option<ImportFormat?> _format = Words.Word<ImportFormat?>(
+        "--format", "kvd|etcd|consul", "who wrote the input (default: recognise it by its fields)", "kvd, etcd or consul",
+        (string word, out ImportFormat? format) =>
+        {
+            format = Enum.GetValues<ImportFormat>().Cast<ImportFormat?>().FirstOrDefault(known => ImportRecords.NameOf(known!.Value) == word);
+            return format is not null;
+        },
+        otherwise: null);
+
+    public ImportVerb() : base("import", "write records from JSON, also that of etcd and Consul", "kvctl import users.jsonl")
     {
         Arguments.Add(_source);
-        foreach (Option option in (Option[])[_mode.Strong, _mode.Fast, _ifAbsent, _offset]) Options.Add(option);
+        _format.CompletionSources.Clear();
+        _format.CompletionSources.Add([.. Enum.GetValues<ImportFormat>().Select(ImportRecords.NameOf)]);
+        foreach (Option option in (Option[])[_format, _prefix, _mode.Strong, _mode.Fast, _ifAbsent, _offset]) Options.Add(option);
         Exclusive(_mode.Strong, _mode.Fast);
     }
 
@@ -29,13 +42,13 @@ internal sealed class ImportVerb : Verb
         var ifAbsent = parse.GetValue(_ifAbsent);
         var mode = _mode.Mode(parse, context.Settings.Write, ifAbsent);
         await using var input = path == "-" ? context.Streams.OpenInput() : SnapshotPath.Open(path);
-        var lines = new LineReader(input, RecordLines.MostBytes);
         BulkWriter? writer = null;
         try
         {
             await using var client = await context.ConnectToAllAsync();
+            var records = new ImportRecords(parse.GetValue(_format), RawArguments.ToBytes(parse.GetValue(_prefix) ?? ""), () => BulkWriter.NowMs(client));
             await using (writer = new BulkWriter(client, client.KnownTopology!.PartitionCount, mode, ifAbsent, context.Patience, context.Interrupted))
-                return await ImportAsync(lines, parse.GetValue(_offset) ?? 0, writer, input.CanSeek ? input.Length : null, context);
+                return await ImportAsync(input, records, parse.GetValue(_offset) ?? 0, writer, context);
         }
         catch (KvException e)
         {
@@ -43,39 +56,41 @@ internal sealed class ImportVerb : Verb
         }
     }
 
-    private static async Task<int> ImportAsync(LineReader lines, long offset, BulkWriter writer, long? length, CtlContext context)
+    private static async Task<int> ImportAsync(Stream input, ImportRecords records, long offset, BulkWriter writer, CtlContext context)
     {
-        using (Watch()) await lines.SkipAsync(offset, context.Interrupted);
-        if (lines.Position < offset) throw new UsageException($"--offset {offset}: the input has only {lines.Position} bytes, so it is not the one whose import stopped there");
-        var next = offset;
-        var isComplete = false;
+        var reader = records.ReaderOf(input);
+        var length = input.CanSeek ? input.Length : 0;
+        var canContinue = true;
         try
         {
-            using (Watch())
+            using (new Progress(context, "importing", () => (reader.Position, length > 0 ? (double)input.Position / length : null)))
             {
-                for (; await lines.ReadAsync(context.Interrupted) is { } line; next = lines.Position)
-                    if (line.Span.Trim(" \t\r"u8).Length > 0) await writer.AddAsync(RecordLines.Parse(line), next);
+                for (var next = await reader.FirstAsync(offset, context.Interrupted); next is { } record; next = await reader.NextAsync(context.Interrupted))
+                    if (records.PutOf(record) is { } put) await writer.AddAsync(put, reader.Position);
                 await writer.CompleteAsync();
             }
 
-            isComplete = true;
-            context.Print(ImportDocument.Json(writer.Written, writer.Kept), ImportDocument.Text(writer.Written, writer.Kept));
+            canContinue = false;
+            if (reader.Position < offset) throw new UsageException($"--offset {offset}: the input has only {reader.Position} bytes, so it is not the one whose import stopped there");
+            if (reader.IsEtcdResponsePartial) context.Say("kvctl: etcd has more keys than the input holds (\"more\": true): export them again without --limit");
+            if (records.LacksEtcdValues) context.Say("kvctl: all values were empty: if that is wrong, export the keys from etcd again without --keys-only");
+            var result = new ImportDocument(writer.Written, writer.Kept, records.Expired, records.Leased, records.Flagged);
+            context.Print(result.Json(), result.Text());
             return ExitCode.Done;
         }
         catch (FormatException e)
         {
             await writer.CompleteAsync();
-            return context.Fail(new CtlError(KvError.BadFile, $"the line at byte {next}: {e.Message}", Outcome.None) { IsHalfDone = writer.HasWritten });
+            canContinue = writer.Written + writer.Kept > 0;
+            return context.Fail(new CtlError(KvError.BadFile, e.Message, Outcome.None) { IsHalfDone = writer.HasWritten });
         }
         finally
         {
-            if (!isComplete)
+            if (canContinue)
             {
-                next = await writer.SettleAsync(next);
+                var next = await writer.SettleAsync(Math.Max(offset, reader.Position));
                 context.Say($"kvctl: records written: {writer.Written}; continue with --offset {next}");
             }
         }
-
-        Progress Watch() => new(context, "importing", () => (lines.Position, length is { } whole ? (double)lines.Position / whole : null));
     }
 }

@@ -72,7 +72,7 @@ internal sealed class SnapshotRestoreVerb : Verb
     private static async Task<RestoreDocument> RestoreAsync(
         KvClient client, BulkWriter writer, SnapshotReader reader, SnapshotEnd end, long fileBytes, CtlContext context)
     {
-        var nowMs = (ulong)DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+        var nowMs = BulkWriter.NowMs(client);
         var expired = 0L;
         using (new Progress(context, "restoring", () => (reader.Position, (double)reader.Position / fileBytes)))
         {

@@ -4,6 +4,7 @@ using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Input;
 using KvStore.Daemon.Ctl.Load;
 using KvStore.Daemon.Founding;
 using KvStore.Daemon.Notation;
@@ -36,6 +37,8 @@ internal static class DaemonTargets
     [
         "{\"schema\":\"kvd.record/1\",\"ok\":true,\"key\":{\"base64\":\"/w==\"},\"value\":{\"utf8\":\"v\"},\"expires_at\":\"2026-12-24T18:00:00.123Z\"}",
         "{\"key\":\"k\",\"value\":\"\",\"expires_at\":null}",
+        "[\n{\"key\":\"a\",\"flags\":1,\"value\":\"YQ==\"},\n{\"key\":\"b\",\"flags\":0,\"value\":\"\"}\n]",
+        "{\"header\":{\"revision\":3},\"kvs\":[{\"key\":\"YQ==\",\"mod_revision\":2,\"value\":\"YQ==\",\"lease\":0}],\"more\":true,\"count\":2}",
     ];
 
     public static IEnumerable<IDecoderTarget> All =>
@@ -43,6 +46,7 @@ internal static class DaemonTargets
         Text("config-file", ["KvdConfig.Load", "ConfigReader.Read"], [ConfigText], LoadConfig, typeof(ConfigException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
         Text("config-environment", ["EnvironmentFile.Read", "ConfigReader.ReadVariable"], ["KVD_NODE__NAME=n2\n# comment", "KVD_STORAGE__MEMTABLE='1GiB'", "KVD_NETWORK__LISTEN=[::1]:7400"], LoadVariables, typeof(ConfigException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
         Text("duration", ["DurationText.TryParse", "ScaledNumber.TryParse"], ["250ms", "5s", "2m", "1h"], t => DurationText.TryParse(t, out var ms) ? DurationText.Format(ms) : null),
+        Text("moment", ["MomentText.TryParse"], ["2031-03-04T18:00:00.5+01:00", "2031-03-04"], t => MomentText.TryParse(t, out var ms) ? $"{ms}" : null),
         Text("size", ["SizeText.TryParse"], ["64MiB", "1GiB", "17B", "12"], t => SizeText.TryParse(t, out var bytes) ? SizeText.Format(bytes) : null),
         Text("host-port", ["HostPort.TryParse"], ["127.0.0.1:7400", "[::1]:80", "host:65535"], t => HostPort.TryParse(t, out var value) ? $"{value}" : null),
         Text("connection-string", ["ConnectionString.Parse", "KeyPin.TryParse", "KeyPin.TryRead"], [$"kvd://shop:c07d1be2@a,b:7400/{new string('A', 43)}"], t => ConnectionString.Parse(t).Reveal(), typeof(FormatException)),
@@ -54,8 +58,8 @@ internal static class DaemonTargets
         Text("revision", ["WireRevision.TryParse", "WireRevision.TryParseVersion", "WireRevision.Parse"], ["1.2@3.4.n5", "7.8"], ReadRevision, typeof(FormatException)),
         Text("ctl-request-id", ["IdempotencyId.TryParse", "RequestIds.TryParse"], ["1795360600000:order-7", "1795360600000::"], t => RequestIds.TryParse(t, out var id) ? $"{id}" : null),
         Text("ctl-command-line", ["CommandTree.Parse", "RawArguments.MarkLiterals", "RawArguments.Printable"], CommandLines, ParseCommand) with { StatedBytes = 4 << 20, BytesPerByte = 20_000 },
-        Text("ctl-batch", ["OperationLines.Parse", "Conditions.TryParse"], BatchLines, ReadBatch, typeof(UsageException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
-        Text("ctl-import", ["RecordLines.Parse", "JsonLine.Read"], RecordTexts, ReadRecord, typeof(FormatException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
+        Text("ctl-batch", ["BatchOperations.ReadAsync", "Conditions.TryParse"], BatchLines, ReadBatch, typeof(UsageException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
+        Text("ctl-import", ["ImportRecords.PutOf", "JsonRecordReader.NextAsync"], RecordTexts, ReadRecord, typeof(FormatException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
         Text("ctl-value", ["ValueSource.Key", "ValueSource.Text"], ["YWJj", "YQ=="], t => Convert.ToHexString(ValueSource.Key(t, base64: true)), typeof(UsageException)) with { BytesPerByte = 100 },
         new DecoderTarget
         {
@@ -115,18 +119,25 @@ internal static class DaemonTargets
     /// <summary>Whatever the words are, parsing reports errors and does not throw; and what it says can be printed.</summary>
     private static string ParseCommand(string text)
     {
-        var parse = new CommandTree().Parse(RawArguments.MarkLiterals(text.Split(' ')));
-        return $"{parse.CommandResult.Command.Name} {string.Join('|', parse.Errors.Select(error => RawArguments.Printable(error.Message)))}";
+        var tree = new CommandTree();
+        var parse = tree.Parse(RawArguments.MarkLiterals(OptionValues.Bind(tree.Root, text.Split(' '), out _)));
+        return $"{parse.CommandResult.Command.Name} {string.Join('|', parse.Errors.Select(error => CommandLine.Printable(error.Message, parse)))}";
     }
 
-    private static string ReadBatch(string text) => string.Join('\n', OperationLines.Parse(Encoding.UTF8.GetBytes(text)).Select(
+    private static string ReadBatch(string text) => string.Join('\n', (BatchOperations.ReadAsync(StreamOf(text), default).GetAwaiter().GetResult() ?? []).Select(
         operation => $"{operation.Kind} {Convert.ToHexString(operation.Key.Span)} {Convert.ToHexString(operation.Value.Span)} {operation.TtlMs} {operation.Condition}"));
 
     private static string ReadRecord(string text)
     {
-        var put = RecordLines.Parse(Encoding.UTF8.GetBytes(text));
-        return $"{Convert.ToHexString(put.Key.Span)} {Convert.ToHexString(put.Value.Span)} {put.ExpiresAtMs}";
+        var records = new ImportRecords(stated: null, prefix: [], nowMs: () => 0);
+        var reader = records.ReaderOf(StreamOf(text));
+        var meaning = new StringBuilder();
+        while (reader.NextAsync(default).AsTask().GetAwaiter().GetResult() is { } record)
+            if (records.PutOf(record) is { } put) meaning.Append($"{Convert.ToHexString(put.Key.Span)} {Convert.ToHexString(put.Value.Span)} {put.ExpiresAtMs}\n");
+        return meaning.ToString();
     }
+
+    private static MemoryStream StreamOf(string text) => new(Encoding.UTF8.GetBytes(text));
 
     private static Decoded ReadArguments(ReadOnlyMemory<byte> input)
     {

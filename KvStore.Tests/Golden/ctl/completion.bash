@@ -28,15 +28,18 @@ _kvctl() {
         --endpoints) return ;;
         --timeout) return ;;
         --consistency) COMPREPLY=($(compgen -W 'fast strong' -- "$cur")); return ;;
+        --value) return ;;
         --ttl) return ;;
         --if-version) return ;;
         --request-id) return ;;
         --at-least) return ;;
+        --prefix) _kvctl_offer keys; return ;;
         --start) _kvctl_offer keys; return ;;
         --end) _kvctl_offer keys; return ;;
         --limit) return ;;
         --cursor) return ;;
         --key) _kvctl_offer keys; return ;;
+        --format) COMPREPLY=($(compgen -W 'consul etcd kvd' -- "$cur")); return ;;
         --offset) return ;;
         --size) return ;;
         --partitions) return ;;
@@ -46,7 +49,6 @@ _kvctl() {
         --partition) return ;;
         --keep) return ;;
         --role) COMPREPLY=($(compgen -W 'monitor read write' -- "$cur")); return ;;
-        --prefix) _kvctl_offer keys; return ;;
         --expires) return ;;
         --snapshot-age) return ;;
         --clients) return ;;
@@ -62,14 +64,14 @@ _kvctl() {
     esac
     case "$path" in
         '') words='put get delete scan batch outcome export import conflicts cluster op node repair gc snapshot token explain top doctor check bench help version schema completion --help --endpoints --json --timeout --consistency --no-color --trace' ;;
-        'put') asks=keys words='--strong --fast --ttl --if-absent --if-version --request-id --key-base64 --value-base64 --trace --help --endpoints --json --timeout --consistency --no-color' ;;
+        'put') asks=keys words='--value --strong --fast --ttl --if-absent --if-version --request-id --key-base64 --value-base64 --trace --help --endpoints --json --timeout --consistency --no-color' ;;
         'get') asks=keys words='--quorum --local --nearest --at-least --raw --key-base64 --trace --help --endpoints --json --timeout --consistency --no-color' ;;
-        'delete') asks=keys words='--strong --fast --if-version --request-id --key-base64 --trace --help --endpoints --json --timeout --consistency --no-color' ;;
-        'scan') asks=keys words='--start --end --limit --keys-only --quorum --local --nearest --cursor --key-base64 --help --endpoints --json --timeout --consistency --no-color' ;;
+        'delete') asks=keys words='--prefix --strong --fast --if-version --request-id --key-base64 --trace --help --endpoints --json --timeout --consistency --no-color' ;;
+        'scan') asks=keys words='--start --end --limit --keys-only --null --count --quorum --local --nearest --cursor --key-base64 --help --endpoints --json --timeout --consistency --no-color' ;;
         'batch') words='--strong --fast --request-id --per-partition --help --endpoints --json --timeout --consistency --no-color' ;;
         'outcome') words='--key --key-base64 --help --endpoints --json --timeout --consistency --no-color' ;;
         'export') asks=keys words='--key-base64 --local --help --endpoints --json --timeout --consistency --no-color' ;;
-        'import') words='--strong --fast --if-absent --offset --help --endpoints --json --timeout --consistency --no-color' ;;
+        'import') words='--format --prefix --strong --fast --if-absent --offset --help --endpoints --json --timeout --consistency --no-color' ;;
         'conflicts') words='list show restore --help --endpoints --json --timeout --consistency --no-color' ;;
         'conflicts list') words='--key --key-base64 --help --endpoints --json --timeout --consistency --no-color' ;;
         'conflicts show') words='--help --endpoints --json --timeout --consistency --no-color' ;;
@@ -119,7 +121,7 @@ _kvctl() {
         'bench') words='--clients --depth --connections --rate --ops --duration --mix --keys --value-size --strong --fast --quorum --local --nearest --zipf --no-fill --help --endpoints --json --timeout --consistency --no-color' ;;
         'help') words='batch bench check cluster completion conflicts delete doctor explain export gc get help import node op outcome put repair scan schema snapshot token top version --man --help --endpoints --json --timeout --consistency --no-color' ;;
         'version') words='--help --endpoints --json --timeout --consistency --no-color' ;;
-        'schema') words='kvd.bench/1 kvd.change/1 kvd.conflict/1 kvd.doctor/1 kvd.drain/1 kvd.error/1 kvd.explain/1 kvd.gc/1 kvd.import/1 kvd.init/1 kvd.key/1 kvd.members/1 kvd.op/1 kvd.overview/1 kvd.progress/1 kvd.read/1 kvd.record/1 kvd.recover/1 kvd.repair/1 kvd.restore/1 kvd.ring/1 kvd.scan/1 kvd.snapshot/1 kvd.status/1 kvd.stop/1 kvd.token/1 kvd.top/1 kvd.version/1 kvd.write/1 --help --endpoints --json --timeout --consistency --no-color' ;;
+        'schema') words='kvd.bench/1 kvd.change/1 kvd.conflict/1 kvd.count/1 kvd.delete/1 kvd.doctor/1 kvd.drain/1 kvd.error/1 kvd.explain/1 kvd.gc/1 kvd.import/1 kvd.init/1 kvd.key/1 kvd.members/1 kvd.op/1 kvd.overview/1 kvd.progress/1 kvd.read/1 kvd.record/1 kvd.recover/1 kvd.repair/1 kvd.restore/1 kvd.ring/1 kvd.scan/1 kvd.snapshot/1 kvd.status/1 kvd.stop/1 kvd.token/1 kvd.top/1 kvd.version/1 kvd.write/1 --help --endpoints --json --timeout --consistency --no-color' ;;
         'completion') words='bash fish zsh --help --endpoints --json --timeout --consistency --no-color' ;;
     esac
     COMPREPLY=($(compgen -W "$words" -- "$cur"))

@@ -20,15 +20,18 @@ _kvctl() {
         --endpoints) return ;;
         --timeout) return ;;
         --consistency) compadd -- fast strong; return ;;
+        --value) return ;;
         --ttl) return ;;
         --if-version) return ;;
         --request-id) return ;;
         --at-least) return ;;
+        --prefix) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
         --start) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
         --end) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
         --limit) return ;;
         --cursor) return ;;
         --key) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
+        --format) compadd -- consul etcd kvd; return ;;
         --offset) return ;;
         --size) return ;;
         --partitions) return ;;
@@ -38,7 +41,6 @@ _kvctl() {
         --partition) return ;;
         --keep) return ;;
         --role) compadd -- monitor read write; return ;;
-        --prefix) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
         --expires) return ;;
         --snapshot-age) return ;;
         --clients) return ;;
@@ -61,7 +63,7 @@ _kvctl() {
             'batch:put and delete several keys at once, all or nothing'
             'outcome:see what became of a write, and end it if it has not taken effect'
             'export:print records as JSON lines'
-            'import:write records from JSON lines'
+            'import:write records from JSON, also that of etcd and Consul'
             'conflicts:see writes that lost against others, and bring them back'
             'cluster:form the cluster and see how it is'
             'op:see how changes of the cluster go on, cancel or pause them'
@@ -88,6 +90,7 @@ _kvctl() {
             '--trace:show where the time of a put, get or delete went'
             ) ;;
         'put') asks=keys offers=(
+            '--value:instead of VALUE\: exactly this text, whatever it begins with'
             '--strong:answer when two of three replicas have it on disk; linearizable (the default)'
             '--fast:answer when the primary has it on disk'
             '--ttl:the record expires after this time'
@@ -109,7 +112,7 @@ _kvctl() {
             '--local:ask the primary, or another replica if the primary cannot be reached (the default)'
             '--nearest:ask any replica\: the cheapest read; may be old'
             '--at-least:see at least the write that returned this revision'
-            '--raw:print only the values, without line feeds'
+            '--raw:print exactly the bytes of the values, without line feeds, also on a terminal'
             '--key-base64:every KEY is in base64'
             '--trace:show where the time of a put, get or delete went'
             '--help:show help'
@@ -120,11 +123,12 @@ _kvctl() {
             '--no-color:no colours on a terminal (or NO_COLOR)'
             ) ;;
         'delete') asks=keys offers=(
+            '--prefix:instead of KEY\: all keys that begin with this; prints how many there were'
             '--strong:answer when two of three replicas have it on disk; linearizable (the default)'
             '--fast:answer when the primary has it on disk'
             '--if-version:only if the record has this revision or version; implies --strong'
             '--request-id:an id TIME\:NAME; until TIME (ms since 1970, at most an hour ahead), a repeated write is not done twice, but says what became of the first; implies --strong'
-            '--key-base64:every KEY is in base64'
+            '--key-base64:every KEY, or PREFIX, is in base64'
             '--trace:show where the time of a put, get or delete went'
             '--help:show help'
             '--endpoints:nodes to ask, any will do; or the path of a local socket (or KVCTL_ENDPOINTS, which also takes a kvd\:// line; default\: the node on this host)'
@@ -138,6 +142,8 @@ _kvctl() {
             '--end:end before this key'
             '--limit:stop after N records (default\: print all)'
             '--keys-only:print no values'
+            '--null:print only keys, each ended by the byte NUL, for xargs -0'
+            '--count:print only how many records there are'
             '--quorum:reflect every acknowledged strong write; linearizable'
             '--local:ask the primary, or another replica if the primary cannot be reached (the default)'
             '--nearest:ask any replica\: the cheapest read; may be old'
@@ -183,6 +189,8 @@ _kvctl() {
             '--no-color:no colours on a terminal (or NO_COLOR)'
             ) ;;
         'import') offers=(
+            '--format:who wrote the input (default\: recognise it by its fields)'
+            '--prefix:put this before every key'
             '--strong:answer when two of three replicas have it on disk; linearizable (the default)'
             '--fast:answer when the primary has it on disk'
             '--if-absent:only keys that have no record; implies --strong'
@@ -701,6 +709,8 @@ _kvctl() {
             'kvd.bench/1'
             'kvd.change/1'
             'kvd.conflict/1'
+            'kvd.count/1'
+            'kvd.delete/1'
             'kvd.doctor/1'
             'kvd.drain/1'
             'kvd.error/1'

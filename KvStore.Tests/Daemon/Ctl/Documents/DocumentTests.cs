@@ -96,7 +96,9 @@ public sealed class DocumentTests
         ["progress-unknown"] = () => ProgressDocument.Json("exporting", 0, null, new Pace()),
         ["snapshot"] = () => SnapshotDocument.Json("/b/all.snapshot", 12_345_678, Head, End, verified: true),
         ["restore"] = Restored.Json,
-        ["import"] = () => ImportDocument.Json(1_999, 1),
+        ["import"] = new ImportDocument(1_999, 1, 4, 3, 2).Json,
+        ["count"] = () => CountDocument.Json(1_999, ReadConsistency.Local, Page(more: true), Page(more: false)),
+        ["delete"] = () => DeleteDocument.Json("tmp/"u8, 1_999),
         ["record"] = () => RecordDocument.Json(Samples.Key, [0xff], (ulong)Samples.WallMs),
         ["version"] = VersionDocument.Json,
     };
@@ -152,7 +154,8 @@ public sealed class DocumentTests
         ["progress"] = () => Progress.Line("saving", 300 << 20, 0.25, Halfway) + "\n" + Progress.Line("exporting", 0, null, new Pace()) + "\n",
         ["snapshot"] = () => SnapshotDocument.Text("/b/all.snapshot", 12_345_678, Head, End, verified: true),
         ["restore"] = () => Restored.Text() + (Restored with { Kept = 0, Cluster = Restored.Snapshot }).Text(),
-        ["import"] = () => ImportDocument.Text(1_999, 1),
+        ["import"] = () => new ImportDocument(1_999, 1).Text() + new ImportDocument(1_999, 0, 4, 3, 2).Text(),
+        ["restore-other-values"] = () => (Restored with { Cluster = Restored.Snapshot with { Digest = 1 } }).Text(),
         ["version"] = VersionDocument.Text,
     };
 

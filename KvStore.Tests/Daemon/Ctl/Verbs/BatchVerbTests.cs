@@ -44,10 +44,10 @@ internal sealed class BatchVerbTests
         (await RunAsync(node, $"{{\"op\":\"put\",\"key\":{record.GetProperty("key")},\"value\":{record.GetProperty("value")}}}")).Code.ShouldBe(ExitCode.Done);
     }
 
-    [TestCase("{\"op\":\"put\",\"key\":\"k\",\"value\":\"v\"}\nrubbish", "line 2: not JSON: 'r' is an invalid start of a value; nothing was sent")]
+    [TestCase("{\"op\":\"put\",\"key\":\"k\",\"value\":\"v\"}\nrubbish", "line 2: expected an object such as")]
     [TestCase("{\"op\":\"put\",\"key\":\"k\",\"value\":\"v\",\"if_absent\":\"true\"}", "line 1: \"if_absent\" is true or false; nothing was sent")]
     [TestCase("{\"op\":1}", "line 1: \"op\" is a string")]
-    [TestCase("[]", "line 1: an operation is an object")]
+    [TestCase("[7]", "but found '7'; nothing was sent")]
     [TestCase("{\"key\":\"k\"}", "line 1: \"op\" is missing")]
     [TestCase("{\"op\":\"get\",\"key\":\"k\"}", "line 1: \"op\" is \"put\" or \"delete\"")]
     [TestCase("\n\n{\"op\":\"put\",\"key\":\"k\"}", "line 3: \"value\" is missing")]
@@ -56,7 +56,7 @@ internal sealed class BatchVerbTests
     [TestCase("{\"op\":\"put\",\"key\":\"k\",\"value\":\"v\",\"ttl\":5}", "line 1: \"ttl\" is a string")]
     [TestCase("{\"op\":\"put\",\"key\":\"k\",\"value\":7}", "line 1: \"value\" is a string, {\"utf8\":\"...\"} or {\"base64\":\"...\"}")]
     [TestCase("{\"op\":\"delete\",\"key\":\"k\",\"value\":\"v\"}", "line 1: a delete has neither")]
-    [TestCase("{\"op\":\"put\",\"key\":\"k\",\"key\":\"l\",\"value\":\"v\"}", "line 1: not JSON")]
+    [TestCase("{\"op\":\"put\",\"key\":\"k\",\"key\":\"l\",\"value\":\"v\"}", "line 1: a field appears twice")]
     [TestCase("{\"op\":\"put\",\"key\":\"k\",\"value\":\"v\",\"if_absent\":true,\"if_version\":\"1.1\"}", "cannot be used together")]
     public async Task A_line_that_cannot_be_meant_is_named_and_nothing_is_sent(string input, string message)
     {

@@ -31,9 +31,9 @@ internal sealed class ImportVerbTests
     public async Task An_expiry_stays_the_moment_that_it_is()
     {
         await using var node = ScriptedNode.Whole();
-        await ImportAsync(node, "{\"key\":\"k\",\"value\":\"v\",\"expires_at\":\"2026-12-24T18:00:00.123Z\"}");
+        await ImportAsync(node, "{\"key\":\"k\",\"value\":\"v\",\"expires_at\":\"2126-12-24T18:00:00.123Z\"}");
         var put = WriteRequestView.Decode(node.Only(FrameType.Write)).First;
-        (put.Flags, put.ExpiryMs).ShouldBe((OperationFlags.Expiry | OperationFlags.PointInTime, 1_798_135_200_123UL));
+        (put.Flags, put.ExpiryMs).ShouldBe((OperationFlags.Expiry | OperationFlags.PointInTime, 4_953_808_800_123UL));
     }
 
     [Test]
@@ -43,7 +43,7 @@ internal sealed class ImportVerbTests
         const string good = "{\"key\":\"a\",\"value\":\"1\"}\n\n";
         var run = await ImportAsync(node, good + "{\"key\":\"b\"}\n");
         run.Code.ShouldBe(ExitCode.Partial);
-        run.Error.ShouldContain($"the line at byte {good.Length}: \"value\" is missing");
+        run.Error.ShouldContain("line 3: \"value\" is missing");
         run.Error.ShouldContain($"records written: 1; continue with --offset {good.Length}");
 
         var next = await ImportAsync(node, good + "{\"key\":\"b\",\"value\":\"2\"}", "--offset", $"{good.Length}");
@@ -51,15 +51,18 @@ internal sealed class ImportVerbTests
         (await CtlRun.AtAsync(node, "get", "a", "b", "--raw")).Out.ShouldBe("12");
     }
 
-    [TestCase("[]", "a record is an object")]
+    [TestCase("[7]", "expected an object such as")]
     [TestCase("{", "not JSON")]
+    [TestCase("{\"key\":\"k\",\"value\":\"v\",\"expires_at\":\"03/04/2031\"}", "line 1: \"expires_at\" is a time in ISO 8601")]
     [TestCase("{\"key\":\"k\",\"value\":\"v\",\"expires\":null}", "there is no field \"expires\"")]
     [TestCase("{\"key\":\"k\",\"value\":\"v\",\"expires_at\":\"soon\"}", "\"expires_at\" is a time")]
-    [TestCase("{\"schema\":\"kvd.scan/1\",\"key\":\"k\",\"value\":\"v\"}", "a document of another kind")]
+    [TestCase("{\"schema\":\"kvd.write/1\",\"key\":\"k\",\"value\":\"v\"}", "a document of another kind")]
     public async Task What_cannot_be_meant_is_refused(string line, string message)
     {
         await using var node = ScriptedNode.Whole();
-        (await ImportAsync(node, line)).Error.ShouldContain(message);
+        var run = await ImportAsync(node, line);
+        run.Error.ShouldContain(message);
+        run.Error.ShouldNotContain("--offset");
         node.Received.ShouldNotContain(r => r.Type == FrameType.Write);
     }
 

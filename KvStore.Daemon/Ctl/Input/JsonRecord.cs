@@ -1,0 +1,33 @@
+using System.Text.Json;
+
+namespace KvStore.Daemon.Ctl.Input;
+
+/// <summary>One object of an input. Its syntax has been checked.</summary>
+/// <param name="Text">Valid until the next record is read.</param>
+/// <param name="Line">On which it begins, from 1.</param>
+/// <param name="IsInEtcdResponse">It is one of the `kvs` of a response of etcd.</param>
+internal readonly record struct JsonRecord(ReadOnlyMemory<byte> Text, long Line, bool IsInEtcdResponse)
+{
+    private static readonly JsonDocumentOptions s_options = new() { AllowDuplicateProperties = false };
+
+    /// <param name="interpret">Throws a <see cref="FormatException"/> for what cannot be meant.</param>
+    /// <exception cref="FormatException">It names the line and the cause.</exception>
+    public T As<T>(Func<JsonElement, T> interpret)
+    {
+        try
+        {
+            using var document = JsonDocument.Parse(Text, s_options);
+            return interpret(document.RootElement);
+        }
+        catch (Exception e) when (e is FormatException or JsonException or InvalidOperationException)
+        {
+            var cause = e switch
+            {
+                JsonException => "a field appears twice",
+                InvalidOperationException => "a \\u escape is half of a surrogate pair; write binary data as {\"base64\":\"...\"}",
+                _ => e.Message,
+            };
+            throw new FormatException($"line {Line}: {cause}");
+        }
+    }
+}
