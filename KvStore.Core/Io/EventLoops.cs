@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Numerics;
 using KvStore.Core.Io.Loops;
+using KvStore.Protocol.Links;
 
 namespace KvStore.Core.Io;
 
@@ -29,23 +30,10 @@ public sealed class EventLoops(int count, Action<Exception> onFatal) : IDisposab
     /// <exception cref="IOException">None answers, for this reason.</exception>
     public async Task<(LoopLink Link, IPEndPoint Remote)> ConnectAsync(EndPoint to, CancellationToken cancellation)
     {
-        IPAddress[] addresses = to is DnsEndPoint name ? await Dns.GetHostAddressesAsync(name.Host, cancellation).ConfigureAwait(false) : [((IPEndPoint)to).Address];
-        var port = (to as DnsEndPoint)?.Port ?? ((IPEndPoint)to).Port;
-        IOException? last = null;
-        foreach (var address in addresses)
-        {
-            try
-            {
-                var remote = new IPEndPoint(address, port);
-                return (await LoopLink.ConnectAsync(LeastBusy, remote, cancellation).ConfigureAwait(false), remote);
-            }
-            catch (IOException failure)
-            {
-                last = failure;
-            }
-        }
-
-        throw last ?? new IOException("the name has no address");
+        IPEndPoint[] addresses = to is DnsEndPoint name
+            ? [.. (await DnsCache.Shared.ResolveAsync(name.Host, cancellation).ConfigureAwait(false)).Select(address => new IPEndPoint(address, name.Port))]
+            : [(IPEndPoint)to];
+        return await HappyEyeballs.ConnectAsync(addresses, (remote, lost) => LoopLink.ConnectAsync(LeastBusy, remote, lost), cancellation).ConfigureAwait(false);
     }
 
     public void Dispose()

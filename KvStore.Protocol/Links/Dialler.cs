@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Net;
 using System.Net.Sockets;
+using System.Runtime.ExceptionServices;
 using System.Security.Authentication;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
@@ -8,59 +9,77 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Links;
 
-/// <summary>Opens connections to nodes, for clients and for other nodes: a socket, Hello out, HelloAck or Error in.</summary>
+/// <summary>Opens connections to nodes, for clients and for other nodes: DNS lookup, socket, TLS, Hello out, HelloAck or Error in.</summary>
 public static class Dialler
 {
     /// <param name="address">See <see cref="NodeAddress"/>.</param>
-    /// <param name="patience">For the connection and the answer together.</param>
-    /// <param name="connect">Null: the threads of the runtime serve the connection.</param>
+    /// <param name="patience">
+    /// The timeout of each step that takes a round trip: connecting, the TLS handshake, and the answer to the Hello. The DNS lookup does not count.
+    /// </param>
+    /// <param name="connect">Connects to one IP address. Null: the threads of the runtime serve the connection.</param>
     /// <param name="credentials">Null: the connection is not encrypted, because the cluster is open, or the address is a local socket.</param>
     /// <exception cref="FormatException">That is not an address.</exception>
     /// <exception cref="KvException">
     /// The node refused, with its code; or <see cref="KvError.Unreachable"/>; or <see cref="KvError.Cancelled"/>, by <paramref name="cancellation"/>; or
     /// <see cref="KvError.Overloaded"/>: this process gets no socket now, which says nothing about the node.
     /// </exception>
-    public static async Task<(FrameConnection Connection, HelloAck Ack)> DialAsync(
+    public static Task<(FrameConnection Connection, HelloAck Ack)> DialAsync(
         string address, Hello hello, TimeSpan patience, CancellationToken cancellation,
-        Func<EndPoint, CancellationToken, Task<(ILink Link, IPEndPoint Remote)>>? connect = null, Credentials? credentials = null)
+        Func<EndPoint, CancellationToken, Task<(ILink Link, IPEndPoint Remote)>>? connect = null, Credentials? credentials = null) =>
+        DialAsync(address, new Call(hello, patience, connect ?? ConnectAsync, credentials), DnsCache.Shared, cancellation);
+
+    internal static async Task<(FrameConnection Connection, HelloAck Ack)> DialAsync(string address, Call call, DnsCache names, CancellationToken cancellation)
     {
         var endpoint = NodeAddress.Parse(address);
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(patience);
-        FrameConnection? connection = null;
         try
         {
-            connection = endpoint is UnixDomainSocketEndPoint local
-                ? new FrameConnection(await ConnectAsync(new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified), local, limit.Token).ConfigureAwait(false))
-                : await ConnectAsync(endpoint, connect ?? ConnectAsync, credentials, limit.Token).ConfigureAwait(false);
-            if (credentials?.For(connection.Key) is { } known) hello = hello with { AuthProof = known.Secret };
-            return (connection, await GreetAsync(connection, hello, limit.Token).ConfigureAwait(false));
-        }
-        catch (Exception exception)
-        {
-            connection?.Dispose();
-            if (exception is KvException) throw;
-            if (exception is SocketException { SocketErrorCode: SocketError.TooManyOpenSockets or SocketError.NoBufferSpaceAvailable })
-                throw new KvException(KvError.Overloaded, $"{address}: this process gets no socket now: {exception.Message}") { Advice = "free descriptors or memory on this host; that may also pass by itself" };
-            if (cancellation.IsCancellationRequested) throw new KvException(KvError.Cancelled, "given up while connecting");
-            var why = exception is OperationCanceledException ? $"no answer within {patience.TotalMilliseconds:0} ms" : ReasonOf(exception);
-            var hasOtherKey = exception is AuthenticationException;
-            throw new KvException(KvError.Unreachable, $"{address}: {why}")
+            if (endpoint is IPEndPoint only) return await DialAnyAsync([only], call, cancellation).ConfigureAwait(false);
+            if (endpoint is DnsEndPoint name)
             {
-                HasOtherKey = hasOtherKey,
-                Advice = hasOtherKey ? "if the cluster has changed its key, ask its operator for a new line or invitation. If not, check the address" : "",
-            };
+                var addresses = await names.ResolveAsync(name.Host, cancellation).ConfigureAwait(false);
+                var dialled = await DialAnyAsync([.. addresses.Select(each => new IPEndPoint(each, name.Port))], call, cancellation).ConfigureAwait(false);
+                names.Prefer(name.Host, dialled.Connection.Remote!.Address);
+                return dialled;
+            }
+
+            var local = await call.StepAsync(
+                limit => ConnectAsync(new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified), endpoint, limit), cancellation).ConfigureAwait(false);
+            return await ExchangeHelloAsync(new FrameConnection(local), call, cancellation).ConfigureAwait(false);
+        }
+        catch (Exception exception) when (exception is not KvException)
+        {
+            throw cancellation.IsCancellationRequested ? new KvException(KvError.Cancelled, "given up while connecting") : FailureOf(exception, address, call.Timeout);
         }
     }
 
-    private static async Task<FrameConnection> ConnectAsync(
-        EndPoint to, Func<EndPoint, CancellationToken, Task<(ILink Link, IPEndPoint Remote)>> connect, Credentials? credentials, CancellationToken cancellation)
+    /// <summary>Another program, or a process that hangs, may accept at one address of a name. Then the node may still answer at another one.</summary>
+    private static async Task<(FrameConnection Connection, HelloAck Ack)> DialAnyAsync(List<IPEndPoint> addresses, Call call, CancellationToken cancellation)
     {
-        var (link, remote) = await connect(to, cancellation).ConfigureAwait(false);
-        if (credentials is null) return new FrameConnection(link, remote);
+        ExceptionDispatchInfo? failedHandshake = null;
+        while (true)
+        {
+            var isConnected = false;
+            try
+            {
+                var (link, remote) = await HappyEyeballs.ConnectAsync(
+                    addresses, async (to, lost) => (await call.StepAsync(limit => call.Connect(to, limit), lost).ConfigureAwait(false)).Link, cancellation).ConfigureAwait(false);
+                isConnected = addresses.Remove(remote);
+                return await ExchangeHelloAsync(new FrameConnection(await SecureAsync(link, call, cancellation).ConfigureAwait(false), remote), call, cancellation).ConfigureAwait(false);
+            }
+            catch (Exception failure) when (!cancellation.IsCancellationRequested && failure is not KvException { Code: not KvError.ProtocolViolation })
+            {
+                failedHandshake ??= ExceptionDispatchInfo.Capture(failure);
+                if (!isConnected || addresses.Count == 0) failedHandshake.Throw();
+            }
+        }
+    }
+
+    private static async Task<ILink> SecureAsync(ILink link, Call call, CancellationToken cancellation)
+    {
+        if (call.Credentials is not { } credentials) return link;
         try
         {
-            return new FrameConnection(await TlsLink.CallAsync(link, credentials, cancellation).ConfigureAwait(false), remote);
+            return await call.StepAsync(limit => TlsLink.CallAsync(link, credentials, limit), cancellation).ConfigureAwait(false);
         }
         catch
         {
@@ -69,12 +88,22 @@ public static class Dialler
         }
     }
 
-    private static async Task<(ILink Link, IPEndPoint Remote)> ConnectAsync(EndPoint to, CancellationToken cancellation)
+    private static async Task<(FrameConnection Connection, HelloAck Ack)> ExchangeHelloAsync(FrameConnection connection, Call call, CancellationToken cancellation)
     {
-        var socket = await ConnectAsync(new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true }, to, cancellation).ConfigureAwait(false);
-        var remote = (IPEndPoint)socket.RemoteEndPoint!;
-        return (new SocketLink(socket), remote);
+        try
+        {
+            var hello = call.Credentials?.For(connection.Key) is { } known ? call.Hello with { AuthProof = known.Secret } : call.Hello;
+            return (connection, await call.StepAsync(limit => GreetAsync(connection, hello, limit), cancellation).ConfigureAwait(false));
+        }
+        catch
+        {
+            connection.Dispose();
+            throw;
+        }
     }
+
+    internal static async Task<(ILink Link, IPEndPoint Remote)> ConnectAsync(EndPoint to, CancellationToken cancellation) =>
+        (new SocketLink(await ConnectAsync(new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true }, to, cancellation).ConfigureAwait(false)), (IPEndPoint)to);
 
     private static async Task<Socket> ConnectAsync(Socket socket, EndPoint to, CancellationToken cancellation)
     {
@@ -90,12 +119,33 @@ public static class Dialler
         }
     }
 
-    private static string ReasonOf(Exception exception) => exception switch
+    private static KvException FailureOf(Exception exception, string address, TimeSpan timeout) => exception switch
     {
+        SocketException { SocketErrorCode: SocketError.TooManyOpenSockets or SocketError.NoBufferSpaceAvailable } =>
+            new KvException(KvError.Overloaded, $"{address}: this process gets no socket now: {exception.Message}")
+            {
+                Advice = "free descriptors or memory on this host; that may also pass by itself",
+            },
+        KeyMismatchException => new KvException(KvError.Unreachable, $"{address}: {exception.Message}")
+        {
+            HasOtherKey = true,
+            Advice = "if the cluster has changed its key, ask its operator for a new line or invitation. If not, check the address",
+        },
+        AuthenticationException => new KvException(KvError.Unreachable, $"{address}: the TLS handshake failed: {exception.GetBaseException().Message}")
+        {
+            Advice = "check that kvd listens there, and that the OpenSSL configuration of both hosts allows TLS 1.3 with ECDSA P-256",
+        },
+        _ => new KvException(KvError.Unreachable, $"{address}: {ReasonOf(exception, timeout)}"),
+    };
+
+    private static string ReasonOf(Exception exception, TimeSpan timeout) => exception switch
+    {
+        OperationCanceledException => $"no answer within {timeout.TotalMilliseconds:0} ms",
+
         // If a local socket does not exist, the message of the system talks about network addresses.
         SocketException { SocketErrorCode: SocketError.AddressNotAvailable } => "nobody listens there",
         SocketException { SocketErrorCode: SocketError.AccessDenied } => "permission denied: use sudo, or join the group that may open it",
-        AuthenticationException => "whoever answers there does not have the key of this cluster",
+        SocketException { SocketErrorCode: SocketError.TryAgain or SocketError.NoRecovery } => $"the DNS lookup failed: {exception.Message}",
         _ => exception.Message,
     };
 
@@ -144,6 +194,18 @@ public static class Dialler
         catch (WireException exception)
         {
             throw new KvException(KvError.ProtocolViolation, $"not a kvd server: {exception.Message}");
+        }
+    }
+
+    /// <summary>The arguments of one dial that do not depend on the address.</summary>
+    internal sealed record Call(Hello Hello, TimeSpan Timeout, Func<EndPoint, CancellationToken, Task<(ILink Link, IPEndPoint Remote)>> Connect, Credentials? Credentials)
+    {
+        /// <exception cref="OperationCanceledException">The step has timed out, or was cancelled.</exception>
+        public async Task<T> StepAsync<T>(Func<CancellationToken, Task<T>> step, CancellationToken cancellation)
+        {
+            using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+            limit.CancelAfter(Timeout);
+            return await step(limit.Token).ConfigureAwait(false);
         }
     }
 }

@@ -10,9 +10,26 @@ namespace KvStore.Protocol.Links;
 /// </param>
 internal sealed class LinkStream(ILink link, Func<Task> takeTurn) : Stream
 {
+    private const int Idle = 0;
+    private const int Decrypting = 1;
+    private const int Closed = 2;
+
     private bool _isGreeting = true;
 
+    /// <summary>
+    /// SslStream locks its OpenSSL object for reads and writes, but not for a shutdown. So the reader marks the times in which it may be inside OpenSSL.
+    /// </summary>
+    private int _reader;
+
     public void EndGreeting() => _isGreeting = false;
+
+    /// <summary>False after <see cref="TryStopReader"/>.</summary>
+    public bool TryBeginDecrypting() => Interlocked.CompareExchange(ref _reader, Decrypting, Idle) != Closed;
+
+    public void EndDecrypting() => Interlocked.CompareExchange(ref _reader, Idle, Decrypting);
+
+    /// <summary>Nothing more is read. True if the reader is outside OpenSSL, and will stay there.</summary>
+    public bool TryStopReader() => Interlocked.Exchange(ref _reader, Closed) == Idle;
 
     public override bool CanRead => true;
 
@@ -34,7 +51,14 @@ internal sealed class LinkStream(ILink link, Func<Task> takeTurn) : Stream
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {
+        EndDecrypting();
         var read = await link.Input.ReadAsync(cancellationToken).ConfigureAwait(false);
+        if (!TryBeginDecrypting())
+        {
+            link.Input.AdvanceTo(read.Buffer.End);
+            throw new IOException("the connection was closed");
+        }
+
         var bytes = (int)Math.Min(buffer.Length, read.Buffer.Length);
         read.Buffer.Slice(0, bytes).CopyTo(buffer.Span);
         link.Input.AdvanceTo(read.Buffer.GetPosition(bytes));

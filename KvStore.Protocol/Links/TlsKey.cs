@@ -18,6 +18,8 @@ public sealed class TlsKey : IDisposable
     private readonly X509Certificate2 _certificate;
     private readonly SslStreamCertificateContext _context;
 
+    static TlsKey() => UserCertificateStore.EnsureLocated();
+
     private TlsKey(ECDsa key)
     {
         _key = key;

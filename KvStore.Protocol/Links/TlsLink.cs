@@ -21,11 +21,17 @@ public sealed class TlsLink : ILink
         minimumSegmentSize: LeastBuffer, useSynchronizationContext: false);
 
     private readonly ILink _below;
+    private readonly LinkStream _stream;
     private readonly SslStream _tls;
     private readonly Pipe _pipe = new(s_options);
     private long _bytesSent;
+    private volatile bool _hasEndedSending;
+    private int _isDisposed;
 
-    private TlsLink(ILink below, SslStream tls, KeyPin key) => (_below, _tls, Key) = (below, tls, key);
+    /// <summary>Keeps the shutdown of <see cref="_tls"/> apart from its disposal.</summary>
+    private readonly Lock _closing = new();
+
+    private TlsLink(ILink below, LinkStream stream, SslStream tls, KeyPin key) => (_below, _stream, _tls, Key) = (below, stream, tls, key);
 
     /// <summary>That the side has which was called.</summary>
     public KeyPin Key { get; }
@@ -67,8 +73,21 @@ public sealed class TlsLink : ILink
     /// <param name="credentials">Name the keys that the other side may have.</param>
     /// <param name="cancellation">Ends the waiting.</param>
     /// <inheritdoc cref="AnswerAsync"/>
-    public static Task<TlsLink> CallAsync(ILink below, Credentials credentials, CancellationToken cancellation) =>
-        GreetAsync(below, tls => tls.AuthenticateAsClientAsync(TlsKey.ForCalls(credentials), cancellation), tls => KeyPin.Of((X509Certificate2)tls.RemoteCertificate!));
+    public static async Task<TlsLink> CallAsync(ILink below, Credentials credentials, CancellationToken cancellation)
+    {
+        var options = TlsKey.ForCalls(credentials);
+        var (isPinned, hasOtherKey) = (options.RemoteCertificateValidationCallback!, false);
+        options.RemoteCertificateValidationCallback = (sender, certificate, chain, errors) => !(hasOtherKey = !isPinned(sender, certificate, chain, errors));
+        try
+        {
+            return await GreetAsync(
+                below, tls => tls.AuthenticateAsClientAsync(options, cancellation), tls => KeyPin.Of((X509Certificate2)tls.RemoteCertificate!)).ConfigureAwait(false);
+        }
+        catch (AuthenticationException failure) when (hasOtherKey)
+        {
+            throw new KeyMismatchException(failure);
+        }
+    }
 
     public async ValueTask<bool> SendAsync(ReadOnlyMemory<byte> bytes)
     {
@@ -90,10 +109,39 @@ public sealed class TlsLink : ILink
         }
     }
 
-    public void EndSending() => _below.EndSending();
+    public void EndSending()
+    {
+        _hasEndedSending = true;
+        Interlocked.MemoryBarrier();
+        if (Volatile.Read(ref _isDisposed) != 0) _below.EndSending();
+    }
 
-    /// <summary>The receiving half ends by itself, because the link below does.</summary>
-    public void Dispose() => _below.Dispose();
+    /// <summary>After <see cref="EndSending"/>, this sends close_notify first. The receiving half ends by itself, because the link below does.</summary>
+    public void Dispose()
+    {
+        if (Interlocked.Exchange(ref _isDisposed, 1) != 0) return;
+        if (_hasEndedSending)
+        {
+            lock (_closing)
+                if (_stream.TryStopReader()) _ = SendCloseNotifyAsync();
+            _below.EndSending();
+        }
+
+        _below.Dispose();
+    }
+
+    /// <summary>RFC 8446, section 6.1. Nobody waits for it: the socket takes it at once, or the other side has stopped reading.</summary>
+    private async Task SendCloseNotifyAsync()
+    {
+        try
+        {
+            await _tls.ShutdownAsync().ConfigureAwait(false);
+        }
+        catch (Exception end) when (end is IOException or InvalidOperationException or AuthenticationException)
+        {
+            // The connection has ended already.
+        }
+    }
 
     private static async Task<TlsLink> GreetAsync(ILink below, Func<SslStream, Task> greet, Func<SslStream, KeyPin> keyOf, Func<Task>? takeTurn = null)
     {
@@ -115,7 +163,7 @@ public sealed class TlsLink : ILink
 
         // Others wait for the thread that has computed the greeting, and a caller that sends without a pause would keep it.
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-        var link = new TlsLink(below, tls, keyOf(tls));
+        var link = new TlsLink(below, stream, tls, keyOf(tls));
         _ = link.ReceiveAsync();
         return link;
     }
@@ -128,11 +176,12 @@ public sealed class TlsLink : ILink
         try
         {
             var isRead = true;
-            while (isRead)
+            while (isRead && _stream.TryBeginDecrypting())
             {
                 // This waits without a buffer, because most connections are idle.
                 await _tls.ReadAsync(Memory<byte>.Empty).ConfigureAwait(false);
                 var received = await _tls.ReadAsync(_pipe.Writer.GetMemory(LeastBuffer)).ConfigureAwait(false);
+                _stream.EndDecrypting();
                 if (received == 0) break;
                 _pipe.Writer.Advance(received);
                 isRead = !(await _pipe.Writer.FlushAsync().ConfigureAwait(false)).IsCompleted;
@@ -144,6 +193,6 @@ public sealed class TlsLink : ILink
         }
 
         await _pipe.Writer.CompleteAsync(cause).ConfigureAwait(false);
-        await _tls.DisposeAsync().ConfigureAwait(false);
+        lock (_closing) _tls.Dispose();
     }
 }
