@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using KvStore.Protocol.Links;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Client;
 
@@ -11,6 +12,9 @@ internal sealed class ChannelPool : IDisposable
     private readonly KvClientOptions _options;
     private readonly Timer _timer;
     private int _ticking;
+
+    /// <summary>By the addresses of members. Replaced as a whole.</summary>
+    private volatile Dictionary<string, NodeChannel> _localSockets = [];
 
     public ChannelPool(KvClientOptions options)
     {
@@ -31,8 +35,23 @@ internal sealed class ChannelPool : IDisposable
     /// <summary>Told again and again which version of the topology is the newest that a node has.</summary>
     public Action<ulong>? TopologySeen { get; set; }
 
-    public NodeChannel Get(string address) =>
-        _channels.GetOrAdd(address, static (key, pool) => new NodeChannel(key, pool._options, pool.Ids, pool._pass), this);
+    public NodeChannel Get(string address) => _localSockets.GetValueOrDefault(address)
+        ?? _channels.GetOrAdd(address, static (key, pool) => new NodeChannel(key, pool._options, pool.Ids, pool._pass), this);
+
+    /// <summary>
+    /// From now on, a member that has answered at a local socket is reached there instead of at its address. Behind NAT, a host may not reach its own address.
+    /// </summary>
+    public void PreferLocalSockets(TopologyReply topology)
+    {
+        Dictionary<string, NodeChannel> local = [];
+        foreach (var channel in _channels.Values.Where(channel => NodeAddress.IsPath(channel.Address) && channel.Ack?.ClusterId == topology.ClusterId))
+        {
+            foreach (var member in topology.Members.Where(member => member.Node == channel.Ack!.Node && member.State != MemberState.Vacant))
+                local[member.Address] = channel;
+        }
+
+        _localSockets = local;
+    }
 
     public void Dispose()
     {

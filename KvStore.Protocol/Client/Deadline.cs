@@ -24,5 +24,5 @@ internal readonly record struct Deadline(long TickMs)
         }
     }
 
-    public static Deadline After(TimeSpan time) => new(NowMs + (long)Math.Clamp(time.TotalMilliseconds, 1, MaxMs));
+    public static Deadline After(TimeSpan time) => new(NowMs + (time == Timeout.InfiniteTimeSpan ? MaxMs : (long)Math.Clamp(time.TotalMilliseconds, 1, MaxMs)));
 }

@@ -101,7 +101,7 @@ public sealed class KvClient : IAsyncDisposable
 
     /// <summary>Several operations in one request.</summary>
     /// <param name="operations">1 to 1,000, at most 16 MiB. The memory must not change until the task has ended.</param>
-    /// <param name="options">Mode, request id and timeout count; time to live and condition are each operation's own.</param>
+    /// <param name="options">Its time to live counts for each put, and its condition for each operation, that has none of its own.</param>
     /// <param name="perPartition">False: all keys must share a partition and the batch is atomic. True: each partition's part is atomic and each result has its own outcome; the batch is not sent again if its answer does not come.</param>
     public async ValueTask<WriteResult[]> BatchAsync(
         ReadOnlyMemory<WriteOperation> operations, WriteOptions options = default, bool perPartition = false, CancellationToken cancellation = default)
@@ -111,11 +111,12 @@ public sealed class KvClient : IAsyncDisposable
         var size = 0L;
         foreach (ref readonly var operation in operations.Span)
         {
-            Require.Record(operation.Key, operation.Value);
+            Require.Operation(operation);
             size += operation.Key.Length + operation.Value.Length;
         }
 
         if (operations.Length > 1 && size > Limits.BatchBytes) throw new KvException(KvError.TooLarge, $"a batch of {size} bytes is above {Limits.BatchBytes}", Outcome.NotApplied);
+        operations = BatchDefaults.Apply(operations, options);
         var deadline = DeadlineOf(options.Timeout);
         var results = await SendBatchAsync(operations, (int)size, options, perPartition, deadline, cancellation).ConfigureAwait(false);
         if (perPartition) await AskOthersAsync(operations, results, options, deadline, cancellation).ConfigureAwait(false);
@@ -187,7 +188,7 @@ public sealed class KvClient : IAsyncDisposable
 
     /// <summary>
     /// Reads several keys, in parallel from the nodes that hold them. The results are in the order of the keys; each has its own
-    /// <see cref="ReadResult.Error"/>.
+    /// <see cref="ReadResult.Error"/>. For a key that has failed, <see cref="ReadResult.Found"/> and <see cref="ReadResult.Value"/> throw that error.
     /// </summary>
     /// <param name="keys">Any number; more than 1,000 for one node are sent in several requests.</param>
     public async ValueTask<ReadResult[]> GetManyAsync(
@@ -205,7 +206,12 @@ public sealed class KvClient : IAsyncDisposable
             if (results[place].Error is KvError.TooLarge or KvError.Overloaded && !deadline.IsOver) await GetGroupAsync([place]).ConfigureAwait(false);
         }
 
-        foreach (ref readonly var result in results.AsSpan()) Learn(result);
+        foreach (ref var result in results.AsSpan())
+        {
+            if (result.Error == KvError.None) Learn(result);
+            else result = result with { ThrowsError = true };
+        }
+
         return results;
 
         async Task GetGroupAsync(int[] places)
@@ -263,6 +269,7 @@ public sealed class KvClient : IAsyncDisposable
     public async ValueTask<TopologyReply> TopologyAsync(TimeSpan timeout = default, CancellationToken cancellation = default)
     {
         var topology = await AskAsync(Target.AnyNode, new OtherRequest(FrameType.Topology), TopologyReply.Decode, timeout, cancellation).ConfigureAwait(false);
+        _channels.PreferLocalSockets(topology);
         if (!_options.CoordinatorOnly) Install(topology);
         return topology;
     }
@@ -376,7 +383,9 @@ public sealed class KvClient : IAsyncDisposable
         foreach (var seed in _router.Seeds)
         {
             var (connection, failure) = await seed.ConnectAsync(DeadlineOf(default), cancellation).ConfigureAwait(false);
-            if (connection is not null) return;
+
+            // An earlier endpoint may have connected meanwhile, after a slow DNS lookup.
+            if (connection is not null || HasOpenConnection) return;
             failures.Add(failure ?? new KvException(KvError.Unreachable, $"{seed.Address}: the connection closed at once"));
         }
 
@@ -437,7 +446,7 @@ public sealed class KvClient : IAsyncDisposable
     /// <summary>The node that answered is cut off from the others. This client may reach a primary that the node does not reach.</summary>
     private void LookForPrimary() => _router.Refresh();
 
-    private Deadline DeadlineOf(TimeSpan timeout) => Deadline.After(timeout > TimeSpan.Zero ? timeout : _options.Timeout);
+    private Deadline DeadlineOf(TimeSpan timeout) => Deadline.After(timeout == TimeSpan.Zero ? _options.Timeout : timeout);
 
     /// <summary>The places of the keys that can be asked for; the others have their error as their result.</summary>
     private static List<int> CheckEach(IReadOnlyList<ReadOnlyMemory<byte>> keys, ReadResult[] results)

@@ -22,13 +22,13 @@ public sealed record KvClientOptions
     /// <summary>Deadline of requests that state none of their own; carried to the servers.</summary>
     public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Limit for one connection's TCP connect and handshake together.</summary>
+    /// <summary>Limit for each step of a new connection: the TCP connect, the TLS handshake, and the answer to the Hello. The DNS lookup does not count.</summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
     /// An idle connection is pinged after this time. If nothing arrives for another third of it, at least a second, the connection is closed.
     /// While requests are under way, it is pinged after 400 ms, or after a third of this time if that is less. If the answer takes longer than
-    /// 200 ms, new requests prefer other nodes.
+    /// 200 ms, new requests prefer other nodes. The usual round trip time of the connection is added to both limits.
     /// </summary>
     public TimeSpan PingInterval { get; init; } = TimeSpan.FromMilliseconds(Limits.PingAfterMs);
 

@@ -16,6 +16,7 @@ internal sealed class NodeChannel : IDisposable
     private readonly NodeConnection?[] _connections;
     private readonly CancellationTokenSource _closing = new();
     private Task<KvException?>? _opening;
+    private Deadline _openingSlowAfter;
     private int _failures;
     private long _notBeforeMs;
     private uint _turn;
@@ -32,6 +33,9 @@ internal sealed class NodeChannel : IDisposable
     }
 
     public string Address { get; }
+
+    /// <summary>What the node said of itself on the newest connection. Null before the first.</summary>
+    public HelloAck? Ack { get; private set; }
 
     /// <inheritdoc cref="RoundTrip.Class"/>
     public int LatencyClass { get; private set; }
@@ -76,20 +80,34 @@ internal sealed class NodeChannel : IDisposable
     }
 
     /// <summary>Opens a connection, together with everybody who waits for one, or says why there is none.</summary>
+    /// <param name="substitute">
+    /// Gives an open connection to another node, or null. It is asked if connecting has gone on for <see cref="KvClientOptions.ConnectTimeout"/>, because the
+    /// name server or the link is slow.
+    /// </param>
     /// <returns>Null and the reason when the address is in back-off or did not answer before the deadline.</returns>
-    public async ValueTask<(NodeConnection? Connection, KvException? Failure)> ConnectAsync(Deadline deadline, CancellationToken cancellation)
+    public async ValueTask<(NodeConnection? Connection, KvException? Failure)> ConnectAsync(
+        Deadline deadline, CancellationToken cancellation, Func<NodeConnection?>? substitute = null)
     {
         if (Ready() is { } ready) return (ready, null);
         if (Volatile.Read(ref _notBeforeMs) > Deadline.NowMs)
             return (null, new KvException(KvError.Unreachable, $"{Address} did not answer and is left alone for a moment"));
         try
         {
-            var failure = await OpenAsync().WaitAsync(TimeSpan.FromMilliseconds(deadline.RemainingMs), cancellation).ConfigureAwait(false);
+            var opening = OpenAsync();
+            if (substitute is not null && _openingSlowAfter.TickMs < deadline.TickMs)
+            {
+                await ((Task)opening).WaitAsync(TimeSpan.FromMilliseconds(_openingSlowAfter.RemainingMs), cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                cancellation.ThrowIfCancellationRequested();
+                if (!opening.IsCompleted && substitute() is { } other) return (other, null);
+            }
+
+            var failure = await opening.WaitAsync(TimeSpan.FromMilliseconds(deadline.RemainingMs), cancellation).ConfigureAwait(false);
             return (failure is null ? Ready() : null, failure);
         }
         catch (TimeoutException)
         {
-            return (null, new KvException(KvError.Unreachable, $"{Address} did not answer before the deadline"));
+            var cause = DnsCache.Shared.ProblemOf(Address) is { Length: > 0 } problem ? $", and {problem}" : "";
+            return (null, new KvException(KvError.Unreachable, $"{Address} did not answer before the deadline{cause}"));
         }
         catch (OperationCanceledException)
         {
@@ -128,6 +146,7 @@ internal sealed class NodeChannel : IDisposable
         lock (_gate)
         {
             if (_opening is { IsCompleted: false } opening) return opening;
+            _openingSlowAfter = Deadline.After(_options.ConnectTimeout);
             return _opening = OpenMissingAsync();
         }
     }
@@ -140,6 +159,7 @@ internal sealed class NodeChannel : IDisposable
         try
         {
             var connection = await NodeConnection.OpenAsync(Address, _options, _pass.Credentials, _closing.Token).ConfigureAwait(false);
+            Ack = connection.Greeting;
             _ids.Observe(connection.Greeting);
             if (NodeAddress.IsPath(Address)) _pass.Observe(connection.Greeting);
             Volatile.Write(ref _connections[place], connection);

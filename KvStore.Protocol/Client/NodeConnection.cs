@@ -17,6 +17,9 @@ internal sealed class NodeConnection : IDisposable
     private const int AskAfterMs = 400;
     private const int SilentAfterMs = 200;
 
+    // Dialling takes at least two round trips. It may also have waited for a name server.
+    private const int LongestGuessMs = 1000;
+
     private readonly FrameConnection _connection;
     private readonly KvClientOptions _options;
     private readonly PendingTable _pending = new();
@@ -29,8 +32,9 @@ internal sealed class NodeConnection : IDisposable
     private volatile bool _saidGoodbye;
     private int _closed;
 
-    private NodeConnection(FrameConnection connection, KvClientOptions options, HelloAck ack)
+    private NodeConnection(FrameConnection connection, KvClientOptions options, HelloAck ack, long dialMs)
     {
+        RoundTrip = new RoundTrip(Math.Min(dialMs / 2, LongestGuessMs));
         _connection = connection;
         _options = options;
         Greeting = ack;
@@ -51,15 +55,16 @@ internal sealed class NodeConnection : IDisposable
     /// <summary>A Ping has not been answered for a while: the node may be stopped or cut off, which its open connection does not show.</summary>
     public bool IsSilent => Volatile.Read(ref _isSilent);
 
-    public RoundTrip RoundTrip { get; } = new();
+    public RoundTrip RoundTrip { get; }
 
     /// <summary>Connects and shakes hands.</summary>
     /// <inheritdoc cref="Dialler.DialAsync"/>
     public static async Task<NodeConnection> OpenAsync(string address, KvClientOptions options, Credentials? credentials, CancellationToken cancellation)
     {
         var hello = new Hello { Name = options.Name, ClusterId = options.ClusterId };
+        var startMs = Deadline.NowMs;
         var (connection, ack) = await Dialler.DialAsync(address, hello, options.ConnectTimeout, cancellation, credentials: credentials).ConfigureAwait(false);
-        var opened = new NodeConnection(connection, options, ack);
+        var opened = new NodeConnection(connection, options, ack, Deadline.NowMs - startMs);
         _ = connection.ReceiveAsync(opened.ReceiveAsync);
         return opened;
     }
@@ -117,7 +122,7 @@ internal sealed class NodeConnection : IDisposable
         var lastReceivedMs = _connection.LastReceivedMs;
         if (lastReceivedMs >= _pingSentMs) _pingSentMs = 0;
         var wasSilent = _isSilent;
-        Volatile.Write(ref _isSilent, _pingSentMs != 0 && nowMs - _pingSentMs > SilentAfterMs);
+        Volatile.Write(ref _isSilent, _pingSentMs != 0 && nowMs - _pingSentMs > SilentAfterMs + RoundTrip.UsualMs);
         if (_isSilent && !wasSilent) GiveBack();
         if (_pingSentMs == 0)
         {
@@ -125,7 +130,7 @@ internal sealed class NodeConnection : IDisposable
             _pingSentMs = nowMs;
             SendPing();
         }
-        else if (nowMs - _pingSentMs > Math.Max(intervalMs / 3, ShortestGraceMs))
+        else if (nowMs - _pingSentMs > Math.Max(intervalMs / 3, ShortestGraceMs) + RoundTrip.UsualMs)
         {
             Close("the connection is silent and does not answer a Ping");
         }

@@ -20,8 +20,8 @@ internal readonly struct Reply<T>
     /// <summary>A byte of the request may have left this process.</summary>
     public bool Sent { get; private init; }
 
-    /// <inheritdoc cref="KvException.HasOtherKey"/>
-    public bool HasOtherKey { get; init; }
+    /// <summary>Why there was no connection, if that is the failure.</summary>
+    public KvException? DialFailure { get; init; }
 
     public static Reply<T> From(T value) => new() { Ok = true, Value = value, Sent = true, Message = "" };
 

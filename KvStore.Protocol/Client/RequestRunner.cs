@@ -24,7 +24,7 @@ internal sealed class RequestRunner(Router router, WriteIds ids)
             var channel = router.Choose(target, policy.Attempts, avoid);
             var reply = channel?.Ready() is { } ready
                 ? await ready.SendAsync(body, decode, deadline, trace, cancellation).ConfigureAwait(false)
-                : await ConnectAndSendAsync(channel, body, decode, deadline, trace, cancellation).ConfigureAwait(false);
+                : await ConnectAndSendAsync(channel, body, decode, deadline, trace, router.AnyOpenConnection, cancellation).ConfigureAwait(false);
             if (reply.Ok) return reply.Value;
             Learn(reply.Error, target);
             if (reply.Error?.Code == KvError.NotInitialized) channel!.PassBy();
@@ -41,18 +41,19 @@ internal sealed class RequestRunner(Router router, WriteIds ids)
         NodeChannel channel, TBody body, Func<ReadOnlySpan<byte>, T> decode, Deadline deadline, CancellationToken cancellation)
         where TBody : struct, IRequestBody
     {
-        var reply = await ConnectAndSendAsync(channel, body, decode, deadline, default, cancellation).ConfigureAwait(false);
+        var reply = await ConnectAndSendAsync(channel, body, decode, deadline, default, substitute: null, cancellation).ConfigureAwait(false);
         return reply.Ok ? reply.Value : throw ToException(reply, new RetryPolicy(isWrite: body.Type.HasEffect()).OutcomeOf(reply));
     }
 
     private static async ValueTask<Reply<T>> ConnectAndSendAsync<TBody, T>(
-        NodeChannel? channel, TBody body, Func<ReadOnlySpan<byte>, T> decode, Deadline deadline, TraceContext trace, CancellationToken cancellation)
+        NodeChannel? channel, TBody body, Func<ReadOnlySpan<byte>, T> decode, Deadline deadline, TraceContext trace, Func<NodeConnection?>? substitute,
+        CancellationToken cancellation)
         where TBody : struct, IRequestBody
     {
         if (channel is null) return Reply<T>.Failed(KvError.Unreachable, "no node answers", sent: false);
-        var (connection, failure) = await channel.ConnectAsync(deadline, cancellation).ConfigureAwait(false);
+        var (connection, failure) = await channel.ConnectAsync(deadline, cancellation, substitute).ConfigureAwait(false);
         if (connection is not null) return await connection.SendAsync(body, decode, deadline, trace, cancellation).ConfigureAwait(false);
-        return Reply<T>.Failed(failure?.Code ?? KvError.Unreachable, failure?.Message ?? "the connection closed at once", sent: false) with { HasOtherKey = failure?.HasOtherKey == true };
+        return Reply<T>.Failed(failure?.Code ?? KvError.Unreachable, failure?.Message ?? "the connection closed at once", sent: false) with { DialFailure = failure };
     }
 
     private void Learn(ErrorReply? error, in Target target)
@@ -82,5 +83,5 @@ internal sealed class RequestRunner(Router router, WriteIds ids)
 
     private static KvException ToException<T>(in Reply<T> reply, Outcome outcome) => reply.Error is { } error
         ? new KvException(error, outcome)
-        : new KvException(reply.Failure, reply.Message, outcome) { HasOtherKey = reply.HasOtherKey };
+        : new KvException(reply.Failure, reply.Message, outcome) { HasOtherKey = reply.DialFailure?.HasOtherKey == true, Advice = reply.DialFailure?.Advice ?? "" };
 }

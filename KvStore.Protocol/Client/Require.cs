@@ -14,6 +14,13 @@ internal static class Require
             throw new KvException(KvError.TooLarge, $"a value of {value.Length} bytes is longer than {Limits.ValueBytes}", Outcome.NotApplied);
     }
 
+    public static void Operation(in WriteOperation operation)
+    {
+        Record(operation.Key, operation.Value);
+        if (operation is { TtlMs: > 0, ExpiresAtMs: > 0 })
+            throw new KvException(KvError.InvalidRequest, "an operation has both TtlMs and ExpiresAtMs: set only one of them", Outcome.NotApplied);
+    }
+
     /// <summary>A missing answer must not pass for an absent key.</summary>
     public static void AllAnswers(int answers, int questions, Outcome outcome)
     {

@@ -4,7 +4,8 @@ namespace KvStore.Protocol.Client;
 /// How far away a node is: the smallest of the latest Pings, so that a busy moment of either side does not count as distance. The handshake is
 /// no sample: it pays for accepting the connection.
 /// </summary>
-internal sealed class RoundTrip
+/// <param name="guessMs">For <see cref="UsualMs"/>, until a Ping is answered.</param>
+internal sealed class RoundTrip(long guessMs = 0)
 {
     private const int Samples = 4;
     private const int FirstPauseMs = 100;
@@ -18,6 +19,9 @@ internal sealed class RoundTrip
 
     /// <summary>Powers of four, from 4 ms on: nodes in one class are equally near. 0 until something was measured.</summary>
     public int Class { get; private set; }
+
+    /// <summary>How long the answer to a Ping takes: the smaller of the latest two. So it follows a link that becomes slow, but not one pause of the node.</summary>
+    public long UsualMs { get; private set; } = guessMs;
 
     /// <summary>Whether it is time for another Ping; each pause is four times as long as the one before.</summary>
     public bool IsDue(long nowMs)
@@ -33,6 +37,7 @@ internal sealed class RoundTrip
         _latestUs[_count++ % Samples] = (int)Math.Clamp(roundTrip.TotalMicroseconds, 1, int.MaxValue);
         var smallest = _latestUs.AsSpan(0, Math.Min(_count, Samples))[0];
         foreach (var sample in _latestUs.AsSpan(0, Math.Min(_count, Samples))) smallest = Math.Min(smallest, sample);
+        UsualMs = Math.Min(_latestUs[(_count - 1) % Samples], _latestUs[Math.Max(0, _count - 2) % Samples]) / 1000;
         var latencyClass = 0;
         for (var ms = smallest / 1000 / NearestMs; ms > 0; ms /= 4) latencyClass++;
         Class = latencyClass;

@@ -83,6 +83,10 @@ internal sealed class Router(KvClientOptions options, ChannelPool channels)
         return chosen ?? (avoid is { IsUsable: true } ? avoid : null);
     }
 
+    /// <summary>To a node that can pass a request on. Null if there is none.</summary>
+    public NodeConnection? AnyOpenConnection() =>
+        (Table?.All ?? []).Concat(_seeds).FirstOrDefault(channel => channel.HasOpenConnection && channel.IsPreferable)?.Ready();
+
     private NodeChannel? ChoosePrimary(RoutingTable table, ushort partition, NodeChannel? avoid)
     {
         if (table.ChannelOf(table.LeaderOf(partition)) is { IsPreferable: true } leader && leader != avoid) return leader;

@@ -36,7 +36,9 @@ public static class Remedy
     /// <summary>For the whole cluster, as sentences. Empty if the findings about the members say what to do.</summary>
     internal static string For(IReadOnlyList<MemberHealth> members)
     {
-        if (members.All(member => member is { Status: null, Failure.Length: > 0 })) return NewAddresses;
+        // The node on this host answers at its socket, and says that it does not reach its own address.
+        var answering = members.Where(member => member is not { Status: null, Failure.Length: > 0 }).ToList();
+        if (answering.Count == 0 || (answering is [{ Status.AddressObstacle.Length: > 0 }] && AloneWithKey(members) is null)) return NewAddresses;
         if (AloneWithKey(members) is { } alone)
         {
             return $"Either the other nodes run without their data directories, or {alone} has missed a change of the key. So type 'sudo kvctl cluster status' on one of them first. "

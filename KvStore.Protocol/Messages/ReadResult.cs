@@ -1,19 +1,25 @@
 using System.Text;
+using KvStore.Protocol.Client;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>The answer of a replica for one key.</summary>
 public readonly record struct ReadResult
 {
+    /// <summary>The value, or the message of the error in UTF-8.</summary>
+    private readonly ReadOnlyMemory<byte> _bytes;
+
     public KvError Error { get; init; }
 
     /// <summary>With an error: whether the same request may succeed later without a change by anybody.</summary>
     public bool Retryable { get; init; }
 
-    public required bool Found { get; init; }
+    /// <exception cref="KvException">The key has failed in <see cref="KvClient.GetManyAsync"/>, so it is not known to be absent. See <see cref="Error"/>.</exception>
+    public required bool Found { get => ThrowsError ? throw Failure : field; init; }
 
-    /// <summary>The value, if the record was found. The message in UTF-8, if there is an error. Otherwise empty.</summary>
-    public ReadOnlyMemory<byte> Value { get; init; }
+    /// <summary>The value, if the record was found. Otherwise empty. In a frame, it carries the message of an error.</summary>
+    /// <exception cref="KvException">As for <see cref="Found"/>.</exception>
+    public ReadOnlyMemory<byte> Value { get => ThrowsError ? throw Failure : _bytes; init => _bytes = value; }
 
     /// <summary>The revision of the record. For an absent key, that of its tombstone, or none.</summary>
     public WireRevision Revision { get; init; }
@@ -37,5 +43,17 @@ public readonly record struct ReadResult
     public ulong? StalenessMs { get; init; }
 
     /// <summary>The message, if there is an error.</summary>
-    public string ErrorMessage => Error == KvError.None ? "" : Encoding.UTF8.GetString(Value.Span);
+    public string ErrorMessage => Error == KvError.None ? "" : Encoding.UTF8.GetString(_bytes.Span);
+
+    /// <summary>Set by the client for an error that it hands to its caller.</summary>
+    internal bool ThrowsError { get; init; }
+
+    private KvException Failure => new(Error, ErrorMessage) { Retryable = Retryable };
+
+    public override string ToString()
+    {
+        var text = new StringBuilder($"{nameof(ReadResult)} {{ ");
+        (this with { ThrowsError = false }).PrintMembers(text);
+        return text.Append(" }").ToString();
+    }
 }

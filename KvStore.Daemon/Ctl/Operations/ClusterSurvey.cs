@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
@@ -10,8 +11,8 @@ internal static class ClusterSurvey
     /// <summary>A member that is silent for so long is shown as not reachable; the others are not held up by it.</summary>
     private static readonly TimeSpan s_mostPatience = TimeSpan.FromSeconds(1);
 
-    /// <summary>One node has just said who the members are. If none answers now, this process had no time to listen.</summary>
-    private static readonly TimeSpan s_secondPatience = TimeSpan.FromSeconds(5);
+    /// <summary>A member that is alive gets at least so long in all. It may be far away, its name server may be slow, or this process had no time to listen.</summary>
+    private static readonly TimeSpan s_leastTotal = TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan s_mergePause = TimeSpan.FromMilliseconds(500);
     private const int MergePauses = 60;
@@ -21,18 +22,21 @@ internal static class ClusterSurvey
 
     /// <exception cref="KvException">As above.</exception>
     public static Task<ClusterHealth> AskAsync(KvClient client, CtlContext context, CancellationToken interrupted) =>
-        AskAsync(client, context.Settings.Timeout < s_mostPatience ? context.Settings.Timeout : s_mostPatience, interrupted);
+        AskAsync(client, context.Settings.Timeout < s_mostPatience ? context.Settings.Timeout : s_mostPatience, interrupted, context.Settings.Timeout);
 
-    /// <param name="patience">With each member.</param>
+    /// <param name="patience">With each member, in the first round. It doubles with each round.</param>
+    /// <param name="total">No round begins after this time, or after five seconds if that is longer.</param>
     /// <exception cref="KvException">As above.</exception>
-    public static async Task<ClusterHealth> AskAsync(KvClient client, TimeSpan patience, CancellationToken interrupted)
+    public static async Task<ClusterHealth> AskAsync(KvClient client, TimeSpan patience, CancellationToken interrupted, TimeSpan total = default)
     {
         var topology = await client.TopologyAsync(cancellation: interrupted);
-        var answers = await AskAllAsync(patience);
-        if (Array.TrueForAll(answers, answer => answer.Status is null)) answers = await AskAllAsync(s_secondPatience);
-        return new ClusterHealth(topology, answers);
-
-        Task<MemberAnswer[]> AskAllAsync(TimeSpan most) => Task.WhenAll(topology.Members.Select(member => AskAsync(client, member, most, interrupted)));
+        for (var spent = patience; ; patience *= 2, spent += patience)
+        {
+            var round = await Task.WhenAll(topology.Members.Select(member => AskAsync(client, member, patience, interrupted)));
+            MemberAnswer[] answers = [.. round.Select(one => one.Answer)];
+            var isWorthAnother = Array.Exists(round, one => one.HasTimedOut && MayBeAlive(one.Answer.Member, answers));
+            if (!isWorthAnother || (spent >= total && spent >= s_leastTotal)) return new ClusterHealth(topology, answers);
+        }
     }
 
     /// <summary>
@@ -66,15 +70,22 @@ internal static class ClusterSurvey
     public static TopologyMember Find(TopologyReply topology, string name) => topology.Members.FirstOrDefault(member => member.Name == name)
         ?? throw new KvException(KvError.NotFound, $"no member is called {name}. There are {string.Join(", ", topology.Members.Select(member => member.Name))}");
 
-    private static async Task<MemberAnswer> AskAsync(KvClient client, TopologyMember member, TimeSpan patience, CancellationToken interrupted)
+    /// <summary>One node has just said who the members are, so at least one is alive even if none answers.</summary>
+    private static bool MayBeAlive(TopologyMember member, MemberAnswer[] answers) => Array.TrueForAll(answers, answer => answer.Status is null)
+        || Array.Exists(answers, answer => answer.Status?.Peers.Any(view => view.Node == member.Node && view.IsHeard) == true);
+
+    private static async Task<(MemberAnswer Answer, bool HasTimedOut)> AskAsync(KvClient client, TopologyMember member, TimeSpan patience, CancellationToken interrupted)
     {
+        var start = Stopwatch.GetTimestamp();
         try
         {
-            return new MemberAnswer(member, await client.StatusAsync(member.Address, patience, interrupted));
+            return (new MemberAnswer(member, await client.StatusAsync(member.Address, patience, interrupted)), false);
         }
         catch (KvException e) when (e.Code != KvError.Cancelled)
         {
-            return new MemberAnswer(member, Status: null, e.Message, IsFull: e.Code == KvError.Overloaded, HasOtherKey: e.HasOtherKey);
+            // The client's clock is coarser than this one.
+            var hasTimedOut = Stopwatch.GetElapsedTime(start) >= 0.9 * patience;
+            return (new MemberAnswer(member, Status: null, e.Message, IsFull: e.Code == KvError.Overloaded, HasOtherKey: e.HasOtherKey), hasTimedOut);
         }
     }
 }

@@ -44,8 +44,9 @@ internal static class FoundingOrder
 
     private static async Task<InitReply> GiveAsync(CtlContext context, Func<KvClient, ValueTask<InitReply>> order)
     {
-        await using var client = await context.ConnectAsync();
+        // The first answer may wait for DNS lookups and for a distant node.
         var patience = context.Settings.IsTimeoutGiven ? context.Settings.Timeout : s_patience;
+        await using var client = await context.ConnectAsync(context.ClientOptions with { CoordinatorOnly = true, Timeout = patience });
         var start = Stopwatch.GetTimestamp();
         while (true)
         {

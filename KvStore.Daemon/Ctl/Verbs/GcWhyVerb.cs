@@ -11,8 +11,6 @@ namespace KvStore.Daemon.Ctl.Verbs;
 /// <summary>`gc why`: what keeps the space of deleted records.</summary>
 internal sealed class GcWhyVerb : Verb
 {
-    private static readonly TimeSpan s_mostPatience = TimeSpan.FromSeconds(1);
-
     private readonly Argument<string?> _key = Words.OptionalOperand("KEY", "only the partition of this key");
     private readonly Option<bool> _keyBase64 = Words.Flag("--key-base64", "KEY is in base64");
     private readonly Option<long?> _partition = Words.Number("--partition", "N", "only this partition", 0, ushort.MaxValue);
@@ -37,8 +35,7 @@ internal sealed class GcWhyVerb : Verb
             ushort[] partitions = key is not null ? [KeyPartition.Of(key, topology.PartitionCount)]
                 : partition is { } one ? [(ushort)one]
                 : [.. Enumerable.Range(0, topology.PartitionCount).Select(i => (ushort)i)];
-            var patience = context.Settings.Timeout < s_mostPatience ? context.Settings.Timeout : s_mostPatience;
-            var answers = await Task.WhenAll(topology.Members.Select(member => AskAsync(client, member.Address, patience, context.Interrupted)));
+            var answers = await Task.WhenAll(topology.Members.Select(member => AskAsync(client, member.Address, context.Interrupted)));
             var report = CollectionReport.Of(partitions, answers.OfType<FloorsReply>());
             var (names, nowMs) = (new NodeNames(topology), DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
             context.Print(GcDocument.Json(report, names, nowMs), GcDocument.Text(report, names, nowMs));
@@ -50,12 +47,12 @@ internal sealed class GcWhyVerb : Verb
         }
     }
 
-    /// <summary>Null if the node does not answer soon.</summary>
-    private static async Task<FloorsReply?> AskAsync(KvClient client, string address, TimeSpan patience, CancellationToken interrupted)
+    /// <summary>Null if the node does not answer.</summary>
+    private static async Task<FloorsReply?> AskAsync(KvClient client, string address, CancellationToken interrupted)
     {
         try
         {
-            return await client.FloorsAsync(address, patience, interrupted);
+            return await client.FloorsAsync(address, cancellation: interrupted);
         }
         catch (KvException e) when (e.Code is not (KvError.Cancelled or KvError.Unauthorized))
         {

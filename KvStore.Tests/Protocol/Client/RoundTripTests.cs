@@ -32,6 +32,18 @@ public sealed class RoundTripTests
     }
 
     [Test]
+    public void The_usual_time_follows_a_slow_link_but_not_one_pause()
+    {
+        var roundTrip = new RoundTrip(guessMs: 40);
+        roundTrip.UsualMs.ShouldBe(40);
+        ((int[])[1, 900, 1, 700, 700]).Select(ms =>
+        {
+            roundTrip.Add(TimeSpan.FromMilliseconds(ms));
+            return roundTrip.UsualMs;
+        }).ToList().ShouldBe([1, 1, 1, 1, 700]);
+    }
+
+    [Test]
     public void Measurements_become_rare()
     {
         var roundTrip = new RoundTrip();
