@@ -58,7 +58,7 @@ internal sealed class Candidacy(Membership membership, IFileSystem files, KvdCon
         var plan = earlier?.Plan is { } same && same.Size == size && same.Partitions == partitions && same.IsSecured == isSecured ? same
             : new FoundingPlan(MemoryMarshal.Read<UInt128>(RandomNumberGenerator.GetBytes(16)), (int)partitions, size, isSecured, key.Secret());
         if (earlier?.Plan == plan && earlier.Address == $"{address}" && Invitation.EndOf(earlier.Invitation.Span) > WallTime) return;
-        await WaitForAsync(new PendingCluster { Address = $"{address}", Hosts = [$"{address}"], Invitation = Invitation.ProofOf(plan.Secret.Span, WallTime), Plan = plan });
+        await WaitForAsync(address, new PendingCluster { Address = $"{address}", Hosts = [$"{address}"], Invitation = Invitation.ProofOf(plan.Secret.Span, WallTime), Plan = plan });
     }
 
     /// <exception cref="KvException">Nothing has changed.</exception>
@@ -82,7 +82,7 @@ internal sealed class Candidacy(Membership membership, IFileSystem files, KvdCon
         if (invitation.Key is null && !config.MayBeOpen)
             throw Invalid("that cluster is open: everybody who reaches a node may read and write. If you want that, set network.insecure = true here, too, and restart kvd");
         if (earlier?.Hosts[0] != $"{invitation.Host}" || earlier.Address != $"{address}" || !earlier.Invitation.Span.SequenceEqual(proof.Span))
-            await WaitForAsync(new PendingCluster { Address = $"{address}", Hosts = [$"{invitation.Host}"], Invitation = proof, Key = invitation.Key });
+            await WaitForAsync(address, new PendingCluster { Address = $"{address}", Hosts = [$"{invitation.Host}"], Invitation = proof, Key = invitation.Key });
         else if (_newcomer!.Refusal is { } refusal)
         {
             await StopWaitingAsync();
@@ -105,7 +105,7 @@ internal sealed class Candidacy(Membership membership, IFileSystem files, KvdCon
     public static HostPort AddressOf(string named, KvdConfig config, string? towards)
     {
         var address = OwnAddress.Of(named, config, towards)
-            ?? throw Invalid(named.Length > 0 ? $"'{named}' is not HOST or HOST:PORT" : NoRoute(config));
+            ?? throw Invalid(named.Length > 0 ? $"'{named}' is not HOST or HOST:PORT. An IPv6 address with a port needs brackets, as in [fd00::1]:7400" : NoRoute(config));
         if (config.IsAdvertiseGiven && config.Advertise != address)
             throw Invalid($"--address says {address}, but network.advertise is {config.Advertise}: leave out --address, or change the setting and restart kvd");
         return address;
@@ -124,8 +124,9 @@ internal sealed class Candidacy(Membership membership, IFileSystem files, KvdCon
     /// Another cluster takes the place of the one that this node waited for. The first question binds nobody, because a node must reach the others
     /// before it can be a member. So nothing has changed if it is refused.
     /// </summary>
-    private async Task WaitForAsync(PendingCluster pending)
+    private async Task WaitForAsync(HostPort address, PendingCluster pending)
     {
+        if (await OwnAddress.FaultOfAsync(address, config) is { Length: > 0 } fault) throw Invalid(fault);
         if (_newcomer is null) membership.DrawIncarnation();
         var newcomer = NewcomerFor(pending);
         await newcomer.AskAsync(CancellationToken.None);
@@ -162,7 +163,7 @@ internal sealed class Candidacy(Membership membership, IFileSystem files, KvdCon
     private Newcomer NewcomerFor(PendingCluster pending)
     {
         var self = new Arrival { Proof = pending.Invitation, Incarnation = membership.Identity.Incarnation, Name = config.NodeName, Zone = config.Zone, Address = pending.Address };
-        return new Newcomer(pending, self, newer => newer.Write(files, config.DataDirectory), log);
+        return new Newcomer(pending, self, newer => newer.Write(files, config.DataDirectory), log, new PeerTimeouts(config.TimeoutMs));
     }
 
     /// <summary>

@@ -107,7 +107,7 @@ internal sealed class Membership : IDisposable
     public void Open()
     {
         var cluster = _cluster!;
-        CopyCheck.IsFoundAsync(cluster.Topology.Find(_self)!, cluster, _identity, CancellationToken.None).GetAwaiter().GetResult();
+        CopyCheck.RequireNoOriginalAsync(cluster.Topology.Find(_self)!, cluster, _identity).GetAwaiter().GetResult();
         lock (_directory) Open(cluster);
     }
 
@@ -424,7 +424,7 @@ internal sealed class Membership : IDisposable
         lock (_changing)
         {
             if (_renewal is not null || _standstill.Length == 0 || Stance != NodeState.StandingStill) return;
-            renewal = _renewal = new Renewal(_cluster!.Topology.Find(_self)!, _identity, _cluster, _log);
+            renewal = _renewal = new Renewal(_cluster!.Topology.Find(_self)!, _identity, _cluster, new PeerTimeouts(_config.TimeoutMs), _log);
         }
 
         _ = EnterAsync(NextAsync());

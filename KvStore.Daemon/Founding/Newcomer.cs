@@ -1,6 +1,7 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Shared;
+using KvStore.Daemon.Server;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
@@ -16,7 +17,7 @@ namespace KvStore.Daemon.Founding;
 /// <param name="pending">What it waits for.</param>
 /// <param name="self">What it says of itself each time.</param>
 /// <param name="keep">Writes to disk which nodes it can ask.</param>
-internal sealed class Newcomer(PendingCluster pending, Arrival self, Action<PendingCluster> keep, ILogger log)
+internal sealed class Newcomer(PendingCluster pending, Arrival self, Action<PendingCluster> keep, ILogger log, PeerTimeouts timeouts = default)
 {
     private static readonly TimeSpan s_askEvery = TimeSpan.FromMilliseconds(100);
 
@@ -59,7 +60,7 @@ internal sealed class Newcomer(PendingCluster pending, Arrival self, Action<Pend
         {
             try
             {
-                Last = await Question.AskAsync(host, Greeting, (FrameType)PeerFrame.Arrival, body.Written.ToArray(), Welcome.Decode, s_patience, Pending.Key is { } key ? new Credentials(key, default) : null, stop);
+                Last = await Question.AskAsync(host, Greeting, (FrameType)PeerFrame.Arrival, body.Written.ToArray(), Welcome.Decode, timeouts.Scale(s_patience), Pending.Key is { } key ? new Credentials(key, default) : null, stop);
                 return;
             }
             catch (KvException e)
@@ -116,7 +117,7 @@ internal sealed class Newcomer(PendingCluster pending, Arrival self, Action<Pend
     private async Task<bool> ReachAsync(CancellationToken stop)
     {
         var others = Last.Arrived.Where(other => other.Incarnation != self.Incarnation && !_reached.Contains(other.Incarnation)).ToList();
-        var obstacles = await Task.WhenAll(others.Select(other => Reach.ObstacleAsync(self.Name, Greeting, other, Room is null ? null : FeatureLevel.Newest, stop)));
+        var obstacles = await Task.WhenAll(others.Select(other => Reach.ObstacleAsync(self.Name, Greeting, other, Room is null ? null : FeatureLevel.Newest, timeouts, stop)));
         _reached.UnionWith(others.Where((_, i) => obstacles[i].Length == 0).Select(other => other.Incarnation));
         _obstacle = Array.Find(obstacles, obstacle => obstacle.Length > 0) ?? "";
         return Array.Exists(obstacles, obstacle => obstacle.Length == 0);

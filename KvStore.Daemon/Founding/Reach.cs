@@ -8,15 +8,13 @@ namespace KvStore.Daemon.Founding;
 /// <summary>Whether one node reaches another at the address by which the cluster will know it.</summary>
 internal static class Reach
 {
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(2);
-
     /// <param name="needed">The other one's program must have this level. Null: any will do.</param>
     /// <returns>For people; empty if it reaches the other one.</returns>
-    public static async Task<string> ObstacleAsync(string self, Hello greeting, Neighbour other, FeatureLevel? needed, CancellationToken stop)
+    public static async Task<string> ObstacleAsync(string self, Hello greeting, Neighbour other, FeatureLevel? needed, PeerTimeouts timeouts, CancellationToken stop)
     {
         try
         {
-            var (connection, ack) = await Dialler.DialAsync(other.Address, greeting, s_patience, stop);
+            var (connection, ack) = await Dialler.DialAsync(other.Address, greeting, timeouts.Probe, stop);
             connection.Dispose();
             if (needed is not null && ack.FeatureLevel < needed.Number) return PeerAdmission.TooOld(other.Name, needed);
             return ack.Incarnation == other.Incarnation ? "" : $"{self} finds another node than {other.Name} at {other.Address}";

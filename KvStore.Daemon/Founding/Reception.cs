@@ -30,8 +30,9 @@ internal sealed class Reception(Membership membership, IFileSystem files, KvdCon
     /// <summary>For another member, which tries to reach a new node.</summary>
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(3);
 
+    private readonly PeerTimeouts _timeouts = new(config.TimeoutMs);
     private readonly Candidacy _own = new(membership, files, config, clock, log);
-    private readonly Rescuer _rescuer = new(membership, config.NodeName, clock, log);
+    private readonly Rescuer _rescuer = new(membership, config.NodeName, clock, new PeerTimeouts(config.TimeoutMs), log);
 
     /// <summary>One order after the other.</summary>
     private readonly SemaphoreSlim _orders = new(1);
@@ -50,7 +51,7 @@ internal sealed class Reception(Membership membership, IFileSystem files, KvdCon
     private DateTimeOffset WallTime => DateTimeOffset.FromUnixTimeMilliseconds(clock.WallMs);
 
     public static bool Takes(FrameType type) => type is FrameType.Init or FrameType.Join or FrameType.Invite or FrameType.Recover or FrameType.ChangeKey
-        || (PeerFrame)type is PeerFrame.Arrival or PeerFrame.Survey or PeerFrame.Rescue or PeerFrame.Former or PeerFrame.GiveWay;
+        || (PeerFrame)type is PeerFrame.Arrival or PeerFrame.Survey or PeerFrame.Rescue or PeerFrame.Former or PeerFrame.GiveWay or PeerFrame.Probe;
 
     /// <inheritdoc cref="Candidacy.Start"/>
     public void Start() => _own.Start();
@@ -114,6 +115,8 @@ internal sealed class Reception(Membership membership, IFileSystem files, KvdCon
         {
             case PeerFrame.Arrival:
                 return (await AdmitAsync(Arrival.Decode(body.Span))).Encode;
+            case PeerFrame.Probe:
+                return await AddressProbe.AnswerAsync(body, membership.Cluster, membership.Identity, _timeouts);
             case PeerFrame.Survey:
                 return _rescuer.Answer(body.Span).Encode;
             case PeerFrame.Rescue:
@@ -274,12 +277,12 @@ internal sealed class Reception(Membership membership, IFileSystem files, KvdCon
         var members = topology.Members.Where(member => node.IsAlive(member.Id)).Select(member => new Neighbour(member.Incarnation, member.Name, member.Address)).ToList();
         var welcome = new Welcome { Size = members.Count + 1, Arrived = [.. members, newcomer], Obstacle = arrival.Obstacle };
         var greeting = new Hello { Name = BuildInfo.Version, Incarnation = membership.Identity.Incarnation, BootId = membership.Identity.Boot };
-        if (await Reach.ObstacleAsync(topology.NameOf(membership.Self), greeting, newcomer, topology.Level, CancellationToken.None) is { Length: > 0 } obstacle) return welcome with { Obstacle = obstacle };
+        if (await Reach.ObstacleAsync(topology.NameOf(membership.Self), greeting, newcomer, topology.Level, _timeouts, CancellationToken.None) is { Length: > 0 } obstacle) return welcome with { Obstacle = obstacle };
         if (members.Exists(member => !arrival.Reached.Contains(member.Incarnation))) return welcome;
         using var question = new FrameBuffer();
         (arrival with { Reached = [membership.Identity.Incarnation], Obstacle = "" }).Encode(question);
         var answers = await Task.WhenAll(members.Where(member => member.Incarnation != membership.Identity.Incarnation).Select(member =>
-            Question.AskAsync(member.Address, greeting, (FrameType)PeerFrame.Arrival, question.Written.ToArray(), Welcome.Decode, s_patience, membership.Cluster!.Credentials, CancellationToken.None)));
+            Question.AskAsync(member.Address, greeting, (FrameType)PeerFrame.Arrival, question.Written.ToArray(), Welcome.Decode, _timeouts.Scale(s_patience), membership.Cluster!.Credentials, CancellationToken.None)));
         if (Array.Find(answers, answer => answer.Obstacle.Length > 0) is { } blocked) return welcome with { Obstacle = blocked.Obstacle };
 
         var joining = new NewMember(arrival.Name, arrival.Address, arrival.Incarnation) { Zone = arrival.Zone };
@@ -296,8 +299,8 @@ internal sealed class Reception(Membership membership, IFileSystem files, KvdCon
     {
         var moved = member with { Address = arrival.Address };
         if (member.Address == arrival.Address || membership.Node is not { } node) return;
-        var boot = await CopyCheck.BootAtAddressOfAsync(moved, membership.Cluster!, membership.Identity, CancellationToken.None) ?? throw Invalid($"{config.NodeName} does not reach it at {arrival.Address}");
-        if (await CopyCheck.BootAtAddressOfAsync(member, membership.Cluster!, membership.Identity, CancellationToken.None) is { } known && known != boot) throw Invalid(CopyCheck.Explain(member));
+        var boot = await CopyCheck.BootAtAddressOfAsync(moved, membership.Cluster!, membership.Identity, _timeouts, CancellationToken.None) ?? throw Invalid($"{config.NodeName} does not reach it at {arrival.Address}");
+        if (await CopyCheck.BootAtAddressOfAsync(member, membership.Cluster!, membership.Identity, _timeouts, CancellationToken.None) is { } known && known != boot) throw Invalid(CopyCheck.Explain(member));
         await AwaitedChange.MakeAsync(node.Coordinator, new ChangeRequest.Relocate(member.Name, arrival.Address), clock.BootTimeNs + PatienceNs);
         for (var left = 50; left > 0 && membership.Cluster!.Topology.Find(member.Id)?.Address != arrival.Address; left--) await Task.Delay(TimeSpan.FromMilliseconds(100));
     }

@@ -15,8 +15,8 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Daemon.Founding;
 
 /// <summary>
-/// The cluster knows each member by an address. This node looks who answers at its own: another process there is the member, so this one must stop. Nobody
-/// means, after a while, that this node has a new address, and it tells the others.
+/// The cluster knows each member by an address. This node looks who answers at its own: another process there is the member, so this one must stop. If
+/// the others find nobody there either, for a while, this node has a new address, and tells them.
 /// </summary>
 internal sealed class Relocation(Membership membership, IFileSystem files, KvdConfig config, ILogger log) : IDisposable
 {
@@ -29,9 +29,12 @@ internal sealed class Relocation(Membership membership, IFileSystem files, KvdCo
     /// <summary>This directory is the original, so nobody else can start.</summary>
     private static readonly TimeSpan s_patienceOfOriginal = TimeSpan.FromSeconds(3);
 
-    private static readonly TimeSpan s_patienceWithOthers = TimeSpan.FromSeconds(1);
+    private readonly PeerTimeouts _timeouts = new(config.TimeoutMs);
     private readonly CancellationTokenSource _stop = new();
     private long? _missingSince;
+
+    /// <summary>When this node was last found, only another member reached its address.</summary>
+    private bool _isBehindNat;
 
     /// <summary>Looks again and again.</summary>
     /// <param name="fatal">Called if this is a copy. Nothing else is a reason to stop: this host may lack descriptors or space for a moment.</param>
@@ -65,17 +68,24 @@ internal sealed class Relocation(Membership membership, IFileSystem files, KvdCo
 
     private async Task LookAsync(ClusterFile cluster, ClusterMember self, CancellationToken stop)
     {
-        if (await CopyCheck.IsFoundAsync(self, cluster, membership.Identity, stop))
+        var probe = await AddressProbe.RunAsync(self, cluster, membership.Identity, _timeouts, stop);
+        if (probe.Boot is { } boot)
         {
+            if (boot != membership.Identity.Boot) throw new CopiedDirectoryException(CopyCheck.Explain(self));
             OriginalMark.Put(files, config.DataDirectory);
-            _missingSince = null;
-            if (config.IsAdvertiseGiven && $"{config.Advertise}" != self.Address) await TellAsync(cluster, self, stop);
+            (_missingSince, _isBehindNat) = (null, probe.IsIndirect);
+            if (config.IsAdvertiseGiven && $"{config.Advertise}" != self.Address) await TellAsync(cluster.Topology.Members.Where(member => member.Id != self.Id), cluster, self, stop);
             else membership.Node?.ReportAddressObstacle("");
             return;
         }
 
+        // Without another member, nobody can be told. And behind NAT, this node alone cannot know whether its address works.
+        var isAlone = probe.Unreaching.Count == 0;
+        if (isAlone && _isBehindNat) return;
         _missingSince ??= Stopwatch.GetTimestamp();
-        if (Stopwatch.GetElapsedTime(_missingSince.Value) >= PatienceAt(self.Address)) await TellAsync(cluster, self, stop);
+        if (isAlone) membership.Node?.ReportAddressObstacle($"this host does not reach {self.Address}, and no other member answers");
+        else if (Stopwatch.GetElapsedTime(_missingSince.Value) >= PatienceAt(self.Address)) await TellAsync(probe.Unreaching, cluster, self, stop);
+        else membership.Node?.ReportAddressObstacle("");
     }
 
     /// <summary>
@@ -89,9 +99,9 @@ internal sealed class Relocation(Membership membership, IFileSystem files, KvdCo
         {
             try
             {
-                var topology = await Question.AskMemberAsync(other.Address, FrameType.Topology, default, TopologyReply.Decode, s_patienceWithOthers, cluster, stop);
+                var topology = await Question.AskMemberAsync(other.Address, FrameType.Topology, default, TopologyReply.Decode, _timeouts.Probe, cluster, stop);
                 if (topology.Version <= cluster.Topology.Version || topology.Members.FirstOrDefault(member => member.Node == self.Id.Value) is not { } known || known.Address == self.Address) continue;
-                if (await CopyCheck.BootAtAddressOfAsync(self with { Address = known.Address }, cluster, membership.Identity, stop) is { } boot && boot != membership.Identity.Boot)
+                if (await CopyCheck.BootAtAddressOfAsync(self with { Address = known.Address }, cluster, membership.Identity, _timeouts, stop) is { } boot && boot != membership.Identity.Boot)
                     throw new CopiedDirectoryException($"{self.Name} runs at {known.Address} now, on a copy of this data directory: it took over while this process was silent. Only one of them may run");
                 return;
             }
@@ -106,15 +116,15 @@ internal sealed class Relocation(Membership membership, IFileSystem files, KvdCo
     private TimeSpan PatienceAt(string address) =>
         HostPort.TryParse(address, out var known) && IPAddress.TryParse(known.Host, out _) && OriginalMark.IsIn(files, config.DataDirectory) ? s_patienceOfOriginal : s_patience;
 
-    private async Task TellAsync(ClusterFile cluster, ClusterMember self, CancellationToken stop)
+    private async Task TellAsync(IEnumerable<ClusterMember> others, ClusterFile cluster, ClusterMember self, CancellationToken stop)
     {
         var obstacle = "";
-        foreach (var other in cluster.Topology.Members.Where(member => member.Id != self.Id))
+        foreach (var other in others)
         {
             if (!HostPort.TryParse(other.Address, out var known) || OwnAddress.Of("", config, known.Host) is not { } address || $"{address}" == self.Address) continue;
             try
             {
-                var newer = await Renewal.AskForClusterAsync(other, cluster, self with { Address = $"{address}" }, stop);
+                var newer = await Renewal.AskForClusterAsync(other, cluster, self with { Address = $"{address}" }, _timeouts, stop);
                 if (newer?.Topology.Find(self.Id)?.Address != $"{address}") continue;
                 log.LogWarning("the cluster knows {Name} by its new address {Address}", self.Name, address);
                 membership.Adopt(newer.Topology);

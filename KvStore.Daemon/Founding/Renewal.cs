@@ -21,7 +21,7 @@ namespace KvStore.Daemon.Founding;
 /// <param name="identity">Of its data directory.</param>
 /// <param name="cluster">As it knew the cluster last.</param>
 /// <param name="log">For the operator.</param>
-internal sealed class Renewal(ClusterMember self, NodeIdentity identity, ClusterFile cluster, ILogger log) : IDisposable
+internal sealed class Renewal(ClusterMember self, NodeIdentity identity, ClusterFile cluster, PeerTimeouts timeouts, ILogger log) : IDisposable
 {
     private static readonly TimeSpan s_askEvery = TimeSpan.FromSeconds(1);
 
@@ -49,7 +49,7 @@ internal sealed class Renewal(ClusterMember self, NodeIdentity identity, Cluster
         {
             try
             {
-                if (await CopyCheck.BootAtAddressOfAsync(self, cluster, identity, stop) == identity.Boot) return await AskAsync(stop);
+                if ((await AddressProbe.RunAsync(self, cluster, identity, timeouts, stop)).Boot == identity.Boot) return await AskAsync(stop);
                 Volatile.Write(ref _obstacle, $"the cluster knows it by the address {self.Address}, and this process does not answer there");
             }
             catch (KvException refusal)
@@ -79,14 +79,14 @@ internal sealed class Renewal(ClusterMember self, NodeIdentity identity, Cluster
             try
             {
                 using var nothing = new FrameBuffer();
-                var topology = await QuestionTo(other, cluster, FrameType.Topology, nothing, TopologyReply.Decode, stop);
+                var topology = await QuestionTo(other, cluster, FrameType.Topology, nothing, TopologyReply.Decode, timeouts, stop);
                 if (topology.Version < cluster.Topology.Version) continue;
                 if (IsBeingRescued(topology)) throw new KvException(KvError.Unavailable, "the cluster is being rescued, and this node waits for its part");
                 var known = topology.Members.FirstOrDefault(member => member.Node == self.Id.Value);
                 if (known?.State == MemberState.Leaving) throw new KvException(KvError.Unavailable, "it was told to leave the cluster, and is removed when the others have its data");
                 var isMember = known is not null;
-                if (isMember) await QuestionTo(other, cluster, FrameType.ChangeTopology, change, ChangeReply.Decode, stop);
-                return await AskForClusterAsync(other, cluster, self with { Incarnation = _incarnation }, stop) ?? throw (isMember ? new KvException(KvError.Unavailable, $"{other.Name} has not heard of the change yet") : new RemovedException(self.Name));
+                if (isMember) await QuestionTo(other, cluster, FrameType.ChangeTopology, change, ChangeReply.Decode, timeouts, stop);
+                return await AskForClusterAsync(other, cluster, self with { Incarnation = _incarnation }, timeouts, stop) ?? throw (isMember ? new KvException(KvError.Unavailable, $"{other.Name} has not heard of the change yet") : new RemovedException(self.Name));
             }
             catch (KvException e) when (!stop.IsCancellationRequested)
             {
@@ -105,7 +105,7 @@ internal sealed class Renewal(ClusterMember self, NodeIdentity identity, Cluster
     }
 
     /// <summary>A member asks another one for the cluster file, and says by which address it is reached. Null if it is no member.</summary>
-    internal static async Task<ClusterFile?> AskForClusterAsync(ClusterMember other, ClusterFile cluster, ClusterMember asks, CancellationToken stop)
+    internal static async Task<ClusterFile?> AskForClusterAsync(ClusterMember other, ClusterFile cluster, ClusterMember asks, PeerTimeouts timeouts, CancellationToken stop)
     {
         using var arrival = new FrameBuffer();
         new Arrival
@@ -116,12 +116,13 @@ internal sealed class Renewal(ClusterMember self, NodeIdentity identity, Cluster
             Zone = asks.Zone,
             Address = asks.Address,
         }.Encode(arrival);
-        var welcome = await QuestionTo(other, cluster, (FrameType)PeerFrame.Arrival, arrival, Welcome.Decode, stop);
+        var welcome = await QuestionTo(other, cluster, (FrameType)PeerFrame.Arrival, arrival, Welcome.Decode, timeouts, stop);
         if (welcome.ClusterFile.Length == 0) return null;
         return ClusterFile.TryDecode(welcome.ClusterFile.Span) ?? throw new KvException(KvError.UnsupportedVersion, $"{other.Name} has a newer release: install that one here, too");
     }
 
-    private static Task<T> QuestionTo<T>(ClusterMember other, ClusterFile cluster, FrameType type, FrameBuffer body, Func<ReadOnlySpan<byte>, T> decode, CancellationToken stop)
+    private static Task<T> QuestionTo<T>(
+        ClusterMember other, ClusterFile cluster, FrameType type, FrameBuffer body, Func<ReadOnlySpan<byte>, T> decode, PeerTimeouts timeouts, CancellationToken stop)
         where T : class =>
-        Question.AskMemberAsync(other.Address, type, body.Written.ToArray(), decode, s_patience, cluster, stop);
+        Question.AskMemberAsync(other.Address, type, body.Written.ToArray(), decode, timeouts.Scale(s_patience), cluster, stop);
 }

@@ -18,7 +18,7 @@ namespace KvStore.Daemon.Founding;
 /// Lets the cluster go on from what is left of it, when an operator says what is lost: asks every other member what it has, decides, and tells each
 /// what to do. An interrupted rescue is repeated: by itself if a node was only restarted.
 /// </summary>
-internal sealed class Rescuer(Membership membership, string name, IClock clock, ILogger log) : IDisposable
+internal sealed class Rescuer(Membership membership, string name, IClock clock, PeerTimeouts timeouts, ILogger log) : IDisposable
 {
     /// <summary>How often a rescue begins again because a node broke off.</summary>
     private const int MostRepeats = 3;
@@ -28,7 +28,6 @@ internal sealed class Rescuer(Membership membership, string name, IClock clock, 
 
     /// <summary>A node that stands still reads its whole log before it answers, and applies it before it goes on.</summary>
     private static readonly TimeSpan s_patience = TimeSpan.FromMinutes(5);
-    private static readonly TimeSpan s_patienceForConnection = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_patienceForMerges = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan s_lookEvery = TimeSpan.FromMilliseconds(50);
 
@@ -140,7 +139,7 @@ internal sealed class Rescuer(Membership membership, string name, IClock clock, 
     {
         try
         {
-            var (connection, ack) = await Dialler.DialAsync(member.Address, new Hello { Name = BuildInfo.Version }, s_patienceForConnection, CancellationToken.None, credentials: membership.Cluster!.Credentials);
+            var (connection, ack) = await Dialler.DialAsync(member.Address, new Hello { Name = BuildInfo.Version }, timeouts.Probe, CancellationToken.None, credentials: membership.Cluster!.Credentials);
             connection.Dispose();
             return ack.ClusterId == membership.ClusterId;
         }

@@ -46,7 +46,7 @@ internal sealed class RunningNode(
     {
         try
         {
-            var links = new PeerLinks(self, identity, cluster, loops, log, SilentTimeouts * options.TimeoutMs);
+            var links = new PeerLinks(self, identity, cluster, loops, log, SilentTimeouts * options.TimeoutMs, new PeerTimeouts(options.TimeoutMs));
             var seams = new NodeSeams(files, clock, new ThreadPoolScheduler(fatal, loops), links, new NodeLogger(log), observer, new Prng(RandomSeed()), failed);
             var opened = KvNode.Open(seams, options, identity, self, cluster.Topology, directory);
             var marked = identity.WithData(files, directory);

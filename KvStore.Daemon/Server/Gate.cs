@@ -52,6 +52,7 @@ internal sealed class Gate : IDisposable
     private readonly LargeFrames _large;
     private readonly Greeters _greeters;
     private readonly HandshakeAllowance _handshakes = new();
+    private volatile KnownMembers _members = new(null, new MemberHosts([]));
 
     /// <param name="localSocket">Its path.</param>
     /// <param name="scheduler">Makes the threads for large requests and for greetings.</param>
@@ -147,13 +148,12 @@ internal sealed class Gate : IDisposable
         _ = ServeAsync(connection);
     }
 
-    private (ulong Host, bool IsMember) CallerAt(IPEndPoint? remote) => CallerAt(remote, _host.Membership.Cluster?.Topology.Members.Select(member => member.Address) ?? []);
-
-    /// <summary>Whose limits a new connection uses. A member has its own, because with IPv6 a whole network counts as one host.</summary>
-    internal static (ulong Host, bool IsMember) CallerAt(IPEndPoint? remote, IEnumerable<string> members) =>
-        members.ToList().FindIndex(member => IPEndPoint.TryParse(member, out var at) && at.Address.Equals(remote?.Address)) is >= 0 and var index
-            ? (ulong.MaxValue - (ulong)index, true)
-            : (ClientSession.AddressOf(remote).Host, false);
+    private (ulong Host, bool IsMember) CallerAt(IPEndPoint? remote)
+    {
+        var (cluster, known) = (_host.Membership.Cluster, _members);
+        if (!ReferenceEquals(known.Cluster, cluster)) _members = known = new(cluster, new MemberHosts(cluster?.Topology.Members.Select(member => member.Address) ?? []));
+        return known.Hosts.CallerAt(remote);
+    }
 
     /// <summary>A host that has as many as it may gets another one only for those that have been silent for a while.</summary>
     private bool TryMakeRoom(Socket socket)
@@ -439,6 +439,9 @@ internal sealed class Gate : IDisposable
     /// <summary>What a client's connection needs. Requests under way are no sign of life: one may wait for a minute on a connection that is long gone.</summary>
     internal static Care CareFor(long silentMs, long stalledMs) =>
         silentMs > SilenceBeforeCloseMs || stalledMs > Limits.StalledConnectionMs ? Care.Close : silentMs > Limits.PingAfterMs ? Care.Ping : Care.None;
+
+    /// <summary>The addresses are parsed once for each cluster file.</summary>
+    private sealed record KnownMembers(ClusterFile? Cluster, MemberHosts Hosts);
 
     internal enum Care
     {

@@ -18,7 +18,7 @@ internal readonly record struct PeerStart(ClusterMember Member, ulong Boot, Lsn 
 
 /// <summary>Decides which starts of the other members this node talks to, and tells the others why it does not.</summary>
 /// <param name="cluster">As this node knows it now.</param>
-internal sealed class PeerAdmission(IPeerListener node, NodeIdentity identity, Func<ClusterFile> cluster, ILogger log)
+internal sealed class PeerAdmission(IPeerListener node, NodeIdentity identity, Func<ClusterFile> cluster, PeerTimeouts timeouts, ILogger log)
 {
     private string _told = "";
 
@@ -50,7 +50,7 @@ internal sealed class PeerAdmission(IPeerListener node, NodeIdentity identity, F
         var member = start.Member;
         try
         {
-            var there = await CopyCheck.BootAtAddressOfAsync(member, cluster(), identity, stop);
+            var there = await CopyCheck.BootAtAddressOfAsync(member, cluster(), identity, timeouts, stop);
             if (there is null) return (KvError.Unavailable, $"{member.Name} has to wait: it does not answer at {member.Address}, by which the cluster knows it, so it may be a copy");
             return there == start.Boot ? null : (KvError.Copy, CopyCheck.Explain(member));
         }

@@ -21,10 +21,8 @@ namespace KvStore.Daemon.Server;
 /// <param name="recovered">The last record that this start found in its log.</param>
 /// <param name="loops">Serve the connections that this node makes.</param>
 /// <param name="log">For the operator.</param>
-internal sealed class PeerHandshake(NodeId self, NodeIdentity identity, Lsn recovered, EventLoops loops, ILogger log)
+internal sealed class PeerHandshake(NodeId self, NodeIdentity identity, Lsn recovered, EventLoops loops, PeerTimeouts timeouts, ILogger log)
 {
-    private static readonly TimeSpan s_timeout = TimeSpan.FromMilliseconds(Limits.HandshakeTimeoutMs);
-
     /// <summary>The accepting half. Returns null after sending the reason if the Hello is not from another member of the cluster.</summary>
     public PendingPeer? Accept(FrameConnection connection, Hello hello, ClusterFile cluster)
     {
@@ -101,12 +99,12 @@ internal sealed class PeerHandshake(NodeId self, NodeIdentity identity, Lsn reco
     {
         try
         {
-            return await Dialler.DialAsync(member.Address, hello, s_timeout, ended, ConnectAsync, cluster.Greeting);
+            return await Dialler.DialAsync(member.Address, hello, timeouts.Handshake, ended, ConnectAsync, cluster.Greeting);
         }
         catch (KvException refusal) when (refusal.Code == KvError.Unauthorized && !cluster.Topology.IsSecured)
         {
             // The cluster was secured while this node was away.
-            return await Dialler.DialAsync(member.Address, hello, s_timeout, ended, ConnectAsync, cluster.Introduction);
+            return await Dialler.DialAsync(member.Address, hello, timeouts.Handshake, ended, ConnectAsync, cluster.Introduction);
         }
     }
 

@@ -27,6 +27,9 @@ internal sealed class PeerLink : IDisposable
     /// <summary>When the member went, in <see cref="Environment.TickCount64"/>. Null as long as it is one.</summary>
     public long? LeftAtMs { get; private set; }
 
+    /// <summary>What the log last said about the DNS lookups of its name.</summary>
+    public string DnsProblem { get; set; } = "";
+
     public IEnumerable<FrameConnection> Connections => _lanes.OfType<FrameConnection>();
 
     /// <summary>Null while there is no connection. Any thread may read it.</summary>

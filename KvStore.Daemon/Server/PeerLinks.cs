@@ -22,7 +22,8 @@ namespace KvStore.Daemon.Server;
 /// <param name="loops">Serve the connections.</param>
 /// <param name="log">For the operator.</param>
 /// <param name="silenceMs">A peer that sends no heartbeat for this long is not there any more, whatever TCP believes: its connections are closed.</param>
-internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile first, EventLoops loops, ILogger log, int silenceMs) : IPeerTransport, IDisposable
+internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile first, EventLoops loops, ILogger log, int silenceMs, PeerTimeouts timeouts = default)
+    : IPeerTransport, IDisposable
 {
     private static readonly PeerLane[] s_lanes = Enum.GetValues<PeerLane>();
     private static readonly TimeSpan WatchEvery = TimeSpan.FromSeconds(1);
@@ -58,7 +59,7 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
     /// <summary>Says whom the frames are for. From then on, peers may connect.</summary>
     public void Attach(IPeerListener node)
     {
-        (_node, _handshake, _admission) = (node, new PeerHandshake(self, identity, node.Recovered, loops, log), new PeerAdmission(node, identity, () => _cluster, log));
+        (_node, _handshake, _admission) = (node, new PeerHandshake(self, identity, node.Recovered, loops, timeouts, log), new PeerAdmission(node, identity, () => _cluster, timeouts, log));
         _links = _cluster.Topology.Members.Where(member => member.Id != self).ToDictionary(member => member.Id, member => new PeerLink(member, _stop.Token));
     }
 
@@ -66,7 +67,7 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
     public void Start()
     {
         Dial(_links.Values);
-        _watch = new Timer(_ => CloseDeadLinks(), null, WatchEvery, WatchEvery);
+        _watch = new Timer(_ => Watch(), null, WatchEvery, WatchEvery);
         _ = AskWhyNobodyCallsAsync();
     }
 
@@ -181,6 +182,17 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
         old?.Dispose();
         _node!.OnPeerLane(peer, lane, true);
         return true;
+    }
+
+    private void Watch()
+    {
+        CloseDeadLinks();
+        foreach (var link in _links.Values)
+        {
+            var problem = DnsCache.Shared.ProblemOf(link.Member.Address);
+            if (problem.Length > 0 && problem != link.DnsProblem) log.LogWarning("new connections to {Peer} are delayed or fail, because {Problem}", link.Member.Name, problem);
+            link.DnsProblem = problem;
+        }
     }
 
     /// <summary>

@@ -71,6 +71,10 @@ public enum PeerFrame : byte
     /// <summary>The receiver went on alone after a rescue, but others are a majority, and go on without it. On a client connection, signed.</summary>
     GiveWay = 0x5C,
     GaveWay = 0x5D,
+
+    /// <summary>Asks the receiver who answers at the sender's address, and what it found. On a client connection, signed.</summary>
+    Probe = 0x60,
+    Probed = 0x61,
 }
 
 /// <summary>The network seam of a node. In production these are a few connections per peer, and in a simulation a queue.</summary>

@@ -21,7 +21,7 @@ public sealed class RenewalTests
         var members = Enumerable.Range(1, 3).Select(id => SimCluster.Member(id) with { Address = id == 2 ? node.Address : $"127.0.0.1:{id}" }).ToList();
         var self = members[0] with { Address = node.Address };
         var cluster = new ClusterFile(Topology.Form(1, 16, members), new byte[ClusterFile.SecretBytes]);
-        using var renewal = new Renewal(self, new NodeIdentity(self.Incarnation, Boot: 8), cluster, NullLogger.Instance);
+        using var renewal = new Renewal(self, new NodeIdentity(self.Incarnation, Boot: 8), cluster, timeouts: default, NullLogger.Instance);
         node.On(FrameType.Hello, _ => ScriptedReply.Of(FrameType.HelloAck, new HelloAck { Node = 1, ClusterId = 1, Incarnation = self.Incarnation, BootId = 8 }.Encode));
         node.On(FrameType.Topology, _ =>
         {

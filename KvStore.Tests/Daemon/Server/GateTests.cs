@@ -18,8 +18,8 @@ public sealed class GateTests
     [Test]
     public void A_member_does_not_share_its_limits_with_its_network()
     {
-        string[] members = ["[2001:db8::1]:7400", "[2001:db8::2]:7400", "host3:7400"];
-        var callers = ((int[])[1, 2, 66, 67]).Select(last => Gate.CallerAt(IPEndPoint.Parse($"[2001:db8::{last}]:50000"), members)).ToList();
+        var members = new MemberHosts(["[2001:db8::1]:7400", "[2001:db8::2]:7400", "host3:7400"]);
+        var callers = ((int[])[1, 2, 66, 67]).Select(last => members.CallerAt(IPEndPoint.Parse($"[2001:db8::{last}]:50000"))).ToList();
         callers.Select(caller => caller.IsMember).ShouldBe([true, true, false, false]);
         callers.DistinctBy(caller => caller.Host).ShouldBe(callers[..3]);
     }
