@@ -23,7 +23,11 @@ internal sealed class StorageNotices(NodeContext context, Holdings holdings, Act
 
     public void OnFailed(Exception cause) => fatal(cause);
 
-    public void OnCorruption(CorruptionException e, PartitionId? p) => context.Log.Warn(e.Message);
+    public void OnCorruption(CorruptionException e, PartitionId? p)
+    {
+        context.Log.Warn(e.Message);
+        holdings.Repairs.NoteCorruptFile(e.Path, context.NowNs);
+    }
 
     public void OnSpaceMissing(long missingBytes) => Wal?.SetMissingSpace(missingBytes);
 

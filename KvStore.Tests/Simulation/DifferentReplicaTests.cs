@@ -86,6 +86,8 @@ internal sealed class DifferentReplicaTests
         cluster.World.RunFor(Second);
         Contents(cluster).Distinct().ShouldBe([$"{Key}=wrong"], "two of three decide");
         cluster[leader].Counters.PartitionHalts.ShouldBe(1);
+        var replaced = EventsOf(cluster, leader).ShouldHaveSingleItem();
+        (replaced.Kind, replaced.Partition).ShouldBe((RepairEventKind.ReplacedDivergent, cluster.PartitionOf(Key).Value));
     }
 
     [Test]
@@ -113,10 +115,25 @@ internal sealed class DifferentReplicaTests
         var disk = cluster.DiskOf(damaged);
         foreach (var path in Stored(cluster, damaged)) disk.FlipBit(path, disk.Content(path).Length * (seed - 7) / 6, 3);
         cluster.World.RunUntil(() => cluster[damaged].Counters.SnapshotsInstalled > 0 && IsWhole(cluster, damaged), 30 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
+        EventsOf(cluster, damaged).Select(seen => seen.Kind).Distinct().ShouldBe([RepairEventKind.CorruptFile, RepairEventKind.ReplacedCorrupt]);
+        EventsOf(cluster, damaged)[0].File.ShouldEndWith(".sst");
+        EventsOf(cluster, 1 + (damaged % 3)).ShouldBeEmpty();
         Verify(cluster, damaged);
         cluster.Running.Sum(node => node.Counters.DifferentReplicas).ShouldBe(0, "damage is no difference");
         Contents(cluster).Distinct().Count().ShouldBe(1);
         Rebuilds.WithoutReason(cluster.Timeline).ShouldBeEmpty();
+    }
+
+    /// <summary>`kvctl repair` asks without slack first, and with slack afterwards.</summary>
+    [Test]
+    public void A_comparison_from_just_before_a_repair_does_not_count()
+    {
+        using var cluster = new SimCluster(16).Led();
+        cluster.World.RunUntil(() => StatesOf(cluster).All(state => state == RepairState.Equal), 15 * Second).ShouldBeTrue();
+        cluster.World.RunFor(Second / 10);
+        foreach (var node in cluster.Running) node.Coordinator.Comparisons.Hurry(0, default);
+        StatesOf(cluster).ShouldNotContain(RepairState.Equal);
+        cluster.World.RunUntil(() => StatesOf(cluster).All(state => state == RepairState.Equal), 5 * Second).ShouldBeTrue();
     }
 
     /// <summary>That of a large partition takes hours.</summary>
@@ -243,6 +260,8 @@ internal sealed class DifferentReplicaTests
     }
 
     private static List<string> Contents(SimCluster cluster) => [.. cluster.Running.Select(node => node.StoreOf(cluster.PartitionOf(Key))!.Dump())];
+
+    private static IReadOnlyList<RepairEvent> EventsOf(SimCluster cluster, int node) => cluster[node].Coordinator.Comparisons.Events(600 * Second);
 
     private static int Told(SimCluster cluster, string what) => cluster.Timeline.Count(line => line.Contains(what, StringComparison.Ordinal));
 

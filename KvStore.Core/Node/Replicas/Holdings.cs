@@ -32,6 +32,8 @@ internal sealed class Holdings(IReadOnlyList<Shard> shards, int partitionCount)
 
     private sealed record Picture(LocalReplica?[] ByPartition, LocalReplica[] All);
 
+    public RepairHistory Repairs { get; } = new();
+
     public IReadOnlyList<Shard> Shards => shards;
 
     /// <summary>In the order of partitions.</summary>

@@ -18,6 +18,10 @@ public readonly ref struct RepairPartitions(RepairRequest request) : IRequest<Re
 
     public static RepairPartitions Of(ReadOnlySpan<byte> body) => new(RepairRequest.Decode(body));
 
-    void IRequest<RepairPartitions>.Run(Coordinator coordinator, in RequestContext context) =>
-        context.Reply(FrameType.RepairReply, new RepairReply(coordinator.Comparisons.Hurry((long)Math.Min(_request.WithinMs, MostMs) * 1_000_000, new NodeId(_request.Node))).Encode);
+    void IRequest<RepairPartitions>.Run(Coordinator coordinator, in RequestContext context)
+    {
+        var withinNs = (long)Math.Min(_request.WithinMs, MostMs) * 1_000_000;
+        var reply = new RepairReply(coordinator.Comparisons.Hurry(withinNs, new NodeId(_request.Node))) { Events = coordinator.Comparisons.Events(withinNs) };
+        context.Reply(FrameType.RepairReply, reply.Encode);
+    }
 }

@@ -59,6 +59,9 @@ internal sealed class Comparisons : IDisposable
         public Agreement? Result { get; set; }
 
         public int Failures { get; set; }
+
+        /// <summary>A caller of <see cref="Hurry"/> waits for the next comparison, so the last result does not count any more.</summary>
+        public bool IsRequested { get; set; }
     }
 
     /// <summary>The comparison that is under way.</summary>
@@ -105,7 +108,7 @@ internal sealed class Comparisons : IDisposable
             {
                 if (!Leads(held) || (!node.IsNone && held.Status.Configuration.ReplicaOn(node) is null)) continue;
                 var plan = _plans[held.Id.Value] ??= NewPlan();
-                if (plan.BegunNs < fromNs) plan.DueNs = Math.Min(plan.DueNs, _context.NowNs);
+                if (plan.BegunNs < fromNs) (plan.DueNs, plan.IsRequested) = (Math.Min(plan.DueNs, _context.NowNs), true);
                 else if (plan.Result is not (null or Agreement.Equal)) plan.DueNs = Math.Min(plan.DueNs, plan.BegunNs + RetryNs);
                 partitions.Add(new PartitionRepair(held.Id.Value, StateOf(held.Status, plan, fromNs)));
             }
@@ -115,6 +118,9 @@ internal sealed class Comparisons : IDisposable
 
         return partitions;
     }
+
+    /// <summary>What this node has found or replaced on its own disk within a time. Any thread.</summary>
+    public IReadOnlyList<RepairEvent> Events(long withinNs) => _holdings.Repairs.Within(withinNs, _context.NowNs);
 
     /// <summary>A frame of another node. Any thread.</summary>
     public void Receive(NodeId from, PeerFrame type, ReadOnlySpan<byte> body)
@@ -141,7 +147,7 @@ internal sealed class Comparisons : IDisposable
 
     private RepairState StateOf(PartitionStatus status, Plan plan, long fromNs)
     {
-        var result = plan.BegunNs >= fromNs ? plan.Result : null;
+        var result = plan.BegunNs >= fromNs && !plan.IsRequested ? plan.Result : null;
         return result == Agreement.Equal ? RepairState.Equal
             : _round?.Plan == plan ? RepairState.Reading
             : result == Agreement.NoMajority ? RepairState.NoMajority
@@ -172,7 +178,7 @@ internal sealed class Comparisons : IDisposable
 
         if (next is null) return;
         _round = new Round(next, _plans[next.Id.Value]!, next.Status.Configuration, next.Status.Read().LastIndex);
-        (_round.Plan.BegunNs, _round.Plan.Result) = (_context.NowNs, null);
+        (_round.Plan.BegunNs, _round.Plan.Result, _round.Plan.IsRequested) = (_context.NowNs, null, false);
         foreach (var voter in _round.Group.Voters) _round.HeardNs[voter.Node] = _context.NowNs;
         next.Shard.Post(ShardEvent.HashNeeded(next.Id));
     }
@@ -234,7 +240,7 @@ internal sealed class Comparisons : IDisposable
         {
             Interlocked.Increment(ref _context.Counters.PartitionsCompared);
             (plan.SinceNs, plan.Failures) = (_context.NowNs, 0);
-            plan.DueNs = _context.NowNs + IntervalNs;
+            plan.DueNs = _context.NowNs + (plan.IsRequested ? 0 : IntervalNs);
             return;
         }
 

@@ -6,6 +6,7 @@ using KvStore.Core.Node.Shared;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Storage;
+using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Snapshots;
@@ -158,7 +159,9 @@ internal sealed class SnapshotReceiver(
             incoming.Ingest.Write(incoming.Block.Written);
             incoming.Block.Clear();
             if (!incoming.Ingest.IsComplete) return true;
+            var repair = RepairOf(incoming.Into.Status);
             incoming.Ingest.Install();
+            if (repair is { } kind) holdings.Repairs.NoteReplaced(incoming.Into.Id, kind, context.NowNs);
         }
         catch (Exception failure) when (failure is CorruptionException or DiskException or FormatException)
         {
@@ -175,6 +178,12 @@ internal sealed class SnapshotReceiver(
         Ack(key.From, key.Stream, incoming.Next, CopyAnswer.Installed);
         return false;
     }
+
+    /// <summary>Null if the replica is only behind.</summary>
+    private static RepairEventKind? RepairOf(PartitionStatus status) =>
+        status.Halt?.Cause is DivergenceException ? RepairEventKind.ReplacedDivergent
+        : status.HasDamage || status.Halt?.Cause is CorruptionException ? RepairEventKind.ReplacedCorrupt
+        : null;
 
     /// <summary>The first block says which state is going to come. Nothing begins if the replica has a newer one.</summary>
     /// <exception cref="FormatException">The configuration cannot be read. Once installed, it would stop the node now and at every start.</exception>

@@ -1,5 +1,7 @@
 using KvStore.Daemon.Ctl.Operations;
 using KvStore.Daemon.Ctl.Output;
+using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Documents;
 
@@ -14,15 +16,45 @@ internal static class RepairDocument
         .Number("matching", progress.Equal)
         .Number("replacing", progress.Replacing)
         .Number("incomplete", progress.Incomplete)
-        .Numbers("undecided", progress.WithoutMajority);
+        .Numbers("undecided", progress.WithoutMajority)
+        .List("corrupt_files", Sorted(progress).Where(found => found.Kind == RepairEventKind.CorruptFile), (item, found) => item
+            .Text("node", found.Node)
+            .Text("file", found.File))
+        .List("replaced_replicas", Sorted(progress).Where(found => found.Kind != RepairEventKind.CorruptFile), (item, found) => item
+            .Text("node", found.Node)
+            .Number("partition", found.Partition)
+            .Text("cause", found.Kind == RepairEventKind.ReplacedCorrupt ? "corruption" : "divergence"));
 
     /// <summary>One line while it goes on.</summary>
     public static string Line(RepairProgress progress) =>
         $"compared {progress.Equal} of {progress.Partitions} partitions{(progress.Replacing > 0 ? $"; copies of {progress.Replacing} are being replaced" : "")}";
 
     /// <summary>At the end.</summary>
-    public static string Text(RepairProgress progress) => HumanText.Wrap(progress.WithoutMajority.Count == 0
-        ? $"All copies of {progress.Partitions} partitions are equal and undamaged."
+    public static string Text(RepairProgress progress) =>
+        string.Concat(Sorted(progress).GroupBy(found => (found.Node, found.Kind)).Select(group => Describe(group.Key.Node, group.Key.Kind, [.. group])))
+        + Verdict(progress);
+
+    private static IEnumerable<RepairFinding> Sorted(RepairProgress progress) => progress.Findings
+        .OrderBy(found => found.Node, StringComparer.Ordinal).ThenBy(found => found.Kind).ThenBy(found => found.Partition)
+        .ThenBy(found => found.File, StringComparer.Ordinal);
+
+    private static string Describe(string node, RepairEventKind kind, List<RepairFinding> findings)
+    {
+        var isOne = findings.Count == 1;
+        if (kind == RepairEventKind.CorruptFile)
+        {
+            return HumanText.Wrap($"{node} found corruption, and rewrites {(isOne ? "this file" : "these files")}. Check its disk.")
+                + string.Concat(findings.Select(found => $"  {found.File}\n"));
+        }
+
+        var replicas = $"{(isOne ? "replica of partition" : "replicas of partitions")} {Spoken.And(findings.Select(found => $"{found.Partition}"))}";
+        return HumanText.Wrap(kind == RepairEventKind.ReplacedCorrupt
+            ? $"{node} replaced its corrupt {replicas}."
+            : $"{node} replaced its {replicas}, which differed from the others. This is a bug in kvd: please report it.");
+    }
+
+    private static string Verdict(RepairProgress progress) => HumanText.Wrap(progress.WithoutMajority.Count == 0
+        ? $"All copies of {progress.Partitions} partitions are {(progress.Findings.Count > 0 ? "now " : "")}equal and undamaged."
         : $"In {progress.WithoutMajority.Count} of {progress.Partitions} partitions the copies differ, and no majority of them agrees ({string.Join(", ", progress.WithoutMajority)}), so nobody knows which one is right. Nothing was changed there. This is a bug in kvd: please report it with the logs of all nodes, and keep the data directories.");
 
     public static string JsonSchema() => Shape.Document(
@@ -34,5 +66,13 @@ internal static class RepairDocument
             new("replacing", Shape.Integer, "partitions in which a copy is damaged or wrong, and is being replaced"),
             new("incomplete", Shape.Integer, "partitions that wait, because a copy is away or moving"),
             new("undecided", Shape.List(Shape.Integer), "partitions whose copies differ, and no majority of them agrees"),
+            new("corrupt_files", Shape.List(Shape.Object(
+                new("node", Shape.Text, "its name"),
+                new("file", Shape.Text, "the path on that node"))), "the tables in which corruption was found since the command began; the node rewrites them"),
+            new("replaced_replicas", Shape.List(Shape.Object(
+                new("node", Shape.Text, "its name"),
+                new("partition", Shape.Integer, "its number"),
+                new("cause", Shape.OneOf(["corruption", "divergence"]), "corruption: records could not be read; divergence: it differed from the majority"))),
+                "the replicas that were replaced since the command began"),
         ]);
 }

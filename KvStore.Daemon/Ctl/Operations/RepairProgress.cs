@@ -10,6 +10,9 @@ namespace KvStore.Daemon.Ctl.Operations;
 /// <param name="WithoutMajority">Whose copies differ, and no majority of them agrees.</param>
 internal sealed record RepairProgress(int Partitions, int Equal, int Replacing, int Incomplete, IReadOnlyList<int> WithoutMajority)
 {
+    /// <summary>What the nodes have found and replaced so far.</summary>
+    public IReadOnlyList<RepairFinding> Findings { get; init; } = [];
+
     public bool IsDone => Equal + WithoutMajority.Count == Partitions;
 
     /// <summary>From 0 to 1.</summary>

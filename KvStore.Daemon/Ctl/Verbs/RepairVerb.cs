@@ -14,7 +14,7 @@ internal sealed class RepairVerb : Verb
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
 
-    /// <summary>A question may take longer than the one before it. What began just before this command counts, too.</summary>
+    /// <summary>A request may take longer than the one before it. The first has no slack, so that the nodes read everything again.</summary>
     private static readonly TimeSpan s_slack = TimeSpan.FromSeconds(1);
 
     private readonly Argument<string?> _node = Words.OptionalOperand("NODE", "compare only what this node holds");
@@ -33,17 +33,23 @@ internal sealed class RepairVerb : Verb
     private static async Task<RepairProgress> FollowAsync(CtlContext context, KvClient client, string? name)
     {
         var start = Stopwatch.GetTimestamp();
-        var (isTold, last) = (false, "");
+        var (isTold, last, slack) = (false, "", TimeSpan.Zero);
+        var findings = new HashSet<RepairFinding>();
         while (true)
         {
             // Nodes may join, leave or restart meanwhile.
             var topology = await context.Patience.RunAsync(_ => client.TopologyAsync(cancellation: context.Interrupted).AsTask(), context.Interrupted);
             var node = name is null ? (ushort)0 : ClusterSurvey.Find(topology, name).Node;
             int[] partitions = [.. Enumerable.Range(0, topology.PartitionCount).Where(partition => node == 0 || topology.ReplicasOf(partition).Contains(node))];
-            var request = new RepairRequest((ulong)(Stopwatch.GetElapsedTime(start) + s_slack).TotalMilliseconds, node);
+            var request = new RepairRequest((ulong)(Stopwatch.GetElapsedTime(start) + slack).TotalMilliseconds, node);
+            slack = s_slack;
             var answers = await Task.WhenAll(topology.Members.Select(member => AskAsync(client, member.Address, request, context.Interrupted)));
-            var progress = RepairProgress.Of(partitions, answers.OfType<RepairReply>());
-            if (progress.ToString() is var now && now != last) Show(context, progress);
+
+            // A node that restarts forgets its events, so they are collected here.
+            var (names, elapsed) = (new NodeNames(topology), Stopwatch.GetElapsedTime(start));
+            foreach (var (member, answer) in topology.Members.Zip(answers)) findings.UnionWith(RepairFinding.Of(names[member.Node]!, answer, elapsed));
+            var progress = RepairProgress.Of(partitions, answers.OfType<RepairReply>()) with { Findings = [.. findings] };
+            if ($"{progress} {findings.Count}" is var now && now != last) Show(context, progress);
             last = now;
             if (progress.IsDone) return progress;
             if (progress.IsStuck && !isTold) context.Say($"{(progress.Incomplete == 1 ? "1 partition waits" : $"{progress.Incomplete} partitions wait")}, because a node is away or data is moving: see 'kvctl cluster status'");

@@ -40,7 +40,10 @@ internal static class RandomMessages
         new("DrainReply", r => Bytes(new DrainReply((uint)r.Next(), U64(r)).Encode), b => Bytes(DrainReply.Decode(b.Span).Encode)),
         new("Repair", r => Bytes(new RepairRequest(U64(r), (ushort)r.Next(65536)).Encode), b => Bytes(RepairRequest.Decode(b.Span).Encode)),
         new("FloorsReply", r => Bytes(new FloorsReply(RandomList(r, 5, x => new HeldFloor((ushort)x.Next(4096), (FloorObstacle)x.Next(4), (ushort)x.Next(9), U64(x), U64(x)))).Encode), b => Bytes(FloorsReply.Decode(b.Span).Encode)),
-        new("RepairReply", r => Bytes(new RepairReply(RandomList(r, 5, x => new PartitionRepair((ushort)x.Next(4096), (RepairState)x.Next(1, 7)))).Encode), b => Bytes(RepairReply.Decode(b.Span).Encode)),
+        new("RepairReply", r => Bytes(new RepairReply(RandomList(r, 5, x => new PartitionRepair((ushort)x.Next(4096), (RepairState)x.Next(1, 7))))
+        {
+            Events = RandomList(r, 3, x => new RepairEvent((RepairEventKind)x.Next(1, 4), (ushort)x.Next(4096), $"/{x.Next()}.sst", U64(x))),
+        }.Encode), b => Bytes(RepairReply.Decode(b.Span).Encode)),
         new("TokensReply", r => Bytes(RandomTokens(r).Encode), b => Bytes(TokensReply.Decode(b.Span).Encode)),
         new("ChangeKey", r => Bytes(new ChangeKeyRequest(r.Next(2) == 0).Encode), b => Bytes(ChangeKeyRequest.Decode(b.Span).Encode)),
         new("Times", r => Bytes(new TimesRequest(r.Next(2) == 0, U16(r), U64(r)).Encode), b => Bytes(TimesRequest.Decode(b.Span).Encode)),

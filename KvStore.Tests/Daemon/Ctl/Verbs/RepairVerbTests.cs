@@ -24,6 +24,40 @@ public sealed class RepairVerbTests
     }
 
     [Test]
+    public async Task It_says_what_was_replaced_and_where()
+    {
+        await using var node = Reporting(
+            new(RepairEventKind.ReplacedCorrupt, 9, "", 0), new(RepairEventKind.ReplacedCorrupt, 4, "", 0), new(RepairEventKind.ReplacedDivergent, 2, "", 0),
+            new(RepairEventKind.CorruptFile, 0, "/data/7.sst", 0));
+        var run = await CtlRun.AtAsync(node, "repair");
+        run.Code.ShouldBe(ExitCode.Done, run.Error);
+        run.Out.ShouldContain("n3 found corruption, and rewrites this file. Check its disk.\n  /data/7.sst\n");
+        run.Out.ShouldContain("n3 replaced its corrupt replicas of partitions 4 and 9.\n");
+        run.Out.ShouldContain("n3 replaced its replica of partition 2, which differed");
+        run.Out.ShouldEndWith("All copies of 16 partitions are now equal and undamaged.\n");
+
+        var last = (await CtlRun.AtAsync(node, "repair", "--json")).Documents.Last();
+        last.GetProperty("corrupt_files")[0].GetRawText().ShouldBe("""{"node":"n1","file":"/data/7.sst"}""");
+        last.GetProperty("replaced_replicas")[0].GetRawText().ShouldBe("""{"node":"n1","partition":4,"cause":"corruption"}""");
+        last.GetProperty("replaced_replicas").GetArrayLength().ShouldBe(9);
+    }
+
+    [Test]
+    public async Task It_leaves_out_what_an_earlier_run_replaced_and_what_it_does_not_know()
+    {
+        await using var node = Reporting(new(RepairEventKind.ReplacedCorrupt, 4, "", AgeMs: 600_000), new((RepairEventKind)99, 4, "", 0));
+        (await CtlRun.AtAsync(node, "repair")).Out.ShouldBe("All copies of 16 partitions are equal and undamaged.\n");
+    }
+
+    [Test]
+    public void A_reply_of_an_older_release_has_no_events()
+    {
+        var reply = RepairReply.Decode([1, 0, 3, 0, 0, 0, 7, 0, 1]);
+        reply.Partitions.ShouldBe([new PartitionRepair(7, RepairState.Equal)]);
+        reply.Events.ShouldBeEmpty();
+    }
+
+    [Test]
     public async Task Where_nobody_knows_what_is_right_it_says_so()
     {
         await using var node = Comparing(RepairState.NoMajority);
@@ -54,6 +88,11 @@ public sealed class RepairVerbTests
         var streams = new CtlStreams { Out = output, Error = TextWriter.Null, OpenInput = () => Stream.Null, Environment = _ => null };
         (await CtlMain.RunAsync(["repair", "--json", "--endpoints", node.Address], streams, CancellationToken.None)).ShouldBe(ExitCode.Partial);
     }
+
+    /// <summary>All partitions are equal, and each of the three nodes reports the events.</summary>
+    private static ScriptedNode Reporting(params RepairEvent[] events) => ScriptedNode.Whole().On(FrameType.Repair, _ => ScriptedReply.Of(
+        FrameType.RepairReply,
+        new RepairReply([.. Enumerable.Range(0, 16).Select(p => new PartitionRepair((ushort)p, RepairState.Equal))]) { Events = events }.Encode));
 
     /// <summary>A cluster in which one partition goes through some states, from one round of questions to the next, and all others are equal.</summary>
     private static ScriptedNode Comparing(params RepairState[] states)
