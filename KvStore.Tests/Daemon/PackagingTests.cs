@@ -105,6 +105,20 @@ public sealed partial class PackagingTests
         unit.ShouldNotContain(line => line.StartsWith("ExecReload", StringComparison.Ordinal), "settings change only with a restart");
     }
 
+    [TestCase("kvd.service")]
+    [TestCase("kvd-snapshot.service")]
+    public void A_core_dump_holds_no_memory(string name)
+    {
+        var unit = File.ReadAllLines(Path.Combine(Root, "systemd", name));
+        unit.ShouldContain("LimitCORE=0");
+        unit.ShouldContain("CoredumpFilter=0");
+    }
+
+    /// <summary>In eastern Europe, clocks jump from 03:00 to 04:00. No populous zone changes later in the night.</summary>
+    [Test]
+    public void The_time_of_the_snapshot_exists_in_every_night() =>
+        File.ReadAllLines(Path.Combine(Root, "systemd/kvd-snapshot.timer")).ShouldContain("OnCalendar=*-*-* 04:00:00");
+
     /// <summary>The node gives signs of life only if somebody asks for them.</summary>
     [Test]
     public void The_unit_restarts_a_node_that_hangs()
