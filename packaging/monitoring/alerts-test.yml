@@ -62,7 +62,23 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, job: kvd }
             exp_annotations:
-              summary: kvd works, but one more failure may do harm
+              summary: kvd has not been healthy for 15 minutes
+              action: "Stop no other node. 'sudo kvctl cluster status' on a node says what to do."
+
+  - name: a cluster that flaps between degraded and critical is an alert
+    interval: 1m
+    input_series:
+      - series: kvd_cluster_health{job="kvd", instance="a"}
+        values: 1x8 2 1x8 2 1x8 2
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: KvdCritical
+      - eval_time: 20m
+        alertname: KvdDegraded
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: kvd }
+            exp_annotations:
+              summary: kvd has not been healthy for 15 minutes
               action: "Stop no other node. 'sudo kvctl cluster status' on a node says what to do."
 
   - name: one node is down, and one runs without a cluster

@@ -22,14 +22,14 @@ groups:
           summary: "No node of {{ $labels.job }} serves clients"
           action: "On each host, 'systemctl status kvd' and 'journalctl -u kvd' say why. Start what does not run."
 
-      # A planned restart takes less time than this.
+      # A planned restart takes less time than this. Critical counts, too: otherwise each short critical spell would start the time anew.
       - alert: KvdDegraded
-        expr: max by (job) (kvd_cluster_health) == 1
+        expr: max by (job) (kvd_cluster_health) >= 1
         for: 15m
         labels:
           severity: ticket
         annotations:
-          summary: "{{ $labels.job }} works, but one more failure may do harm"
+          summary: "{{ $labels.job }} has not been healthy for 15 minutes"
           action: "Stop no other node. 'sudo kvctl cluster status' on a node says what to do."
 
       - alert: KvdNodeAway
