@@ -1,6 +1,8 @@
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Protocol.Health;
+using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Checkup;
 
@@ -36,6 +38,7 @@ internal static class Diagnosis
                 age is not null ? "On its host, 'sudo journalctl -u kvd-snapshot' says why there is no newer one."
                 : cluster.Members.All(member => member.Status is not null) ? "Three copies do not help against a mistaken delete. On one host, type 'sudo systemctl enable --now kvd-snapshot.timer'."
                 : "Ask again when all nodes are back: the others may have some.");
+        foreach (var complaint in SharedHosts(cluster.Topology)) yield return complaint;
         foreach (var member in cluster.Members)
             if (member.Status is { } status)
                 foreach (var complaint in Of(member, status)) yield return complaint;
@@ -68,11 +71,28 @@ internal static class Diagnosis
             yield break;
         }
 
+        if (node.MemoryLimitBytes < LeastMemoryBytes)
+        {
+            yield return new(
+                $"The cgroup of kvd allows only {HumanText.Bytes((ulong)node.MemoryLimitBytes)} of memory",
+                "A node needs 2 GB. Raise MemoryMax and MemoryHigh ('sudo systemctl edit kvd'), or the limit of its slice or container.");
+        }
+
         if (node.SwappedBytes > MuchSwapBytes)
             yield return new($"{HumanText.Bytes((ulong)node.SwappedBytes)} of kvd's memory are in swap, and requests wait for the disk", "Type 'sudo systemctl edit kvd', add MemorySwapMax=0 below [Service], and restart kvd.");
         if (node.MostFiles < LeastFiles)
             yield return new($"kvd may open only {HumanText.Count(node.MostFiles)} files, and so takes fewer clients", $"Type 'sudo systemctl edit kvd', add LimitNOFILE={LeastFiles} below [Service], and restart kvd.");
     }
+
+    /// <summary>Replicas are spread over nodes and zones, not over hosts. All loopback addresses are one host.</summary>
+    private static IEnumerable<Complaint> SharedHosts(TopologyReply topology) => topology.Members
+        .Where(member => member.State == MemberState.Active)
+        .GroupBy(member => !HostPort.TryParse(member.Address, out var at) ? member.Address : at.IsLoopback ? "localhost" : at.Host, StringComparer.OrdinalIgnoreCase)
+        .Where(host => Enumerable.Range(0, topology.PartitionCount).Any(
+            partition => host.Count(member => topology.ReplicasOf(partition).Contains(member.Node)) * 2 > Limits.Replicas))
+        .Select(host => new Complaint(
+            $"{string.Join(", ", host.Select(member => member.Name))} run on one host ({host.Key})",
+            "If that host fails, partitions lose most of their copies at once. Give each node a host of its own: see 'Replace a node' in docs/operations.md."));
 
     private static IEnumerable<Complaint> Of(MemberHealth member, StatusReply status)
     {

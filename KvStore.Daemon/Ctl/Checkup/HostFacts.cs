@@ -46,10 +46,10 @@ internal sealed partial record HostFacts
             StartsAtBoot = new FileInfo(Path.Combine(root, "etc/systemd/system/multi-user.target.wants/kvd.service")).LinkTarget is not null,
             IsConfigurationValid = config is not null,
             DataDirectory = config?.DataDirectory ?? "",
-            FileSystem = config is null ? "" : FileSystemOf(config.DataDirectory, File.ReadLines(Path.Combine(root, "proc/mounts"))),
+            FileSystem = config is null ? "" : FileSystemOf(config.DataDirectory, InputFile.ReadLines(Path.Combine(root, "proc/mounts"))),
             IsClockSet = IsSet(),
-            MemoryBytes = Kilobytes(File.ReadLines(Path.Combine(root, "proc/meminfo")), "MemTotal:") ?? long.MaxValue,
-            Node = NodeProcess.Find(Path.Combine(root, "proc")),
+            MemoryBytes = Kilobytes(InputFile.ReadLines(Path.Combine(root, "proc/meminfo")), "MemTotal:") ?? long.MaxValue,
+            Node = NodeProcess.Find(root),
         };
     }
 

@@ -35,6 +35,19 @@ public sealed class HostFactsTests
         host.Node.ShouldBe(new NodeProcess(12 * 1024, 4096));
     }
 
+    [TestCase("0::/system.slice/kvd.service", "system.slice/kvd.service/memory.max")]
+    [TestCase("0::/system.slice/kvd.service", "system.slice/memory.high")]
+    [TestCase("0::/", "memory.max")]
+    [TestCase("5:cpu:/\n4:memory:/kvd", "memory/kvd/memory.limit_in_bytes")]
+    public void A_small_limit_of_the_cgroup_is_too_little_memory(string groups, string file)
+    {
+        Write("proc/42/cgroup", $"{groups}\n");
+        Write($"sys/fs/cgroup/{file}", "max\n");
+        Diagnosis.Of(HostFacts.Read(_root)).ShouldNotContain(complaint => complaint.What.Contains("cgroup"));
+        Write($"sys/fs/cgroup/{file}", "536870912\n");
+        Diagnosis.Of(HostFacts.Read(_root)).ShouldContain(complaint => complaint.What == "The cgroup of kvd allows only 512.0 MiB of memory");
+    }
+
     [Test]
     public void A_service_that_is_enabled_starts_at_boot()
     {
