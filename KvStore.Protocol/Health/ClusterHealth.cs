@@ -41,7 +41,11 @@ public sealed class ClusterHealth
         var maySpare = topology.Members.Count(member => member.State != MemberState.Leaving) > Limits.Replicas;
         Members = [.. answers.Select(answer => new MemberHealth(
             answer, ViewsOf(answer.Member.Node, answers), Deaf(answer.Member.Node, answers), isLinkCut ? 0 : Awaited(topology, leaders, Moves, answer.Member.Node), maySpare))];
-        Mentioned = [.. Members.Where(member => member.State != HealthState.Up && member.IsWell == Members.All(other => other.IsWell))];
+        Mentioned =
+        [
+            .. Members.Where(member => member.State != HealthState.Up && member.IsWell == Members.All(other => other.IsWell))
+                .OrderByDescending(member => member.State),
+        ];
         var missing = Members.Where(member => member.IsMissing).Select(member => member.Member.Node).ToHashSet();
         var notStoring = Members.Where(member => !member.IsStoring).Select(member => member.Member.Node).ToHashSet();
         _undecided.UnionWith(answers.SelectMany(answer => answer.Status?.Undecided ?? []).Select(partition => (int)partition));
@@ -105,7 +109,7 @@ public sealed class ClusterHealth
     /// <summary>In the topology's order.</summary>
     public IReadOnlyList<MemberHealth> Members { get; }
 
-    /// <summary>The members that the sentence names: the sick ones. If there are none, all others about which there is something to say.</summary>
+    /// <summary>The members that the sentence names, the worst first: the sick ones. If there are none, all others about which there is something to say.</summary>
     public IReadOnlyList<MemberHealth> Mentioned { get; }
 
     /// <summary>How many partitions nobody leads. Their strong writes and quorum reads wait, or are refused.</summary>

@@ -89,7 +89,9 @@ public static class KvErrorNames
         KvError.ConditionFailed => "read the record and decide anew",
         KvError.IdReused => "use an id for one request only",
         KvError.DeadlineExceeded => "try again, or with a longer --timeout",
-        KvError.NotInitialized => "name a member of the cluster with --endpoints. If this node was a member and has lost its data, type 'sudo kvctl cluster replace NAME' on a member, and then 'sudo kvctl cluster join' on the host of this node. Only if there is no cluster yet, type 'sudo kvctl cluster init' on one host, and 'sudo kvctl cluster join' on the others",
+        KvError.NotInitialized => "if there is no cluster yet, type 'sudo kvctl cluster init' on one host, and 'sudo kvctl cluster join' on the others. "
+            + "If there is one, name a member with --endpoints. If this node was a member, check that its disk is mounted. "
+            + "If its data is lost, type 'sudo kvctl cluster replace NAME' on a member, and then 'sudo kvctl cluster join' on the host of this node",
         KvError.ShuttingDown => "ask another node",
         KvError.Starting => "ask another node, or try again in a moment",
         KvError.Unreachable => "check --endpoints. If kvd does not run there, type 'sudo systemctl start kvd' on that host. If it ends again, 'sudo journalctl -u kvd' says why. On the host of a node, 'sudo kvctl' without --endpoints finds the node at any address",

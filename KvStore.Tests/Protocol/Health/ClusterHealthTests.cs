@@ -42,6 +42,14 @@ public sealed class ClusterHealthTests
     }
 
     [Test]
+    public void The_sentence_begins_with_the_worst_node()
+    {
+        var answers = HealthSamples.Degraded.Members.Select(member =>
+            new MemberAnswer(member.Member, member.Status is { } status ? status with { Condition = NodeCondition.SlowDisk } : null, member.Failure));
+        new ClusterHealth(HealthSamples.Degraded.Topology, [.. answers]).Sentence.ShouldMatch("^n3 is down, n1 has a slow disk.*, n2 has a slow disk");
+    }
+
+    [Test]
     public void A_drained_node_leads_nothing_only_when_it_has_handed_over()
     {
         static PeerView Drained(PeerView view) => view with { Condition = NodeCondition.Drained };
