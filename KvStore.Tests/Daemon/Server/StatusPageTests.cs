@@ -40,6 +40,22 @@ public sealed partial class StatusPageTests
         LostSection().IsMatch(page).ShouldBeFalse();
     }
 
+    /// <summary>The window of the browser cannot be so narrow, but a frame can.</summary>
+    [Test]
+    [Slow]
+    public async Task It_does_not_scroll_sideways_on_a_phone()
+    {
+        const string frames = """
+            <iframe src="/" width="320"></iframe><iframe src="/" width="420"></iframe><h1></h1>
+            <script>
+            setTimeout(() => document.querySelector('h1').append([...document.querySelectorAll('iframe')].map(({ contentDocument: page }) =>
+              `${page.querySelectorAll('tbody tr').length} rows, ${page.documentElement.scrollWidth - page.documentElement.clientWidth} px too wide`).join('; ')), 5000);
+            </script>
+            """;
+        foreach (var cluster in (ClusterHealth[])[HealthSamples.Critical, HealthSamples.StandingStill, HealthSamples.CatchingUp])
+            Chromium.TextOf(await ReadAsync(() => Answer(cluster), frames), "h1").ShouldBe("3 rows, 0 px too wide; 3 rows, 0 px too wide", cluster.Sentence);
+    }
+
     [TestCase("healthy", "healthy all the time")]
     [TestCase("critical", "healthy until a moment ago")]
     [Slow]
@@ -96,11 +112,13 @@ public sealed partial class StatusPageTests
     private static HttpResponse Answer(ClusterHealth cluster, string node = "n1") =>
         HttpResponse.Json(new OverviewDocument(node, "", cluster, [null, Glance.At(cluster), Glance.At(cluster)], Samples.WallMs).Json().Finish());
 
-    private static async Task<string> ReadAsync(Func<HttpResponse> answer)
+    /// <param name="outer">Another page, which is read instead.</param>
+    private static async Task<string> ReadAsync(Func<HttpResponse> answer, string? outer = null)
     {
         var routes = new Dictionary<string, Func<HttpResponse>> { ["/"] = () => StatusPage.Html, [StatusPage.DataPath] = answer };
+        if (outer is not null) routes["/outer"] = () => StatusPage.Html with { Body = Encoding.UTF8.GetBytes(outer) };
         await using var endpoint = HttpEndpoint.Start(new IPEndPoint(IPAddress.Loopback, 0), routes, NullLogger.Instance);
-        return Chromium.Read($"http://{endpoint.Address}/");
+        return Chromium.Read($"http://{endpoint.Address}/{(outer is null ? "" : "outer")}");
     }
 
     [GeneratedRegex("<li>(.*?)(: [0-9.]+%)?(<progress.*?)?</li>")]
