@@ -175,7 +175,11 @@ public sealed class Topology
     }
 
     /// <summary>The name of a node for people. A group may have a voter that was removed, or one that this document does not know yet.</summary>
-    public string NameOf(NodeId node) => Find(node)?.Name ?? (node.CompareTo(NextNodeId) < 0 ? $"removed node {Former.FirstOrDefault(former => former.Node == node.Value)?.Name ?? $"{node.Value}"}" : $"new node {node.Value}");
+    public string NameOf(NodeId node) => Find(node)?.Name ?? (node.CompareTo(NextNodeId) < 0 ? $"removed node {FormerNameOf(node.Value)}" : $"new node {node.Value}");
+
+    /// <summary>A node that left nothing behind is no former member, but the operation that removed it still has its name.</summary>
+    private string FormerNameOf(ushort node) =>
+        Former.FirstOrDefault(former => former.Node == node)?.Name ?? Operations.LastOrDefault(operation => operation.Node == node)?.Name ?? $"{node}";
 
     /// <summary>Writes the document; the format is at the head of <c>TopologyCodec</c>.</summary>
     public byte[] Encode() => TopologyCodec.Encode(this);

@@ -13,6 +13,9 @@ namespace KvStore.Daemon.Ctl;
 /// <param name="endsUnread">When the reader of the output has gone, printing ends the command.</param>
 internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings settings, bool endsUnread, CancellationToken interrupted)
 {
+    private static readonly TimeSpan s_namesTimeout = TimeSpan.FromSeconds(1);
+
+    private Task<NodeNames>? _askedNames;
     private Patience? _patience;
     private Credentials? _learned;
 
@@ -132,9 +135,26 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
     /// <returns>The exit status it means.</returns>
     public int Fail(CtlError error, byte[]? key = null, string? requested = null, NodeNames? names = null)
     {
-        if (settings.Json) Print(ErrorDocument.Json(key, error, requested, names ?? Names));
-        else Say(ErrorDocument.Text(key, error, names ?? Names));
+        if (names is null || names == NodeNames.Numbers) names = error.Missing.Count > 0 ? (_askedNames ??= AskForNamesAsync()).GetAwaiter().GetResult() : Names;
+        if (settings.Json) Print(ErrorDocument.Json(key, error, requested, names));
+        else Say(ErrorDocument.Text(key, error, names));
         return error.ExitCode;
+    }
+
+    /// <summary>An error lists the missing nodes by number. Most commands have no other use for the names, so they ask only then.</summary>
+    private async Task<NodeNames> AskForNamesAsync()
+    {
+        if (Names != NodeNames.Numbers) return Names;
+        try
+        {
+            using var limit = new CancellationTokenSource(s_namesTimeout);
+            await using var client = await KvClient.ConnectAsync(ClientOptions with { CoordinatorOnly = true, Credentials = settings.Credentials ?? _learned }, limit.Token);
+            return new NodeNames(await client.TopologyAsync(cancellation: limit.Token));
+        }
+        catch (KvException)
+        {
+            return NodeNames.Numbers;
+        }
     }
 
     /// <summary>Hands what was printed to the reader.</summary>

@@ -1,9 +1,8 @@
-using System.Globalization;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Documents;
 
-/// <summary>What to call the nodes: by the names of the topology, else n1, n2 ... by their numbers.</summary>
+/// <summary>What to call the nodes: by the names of the topology, also those that have left. Else n1, n2 ... by their numbers.</summary>
 internal sealed class NodeNames
 {
     public static readonly NodeNames Numbers = new();
@@ -12,6 +11,7 @@ internal sealed class NodeNames
 
     public NodeNames(TopologyReply topology)
     {
+        foreach (var operation in topology.Operations) _names[operation.Node] = operation.Name;
         foreach (var former in topology.Former) _names[former.Node] = former.Name;
         foreach (var member in topology.Members)
         {
@@ -24,7 +24,10 @@ internal sealed class NodeNames
     }
 
     /// <summary>The node's name; null for no node (0).</summary>
-    public string? this[ushort node] => node == 0 ? null : _names.GetValueOrDefault(node) ?? string.Create(CultureInfo.InvariantCulture, $"n{node}");
+    public string? this[ushort node] => node == 0 ? null : _names.GetValueOrDefault(node) ?? Numbered(node);
 
     public IEnumerable<string> All(IEnumerable<ushort> nodes) => nodes.Select(node => this[node]).OfType<string>();
+
+    /// <summary>It must not look like the name of another node: n3 may have replaced the node with the number 3.</summary>
+    private string Numbered(ushort node) => _names.ContainsValue($"n{node}") ? $"node {node}" : $"n{node}";
 }
