@@ -31,7 +31,12 @@ public sealed record OperationProgress(ClusterOperation Operation, double Done, 
     /// <summary>A node that leaves has no data any more that others need, but may have the last fast writes.</summary>
     private static IEnumerable<string> Absentees(ClusterOperation operation, List<PartitionMove> moves, ClusterHealth cluster) => moves.Count > 0 ? []
         : cluster.Members.Where(member => member.Member.State == MemberState.Leaving && member.State is HealthState.Down or HealthState.CutOff && operation.IsAbout(member.Member.Node))
+            .Where(member => !IsGivenUp(member.Member.Node, cluster))
             .Select(member => $"{member.Member.Name} is {(member.State == HealthState.Down ? "down" : "cut off")}, and may have fast writes that the others lack ({Remedy.GiveUp(member.Member.Name)} ends the waiting)");
+
+    /// <summary>The primary of partition 0 ends operations, so its view decides whether the cluster waits.</summary>
+    private static bool IsGivenUp(ushort node, ClusterHealth cluster) =>
+        cluster.Members.Any(member => member.Member.Node == cluster.PrimaryOf(0) && member.Status?.Peers.Any(view => view.Node == node && view.IsGivenUp) == true);
 
     private static IEnumerable<string> Obstacles(List<PartitionMove> moves, ClusterHealth cluster)
     {
@@ -39,7 +44,7 @@ public sealed record OperationProgress(ClusterOperation Operation, double Done, 
         if (cluster.WithoutPrimary > 0) yield return $"{cluster.WithoutPrimary} partitions have no primary";
         foreach (var (obstacle, node) in moves.Select(move => (move.Obstacle, move.WaitsFor)).Distinct())
         {
-            var name = cluster.Topology.Members.FirstOrDefault(member => member.Node == node)?.Name ?? $"n{node}";
+            var name = cluster.Topology.Members.FirstOrDefault(member => member.Node == node)?.Name ?? $"node {node}";
             var reason = obstacle switch
             {
                 MoveObstacle.NodeIsDown => $"{name} is down",

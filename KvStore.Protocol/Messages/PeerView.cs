@@ -4,7 +4,7 @@ namespace KvStore.Protocol.Messages;
 
 /// <summary>
 /// What a node knows of another one: from its heartbeats, and as the primary of partitions that the other holds too.
-/// <code>u16 node, u8 flags (1 heard, 2 stores nothing), u32 condition, i32 skew ms, u32 damaged, u32 outdated, u32 behind, u64 entries, u64 bytes, u32 ms, u32 forgetful, u32 slowness ms</code>
+/// <code>u16 node, u8 flags (1 heard, 2 stores nothing, 4 given up), u32 condition, i32 skew ms, u32 damaged, u32 outdated, u32 behind, u64 entries, u64 bytes, u32 ms, u32 forgetful, u32 slowness ms</code>
 /// </summary>
 public sealed record PeerView
 {
@@ -15,6 +15,9 @@ public sealed record PeerView
 
     /// <summary>It lacks entries of partitions that this node leads, and has acknowledged none for three seconds.</summary>
     public bool StoresNothing { get; init; }
+
+    /// <summary>It is leaving and silent, and this node would remove it without waiting for its fast writes.</summary>
+    public bool IsGivenUp { get; init; }
 
     /// <summary>What is wrong with it, as it last said.</summary>
     public NodeCondition Condition { get; init; }
@@ -48,7 +51,7 @@ public sealed record PeerView
     internal void Encode(ref WireWriter writer)
     {
         writer.UInt16(Node);
-        writer.UInt8((byte)((IsHeard ? 1 : 0) | (StoresNothing ? 2 : 0)));
+        writer.UInt8((byte)((IsHeard ? 1 : 0) | (StoresNothing ? 2 : 0) | (IsGivenUp ? 4 : 0)));
         writer.UInt32((uint)Condition);
         writer.Int32(SkewMs);
         writer.UInt32(Damaged);
@@ -70,6 +73,7 @@ public sealed record PeerView
             Node = node,
             IsHeard = (flags & 1) != 0,
             StoresNothing = (flags & 2) != 0,
+            IsGivenUp = (flags & 4) != 0,
             Condition = (NodeCondition)reader.ReadUInt32(),
             SkewMs = reader.ReadInt32(),
             Damaged = reader.ReadUInt32(),

@@ -1,5 +1,6 @@
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
+using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;
@@ -40,6 +41,28 @@ internal sealed class AwayNodeTests
         cluster[1].Topology.Members.Count(member => member.State == MemberState.Active).ShouldBe(4);
         cluster.World.RunFor(3L * TimeoutMs * 1_000_000);
         cluster[1].Topology.Operations.ShouldHaveSingleItem();
+    }
+
+    /// <summary>The cluster waits for a leaving node only if that fell silent after it was told to leave.</summary>
+    [Test]
+    public void An_operation_says_that_it_waits_for_a_silent_node_only_if_it_does([Values] bool isSilentBefore)
+    {
+        using var cluster = new SimCluster(1, nodes: 4, partitions: 16).Led(20 * Second);
+        if (isSilentBefore) cluster.Crash(4);
+        cluster.World.RunFor(5 * Second);
+        cluster.Await(cluster.SendChange(1, new ChangeRequest.Pause())).Type.ShouldBe(FrameType.ChangeTopologyReply);
+        cluster.Await(cluster.SendChange(1, new ChangeRequest.Leave("sim4"))).Type.ShouldBe(FrameType.ChangeTopologyReply);
+        cluster.World.RunFor(Second);
+        if (!isSilentBefore) cluster.Crash(4);
+        cluster.World.RunFor(5 * Second);
+
+        // What kvctl sees in the moment after the last move.
+        var health = cluster[1].Health!;
+        var moved = new ClusterHealth(health.Topology, [.. health.Members.Select(member => new MemberAnswer(member.Member, member.Status is { } status ? status with { Moves = [] } : null))]);
+        OperationProgress.Of(health.Topology.Operations.Single(), moved).WaitsFor.Any(reason => reason.Contains("ends the waiting")).ShouldBe(!isSilentBefore);
+
+        cluster.Await(cluster.SendChange(1, new ChangeRequest.Resume())).Type.ShouldBe(FrameType.ChangeTopologyReply);
+        cluster.World.RunUntil(() => cluster[1].Topology.Members.Length == 3, 60 * Second).ShouldBe(isSilentBefore, cluster.Told);
     }
 
     private static SimCluster Started(int seed)

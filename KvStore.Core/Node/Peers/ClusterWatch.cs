@@ -127,8 +127,16 @@ internal sealed class ClusterWatch(
 
     /// <summary>What the members that are up have reported. Any thread.</summary>
     /// <param name="gone">The address of a member whose last report does not count any more. Null if there is none.</param>
-    public ClusterSight Sight(Topology newest, string? gone = null) => ClusterSight.Of(
-        newest, [.. heartbeats.Peers.Select(peer => peer.Report).OfType<StatusReply>().Append(Report()).Where(report => report.Address != gone)], (ulong)context.Clock.WallMs) with
+    public ClusterSight Sight(Topology newest, string? gone = null) => WithSilences(ClusterSight.Of(
+        newest, [.. heartbeats.Peers.Select(peer => peer.Report).OfType<StatusReply>().Append(Report()).Where(report => report.Address != gone)], (ulong)context.Clock.WallMs));
+
+    /// <summary>Whether a silent peer that leaves is removed as soon as its replicas have moved. <see cref="Change.Finish"/> asks the same.</summary>
+    private bool IsGivenUp(PeerState peer) => !peer.Alive
+        && context.Topology.Find(peer.Id) is { TakesReplicas: false }
+        && context.Topology.Operations.LastOrDefault(operation => operation.IsOpen && operation.IsAbout(peer.Id.Value)) is { } open
+        && WithSilences(new ClusterSight { NowMs = (ulong)context.Clock.WallMs, Down = [peer.Id] }).IsGone(peer.Id, open.StartedMs);
+
+    private ClusterSight WithSilences(ClusterSight sight) => sight with
     {
         // A node that has never met a member cannot know since when that one has been silent.
         SilentMs = heartbeats.Peers.Where(peer => peer.Alive || marks.Knows(peer.Id)).ToDictionary(
@@ -164,6 +172,7 @@ internal sealed class ClusterWatch(
         {
             Node = peer.Id.Value,
             IsHeard = peer.Alive,
+            IsGivenUp = IsGivenUp(peer),
             StoresNothing = lag.StoresNothing(peer.UpSinceNs / 1_000_000, context.Clock.BootTimeNs / 1_000_000),
             Condition = peer.Condition,
             SkewMs = (int)Math.Clamp(peer.SkewMs, int.MinValue, int.MaxValue),
