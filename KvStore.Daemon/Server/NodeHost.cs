@@ -40,6 +40,7 @@ internal sealed class NodeHost : IDisposable
     private readonly long _startedMs = Environment.TickCount64;
     private readonly Reception _reception;
     private readonly Relocation _relocation;
+    private readonly KeyCheck _keyCheck;
     private readonly Lazy<TlsKey> _keyOfNobody = new(TlsKey.Draw);
     private readonly Timer _glances;
 
@@ -71,6 +72,7 @@ internal sealed class NodeHost : IDisposable
         Membership = new Membership(config, options, files, _clock, _loops, new MetricsObserver(_metrics), _log, fatal);
         _reception = new Reception(Membership, files, config, _clock, _log);
         _relocation = new Relocation(Membership, files, config, _log);
+        _keyCheck = new KeyCheck(Membership, _log);
         LastHour = new LastHour(_clock);
         _glances = new Timer(_ => LastHour.Note(Node?.Health), null, LatencyWindow.SliceTime, LatencyWindow.SliceTime);
     }
@@ -122,6 +124,7 @@ internal sealed class NodeHost : IDisposable
         if (isMember) Membership.Open();
         _starting = false;
         _ = _relocation.WatchAsync(_fatal);
+        _ = _keyCheck.RunAsync();
         if (isMember) Membership.Begin();
         else _log.LogInformation("no cluster yet: 'sudo kvctl cluster init' on this host founds one, 'sudo kvctl cluster join' joins one. If this host was a member, check that its disk is mounted. If the data is lost, type 'sudo kvctl cluster replace {Name}' on another member first", _config.NodeName);
         _log.LogInformation("node {Name} listens on {Listen} and {Socket}, HTTP on {Http}", _config.NodeName, _config.Listen, _config.LocalSocket, _config.Http);
@@ -216,6 +219,7 @@ internal sealed class NodeHost : IDisposable
         Membership.StopRenewal();
         _reception.Dispose();
         _relocation.Dispose();
+        _keyCheck.Dispose();
         _gate?.Dispose();
         Membership.Dispose();
         _loops.Dispose();

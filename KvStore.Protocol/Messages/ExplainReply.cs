@@ -10,7 +10,7 @@ public readonly record struct ExplainVerdict(bool Possible, string Why);
 /// Where a key lives and what its replicas know.
 /// <code>
 /// u64 hash, u16 partition, u32 P, u64 ring position, u16 leader (0 unknown), list of replicas in preference order, each as ExplainReplica
-/// three verdicts (local read, quorum read, strong write), each: u8 possible, string why
+/// four verdicts (local read, quorum read, strong write, fast write), each: u8 possible, string why
 /// </code>
 /// </summary>
 public sealed record ExplainReply
@@ -37,6 +37,9 @@ public sealed record ExplainReply
 
     public ExplainVerdict StrongWrite { get; init; } = new(false, "");
 
+    /// <summary>An older node does not send it: then <see cref="ExplainVerdict.Why"/> is empty.</summary>
+    public ExplainVerdict FastWrite { get; init; } = new(false, "");
+
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -49,6 +52,7 @@ public sealed record ExplainReply
         WriteVerdict(ref writer, LocalRead);
         WriteVerdict(ref writer, QuorumRead);
         WriteVerdict(ref writer, StrongWrite);
+        WriteVerdict(ref writer, FastWrite);
         writer.Complete();
     }
 
@@ -67,6 +71,7 @@ public sealed record ExplainReply
             LocalRead = ReadVerdict(ref reader),
             QuorumRead = ReadVerdict(ref reader),
             StrongWrite = ReadVerdict(ref reader),
+            FastWrite = ReadVerdict(ref reader),
         };
     }
 

@@ -72,6 +72,39 @@ internal sealed class KeyChangeTests
         KvdCluster.Within(30, () => cluster.Operate("cluster", "status"), status => status.ExitCode == 0);
     }
 
+    /// <summary>The others cannot tell it anything, because it does not have their key. If they have only lost their data, it is just cut off.</summary>
+    [Test]
+    [Slow]
+    public void A_copy_from_before_the_new_key_takes_no_fast_writes()
+    {
+        using var cluster = new SecuredCluster("--secured");
+        var old = cluster.Nodes[2];
+        old.Stop();
+        old.CopyDataTo(cluster.PathOf("copy"));
+        old.Start();
+        KvdCluster.Within(30, () => cluster.Operate("cluster", "rotate-key"), changed => changed.ExitCode == 0);
+        KvdCluster.Within(30, () => cluster.Operate("cluster", "rotate-key", "--finish"), finished => finished.ExitCode == 0);
+        old.Stop();
+        Directory.Delete(old.DataDirectory, recursive: true);
+        Directory.Move(cluster.PathOf("copy"), old.DataDirectory);
+        old.Start();
+        KvdCluster.Within(30, () => old.Log, log => log.Contains("so it refuses fast writes", StringComparison.Ordinal));
+        var refused = Kvctl.Run(old.LocalSocket, "put", "k", "v", "--fast", "--timeout", "20s");
+        refused.Error.ShouldContain("would never be merged (outcome: not_applied)");
+
+        old.Stop();
+        foreach (var wiped in cluster.Nodes.Take(2))
+        {
+            wiped.Stop();
+            Directory.Delete(wiped.DataDirectory, recursive: true);
+            wiped.Start();
+            KvdCluster.Within(30, () => Kvctl.Run(wiped.LocalSocket, "cluster", "status"), status => status.Error.Contains("not_initialized", StringComparison.Ordinal));
+        }
+
+        old.Start();
+        KvdCluster.Within(30, () => Kvctl.Run(old.LocalSocket, "put", "k", "v", "--fast", "--timeout", "20s"), put => put.ExitCode == 0);
+    }
+
     /// <summary>One node is down meanwhile, and another one is told of it only by those that it may not speak to any more.</summary>
     [TestCase(0)]
     [TestCase(2)]

@@ -154,6 +154,21 @@ internal sealed class HealthTests
     }
 
     [Test]
+    public void Explain_says_what_a_fast_write_would_meet()
+    {
+        using var cluster = Healthy(1);
+        Explained(cluster, "k").FastWrite.Why.ShouldEndWith("is primary and answers when its own log has the write");
+        cluster.Kill(2);
+        cluster.Kill(3);
+        cluster.World.RunFor(5 * Second);
+        var alone = Explained(cluster, "k");
+        (alone.StrongWrite.Possible, alone.FastWrite.Possible).ShouldBe((false, true));
+        alone.FastWrite.Why.ShouldContain("merged later");
+        cluster[1].Coordinator.IsLockedOut = true;
+        Explained(cluster, "k").FastWrite.Possible.ShouldBeFalse();
+    }
+
+    [Test]
     public void A_replica_whose_disk_hangs_does_not_count_towards_a_majority([Range(1, 3)] int seed)
     {
         using var cluster = Healthy((ulong)seed);
@@ -161,7 +176,10 @@ internal sealed class HealthTests
         for (var i = 0; i < 50; i++) cluster.Put(1 + (i % 2), $"k{i}", "v");
         cluster.World.RunUntil(() => States(cluster).Take(2).All(state => state == "degraded: up up not_storing"), 8 * Second).ShouldBeTrue(Told(cluster));
         cluster[1].Health!.Sentence.ShouldEndWith("everything works, but 16 of 16 partitions would take no strong writes after one more failure");
-        Explained(cluster, "k1").StrongWrite.Possible.ShouldBeTrue();
+        Explained(cluster, "k1").ShouldSatisfyAllConditions(
+            reply => reply.StrongWrite.Possible.ShouldBeTrue(),
+            reply => reply.StrongWrite.Why.ShouldEndWith("2 of 3 replicas can store writes"),
+            reply => reply.FastWrite.Possible.ShouldBeTrue());
         cluster[3].PendingSyncNs.ShouldBeGreaterThan(2 * Second);
 
         cluster.Kill(2);

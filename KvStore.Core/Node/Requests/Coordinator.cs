@@ -77,6 +77,9 @@ public sealed class Coordinator
     /// </summary>
     public ulong TimeMs => Math.Max(ThisNode.TimeMs, _holdings.NewestMs);
 
+    /// <summary>Most members have a key that this node does not know. It takes no fast writes alone, because they could never be merged.</summary>
+    public bool IsLockedOut { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     /// <summary>Reads must not be answered from now on: the store may be closed, and a closed store looks empty.</summary>
     internal bool IsStopping => _stopped;
 

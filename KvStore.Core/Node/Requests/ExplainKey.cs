@@ -55,7 +55,7 @@ public readonly ref struct ExplainKey(ExplainRequest request) : IRequest<Explain
     }
 
     private static void Explain(Coordinator coordinator, in RequestContext context, PartitionId partition, byte[] key, ExplainReplica[] replicas) =>
-        context.Reply(FrameType.ExplainReply, coordinator.Explanation.Of(partition, key, replicas).Encode);
+        context.Reply(FrameType.ExplainReply, coordinator.Explanation.Of(partition, key, replicas, coordinator.IsLockedOut).Encode);
 
     /// <summary>Gathers the replicas' views.</summary>
     private sealed class GatheredViews(Coordinator coordinator, in RequestContext context, PartitionId partition, byte[] key, NodeId[] nodes)

@@ -14,6 +14,11 @@ namespace KvStore.Core.Node.Requests;
 /// <summary>Puts into words what this node knows of a key.</summary>
 internal sealed class Explanation(NodeContext node, LocalReads reads, Heartbeats heartbeats, ClusterWatch watch)
 {
+    /// <summary>See <see cref="Coordinator.IsLockedOut"/>.</summary>
+    public const string LockedOut = "most members have another key than this node, so a fast write here would never be merged";
+
+    private const string StoresNothing = "cannot store anything";
+
     /// <summary>A replica that cannot say what it has.</summary>
     /// <param name="reason">A clause that follows its name.</param>
     public ExplainReplica Unknown(NodeId replica, string reason, bool isReachable) => new()
@@ -25,7 +30,7 @@ internal sealed class Explanation(NodeContext node, LocalReads reads, Heartbeats
         Reason = reason,
     };
 
-    public ExplainReply Of(PartitionId partition, ReadOnlySpan<byte> key, IReadOnlyList<ExplainReplica> replicas)
+    public ExplainReply Of(PartitionId partition, ReadOnlySpan<byte> key, IReadOnlyList<ExplainReplica> replicas, bool isLockedOut)
     {
         var leader = heartbeats.LeaderHint(partition);
         var seen = watch.Health;
@@ -36,6 +41,8 @@ internal sealed class Explanation(NodeContext node, LocalReads reads, Heartbeats
             ? new ExplainVerdict(false, reach.Refusal)
             : leader.IsNone ? new ExplainVerdict(false, "the partition has no primary at the moment")
             : new ExplainVerdict(true, $"{node.Topology.NameOf(leader)} is primary and {reach.Live} of {reach.Voters} replicas can be reached");
+        var storing = reads.ReachOf(partition, voter => !reach.Missing.Contains(voter) && ObstacleOf(voter, members) != StoresNothing);
+        var refusal = !leader.IsNone && ObstacleOf(leader, members) is { } obstacle ? $"{node.Topology.NameOf(leader)} is primary and {obstacle}" : null;
         return new ExplainReply
         {
             Hash = KeyPartition.HashOf(key),
@@ -51,11 +58,26 @@ internal sealed class Explanation(NodeContext node, LocalReads reads, Heartbeats
                 : new ExplainVerdict(false, reach.Live > 0 ? "no node that can be reached has a replica that works" : "no replica can be reached"),
             QuorumRead = quorum,
             StrongWrite = !quorum.Possible ? quorum
-                : heartbeats.ConditionOf(leader).HasFlag(NodeCondition.DiskFull) ? new ExplainVerdict(false, $"{node.Topology.NameOf(leader)} is primary and has a full disk")
+                : refusal is not null ? new ExplainVerdict(false, refusal)
                 : seen?.IsUndecided(partition.Value) == true ? new ExplainVerdict(false, "fewer than two of the partition's replicas can store writes")
+                : storing.Live < reach.Live
+                    ? new ExplainVerdict(storing.IsMajority, $"{node.Topology.NameOf(leader)} is primary and {storing.Live} of {storing.Voters} replicas can store writes")
                 : quorum,
+            FastWrite = refusal is not null ? new ExplainVerdict(false, refusal)
+                : !leader.IsNone ? new ExplainVerdict(true, $"{node.Topology.NameOf(leader)} is primary and answers when its own log has the write")
+                : isLockedOut ? new ExplainVerdict(false, LockedOut)
+                : !replicas.Any(replica => replica is { Reachable: true, Role: not ReplicaRole.Unknown } && ObstacleOf(new NodeId(replica.Node), members) is null)
+                    ? new ExplainVerdict(false, "no replica that can be reached can store writes")
+                : reach.IsMajority ? new ExplainVerdict(true, "after a primary has been elected")
+                : new ExplainVerdict(true, "one replica takes it without a primary; it is merged later, and may lose against another write"),
         };
     }
+
+    /// <summary>Why a node takes no writes, as a clause that follows its name. Null if it takes them.</summary>
+    private string? ObstacleOf(NodeId replica, Dictionary<ushort, MemberHealth> members) =>
+        members.GetValueOrDefault(replica.Value) is { State: HealthState.NotStoring } ? StoresNothing
+        : heartbeats.ConditionOf(replica).HasFlag(NodeCondition.DiskFull) ? "has a full disk"
+        : null;
 
     public ExplainReplica Here(PartitionId partition, ReadOnlySpan<byte> key)
     {

@@ -31,6 +31,12 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
     /// <summary>The replica here takes the write, to be merged when there is a primary again. If there is no replica here, the write goes to a node that has one.</summary>
     public override void ActAlone()
     {
+        if (Coordinator.IsLockedOut)
+        {
+            EndWithError(KvError.Unavailable, Explanation.LockedOut);
+            return;
+        }
+
         if (!Coordinator.Reads.Holds(Partition))
         {
             Coordinator.PassTo(Coordinator.Reads.NearestHolder(Partition), this);
