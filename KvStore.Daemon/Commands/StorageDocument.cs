@@ -5,6 +5,7 @@ using KvStore.Core.Storage;
 using KvStore.Core.Storage.Wal;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Legacy;
 
 namespace KvStore.Daemon.Commands;
 
@@ -23,6 +24,7 @@ internal static class StorageDocument
             .Wide("incarnation", report.Identity?.Incarnation)
             .Wide("boot", report.Identity?.Boot)
             .List("held", report.Store?.Partitions ?? [], (item, partition) => WritePartition(item, partition, groups.GetValueOrDefault(partition.Id)))
+            .OldPartitions(report.Store?.Partitions ?? [], (item, partition) => WritePartition(item, partition, groups.GetValueOrDefault(partition.Id)))
             .List("tables", report.Store?.Tables ?? [], WriteTable);
         document.Json.WriteStartObject("log");
         document
@@ -107,5 +109,6 @@ internal static class StorageDocument
         .Wide("number", segment.Number)
         .Wide("first_lsn", segment.FirstLsn.Value)
         .Wide("bytes", (ulong)segment.Bytes)
-        .Wide("used_bytes", (ulong)segment.UsedBytes);
+        .Wide("used_bytes", (ulong)segment.UsedBytes)
+        .OldEpoch();
 }

@@ -29,6 +29,8 @@ internal sealed class FigureFamilies(IMetricFactory factory)
     private readonly Gauge _detachedBytes = factory.CreateGauge("kvd_detached_bytes", "The same in bytes.");
     private readonly Gauge _detachedOldest = factory.CreateGauge("kvd_detached_oldest_seconds", "Age of the oldest of them; 0 if there is none.");
     private readonly Counter _detachedTaken = factory.CreateCounter("kvd_detached_taken_total", "How many there have been, by cause.", ["cause"]);
+    private readonly Counter _fastWritesCut = factory.CreateCounter(
+        "kvd_fast_writes_cut_total", "Deprecated: the same as kvd_detached_taken_total with the cause salvaged. These writes are merged, not lost.");
     private readonly Counter _merges = factory.CreateCounter("kvd_merges_total", "Merges that this node decided as a primary, by result.", ["result"]);
     private readonly Gauge _partitionsHalted = factory.CreateGauge("kvd_partitions_halted", "Replicas on this node that stand still: at a damaged record, or because they need a newer release.");
     private readonly Counter _partitionHalts = factory.CreateCounter("kvd_partition_halts_total", "How often a replica here halted, at a damaged record or for want of a newer release.");
@@ -71,6 +73,7 @@ internal sealed class FigureFamilies(IMetricFactory factory)
         _detachedOldest.Set(figures.DetachedOldestSeconds);
         _detachedTaken.WithLabels("cut_off").IncTo(totals.DetachedTaken);
         _detachedTaken.WithLabels("salvaged").IncTo(totals.Salvaged);
+        _fastWritesCut.IncTo(totals.Salvaged);
         _merges.WithLabels("merged").IncTo(totals.Merged);
         _merges.WithLabels("superseded").IncTo(totals.Superseded);
         _merges.WithLabels("repeat").IncTo(totals.Repeated);

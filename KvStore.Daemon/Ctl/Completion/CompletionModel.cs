@@ -45,7 +45,7 @@ internal static class CompletionModel
 
     private static CompletionCommand Of(Command command, string path, CompletionOption[] inherited)
     {
-        var own = command.Options.Select(Of).ToArray();
+        var own = command.Options.Where(o => !o.Hidden).Select(Of).ToArray();
         CompletionOption[] passedOn = [.. inherited, .. own.Where(o => o.Everywhere)];
         return new CompletionCommand(
             path, command.Name, command.Description ?? "",

@@ -1,4 +1,5 @@
 using System.Text;
+using KvStore.Daemon.Ctl.Legacy;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Protocol.Messages;
 
@@ -19,7 +20,8 @@ internal static class MembersDocument
             .Optional("zone", member.Zone)
             .Number("weight", member.Weight)
             .Text("membership", MembershipOf(member))
-            .Flag("reachable", member.Liveness == Liveness.Unknown ? null : member.Liveness == Liveness.Up));
+            .Flag("reachable", member.Liveness == Liveness.Unknown ? null : member.Liveness == Liveness.Up)
+            .OldMemberState(member));
 
     public static string Text(TopologyReply topology)
     {
@@ -44,7 +46,8 @@ internal static class MembersDocument
                 RecordFields.Zone,
                 new Field("weight", Shape.Integer, "its share of the key space relative to the others"),
                 new Field("membership", Shape.OneOf([.. Enum.GetNames<MemberState>().Select(name => name.ToLowerInvariant())]), "whether it stays or goes, or is the place of a lost node"),
-                new Field("reachable", Shape.Flag.OrNull(), "whether the node that was asked hears it"))), "the members"),
+                new Field("reachable", Shape.Flag.OrNull(), "whether the node that was asked hears it"),
+                OldFields.MemberState)), "the members"),
         ]);
 
     /// <summary>One word for both.</summary>

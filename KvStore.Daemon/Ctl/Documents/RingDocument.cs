@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using KvStore.Daemon.Ctl.Legacy;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -30,7 +31,8 @@ internal static class RingDocument
             .List("ring", Enumerable.Range(0, topology.PartitionCount), (item, partition) => item
                 .Number("partition", partition)
                 .Texts("held_by", names.All(topology.ReplicasOf(partition).ToArray()))
-                .Text("primary", names[topology.Leaders[partition]]));
+                .Text("primary", names[topology.Leaders[partition]])
+                .OldRingReplicas(names.All(topology.ReplicasOf(partition).ToArray())));
     }
 
     public static string Text(TopologyReply topology)
@@ -65,7 +67,8 @@ internal static class RingDocument
             new("ring", Shape.List(Shape.Object(
                 new Field("partition", Shape.Integer, "its number"),
                 new Field("held_by", Shape.List(Shape.Text), "the nodes that hold it, in preference order"),
-                new Field("primary", Shape.Text.OrNull(), "the node that leads it; null: not known"))), "every partition"),
+                new Field("primary", Shape.Text.OrNull(), "the node that leads it; null: not known"),
+                OldFields.RingReplicas)), "every partition"),
         ]);
 
     private static string Number(long number) => number.ToString(CultureInfo.InvariantCulture);

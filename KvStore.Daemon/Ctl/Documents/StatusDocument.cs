@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using KvStore.Daemon.Ctl.Legacy;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
@@ -126,6 +127,7 @@ internal static class StatusDocument
         new("latency_p99_us", Shape.Integer.OrNull(), "99th percentile of its answers in the last ten seconds, microseconds; 0 if there were none"),
         new("skew_ms", Shape.Integer.OrNull(), "its clock against what most clocks say; positive is ahead"),
         new("release", Shape.Text.OrNull(), "the version of kvd that it runs"),
+        OldFields.NodeVersion,
     ];
 
     private static void WriteMember(DocumentWriter document, MemberHealth member, double owns)
@@ -149,7 +151,8 @@ internal static class StatusDocument
             .Fraction("requests_per_second", member.Status?.Traffic is { } traffic ? ((double)traffic.Reads + traffic.Writes + traffic.Failures) / Traffic.Seconds : null, digits: 1)
             .Number("latency_p99_us", member.Status?.Traffic.P99Us)
             .Number("skew_ms", member.Status?.SkewMs)
-            .Text("release", member.Status?.BuildVersion);
+            .Text("release", member.Status?.BuildVersion)
+            .OldVersion(member.Status?.BuildVersion);
     }
 
     /// <summary>A node that does not answer may lack something, even if nobody says so.</summary>

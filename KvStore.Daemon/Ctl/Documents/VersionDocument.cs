@@ -1,3 +1,4 @@
+using KvStore.Daemon.Ctl.Legacy;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Protocol.Wire;
 
@@ -10,13 +11,15 @@ internal static class VersionDocument
 
     public static DocumentWriter Json() => new DocumentWriter(Schema, ok: true)
         .Text("release", BuildInfo.Version)
-        .Number("protocol", ProtocolVersion.Max);
+        .Number("protocol", ProtocolVersion.Max)
+        .OldVersion(BuildInfo.Version);
 
     public static string JsonSchema() => Shape.Document(
         Schema, ok: true, "The version of this build of kvctl.",
         [
             new("release", Shape.Text, "the version of the product"),
             new("protocol", Shape.Integer, "the newest version of the wire protocol it speaks"),
+            OldFields.Version,
         ]);
 
     public static string Text() => $"kvctl {BuildInfo.Version} (protocol {ProtocolVersion.Max})\n";

@@ -20,8 +20,8 @@ internal sealed record HelpPage(string Path, string Usage, string Description, I
         foreach (var group in command.Subcommands.OfType<ToolCommand>().GroupBy(c => c.Heading))
             sections.Add(new HelpSection(group.Key, [.. group.SelectMany(c => Rows(c, ""))]));
         sections.Add(new HelpSection("Arguments", [.. command.Arguments.Select(a => new HelpRow(Operand(a), a.Description!))]));
-        sections.Add(new HelpSection(OwnOptions, [.. command.Options.Where(o => !o.Recursive).Select(Row)]));
-        sections.Add(new HelpSection(CommonOptions, [.. above.Prepend(command).SelectMany(c => c.Options).Where(o => o.Recursive).Select(Row)]));
+        sections.Add(new HelpSection(OwnOptions, [.. command.Options.Where(o => !o.Recursive && !o.Hidden).Select(Row)]));
+        sections.Add(new HelpSection(CommonOptions, [.. above.Prepend(command).SelectMany(c => c.Options).Where(o => o.Recursive && !o.Hidden).Select(Row)]));
         sections.AddRange(command.More);
         var path = string.Join(" ", above.Reverse().Select(c => c.Name));
         var words = command.Subcommands.Count > 0 ? $"{command.Name} COMMAND" : Operands(command);

@@ -27,7 +27,7 @@ internal static class Meant
         var options = command.Options.AsEnumerable();
         for (var at = command; at.Parents.OfType<Command>().FirstOrDefault() is { } parent; at = parent)
             options = options.Concat(parent.Options.Where(o => o.Recursive));
-        return Ask(Spelling.Nearest(word, options.Select(o => o.Name)));
+        return Ask(Spelling.Nearest(word, options.Where(o => !o.Hidden).Select(o => o.Name)));
     }
 
     private static string Ask(string? meant) => meant is null ? "" : $"; did you mean '{meant}'?";

@@ -226,9 +226,13 @@ public sealed class DocumentTests
         if (schema.TryGetProperty("anyOf", out var either)) return Fields(either[0]);
         if (schema.TryGetProperty("items", out var item)) return Fields(item);
         return schema.TryGetProperty("properties", out var properties)
-            ? properties.EnumerateObject().SelectMany(field => Fields(field.Value).Prepend((field.Name, ShapeOf(field.Value))))
+            ? properties.EnumerateObject().Where(field => !IsDeprecated(field.Value)).SelectMany(field => Fields(field.Value).Prepend((field.Name, ShapeOf(field.Value))))
             : [];
     }
+
+    /// <summary>The first release had no such rule, and its fields keep their shapes.</summary>
+    private static bool IsDeprecated(JsonElement field) =>
+        field.TryGetProperty("description", out var meaning) && meaning.GetString()!.StartsWith("deprecated: ", StringComparison.Ordinal);
 
     /// <summary>Whether it may be null, and which words there are, is up to each document.</summary>
     private static string ShapeOf(JsonElement schema)
