@@ -6,6 +6,7 @@ using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Help;
 using KvStore.Daemon.Founding;
+using KvStore.Daemon.Legacy;
 using KvStore.Daemon.Server;
 
 namespace KvStore.Daemon.Commands;
@@ -25,7 +26,7 @@ internal static class DaemonCommands
         "Exit status",
         [
             new("0", "stopped as it was asked to, or removed from its cluster"), new($"{ExitUsage}", "the command line is wrong"),
-            new($"{ExitDamaged}", "a newer release wrote the data directory, or it is another node's, or its small files are damaged"),
+            new($"{ExitDamaged}", "the data directory is of a newer release or of data format 0, or it is another node's, or its small files are damaged"),
             new($"{ExitIo}", "disk full, I/O error, or an address that cannot be listened on yet; systemd tries again"),
             new($"{ExitReplaced}", "the program was replaced; systemd starts the new one"),
             new($"{ConfigException.ExitCode}", "the configuration is wrong, or the directory is a copy of another node's"),
@@ -37,6 +38,7 @@ internal static class DaemonCommands
         var parsed = root.Parse(args, new ParserConfiguration { ResponseFileTokenReplacer = null });
         try
         {
+            if (OldOptions.TryAnswer(parsed)) return 0;
             if (parsed.Action is HelpAction || parsed is { CommandResult.Command.Subcommands.Count: > 0, UnmatchedTokens.Count: 0 })
             {
                 Console.Out.Write(HelpText.Of((ToolCommand)parsed.CommandResult.Command));
@@ -57,10 +59,11 @@ internal static class DaemonCommands
     }
 
     /// <summary>All of kvd's command line.</summary>
-    private static ToolCommand Tree()
+    internal static ToolCommand Tree()
     {
         var root = new ToolCommand("kvd", "a distributed key-value store", "kvd dev") { More = [ExitStatus] };
         root.Options.Add(new HelpOption("--help", "-h") { Description = "show help", Recursive = true });
+        OldOptions.AddTo(root);
         foreach (var verb in (ToolCommand[])[RunVerb(), DevVerb(), CheckConfigVerb(), StorageVerb(), HelpVerb(root), VersionVerb()]) root.Subcommands.Add(verb);
         return root;
     }
@@ -135,6 +138,7 @@ internal static class DaemonCommands
         {
             Look("inspect", "show what it holds", everything: false),
             Look("verify", "read everything and list what is damaged", everything: true),
+            ConvertCommand.Verb(),
         };
 
         static ToolCommand Look(string name, string description, bool everything)

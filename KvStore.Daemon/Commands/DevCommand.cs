@@ -6,6 +6,7 @@ using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Checkup;
+using KvStore.Daemon.Legacy;
 using KvStore.Daemon.Server;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
@@ -65,6 +66,7 @@ internal static class DevCommand
         try
         {
             var configs = Enumerable.Range(0, nodes).Select(i => ConfigOf(directory, i, first)).ToList();
+            foreach (var config in configs) ConvertCommand.RequireCurrentFormat(config.DataDirectory);
             RequireMembers(directory, configs);
             foreach (var config in configs)
             {

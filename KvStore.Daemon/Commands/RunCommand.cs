@@ -4,6 +4,7 @@ using KvStore.Core.Node;
 using KvStore.Core.Node.Shared;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Diagnostics;
+using KvStore.Daemon.Legacy;
 using KvStore.Daemon.Server;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -20,6 +21,7 @@ internal static class RunCommand
         try
         {
             config = KvdConfig.Load(sources);
+            ConvertCommand.RequireCurrentFormat(config.DataDirectory);
             using var host = ServiceHost.Build();
             var log = host.Services.GetRequiredService<ILoggerFactory>().CreateLogger("kvd");
             using var notifier = SystemdNotifier.FromEnvironment(ConfigSources.ProcessEnvironment(), log);

@@ -1,6 +1,7 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Storage;
+using KvStore.Daemon.Legacy;
 
 namespace KvStore.Daemon.Commands;
 
@@ -20,6 +21,7 @@ internal static class StorageCommand
                 return DaemonCommands.ExitUsage;
             }
 
+            ConvertCommand.RequireCurrentFormat(directory);
             using var held = fs.Lock(Path.Combine(directory, NodeLock.FileName));
             var problems = new List<StorageProblem>();
             var report = DataDirectoryInspection.Inspect(fs, directory, everything, problems.Add);

@@ -19,5 +19,6 @@ internal static class DecoderTargets
         .. SnapshotFileTargets.All,
         .. NodeTargets.All,
         .. DaemonTargets.All,
+        .. LegacyTargets.All,
     ];
 }

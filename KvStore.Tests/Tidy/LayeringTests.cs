@@ -59,13 +59,14 @@ public sealed partial class LayeringTests
             .. NodeSees, "KvStore.Core.Node.Shared", "KvStore.Core.Node.DataDirectory", "KvStore.Core.Node.Entries", "KvStore.Core.Node.Replicas",
         ],
         ["KvStore.Core.Node"] = [.. NodeSees, .. Rooms],
+        ["KvStore.Core.Legacy"] = [.. NodeSees, "KvStore.Core.Node.DataDirectory"],
         ["KvStore.Daemon.Notation"] = [],
         ["KvStore.Daemon.Config"] = ["KvStore.Protocol", "KvStore.Daemon.Notation"],
         ["KvStore.Daemon.Ctl"] = ["KvStore.Protocol", "KvStore.Daemon.Notation", "KvStore.Daemon.Config"],
         ["KvStore.Daemon"] =
         [
             "KvStore.Protocol", "KvStore.Core.Primitives", "KvStore.Core.Io", "KvStore.Core.Storage", "KvStore.Core.Ring",
-            "KvStore.Core.Raft", "KvStore.Core.Node", .. Rooms, "KvStore.Daemon.Ctl", "KvStore.Daemon.Notation", "KvStore.Daemon.Config",
+            "KvStore.Core.Raft", "KvStore.Core.Node", .. Rooms, "KvStore.Core.Legacy", "KvStore.Daemon.Ctl", "KvStore.Daemon.Notation", "KvStore.Daemon.Config",
         ],
     };
 

@@ -1,0 +1,78 @@
+using System.Formats.Tar;
+using System.IO.Compression;
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.Json;
+using KvStore.Tests.Tidy;
+
+namespace KvStore.Tests.Releases;
+
+/// <summary>What record.sh has recorded of a released commit, with its data directories unpacked into a temporary directory.</summary>
+internal sealed class Release : IDisposable
+{
+    /// <summary>The only release with data format 0.</summary>
+    public const string First = "f1293fbd";
+
+    private static readonly string Folder = Path.Combine(SourceFiles.Root, "KvStore.Tests", "Releases");
+
+    public Release(string commit)
+    {
+        using var archive = new GZipStream(File.OpenRead(Path.Combine(Folder, commit, "data.tar.gz")), CompressionMode.Decompress);
+        TarFile.ExtractToDirectory(archive, Root, overwriteFiles: false);
+    }
+
+    public static IEnumerable<string> All => Directory.GetDirectories(Folder).Select(path => Path.GetFileName(path)).Order(StringComparer.Ordinal);
+
+    /// <summary>The releases whose directories today's build opens as they are.</summary>
+    public static IEnumerable<string> Compatible => All.Where(commit => commit != First);
+
+    /// <summary>Holds the directories n1, n2 and n3. n3 lags, and n1 and n2 were killed.</summary>
+    public string Root { get; } = Directory.CreateTempSubdirectory("kvd-release-").FullName;
+
+    /// <summary>What a quorum scan of that release showed.</summary>
+    public List<StoredValue> Committed => StoredValue.Parse(File.ReadAllText(PathOf("records.jsonl")));
+
+    /// <summary>The same, and the fast write that only n1 has.</summary>
+    public List<StoredValue> Acknowledged => StoredValue.Parse(File.ReadAllText(PathOf("records.jsonl")) + File.ReadAllText(PathOf("fast.jsonl")));
+
+    /// <summary>Holds <see cref="Committed"/>.</summary>
+    public static string SnapshotOf(string commit) => Path.Combine(Folder, commit, "saved.snapshot");
+
+    /// <summary>The words of the lines of surface.txt that begin with <paramref name="kind"/>, without that word.</summary>
+    public static List<string[]> Surface(string commit, string kind) =>
+        [.. File.ReadLines(Path.Combine(Folder, commit, "surface.txt")).Select(line => line.Split(' ')).Where(words => words[0] == kind).Select(words => words[1..])];
+
+    public string PathOf(string name) => Path.Combine(Root, name);
+
+    /// <summary>The name and a hash of each file of the nodes.</summary>
+    public List<string> Fingerprint() =>
+    [
+        .. Directory.GetDirectories(Root).SelectMany(node => Directory.GetFiles(node, "*", SearchOption.AllDirectories)).Order(StringComparer.Ordinal)
+            .Select(file => $"{file} {Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file)))}"),
+    ];
+
+    public void Dispose() => Directory.Delete(Root, recursive: true);
+}
+
+/// <summary>A record, in a form that is short enough for the message of an assertion.</summary>
+/// <param name="Key">Each byte as a character.</param>
+/// <param name="Value">The same, or a hash of a long value.</param>
+/// <param name="ExpiresAtMs">Since the Unix epoch; 0 for never.</param>
+internal sealed record StoredValue(string Key, string Value, long ExpiresAtMs = 0)
+{
+    public static StoredValue Of(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long expiresAtMs) =>
+        new(Encoding.Latin1.GetString(key), value.Length > 100 ? Convert.ToHexString(SHA256.HashData(value)) : Encoding.Latin1.GetString(value), expiresAtMs);
+
+    /// <summary>The records in the output of `kvctl scan --json` or `get --json`, in key order.</summary>
+    public static List<StoredValue> Parse(string lines) => Sorted(
+        from line in lines.Split('\n', StringSplitOptions.RemoveEmptyEntries)
+        let record = JsonElement.Parse(line)
+        where record.TryGetProperty("key", out var key) && key.ValueKind == JsonValueKind.Object
+        let expiry = record.GetProperty("expires_at")
+        select Of(BytesOf(record.GetProperty("key")), BytesOf(record.GetProperty("value")), expiry.ValueKind == JsonValueKind.Null ? 0 : expiry.GetDateTimeOffset().ToUnixTimeMilliseconds()));
+
+    public static List<StoredValue> Sorted(IEnumerable<StoredValue> records) => [.. records.OrderBy(record => record.Key, StringComparer.Ordinal)];
+
+    private static byte[] BytesOf(JsonElement bytes) =>
+        bytes.TryGetProperty("utf8", out var text) ? Encoding.UTF8.GetBytes(text.GetString()!) : bytes.GetProperty("base64").GetBytesFromBase64();
+}

@@ -1,0 +1,93 @@
+using System.Text;
+using KvStore.Core.Storage;
+using KvStore.Tests.Processes;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Releases;
+
+/// <summary>Data and snapshots that a release has stored open, whole, in this build.</summary>
+[TestFixture]
+internal sealed class StoredDataTests
+{
+    [TestCaseSource(typeof(Release), nameof(Release.Compatible))]
+    public async Task A_cluster_starts_on_the_directories_of_a_release(string commit)
+    {
+        using var release = new Release(commit);
+        KvdProcess[] nodes = [.. Enumerable.Range(1, 3).Select(number => new KvdProcess($"n{number}", release.Root, new Dictionary<string, string>()))];
+        try
+        {
+            foreach (var node in nodes)
+            {
+                StorageVerbTests.Kvd("storage", "verify", node.DataDirectory).ExitCode.ShouldBe(0);
+                MovePorts(Path.Combine(node.DataDirectory, "cluster"), nodes);
+            }
+
+            foreach (var node in nodes) node.Start();
+
+            // Each node's own replicas, so the lagging one must catch up, and the fast write must reach the others.
+            var expected = release.Acknowledged;
+            foreach (var node in nodes)
+            {
+                KvdCluster.Within(60, () => Kvctl.Run(node.Endpoint, "scan", "--nearest", "--json"), scan => scan.ExitCode == 0 && StoredValue.Parse(scan.Out).SequenceEqual(expected));
+                (await node.MetricAsync("kvd_corruptions_total")).ShouldBe(0);
+            }
+
+            KvdCluster.Order(() => nodes[2].Endpoint, "put", "new", "value", "--strong");
+        }
+        finally
+        {
+            foreach (var node in nodes) node.Dispose();
+        }
+    }
+
+    [TestCaseSource(typeof(Release), nameof(Release.All))]
+    public void The_snapshot_of_a_release_is_restored(string commit)
+    {
+        using var release = new Release(commit);
+        var (snapshot, expected) = (Release.SnapshotOf(commit), release.Committed);
+        if (commit == Release.First)
+        {
+            (snapshot, expected) = (release.PathOf("converted.snapshot"), release.Acknowledged);
+            var converted = StorageVerbTests.Kvd("storage", "convert", release.PathOf("n1"), release.PathOf("n2"), release.PathOf("n3"), "--to", snapshot, "--json");
+            converted.Json.GetProperty("records").GetString().ShouldBe($"{expected.Count}");
+        }
+
+        using var cluster = new KvdCluster(KvdCluster.PatientNodes, 32);
+        var restored = Kvctl.Run(cluster.Endpoints, "snapshot", "restore", snapshot);
+        restored.ExitCode.ShouldBe(0, restored.ToString());
+        StoredValue.Parse(Kvctl.Run(cluster.Endpoints, "scan", "--quorum", "--json").Out).ShouldBe(expected);
+    }
+
+    [TestCase("run --config /dev/null --listen 127.0.0.1:{0} --http 127.0.0.1:{1} --data-dir", "n1")]
+    [TestCase("dev --listen 127.0.0.1:{0} --data-dir", "")]
+    [TestCase("storage inspect", "n1")]
+    [TestCase("storage verify", "n1")]
+    public void A_directory_of_format_0_is_not_called_damaged(string command, string directory)
+    {
+        using var release = new Release(Release.First);
+        var before = release.Fingerprint();
+        var result = StorageVerbTests.Kvd([.. string.Format(null, command, KvdBinary.FreePort(), KvdBinary.FreePort()).Split(' '), release.PathOf(directory)]);
+        result.ExitCode.ShouldBe(70);
+        result.Error.ShouldContain("kvd storage convert DIR... --to FILE");
+        $"{result}".ShouldNotContain("damaged");
+        release.Fingerprint().ShouldBe(before);
+    }
+
+    /// <summary>Replaces the recorded ports by those of this test, which have five digits too. All other bytes stay as the release wrote them.</summary>
+    private static void MovePorts(string clusterFile, KvdProcess[] nodes)
+    {
+        const int documentOffset = 48;
+        var file = File.ReadAllBytes(clusterFile);
+        var document = file[documentOffset..^8];
+        var rest = document.AsSpan();
+        foreach (var node in nodes)
+        {
+            rest = rest[rest.IndexOf("127.0.0.1:"u8)..];
+            rest = rest[Encoding.ASCII.GetBytes(node.Endpoint, rest)..];
+        }
+
+        SmallFile.Seal(document).CopyTo(file, documentOffset);
+        File.WriteAllBytes(clusterFile, SmallFile.Seal(file));
+    }
+}

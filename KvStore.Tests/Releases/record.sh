@@ -1,0 +1,171 @@
+#!/usr/bin/env bash
+# Records what a release stores and offers, for the tests in this folder (docs/compatibility.md).
+# usage: record.sh COMMIT KVD [PORT]    KVD is the build of COMMIT. Three nodes listen on loopback from PORT (27400) on. Needs curl and jq.
+set -euo pipefail
+
+target=$(realpath "$(dirname "$0")")/$1
+kvd=$(realpath "$2")
+port=${3:-27400}
+work=$(mktemp -d)
+pids=()
+trap 'kill -9 "${pids[@]}" 2> /dev/null || true; rm -rf "$work"' EXIT
+cd "$work"
+
+# Small sizes, so that a few megabytes cause flushes, compactions and recycled segments.
+export KVD_STORAGE__MEMTABLE=1MiB KVD_STORAGE__WAL_SEGMENT=1MiB KVD_STORAGE__WAL_RETENTION=2MiB KVD_REPLICATION__TIMEOUT=3s
+
+address() { echo "127.0.0.1:$((port + 10 * $1))"; }
+http() { echo "127.0.0.1:$((port + 10 * $1 + 1))"; }
+ctl() { "$kvd" ctl --endpoints "$(address 1)" --timeout 20s "$@"; }
+put() { ctl put --strong "$@" > /dev/null; }
+# The write must fail with the status of a condition that does not hold.
+refused() { [[ $(put "$@" 2> /dev/null || echo $?) == 4 ]]; }
+revision() { ctl get --quorum --json "$1" | jq -r ".$2"; }
+
+await() {
+  for _ in $(seq 200); do
+    if "$@" > /dev/null 2>&1; then return; fi
+    sleep 0.2
+  done
+  echo "record.sh: this did not succeed in time: $*" >&2
+  exit 1
+}
+
+start() {
+  "$kvd" run --config /dev/null --name "n$1" --data-dir "$work/n$1" --listen "$(address "$1")" --http "$(http "$1")" >> "n$1.log" 2>&1 &
+  pids[$1]=$!
+  await curl -fs "http://$(http "$1")/livez"
+}
+
+# stop NODE SIGNAL
+stop() {
+  kill "-$2" "${pids[$1]}"
+  wait "${pids[$1]}" 2> /dev/null || true
+  unset "pids[$1]"
+}
+
+form() {
+  if "$kvd" ctl cluster init --help | grep -e --nodes > /dev/null; then
+    await ctl cluster init --partitions 16 --nodes "$(address 1),$(address 2),$(address 3)"
+  else
+    await test -S n1/kvd.sock -a -S n2/kvd.sock -a -S n3/kvd.sock
+    local invitation node
+    invitation=$("$kvd" ctl --endpoints "$work/n1/kvd.sock" cluster init --partitions 16 --json | jq -r .invitation)
+    for node in 2 3; do "$kvd" ctl --endpoints "$work/n$node/kvd.sock" cluster join "$invitation" > /dev/null; done
+  fi
+  await ctl cluster status
+}
+
+# Values of 300 KB that compress well.
+fill() {
+  local i
+  for i in $(seq "$1" "$2"); do { yes "value $i" || true; } | head -c 300000 | put "large/$((i % 12))" -; done
+}
+
+# Writes of every kind, under a prefix.
+write_all() {
+  local key
+  for key in plain replaced deleted by-version by-revision kept; do put "$1/$key" "first $1"; done
+  put "$1/empty" ''
+  put "$1/expires" later --ttl 800000h
+  put "$1/expired" soon --ttl 1ms
+  put --key-base64 --value-base64 "$(printf '%s/\0\377' "$1" | base64)" AP8K
+}
+
+# Changes the records of write_all.
+change_all() {
+  put "$1/replaced" second
+  ctl delete --strong "$1/deleted" > /dev/null
+  put "$1/deleted" 'absent after a delete' --if-absent
+  ctl delete --strong "$1/deleted" --if-version "$(revision "$1/deleted" version)" > /dev/null
+  put "$1/expired" 'absent after its expiry' --if-absent
+  put "$1/by-version" second --if-version "$(revision "$1/by-version" version)"
+  put "$1/by-revision" second --if-version "$(revision "$1/by-revision" revision)"
+  refused "$1/kept" wrong --if-absent
+  refused "$1/kept" wrong --if-version 99.1
+  refused "$1/never" wrong --if-version 1.1
+}
+
+# Prints each command below the given one, and its options.
+commands() {
+  local program=$1 help child
+  shift
+  local call=("$kvd")
+  if [[ $program == kvctl ]]; then call+=(ctl); fi
+  help=$("${call[@]}" "$@" --help)
+  echo "command $program $*" | sed 's/ $//'
+  sed -nE 's/^  (-[-a-z0-9?]+(, -[-a-z0-9?]+)*).*/\1/p' <<< "$help" | tr -d , | tr ' ' '\n' | sed "s|^|flag $program $* |" | tr -s ' '
+  # Sections that list commands have any title but these.
+  awk '/^[^ ]/ { listed = NR > 1 && !/^(Usage|Description|Arguments|Options|Exit|Example|Environment)/ } listed && /^  [a-z]/ { print $1 }' <<< "$help" | sort -u | while read -r child; do
+    commands "$program" "$@" "$child"
+  done
+}
+
+# Prints the path and the type of each field of each JSON document.
+fields() {
+  local name
+  for name in $({ "$kvd" ctl schema --help; "$kvd" ctl schema none 2>&1 || true; } | grep -oE 'kvd\.[a-z]+/[0-9]+' | sort -u); do
+    "$kvd" ctl schema "$name" | jq -r --arg name "$name" '
+      def plain: if .anyOf then .anyOf[0] else . end;
+      def walk($path): plain | (.properties // {} | to_entries[] | ($path + "." + .key) as $field | .value
+        | "field \($name) \($field) \(plain | .type // (if .enum then "string" else "boolean" end))", walk($field)), (.items // empty | walk($path + "[]"));
+      walk("")'
+  done
+}
+
+surface() {
+  commands kvd
+  commands kvctl
+  fields
+  "$kvd" check-config --config /dev/null | awk '$2 == "=" { print "setting", $1 }'
+  curl -fs "http://$(http 1)/metrics" | awk '$2 == "TYPE" { print "metric", $3 }'
+  curl -fs "http://$(http 1)/metrics" | jq -Rr 'capture("^(?<name>\\w+)\\{(?<labels>.*)\\}") | "label \(.name) \(.labels | scan("(\\w+)=\"")[0])"'
+  local route
+  for route in / /metrics /livez /readyz /clusterz /status.json; do
+    if [[ $(curl -s -o /dev/null -w '%{http_code}' "http://$(http 1)$route") != 404 ]]; then echo "route $route"; fi
+  done
+}
+
+for node in 1 2 3; do start "$node"; done
+form
+
+# These records end up in tables. n3 misses so much that it needs snapshots.
+write_all tables
+write_all changed-in-tables
+write_all changed-in-log
+stop 3 TERM
+fill 1 12
+change_all changed-in-tables
+fill 13 24
+start 3
+await ctl cluster status
+fill 25 30
+mkdir -p "$target"
+surface > surface.txt
+
+# These are only in the logs, and n3 never gets them.
+stop 3 TERM
+write_all log
+change_all changed-in-log
+change_all log
+ctl scan --quorum --json > records.jsonl
+if grep -qx 'command kvctl snapshot save' surface.txt; then
+  ctl snapshot save saved.snapshot > /dev/null
+  cp saved.snapshot "$target/saved.snapshot"
+fi
+
+# Only the primary has the last write, and no node stops cleanly.
+for tag in $(seq 100); do
+  if [[ $(ctl explain "fast/$tag" --json | jq -r .primary) == n1 ]]; then break; fi
+done
+stop 2 KILL
+ctl put --fast "fast/$tag" 'only on the primary' > /dev/null
+ctl get --local --json "fast/$tag" > fast.jsonl
+stop 1 KILL
+
+"$kvd" storage inspect n1 --json | jq -r 'paths | select(last | type == "string") | "storage " + (map(if type == "number" then "[]" else "." + . end) | join(""))' >> surface.txt
+LC_ALL=C sort -u surface.txt > "$target/surface.txt"
+
+# The content of the excluded files means nothing.
+tar --sort=name --owner=0 --group=0 --numeric-owner --exclude={BALLAST,reserve,spare.wal,filling.wal,kvd.sock} -c n1 n2 n3 records.jsonl fast.jsonl | gzip -9n > "$target/data.tar.gz"
+ls -l "$target"
