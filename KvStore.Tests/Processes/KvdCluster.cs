@@ -30,11 +30,17 @@ internal sealed class KvdCluster : IDisposable
 
     /// <param name="environment">Configuration that has no flag: KVD_SECTION__NAME.</param>
     public KvdCluster(IReadOnlyDictionary<string, string> environment, int partitions = 64, params string[] options)
+        : this(KvdBinary.Path, environment, partitions, options)
+    {
+    }
+
+    /// <param name="program">The kvd that the nodes run at first.</param>
+    public KvdCluster(string program, IReadOnlyDictionary<string, string> environment, int partitions = 64, params string[] options)
     {
         Options = options;
         AppDomain.CurrentDomain.FirstChanceException += OnThrown;
         _environment = environment;
-        _nodes = [.. new[] { "n1", "n2", "n3" }.Select(name => new KvdProcess(name, _directory, environment))];
+        _nodes = [.. new[] { "n1", "n2", "n3" }.Select(name => new KvdProcess(name, _directory, environment) { Program = program })];
         try
         {
             foreach (var node in Nodes) node.Start(options);
@@ -102,6 +108,15 @@ internal sealed class KvdCluster : IDisposable
         node.Kill();
         foreach (var other in others) other.Start(Options);
         WaitUntilLed();
+    }
+
+    /// <summary>Restarts a node with another program, as the operations guide does it.</summary>
+    public void Restart(KvdProcess node, string program)
+    {
+        Within(60, () => Kvctl.Run(Endpoints, "node", "safe-to-stop", node.Name), safety => safety.ExitCode == 0);
+        node.Stop().ShouldBe(0);
+        node.Program = program;
+        node.Start(Options);
     }
 
     public KvdProcess this[string name] => Nodes.Single(n => n.Name == name);

@@ -3,7 +3,7 @@ using KvStore.Tests.Simulation.Planted;
 namespace KvStore.Tests.Processes;
 
 /// <summary>
-/// kvd 0.2, as long as there is none: these sources with one more feature level, and an invented novelty of each kind that the present sources do not
+/// kvd 0.2, as long as no release has level 2: these sources with one more feature level, and an invented novelty of each kind that the present sources do not
 /// know. All of them ask whether the cluster has the new level, as real ones must.
 /// </summary>
 internal sealed class NewerRelease : IDisposable

@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>This release and the next one, as far as that can be invented, in one cluster.</summary>
+/// <summary>A higher feature level, which no real release has yet. <see cref="Releases.RollingUpgradeTests"/> covers upgrades between real builds.</summary>
 [TestFixture]
 [NonParallelizable]
 [Slow]
@@ -22,20 +22,23 @@ internal sealed class UpgradeTests
     public void DeleteIt() => _newer.Dispose();
 
     [Test]
-    public async Task Nodes_are_upgraded_and_back_under_load_until_somebody_ends_the_way_back()
+    public async Task Finalizing_an_upgrade_raises_the_feature_level_and_ends_the_way_back()
     {
         using var cluster = new KvdCluster(16);
         await using (var load = await SteadyLoad.StartAsync(cluster))
         {
-            foreach (var program in (string[])[_newer.Program, KvdBinary.Path, _newer.Program, KvdBinary.Path, _newer.Program])
+            foreach (var node in cluster.Nodes)
             {
-                foreach (var node in cluster.Nodes)
-                {
-                    load.Advance(300);
-                    Restart(cluster, node, program);
-                    if (node == cluster["n2"] && program == _newer.Program) KvdCluster.Within(30, () => Finalize(cluster), end => end.Error.Contains("n3 runs an older release than other members", StringComparison.Ordinal));
-                }
+                load.Advance(300);
+                cluster.Restart(node, _newer.Program);
+                if (node == cluster["n2"]) KvdCluster.Within(30, () => Finalize(cluster), end => end.Error.Contains("n3 runs an older release than other members", StringComparison.Ordinal));
             }
+
+            // As long as the level has not risen, a node can go back.
+            load.Advance(300);
+            cluster.Restart(cluster["n1"], KvdBinary.Path);
+            load.Advance(300);
+            cluster.Restart(cluster["n1"], _newer.Program);
 
             var news = KvdCluster.Within(30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"), status => status.Json.GetProperty("upgrade").GetString()?.Contains("everywhere", StringComparison.Ordinal) == true);
             news.Json.GetProperty("upgrade").GetString().ShouldStartWith($"kvd {NewerRelease.Version} has run everywhere for less than an hour. The way back to 0.1 is open for another 7 days.");
@@ -61,7 +64,7 @@ internal sealed class UpgradeTests
     public void The_others_refuse_an_older_release_when_the_way_back_has_ended()
     {
         using var cluster = new KvdCluster(16);
-        foreach (var node in cluster.Nodes) Restart(cluster, node, _newer.Program);
+        foreach (var node in cluster.Nodes) cluster.Restart(node, _newer.Program);
         var old = cluster["n1"];
         var image = $"{old.DataDirectory}-image";
         old.Stop().ShouldBe(0);
@@ -84,7 +87,7 @@ internal sealed class UpgradeTests
     public async Task Older_nodes_halt_where_they_know_too_little_and_continue_when_they_are_upgraded()
     {
         using var cluster = new KvdCluster(KvdCluster.PatientNodes, 16);
-        Restart(cluster, cluster["n1"], _newer.Program);
+        cluster.Restart(cluster["n1"], _newer.Program);
         KvdProcess[] older = [cluster["n2"], cluster["n3"]];
         var tag = TagLedBy(cluster, "n1");
         Put(cluster.Endpoints, $"{tag}before");
@@ -112,15 +115,6 @@ internal sealed class UpgradeTests
 
         (await ReplicaContents.EqualOnAll(cluster, Patience)).Records.ShouldBe(19);
         foreach (var node in cluster.Nodes) (await node.MetricAsync("kvd_snapshot_installed_total")).ShouldBe(0, "the log has everything");
-    }
-
-    /// <summary>As the operations guide does it.</summary>
-    private static void Restart(KvdCluster cluster, KvdProcess node, string program)
-    {
-        KvdCluster.Within(60, () => Kvctl.Run(cluster.Endpoints, "node", "safe-to-stop", node.Name), safety => safety.ExitCode == 0);
-        node.Stop().ShouldBe(0);
-        node.Program = program;
-        node.Start(cluster.Options);
     }
 
     private static CtlResult Finalize(KvdCluster cluster) => Kvctl.Run(cluster.Endpoints, "cluster", "finalize-upgrade");

@@ -1,0 +1,54 @@
+using KvStore.Tests.Processes;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Releases;
+
+/// <summary>The real build of a release and this one in one cluster.</summary>
+[TestFixture]
+[NonParallelizable]
+[Slow]
+internal sealed class RollingUpgradeTests
+{
+    /// <summary>Each build has to read tables that the other one has written.</summary>
+    private static readonly Dictionary<string, string> SmallMemTables = new() { ["KVD_STORAGE__MEMTABLE"] = "1MiB" };
+
+    [TestCaseSource(typeof(Release), nameof(Release.Compatible))]
+    public async Task Nodes_are_upgraded_and_downgraded_one_by_one_under_load(string commit)
+    {
+        var released = new ReleaseBuild(commit);
+        using var cluster = new KvdCluster(released.Program, SmallMemTables, 16);
+        var written = new List<StoredValue>();
+        await using (var load = await SteadyLoad.StartAsync(cluster))
+        {
+            foreach (var program in (string[])[KvdBinary.Path, released.Program, KvdBinary.Path])
+            {
+                foreach (var node in cluster.Nodes)
+                {
+                    load.Advance(1000);
+                    cluster.Restart(node, program);
+                    cluster.WaitUntilWritable();
+                    written.AddRange(WriteWithBothClients(released, node, $"step/{written.Count:00}"));
+                    StoredValue.Parse(released.Kvctl(node.Endpoint, "scan", "step/", "--quorum", "--json").Out).ShouldBe(written);
+                    released.Kvctl(node.Endpoint, "cluster", "status", "--json").Json.GetProperty("nodes").EnumerateArray().ShouldAllBe(member => member.GetProperty("reachable").GetBoolean());
+
+                    // Both builds compute the digests of their replicas.
+                    if (node == cluster["n2"]) Kvctl.Run(cluster.Endpoints, "repair").Out.ShouldBe("All copies of 16 partitions are equal and undamaged.\n");
+                }
+            }
+
+            load.Advance(1000);
+        }
+
+        StoredValue.Parse(Kvctl.Run(cluster.Endpoints, "scan", "step/", "--quorum", "--json").Out).ShouldBe(written);
+        await ReplicaContents.EqualOnAll(cluster, TimeSpan.FromSeconds(30));
+    }
+
+    private static StoredValue[] WriteWithBothClients(ReleaseBuild released, KvdProcess node, string key)
+    {
+        var large = new string('v', 120_000);
+        foreach (var put in (CtlResult[])[released.Kvctl(node.Endpoint, "put", $"{key}/a", large, "--if-absent"), Kvctl.Run(node.Endpoint, "put", $"{key}/b", "small", "--strong")])
+            put.ExitCode.ShouldBe(0, put.ToString());
+        return [StoredValue.Of(System.Text.Encoding.UTF8.GetBytes($"{key}/a"), System.Text.Encoding.UTF8.GetBytes(large), 0), new($"{key}/b", "small")];
+    }
+}
