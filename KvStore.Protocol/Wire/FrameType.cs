@@ -72,6 +72,10 @@ public enum FrameType : byte
     Times = 0x3a,
     TimesReply = 0x3b,
 
+    /// <summary>Forms an open cluster from a list of nodes. Only for the hidden <c>cluster init --nodes</c>.</summary>
+    Bootstrap = 0x3e,
+    BootstrapReply = 0x3f,
+
     /// <summary>The first of the types that only nodes send to each other.</summary>
     FirstPeer = 0x40,
 }
@@ -80,6 +84,7 @@ public static class FrameTypes
 {
     /// <summary>Whether a request may leave an effect behind. An error then says what is known of that.</summary>
     public static bool HasEffect(this FrameType type) => type is FrameType.Write or FrameType.EndConflict
+        or FrameType.Bootstrap
         or FrameType.Init or FrameType.Join or FrameType.ChangeTopology or FrameType.Drain or FrameType.Recover or FrameType.ChangeKey;
 }
 
