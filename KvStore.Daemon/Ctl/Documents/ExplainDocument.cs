@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using KvStore.Daemon.Ctl.Legacy;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
@@ -26,7 +27,7 @@ internal static class ExplainDocument
         WriteVerdict(document, "local_read", reply.LocalRead);
         WriteVerdict(document, "quorum_read", reply.QuorumRead);
         WriteVerdict(document, "strong_write", reply.StrongWrite);
-        return document;
+        return document.OldExplainReplicas(reply, NameOf, Role);
     }
 
     public static string Text(ReadOnlySpan<byte> key, ExplainReply reply)
@@ -64,6 +65,7 @@ internal static class ExplainDocument
                 new("local_read", verdict, "what a local read would meet now"),
                 new("quorum_read", verdict, "what a quorum read would meet now"),
                 new("strong_write", verdict, "what a strong write would meet now"),
+                OldFields.ExplainReplicas,
             ]);
     }
 
