@@ -1,12 +1,15 @@
+using System.Buffers;
 using KvStore.Core.Legacy;
 using KvStore.Core.Storage;
+using KvStore.Protocol.Legacy;
+using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Releases;
 using KvStore.Tests.Simulation;
 
 namespace KvStore.Tests.Fuzzing.Targets;
 
-/// <summary>The files of data format 0.</summary>
+/// <summary>The files of data format 0, and the messages of `cluster init --nodes`.</summary>
 internal static class LegacyTargets
 {
     private const int DocumentOffset = 48;
@@ -54,7 +57,30 @@ internal static class LegacyTargets
             StatedBytes = 4 << 20,
             BytesPerByte = 128,
         },
+        Message(
+            nameof(BootstrapRequest), body => BootstrapRequest.Decode(body.Span).Encode,
+            random => new BootstrapRequest { Step = (BootstrapStep)random.Next(6), ClusterId = (ulong)random.NextInt64(), Members = ["a:1", "b:2"], Invitation = $"{random.Next()}" }.Encode),
+        Message(
+            nameof(BootstrapReply), body => BootstrapReply.Decode(body.Span).Encode,
+            random => new BootstrapReply { IsFormed = random.Next(2) == 0, Members = [new InitMember(1, "n1", "a:1")], Boot = (ulong)random.NextInt64(), Obstacle = "none" }.Encode),
     ];
+
+    private static DecoderTarget Message(string type, Func<ReadOnlyMemory<byte>, Action<IBufferWriter<byte>>> decode, Func<Random, Action<IBufferWriter<byte>>> make) => new()
+    {
+        Name = $"message-{type}",
+        Covers = [type],
+        Valid = random => Bytes(make(random)),
+        Read = body => Decoded.Of(Bytes(decode(body))),
+        Refuses = [typeof(WireException)],
+        RoundTrips = true,
+    };
+
+    private static byte[] Bytes(Action<IBufferWriter<byte>> encode)
+    {
+        var bytes = new ArrayBufferWriter<byte>();
+        encode(bytes);
+        return bytes.WrittenSpan.ToArray();
+    }
 
     private static void Seal(Span<byte> bytes)
     {
