@@ -13,8 +13,8 @@ public sealed class DiskException(string call, string path, int errno, string re
     public bool IsDiskFull => Errno is 28 or 122; // ENOSPC, EDQUOT
 
     /// <summary>
-    /// The process or the host lacks descriptors or memory. This says nothing about the file, and will pass. It happens to those who read, because some
-    /// descriptors are kept for those who write (<see cref="OpenFileLimit.IsNear"/>).
+    /// The process or the host lacks descriptors or memory. This says nothing about the file, and will pass. In a running node it happens to readers. Some
+    /// descriptors are kept for writers (<see cref="OpenFileLimit.IsNear"/>), and a writer that gets none waits (<see cref="OsFileSystem"/>).
     /// </summary>
     public bool IsShortage => Errno is 12 or 23 or 24; // ENOMEM, ENFILE, EMFILE
 }

@@ -21,6 +21,7 @@ internal static unsafe partial class Native
     public const int Exists = 17; // EEXIST
     public const int NotDirectory = 20; // ENOTDIR
     public const int NotSupported = 95; // EOPNOTSUPP
+    public const int TooManyFilesOnHost = 23; // ENFILE
     public const int TooManyFiles = 24; // EMFILE
 
     public const int LockExclusive = 2;

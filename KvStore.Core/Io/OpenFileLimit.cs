@@ -23,7 +23,7 @@ public static unsafe class OpenFileLimit
 
     /// <summary>
     /// Whether a new descriptor is one of the last that this process may have. They belong to those who write files, because a log that cannot open its
-    /// next one has to stop. So whoever opens a file to read it, or accepts a connection, gives such a descriptor back.
+    /// next one has to wait. So whoever opens a file to read it, or accepts a connection, gives such a descriptor back.
     /// </summary>
     /// <param name="descriptor">The system gives the lowest number that is free. So a high one means that few are left.</param>
     public static bool IsNear(nint descriptor)

@@ -6,14 +6,18 @@ namespace KvStore.Core.Io;
 /// The file system of the operating system. This code itself checks the result of every call, because <c>RandomAccess.FlushToDisk</c> and
 /// <c>FileStream.Flush(true)</c> of .NET 10 return normally when fsync fails.
 /// </summary>
-public sealed class OsFileSystem : IFileSystem
+/// <param name="waitForDescriptor">
+/// Called when a writer gets no descriptor (EMFILE, ENFILE). Nothing has changed on the disk then. It waits a moment and returns true to try again, or
+/// returns false to fail. Readers always fail at once.
+/// </param>
+public sealed class OsFileSystem(Func<DiskException, bool>? waitForDescriptor = null) : IFileSystem
 {
     private const uint FileMode = 0b110_100_000; // rw-r-----
     private const uint DirectoryMode = 0b111_101_000; // rwxr-x---
 
     public IFile Open(string path, FileOpenMode mode)
     {
-        var descriptor = OpenDescriptor(path, FlagsOf(mode));
+        var descriptor = OpenDescriptor(path, FlagsOf(mode), isForWriter: mode != FileOpenMode.Read);
         if (mode != FileOpenMode.Read || !OpenFileLimit.IsNear(descriptor.DangerousGetHandle())) return new OsFile(descriptor, path);
         descriptor.Dispose();
         throw Error("open", path, Native.TooManyFiles);
@@ -73,7 +77,7 @@ public sealed class OsFileSystem : IFileSystem
 
     public void SyncDirectory(string directory)
     {
-        using var descriptor = OpenDescriptor(directory, Native.ReadOnly);
+        using var descriptor = OpenDescriptor(directory, Native.ReadOnly, isForWriter: true);
         if (Native.Sync(descriptor) != 0) throw LastError("fsync", directory);
     }
 
@@ -113,19 +117,23 @@ public sealed class OsFileSystem : IFileSystem
     };
 
     /// <summary>NFS grants an exclusive flock only to a writer (flock(2)). Elsewhere a reader gets it, too, for example on a read-only file system.</summary>
-    private static FileDescriptor OpenForLock(string path)
+    private FileDescriptor OpenForLock(string path)
     {
         var descriptor = Native.Open(path, Native.ReadWrite | Native.Create | Native.CloseOnExec, FileMode);
-        return descriptor >= 0 ? new FileDescriptor(descriptor) : OpenDescriptor(path, Native.ReadOnly | Native.Create);
+        return descriptor >= 0 ? new FileDescriptor(descriptor) : OpenDescriptor(path, Native.ReadOnly | Native.Create, isForWriter: false);
     }
 
-    private static FileDescriptor OpenDescriptor(string path, int flags)
+    private FileDescriptor OpenDescriptor(string path, int flags, bool isForWriter)
     {
         while (true)
         {
             var descriptor = Native.Open(path, flags | Native.CloseOnExec, FileMode);
             if (descriptor >= 0) return new FileDescriptor(descriptor);
-            if (Marshal.GetLastPInvokeError() != Native.Interrupted) throw LastError("open", path);
+            var errno = Marshal.GetLastPInvokeError();
+            if (errno == Native.Interrupted) continue;
+            var failure = Error("open", path, errno);
+            var mayWait = isForWriter && errno is Native.TooManyFiles or Native.TooManyFilesOnHost;
+            if (!mayWait || waitForDescriptor?.Invoke(failure) != true) throw failure;
         }
     }
 }

@@ -25,9 +25,11 @@ internal static class DaemonCommands
     private static readonly HelpSection ExitStatus = new(
         "Exit status",
         [
-            new("0", "stopped as it was asked to, or removed from its cluster"), new($"{ExitUsage}", "the command line is wrong"),
+            new("0", "stopped as it was asked to, or removed from its cluster"),
+            new($"{ExitUnclassified}", "out of memory, or a bug in kvd; systemd tries again"),
+            new($"{ExitUsage}", "the command line is wrong"),
             new($"{ExitDamaged}", "the data directory is of a newer release or of data format 0, or it is another node's, or its small files are damaged"),
-            new($"{ExitIo}", "disk full, I/O error, or an address that cannot be listened on yet; systemd tries again"),
+            new($"{ExitIo}", "disk full, I/O error, no file descriptor at the start, or an address that cannot be listened on yet; systemd tries again"),
             new($"{ExitReplaced}", "the program was replaced; systemd starts the new one"),
             new($"{ConfigException.ExitCode}", "the configuration is wrong, or the directory is a copy of another node's"),
         ]);
@@ -71,7 +73,9 @@ internal static class DaemonCommands
     /// <summary>One line on stderr says what, where and what to do; the exit code says what kind of trouble it is.</summary>
     public static int ExitCodeOf(Exception trouble)
     {
-        Console.Error.WriteLine($"kvd: {trouble.Message}");
+        Console.Error.WriteLine(trouble is OutOfMemoryException
+            ? "kvd: out of memory. Give the node 2 GB or more, or lower memtable, block_cache or max_connections"
+            : $"kvd: {trouble.Message}");
         return KindOf(trouble);
     }
 

@@ -63,7 +63,10 @@ internal sealed class NodeHost : IDisposable
         _config = config;
         _log = new CountedLog(log, _clock);
         _fatal = fatal;
-        var files = new OsFileSystem();
+        options = DescriptorLimit.FitRetention(options, _log);
+
+        // A start or a stop without descriptors fails at once, because an operator or systemd waits for it.
+        var files = new OsFileSystem(failure => !_starting && !_draining && !Volatile.Read(ref _disposed) && DescriptorLimit.Wait(failure, _log));
         files.CreateDirectory(config.DataDirectory);
         _lock = files.Lock(Path.Combine(config.DataDirectory, NodeLock.FileName));
         _ = ClusterFile.Read(files, config.DataDirectory); // Before anything is changed: the cluster may need a newer release.

@@ -2,7 +2,11 @@ using System.Globalization;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using System.Text;
+using KvStore.Core.Io;
+using KvStore.Core.Node.Shared;
+using KvStore.Daemon.Server;
 using KvStore.Protocol.Client;
+using Microsoft.Extensions.Logging.Abstractions;
 using NUnit.Framework;
 using Shouldly;
 
@@ -30,32 +34,59 @@ internal sealed class FewDescriptorsTests
     {
         using var cluster = new KvdCluster(SmallLog, 16);
         await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [.. cluster.Nodes.Select(node => node.Endpoint)] });
-        await PutAsync(0);
+        await PutAsync(cluster, client, 0);
         var node = cluster.Nodes[0];
         var before = Limit(node, HighestDescriptor(node) + 1 + Left);
         var crowd = await CrowdAsync(node);
-        for (var i = 1; i <= Writes; i++) await PutAsync(i);
+        for (var i = 1; i <= Writes; i++) await PutAsync(cluster, client, i);
         Limit(node, before);
         crowd.ForEach(connection => connection.Dispose());
         KvdCluster.Within(60, () => Kvctl.Run(node.Endpoint, "get", $"key{Writes}", "--local").ExitCode, code => code == 0);
         node.Log.ShouldContain("accept on ");
+    }
 
-        // On a busy machine, a write may take longer than its deadline. Nobody may stop.
-        async Task PutAsync(int number)
+    /// <summary>The descriptors that are kept for writers do not help if the limit is lowered, or if the host has none left.</summary>
+    [Test]
+    public async Task A_node_without_any_descriptor_waits_and_then_catches_up()
+    {
+        using var cluster = new KvdCluster(SmallLog, 16);
+        await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [.. cluster.Nodes.Select(node => node.Endpoint)] });
+
+        // A build that is not native opens the libraries of a code path when it first runs.
+        for (var i = 1; i <= Writes; i++) await PutAsync(cluster, client, i);
+        var node = cluster.Nodes[0];
+        var before = Limit(node, 3);
+        for (var i = Writes + 1; i <= 2 * Writes; i++) await PutAsync(cluster, client, i);
+        KvdCluster.Within(60, () => node.Log, log => log.Contains("writes wait for a free file descriptor", StringComparison.Ordinal));
+        Limit(node, before);
+        KvdCluster.Within(60, () => Kvctl.Run(node.Endpoint, "get", $"key{2 * Writes}", "--nearest").ExitCode, code => code == 0);
+        node.IsRunning.ShouldBeTrue(node.Log);
+    }
+
+    [Test]
+    public void The_log_keeps_no_more_segments_than_it_may_open()
+    {
+        var limit = (long)Math.Min(OpenFileLimit.Raise(), int.MaxValue);
+        var wanted = new NodeOptions { WalSegmentBytes = 1 << 20, WalRetentionBytes = limit << 20 };
+        DescriptorLimit.FitRetention(wanted, NullLogger.Instance).WalRetentionBytes.ShouldBe((limit / 8) << 20);
+        DescriptorLimit.FitRetention(NodeOptions.Default, NullLogger.Instance).ShouldBe(NodeOptions.Default);
+    }
+
+    /// <summary>On a busy machine, a write may take longer than its deadline. Nobody may stop.</summary>
+    private static async Task PutAsync(KvdCluster cluster, KvClient client, int number)
+    {
+        var value = new byte[200_000];
+        new Random(number).NextBytes(value);
+        for (var attempt = 1; ; attempt++)
         {
-            var value = new byte[200_000];
-            new Random(number).NextBytes(value);
-            for (var attempt = 1; ; attempt++)
+            try
             {
-                try
-                {
-                    await client.PutAsync(Encoding.UTF8.GetBytes($"key{number}"), value, WriteOptions.Strong);
-                    return;
-                }
-                catch (KvException failure) when (attempt < MostAttempts && cluster.Nodes.All(each => each.IsRunning))
-                {
-                    await TestContext.Out.WriteLineAsync($"write {number}: {failure.Message}");
-                }
+                await client.PutAsync(Encoding.UTF8.GetBytes($"key{number}"), value, WriteOptions.Strong);
+                return;
+            }
+            catch (KvException failure) when (attempt < MostAttempts && cluster.Nodes.All(each => each.IsRunning))
+            {
+                await TestContext.Out.WriteLineAsync($"write {number}: {failure.Message}");
             }
         }
     }
