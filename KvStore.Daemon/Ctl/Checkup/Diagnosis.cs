@@ -65,6 +65,7 @@ internal static class Diagnosis
         if (host.MemoryBytes < LeastMemoryBytes) yield return new($"This host has {HumanText.Bytes((ulong)host.MemoryBytes)} of memory", "A node needs 2 GB.");
         if (host.FileSystem == "tmpfs") yield return new($"{host.DataDirectory} is in memory (tmpfs)", "A restart of the host deletes this copy of the data. Mount a disk there.");
         if (s_remoteFileSystems.Contains(host.FileSystem)) yield return new($"{host.DataDirectory} is on another host ({host.FileSystem})", "When that one fails, so does this node. Use a local disk.");
+        if (CopyOnWrite.ComplaintOf(host) is { } copyOnWrite) yield return copyOnWrite;
         if (host.Node is not { } node)
         {
             yield return new("kvd does not run on this host", "Type 'sudo systemctl start kvd'. If it ends again, 'sudo journalctl -u kvd' says why.");
