@@ -382,7 +382,7 @@ public sealed class KvNode : IPeerListener, IDisposable
 
     private NodeContext ContextOf(NodeSeams seams, NodeOptions options, NodeIdentity identity, NodeId self, Topology topology)
     {
-        var time = new ClusterTime(seams.Clock, topology.Members.Length, options.MaxClockSkewMs);
+        var time = new ClusterTime(seams.Clock, topology.Members.Length, options.MaxClockSkewMs, options.TimeoutMs);
         return new NodeContext
         {
             Self = self,

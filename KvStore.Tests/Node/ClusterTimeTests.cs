@@ -53,13 +53,41 @@ public sealed class ClusterTimeTests
     }
 
     [Test]
-    public void A_clock_that_differs_within_the_limit_is_the_nodes_own_affair()
+    public void A_clock_that_differs_within_the_limit_shows_as_skew_and_changes_nothing([Values(9_000, -9_000, 20)] long ahead)
     {
         Hear(0, 0);
-        _host.AheadMs = 9_000;
+        _host.AheadMs = ahead;
         Later();
-        ErrorMs.ShouldBe(9_000);
+        ErrorMs.ShouldBe(0);
+        _time.SkewMs.ShouldBe(ahead);
         _time.IsContradicted.ShouldBeFalse();
+    }
+
+    [Test]
+    public void Of_three_different_clocks_the_median_counts()
+    {
+        _host.AheadMs = 5_000;
+        Hear(-3_000, 700);
+        ErrorMs.ShouldBe(700);
+    }
+
+    [Test]
+    public void The_delay_of_a_reading_is_no_skew([Values(0, 350, 700)] long delayMs)
+    {
+        foreach (var peer in (ushort[])[2, 3]) _time.Hear(new NodeId(peer), _host.RightMs - delayMs, false, maxDelayMs: 700);
+        ErrorMs.ShouldBe(0);
+        _time.SkewMs.ShouldBe(0);
+    }
+
+    [Test]
+    public void A_reading_of_unknown_age_confirms_no_clock()
+    {
+        _host.AheadMs = 9_000;
+        foreach (var peer in (ushort[])[2, 3]) _time.Hear(new NodeId(peer), _host.RightMs, false, maxDelayMs: null);
+        _time.IsKnown.ShouldBeFalse();
+        Hear(0, 0);
+        _time.IsKnown.ShouldBeTrue();
+        ErrorMs.ShouldBe(0);
     }
 
     [Test]
@@ -149,7 +177,7 @@ public sealed class ClusterTimeTests
 
     /// <summary>A peer that calls its own clock wrong may have heard only this node's.</summary>
     [Test]
-    public void A_time_to_live_counts_from_the_later_of_two_clocks_until_a_third_decides([Values(Hour, -Hour)] long ahead, [Values] bool isContradicted)
+    public void A_time_to_live_counts_from_the_later_of_two_clocks_until_a_third_decides([Values(Hour, -Hour, 9_000, -9_000)] long ahead, [Values] bool isContradicted)
     {
         _host.AheadMs = ahead;
         _time.Hear(new NodeId(2), _host.RightMs, isContradicted);

@@ -35,16 +35,38 @@ internal sealed class WrongClockTests
         MustHoldAll(cluster, "k", "other", "more");
     }
 
-    /// <summary>The clocks differ within the limit, so each node goes by its own. A later write must have a later time all the same.</summary>
+    [Test]
+    public void A_clock_that_is_off_within_the_limit_lets_no_lock_expire([Range(1, 3)] int wrong, [Values(9_000, -9_000)] long aheadMs, [Values] bool restarts)
+    {
+        using var cluster = Started((ulong)wrong);
+        for (var i = 0; i < Keys; i++) Put(cluster, $"lock{i}", ttlMs: 8_000);
+        cluster.ClockOf(wrong).WallOffsetMs = aheadMs;
+        if (restarts)
+        {
+            cluster.Kill(wrong);
+            cluster.Restart(wrong);
+        }
+
+        cluster.World.RunFor(SecondNs);
+        for (var i = 0; i < Keys; i++) Put(cluster, $"later{i}", ttlMs: 8_000);
+        cluster.World.RunFor(SecondNs);
+        MustHoldAll(cluster, "lock", "later");
+        for (var node = 1; node <= 3; node++) ((double)cluster[node].SkewMs).ShouldBe(node == wrong ? aheadMs : 0, tolerance: 2);
+        cluster.World.RunFor(7 * SecondNs);
+        for (var i = 0; i < Keys; i++) cluster.Await(cluster.Get(wrong, $"later{i}", ReadConsistency.Nearest)).Value.ShouldBeNull();
+    }
+
+    /// <summary>All clocks are set back. A later write must have a later time all the same.</summary>
     [Test]
     public void A_primary_whose_clock_is_behind_gives_later_times_than_the_one_before_it([Range(1, 3)] int seed)
     {
         using var cluster = Started((ulong)seed);
         var first = cluster.LeaderOf("k");
-        cluster.ClockOf(first).WallOffsetMs = 9_000;
+        for (var node = 1; node <= 3; node++) cluster.ClockOf(node).WallOffsetMs = 9_000;
         cluster.World.RunFor(SecondNs);
         var before = cluster.Await(cluster.Put(first, "k", "before")).Written.Revision;
         cluster.Crash(first);
+        for (var node = 1; node <= 3; node++) cluster.ClockOf(node).WallOffsetMs = 0;
         cluster.World.RunUntil(cluster.EveryPartitionIsLed, 5 * SecondNs).ShouldBeTrue(string.Join('\n', cluster.Timeline));
         var second = cluster.LeaderOf("k");
         var after = cluster.Await(cluster.Put(second, "k", "after")).Written.Revision;
@@ -74,7 +96,7 @@ internal sealed class WrongClockTests
 
     /// <summary>Two clocks cannot tell which of them is right. A lock that counted from the earlier one would be gone when the third node is back.</summary>
     [Test]
-    public void Two_nodes_whose_clocks_differ_let_nothing_expire_early([Values(HourMs, -HourMs)] long aheadMs, [Values] bool bothRestart, [Range(1, 2)] int seed)
+    public void Two_nodes_whose_clocks_differ_let_nothing_expire_early([Values(HourMs, -HourMs, -9_000)] long aheadMs, [Values] bool bothRestart, [Range(1, 2)] int seed)
     {
         using var cluster = Started((ulong)seed);
         cluster.Crash(3);

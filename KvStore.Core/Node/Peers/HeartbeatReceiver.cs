@@ -38,9 +38,11 @@ internal sealed class HeartbeatReceiver(NodeContext context, ulong boot, Holding
     private void TakeTime(PeerState peer, Heartbeat heartbeat, long now)
     {
         context.Hlc.Observe(new HybridTimestamp(heartbeat.HlcTicks, peer.Id), context.Options.MaxClockSkewMs);
-        var isRecent = heartbeat.ReceiverBoot == boot && now - heartbeat.EchoNs < context.Options.TimeoutNs;
-        if (isRecent || !context.Clock.IsAgreed) context.Clock.Hear(peer.Id, heartbeat.WallMs, heartbeat.Fitness.Condition.HasFlag(NodeCondition.ClockWrong));
-        peer.SkewMs = heartbeat.WallMs - context.Clock.WallMs;
+        var hasEcho = heartbeat.ReceiverBoot == boot && heartbeat.EchoNs != 0;
+        long? maxDelayMs = hasEcho ? (now - heartbeat.EchoNs - heartbeat.EchoHeldNs) / 1_000_000 : null;
+        if (maxDelayMs < context.Options.TimeoutMs || !context.Clock.IsAgreed)
+            context.Clock.Hear(peer.Id, heartbeat.WallMs, heartbeat.Fitness.Condition.HasFlag(NodeCondition.ClockWrong), maxDelayMs);
+        peer.SkewMs = heartbeat.WallMs + ((maxDelayMs ?? 0) / 2) - context.Clock.WallMs;
     }
 
     private void TakeEcho(PeerState peer, Heartbeat heartbeat)

@@ -4,30 +4,38 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Node.Shared;
 
 /// <summary>
-/// The cluster's time. Normally this is the time of this node's wall clock. If the clocks of its peers contradict it, the cluster's time continues
-/// from where they last agreed, at the speed of the monotonic clock. So it does not change when one clock jumps. When most clocks jump, it follows
-/// them.
+/// The cluster's time: the median of the members' wall clocks. So no single clock moves it, however far that one is off. When most clocks jump,
+/// it follows them.
 /// </summary>
 /// <remarks>
-/// A clock contradicts another one if they differ by more than max_clock_skew. In an even number of clocks, for example on two of three nodes,
-/// neither half has a majority, so the time stays as it was. A node that has just started takes the earlier time, because a record that expires too
-/// early is lost. For the same reason, a time to live then counts from the later one.
+/// A peer's reading arrives with a delay, so it only bounds that peer's clock. If this node's clock lies within the bounds, the two count as equal.
+/// So on hosts with synchronized clocks, the cluster's time is exactly the host's.
+///
+/// An even number of clocks, for example on two of three nodes, has two medians. The time then stays as it was, while it lies between them. A node
+/// that has just started takes the earlier one, because a record that expires too early is lost. For the same reason, a time to live then counts
+/// from the later one.
 /// </remarks>
 /// <param name="clock">Of the host.</param>
 /// <param name="members">See <see cref="Follow"/>.</param>
 /// <param name="maxSkewMs">See <see cref="NodeOptions.MaxClockSkewMs"/>.</param>
-public sealed class ClusterTime(IClock clock, int members, int maxSkewMs) : IClock
+/// <param name="timeoutMs">See <see cref="NodeOptions.TimeoutMs"/>.</param>
+public sealed class ClusterTime(IClock clock, int members, int maxSkewMs, int timeoutMs = 1_000) : IClock
 {
     private const long Unknown = long.MinValue;
 
-    /// <summary>After this time, every reachable node has been heard.</summary>
-    private const long PatienceNs = 2_000_000_000;
+    /// <summary>Each reading of a clock is cut to whole milliseconds.</summary>
+    private const long RoundingMs = 2;
+
+    /// <summary>Two medians that differ by no more are no tie.</summary>
+    private const long TieMs = 100;
 
     /// <summary>The greatest time that fits into a timestamp.</summary>
     private const long LargestMs = (1L << 47) - 1;
 
-    // Clocks are kept as milliseconds ahead of this node's monotonic clock, so that they stay true while time passes.
-    private readonly Dictionary<NodeId, long> _peers = [];
+    /// <summary>After this time, every reachable node has been heard.</summary>
+    private readonly long _waitNs = 2_000_000L * Math.Max(timeoutMs, 1_000);
+
+    private readonly Dictionary<NodeId, Reading> _peers = [];
     private long _offsetMs = Unknown;
     private long _earliestMs = long.MaxValue;
     private long _waitsSinceNs = long.MaxValue;
@@ -54,7 +62,7 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs) : IClo
     /// <summary>The time of the host's own clock, for peers.</summary>
     public long OwnWallMs => clock.WallMs;
 
-    /// <summary>How far the host's clock is ahead. Any thread.</summary>
+    /// <summary>How far the host's clock is ahead of the median. Any thread.</summary>
     public long SkewMs => clock.WallMs - WallMs;
 
     /// <summary>Whether most clocks are known. Any thread.</summary>
@@ -64,11 +72,11 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs) : IClo
     /// Whether waiting for more clocks is over: most are known without a tie, or there was enough time to hear them. A node can be elected before that.
     /// A wrong clock would then leave wrong times in the log. Any thread.
     /// </summary>
-    public bool IsKnown => _isConfirmed || clock.BootTimeNs - PatienceNs > Volatile.Read(ref _waitsSinceNs);
+    public bool IsKnown => _isConfirmed || clock.BootTimeNs - _waitNs > Volatile.Read(ref _waitsSinceNs);
 
     /// <summary>
-    /// Whether the peers contradict the host's clock. A few early ones prove nothing: if they did, nodes that start together would not listen to each other.
-    /// Any thread.
+    /// Whether the host's clock is off by more than max_clock_skew. A few early readings prove nothing: if they did, nodes that start together
+    /// would not listen to each other. Any thread.
     /// </summary>
     public bool IsContradicted => IsAgreed && Math.Abs(SkewMs) > maxSkewMs;
 
@@ -96,14 +104,16 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs) : IClo
         if (!IsAgreed && _peers.Count == 0) Volatile.Write(ref _waitsSinceNs, clock.BootTimeNs);
     }
 
-    /// <summary>A peer's clock read this a moment ago.</summary>
+    /// <summary>A peer's clock read this, at most <paramref name="maxDelayMs"/> ago.</summary>
     /// <param name="isContradicted">Whether that peer's own peers contradict it: a node that has just started does not begin with it.</param>
-    public void Hear(NodeId peer, long wallMs, bool isContradicted)
+    /// <param name="maxDelayMs">Null if nothing bounds the delay. Such a reading only shows a difference above max_clock_skew.</param>
+    public void Hear(NodeId peer, long wallMs, bool isContradicted, long? maxDelayMs = 0)
     {
-        var aheadMs = Math.Clamp(wallMs, 0, LargestMs) - BootMs;
-        Volatile.Write(ref _latestMs, Math.Max(_latestMs, aheadMs));
+        var reading = new Reading(Math.Clamp(wallMs, 0, LargestMs) - BootMs, Math.Clamp(maxDelayMs ?? maxSkewMs, 0, maxSkewMs));
+        Volatile.Write(ref _latestMs, Math.Max(_latestMs, reading.AheadMs));
         if (isContradicted && !IsAgreed) return;
-        _peers[peer] = aheadMs;
+        if (maxDelayMs is not null) _peers[peer] = reading;
+        else if (!reading.Allows(clock.WallMs - BootMs)) Volatile.Write(ref _earliestMs, Math.Min(_earliestMs, reading.AheadMs));
         Look();
     }
 
@@ -111,21 +121,26 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs) : IClo
     public void Look()
     {
         if (_waitsSinceNs == long.MaxValue) Volatile.Write(ref _waitsSinceNs, clock.BootTimeNs);
-        if (1 + _peers.Count <= _members / 2)
+        var own = clock.WallMs - BootMs;
+        Span<long> clocks = stackalloc long[1 + _peers.Count];
+        var count = 0;
+        foreach (var reading in _peers.Values) clocks[count++] = reading.Allows(own) ? own : reading.AheadMs + (reading.MaxDelayMs / 2);
+        clocks[count] = own;
+        clocks.Sort();
+        if (clocks.Length <= _members / 2)
         {
-            if (_peers.Count == 0) return;
-            Volatile.Write(ref _earliestMs, _peers.Values.Min());
+            if (_peers.Count > 0) Volatile.Write(ref _earliestMs, clocks[0] == own ? long.MaxValue : clocks[0]);
             return;
         }
 
-        var own = clock.WallMs - BootMs;
-        var offset = _offsetMs;
-        long[] clocks = [own, .. _peers.Values];
-        Array.Sort(clocks);
         var (lower, upper) = (clocks[(clocks.Length - 1) / 2], clocks[clocks.Length / 2]);
-        var agreed = Math.Clamp(offset, lower, upper);
-        if (Math.Abs(own - agreed) <= maxSkewMs) Volatile.Write(ref _offsetMs, own);
-        else if (offset == Unknown || Math.Abs(offset - agreed) > maxSkewMs) Volatile.Write(ref _offsetMs, agreed);
-        if (upper - lower <= maxSkewMs) _isConfirmed = true;
+        Volatile.Write(ref _offsetMs, Math.Clamp(_offsetMs, lower, upper));
+        if (upper - lower <= TieMs) _isConfirmed = true;
+    }
+
+    /// <summary>A peer's clock is this far ahead of this node's monotonic clock, plus the delay of the reading. So it stays true while time passes.</summary>
+    private readonly record struct Reading(long AheadMs, long MaxDelayMs)
+    {
+        public bool Allows(long aheadMs) => aheadMs >= AheadMs - RoundingMs && aheadMs <= AheadMs + MaxDelayMs + RoundingMs;
     }
 }

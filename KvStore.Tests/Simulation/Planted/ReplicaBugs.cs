@@ -29,6 +29,11 @@ internal static class ReplicaBugs
         {
             Story = "ClusterTimeTests",
         },
+        new("own-clock-within-limit", "a clock that is off within max_clock_skew lets nothing expire",
+            new PlantedEdit(ClusterTime, "Math.Clamp(_offsetMs, lower, upper)", "Math.Abs(own - lower) <= maxSkewMs ? own : Math.Clamp(_offsetMs, lower, upper)"))
+        {
+            Story = "A_clock_that_is_off_within_the_limit",
+        },
         new("condition-at-append", "a condition is decided when the entry is applied",
             new PlantedEdit(
                 Partition, "new EntryHeader(EntryKind.Write, operation.Fast, Context.Self, ticks) { IsSystem = operation.IsSystem, HasId = EntryHeader.MarksId(payload) }.Write(payload);",

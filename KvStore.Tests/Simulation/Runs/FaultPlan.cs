@@ -59,7 +59,7 @@ internal static class FaultPlan
             FaultKind.PowerCutInCall => fault with { Amount = random.Next(1, 200) },
             FaultKind.PowerCutInStart => fault with { Amount = random.Next(1, 120) },
             FaultKind.PowerCutWhenSaid => fault with { Amount = SayWhat[random.Next(SayWhat.Length)] },
-            FaultKind.WallClock => fault with { Node = oneClock ?? node, Amount = (random.Chance(1, 2) ? 1 : -1) * random.Next(1, 3_600_000) },
+            FaultKind.WallClock => fault with { Node = oneClock ?? node, Amount = (random.Chance(1, 2) ? 1 : -1) * random.Next(1, random.Chance(1, 3) ? 2_000 : 3_600_000) },
             FaultKind.Drift => fault with { Amount = random.Next(2_000) - 1_000 },
             FaultKind.Cut or FaultKind.OneWay => fault with { Other = other },
             FaultKind.Flap => fault with { Other = other, DurationMs = random.Next(2_000, 20_000), Amount = random.Next(200, 2_000) },
