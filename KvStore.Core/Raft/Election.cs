@@ -6,9 +6,14 @@ namespace KvStore.Core.Raft;
 /// Elects and recognizes leaders: it keeps the timer, campaigns, answers the campaigns of others (Raft paper, 5.2 and 5.4.1; thesis, 9.6 for
 /// pre-votes), and decides the role in <see cref="Standing"/>.
 /// </summary>
+/// <remarks>
+/// Silence never ends a round of a campaign; only a denial does. A vote needs two syncs and a round trip, and nothing bounds their time. A
+/// candidate that began a new term after a timeout would discard each slow vote just before it arrives. So the candidate repeats the same
+/// requests with exponential backoff, and counts a reply however late it comes.
+/// </remarks>
 internal sealed class Election(RaftOptions options, Standing standing, ReplicaLog log, Outbox outbox, Prng random)
 {
-    private readonly ElectionTimer _timer = new(options, random);
+    private readonly ElectionTimer _timer = new(options, standing, random);
     private readonly VoteTally _tally = new();
     private ulong _preVoteRound;
     private long _patientUntilMs;
@@ -35,12 +40,24 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
     {
         if (!IsTimed || !_timer.HasExpired(nowMs)) return;
         if (standing.Role == RaftRole.PreCandidate && _tally.IsWon(standing.Configuration)) BecomeCandidate(nowMs, transfer: false);
-        else Campaign(nowMs, transfer: false);
+        else ContinueCampaign(nowMs);
+    }
+
+    /// <summary>The node of a voter is reachable again. Requests that were sent to it may be lost.</summary>
+    public void OnVoterReturned(long nowMs)
+    {
+        if (standing.Campaigns) _timer.EndBackoff(nowMs);
     }
 
     public void Campaign(long nowMs, bool transfer)
     {
         if (standing.MayLead) Stand(nowMs, transfer);
+    }
+
+    private void ContinueCampaign(long nowMs)
+    {
+        if (standing.Campaigns && !_tally.HasDenial && !log.HasUnappliedConfiguration) RepeatRound(nowMs);
+        else Stand(nowMs, transfer: false);
     }
 
     private void Stand(long nowMs, bool transfer)
@@ -92,7 +109,23 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
         if (standing.IsLed) Deny(question, RejectReason.LeaderAlive);
         else if (!log.IsCoveredBy(question.Index, question.LogTerm)) DenyAndCampaign(question, nowMs);
         else if (question.Term <= standing.Term) Deny(question, RejectReason.AlreadyVoted);
+        else if (standing.Role == RaftRole.PreCandidate) AnswerRival(question);
         else outbox.Grant(question, standing.AfterTermDurable);
+    }
+
+    // On a slow link, the pre-votes of two replicas cross. If both won, both would vote for themselves, and the split vote would cost two more
+    // syncs. So only one goes on: the one with the longer log, else the one that has won already, else the one with the lower id.
+    private void AnswerRival(in RaftMessage question)
+    {
+        var isLonger = question.Index != log.Entries.LastIndex || question.LogTerm != log.Entries.LastTerm;
+        if (!isLonger && _tally.IsWon(standing.Configuration))
+        {
+            Deny(question, RejectReason.AlreadyVoted);
+            return;
+        }
+
+        outbox.Grant(question, standing.AfterTermDurable);
+        if (!_hasGivenWay && (isLonger || question.From.Value < standing.Self.Value)) GiveWay();
     }
 
     public void OnVote(in RaftMessage question, long nowMs)
@@ -143,7 +176,7 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
     {
         Deny(question, RejectReason.LogBehind);
         var hasAskedBefore = standing.Role == RaftRole.PreCandidate && nowMs >= _patientUntilMs;
-        if (standing.Role == RaftRole.Follower || hasAskedBefore || !standing.MayLead) Stand(nowMs, transfer: false);
+        if (standing.Role == RaftRole.Follower || hasAskedBefore || !standing.MayLead) ContinueCampaign(nowMs);
     }
 
     // A majority can elect a leader without the longest log, and cut entries that an earlier leader acknowledged on its own disk alone. The
@@ -181,9 +214,8 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
     {
         standing.Role = RaftRole.PreCandidate;
         standing.Leader = ReplicaId.None;
-        var question = new RaftMessage { Type = RaftMessageType.PreVote, Term = standing.Term.Next, Context = ++_preVoteRound };
-        Ask(question, standing.AfterTermDurable, nowMs);
-        _patientUntilMs = nowMs + options.PreVotePatienceMs;
+        _preVoteRound++;
+        BeginRound(nowMs, transfer: false);
         _tally.Record(standing.Self, granted: true);
         Decide(nowMs);
     }
@@ -192,8 +224,7 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
     {
         EnterTerm(standing.Term.Next, standing.Self);
         standing.Role = RaftRole.Candidate;
-        var term = standing.Term;
-        Ask(new RaftMessage { Type = RaftMessageType.Vote, Term = term, Context = term.Value, Transfer = transfer }, afterDurable: true, nowMs);
+        BeginRound(nowMs, transfer);
     }
 
     private void BecomeLeader()
@@ -210,15 +241,35 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
         log.ForgetMatch();
     }
 
-    private void Ask(RaftMessage question, bool afterDurable, long nowMs)
+    private void BeginRound(long nowMs, bool transfer)
     {
         _tally.Clear();
         _timer.StartCampaign(nowMs);
+        AskSilentVoters(nowMs, transfer);
+    }
+
+    // A repeated request is no transfer: by now, another leader may have a right to stay.
+    private void RepeatRound(long nowMs)
+    {
+        _timer.BackOff(nowMs);
+        AskSilentVoters(nowMs, transfer: false);
+    }
+
+    private void AskSilentVoters(long nowMs, bool transfer)
+    {
+        var isPreVote = standing.Role == RaftRole.PreCandidate;
+        if (isPreVote) _patientUntilMs = nowMs + options.PreVotePatienceMs;
+        var afterDurable = !isPreVote || standing.AfterTermDurable;
+        var question = isPreVote
+            ? new RaftMessage { Type = RaftMessageType.PreVote, Term = standing.Term.Next, Context = _preVoteRound }
+            : new RaftMessage { Type = RaftMessageType.Vote, Term = standing.Term, Context = standing.Term.Value, Transfer = transfer };
         question = question with { Index = log.Entries.LastIndex, LogTerm = log.Entries.LastTerm };
         var configuration = standing.Configuration;
         foreach (var voter in configuration.Voters)
-            if (voter.Replica != standing.Self) outbox.Send(voter.Replica, question, afterDurable);
+            if (IsSilent(voter)) outbox.Send(voter.Replica, question, afterDurable);
         foreach (var voter in configuration.VotersOutgoing)
-            if (voter.Replica != standing.Self && !configuration.Voters.Contains(voter)) outbox.Send(voter.Replica, question, afterDurable);
+            if (IsSilent(voter) && !configuration.Voters.Contains(voter)) outbox.Send(voter.Replica, question, afterDurable);
     }
+
+    private bool IsSilent(Member voter) => voter.Replica != standing.Self && !_tally.HasAnswered(voter.Replica);
 }

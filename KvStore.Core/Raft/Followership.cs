@@ -5,6 +5,9 @@ namespace KvStore.Core.Raft;
 /// <summary>Answers the leader of the term.</summary>
 internal sealed class Followership(Standing standing, ReplicaLog log, Outbox outbox)
 {
+    /// <summary>From here on, a sync costs more than the two messages that <see cref="ConfirmPrevious"/> causes.</summary>
+    private const int SlowSyncMs = 50;
+
     /// <summary>
     /// Accepts as much of an append as there is room for, or refuses it. False, and no answer, if no correct leader sends this message.
     /// </summary>
@@ -18,7 +21,9 @@ internal sealed class Followership(Standing standing, ReplicaLog log, Outbox out
         }
 
         var taken = entries[..Math.Min(room, entries.Length)];
+        var isFirstMatch = log.Matched == LogIndex.Zero;
         if (!log.TryAccept(append, taken, standing.Term, out decision)) return false;
+        if (isFirstMatch && standing.SyncDelayMs >= SlowSyncMs && taken.Length == entries.Length) ConfirmPrevious(append);
         if (taken.Length < entries.Length) ReportBusy(append, taken.Length);
         if (taken.Length > 0 || entries.IsEmpty) ConfirmMatch(append.From);
         return true;
@@ -29,6 +34,14 @@ internal sealed class Followership(Standing standing, ReplicaLog log, Outbox out
     {
         var reply = new RaftMessage { Type = RaftMessageType.AppendReply, Term = standing.Term, Index = log.Matched, Commit = log.Commit };
         outbox.Send(leader, reply, standing.AfterTermDurable || log.Matched > log.Durable);
+    }
+
+    // A new leader sends nothing more until its probe is answered. An answer that does not wait for the disk lets the first writes of the term
+    // share a sync with the probe's entries.
+    private void ConfirmPrevious(in RaftMessage append)
+    {
+        if (standing.AfterTermDurable || append.Index > log.Durable || log.Matched <= log.Durable) return;
+        outbox.Send(append.From, new RaftMessage { Type = RaftMessageType.AppendReply, Term = standing.Term, Index = append.Index, Commit = log.Commit });
     }
 
     private void ReportBusy(in RaftMessage append, int taken)

@@ -104,6 +104,9 @@ public sealed class RaftNode
         set => _election.SetLeaderAlive(value);
     }
 
+    /// <summary>Set by the driver: how long a majority needs for a sync. This replica gives the election of another one two such times more.</summary>
+    public int SyncDelayMs { get => _standing.SyncDelayMs; set => _standing.SyncDelayMs = value; }
+
     /// <summary>When <see cref="Tick"/> is due, in the driver's ms; long.MaxValue if nothing is. 0 asks for a tick at once, to set a timer.</summary>
     public long NextDeadlineMs => !_standing.Leads ? _election.DeadlineMs : MustHandOver ? 0 : _leadership.NextDeadlineMs;
 
@@ -333,9 +336,10 @@ public sealed class RaftNode
     public void ResumeReplication(ReplicaId to) => _leadership.Resume(to);
 
     /// <summary>The node of a replica is heard again. Nothing that was sent to it lately need be lost, but what it did not answer before may be.</summary>
-    public void OnReturned(ReplicaId replica)
+    public void OnReturned(ReplicaId replica, long nowMs)
     {
         if (_standing.Leads) _leadership.OnReturned(replica);
+        else _election.OnVoterReturned(nowMs);
     }
 
     /// <summary>Forgets entries through <paramref name="through"/>, which must be applied.</summary>

@@ -6,8 +6,8 @@ public sealed class RaftOptions
     /// <summary>A follower without a leader waits for one to two of these before it campaigns. A leadership transfer gives up after one.</summary>
     public int ElectionTimeoutMs { get; init; } = 1000;
 
-    /// <summary>A campaign round that neither won nor was denied is repeated after one to one and a half of these.</summary>
-    public int CampaignTimeoutMs { get; init; } = 400;
+    /// <summary>A candidate repeats a request without a reply after one to one and a half of these. The wait doubles with each repetition.</summary>
+    public int CampaignTimeoutMs => ElectionTimeoutMs * 2 / 5;
 
     /// <summary>
     /// When a majority has granted a pre-vote, the candidate still waits for the other voters, because one of them may have a longer log. This is how
@@ -16,20 +16,20 @@ public sealed class RaftOptions
     public int PreVotePatienceMs { get; init; }
 
     /// <summary>If a candidate was denied because another replica still hears the leader, it asks again after this time.</summary>
-    public int LeaderAliveRetryMs { get; init; } = 100;
+    public int LeaderAliveRetryMs => ElectionTimeoutMs / 10;
 
     /// <summary>A candidate that lost waits a random time from here ...</summary>
-    public int LostVoteMinMs { get; init; } = 100;
+    public int LostVoteMinMs => ElectionTimeoutMs / 10;
 
     /// <summary>... to here, at first; to twice and four times this if it has met a rival again.</summary>
-    public int LostVoteMaxMs { get; init; } = 300;
+    public int LostVoteMaxMs => ElectionTimeoutMs * 3 / 10;
 
     /// <summary>
     /// If a leader gets no answer for this long, it sends again. Then it waits twice as long, and so on, up to <see cref="MaxRetransmitMs"/>.
     /// </summary>
-    public int RetransmitMs { get; init; } = 500;
+    public int RetransmitMs => ElectionTimeoutMs / 2;
 
-    public int MaxRetransmitMs { get; init; } = 4000;
+    public int MaxRetransmitMs => ElectionTimeoutMs * 4;
 
     /// <summary>
     /// How long a new commit index waits for an entry that takes it along to the followers. After this time, or up to twice as long, it is sent

@@ -34,6 +34,9 @@ internal sealed class Standing
 
     public bool LeaderAlive { get; set; }
 
+    /// <summary>How long a majority needs for a sync, as the driver estimates it.</summary>
+    public int SyncDelayMs { get; set; }
+
     /// <summary>If false, this replica does not campaign.</summary>
     public bool MayLead { get; set; } = true;
 

@@ -9,6 +9,8 @@ internal sealed class VoteTally
     private readonly List<ReplicaId> _granted = new(8);
     private readonly List<ReplicaId> _denied = new(8);
 
+    public bool HasDenial => _denied.Count > 0;
+
     public void Clear()
     {
         _granted.Clear();

@@ -12,6 +12,7 @@ internal sealed class RaftReplica
 {
     private readonly RaftOptions _options;
     private readonly Prng _random;
+    private readonly int _syncDelayMs;
     private readonly TestDisk _disk;
     private readonly RaftReady _ready = new();
     private readonly List<(ulong Write, Packet Packet)> _held = [];
@@ -19,8 +20,9 @@ internal sealed class RaftReplica
     private LogIndex _logStart;
     private (RaftRole, ReplicaId) _traced;
 
-    public RaftReplica(ReplicaId id, RaftConfiguration configuration, RaftOptions options, ulong seed)
+    public RaftReplica(ReplicaId id, RaftConfiguration configuration, RaftOptions options, ulong seed, int syncDelayMs = 0)
     {
+        _syncDelayMs = syncDelayMs;
         Id = id;
         _options = options;
         _random = new Prng(seed);
@@ -178,6 +180,7 @@ internal sealed class RaftReplica
         foreach (var entry in _log) log.Append(entry.Term, entry.Size, entry.Configuration is not null);
         var node = new RaftNode(
             _options, Id, _disk.Snapshot.Configuration, _disk.HardState, log, _disk.Snapshot.Index, log.LastIndex, _random.Fork());
+        node.SyncDelayMs = _syncDelayMs;
         _traced = (node.Role, node.Leader);
         return node;
     }

@@ -17,6 +17,7 @@ namespace KvStore.Tests.Raft;
 ///   time MS                                     advances the clock; replicas that are due tick
 ///   read N | transfer N M | check-quorum N [M ...] | compact N INDEX | resume N M | returned N M | unreachable N M | snapshot-failed N M
 ///   room N ENTRIES                              what N can take of one message from now on; report-room N
+///   sync-delay N MS                             what the driver of N says about the disks of a majority
 ///   status | log N | progress N
 /// </summary>
 internal sealed class RaftScript
@@ -74,11 +75,12 @@ internal sealed class RaftScript
             case "forbid-leading": Get(names[0]).Node.ForbidLeading(_nowMs); break;
             case "allow-leading": Get(names[0]).Node.AllowLeading(); break;
             case "room": Get(names[0]).Room = int.Parse(names[1]); break;
+            case "sync-delay": Get(names[0]).Node.SyncDelayMs = int.Parse(names[1]); break;
             case "report-room": Get(names[0]).Node.ReportRoom(); break;
             case "check-quorum": Get(names[0]).Node.CheckQuorum([.. names[1..].Select(Id)], _nowMs); break;
             case "compact": Get(names[0]).Compact(new LogIndex(ulong.Parse(names[1]))); break;
             case "resume": Get(names[0]).Node.ResumeReplication(Id(names[1])); break;
-            case "returned": Get(names[0]).Node.OnReturned(Id(names[1])); break;
+            case "returned": Get(names[0]).Node.OnReturned(Id(names[1]), _nowMs); break;
             case "unreachable": Get(names[0]).Node.OnUnreachable(Id(names[1]), _nowMs); break;
             case "snapshot-failed": Get(names[0]).Node.OnSnapshotStatus(Id(names[1]), LogIndex.Zero, ok: false, _nowMs); break;
             case "status": foreach (var replica in _replicas.Values) Status(replica); break;

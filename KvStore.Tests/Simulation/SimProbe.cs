@@ -3,24 +3,28 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>Writes strongly to every partition again and again, through a node that is well, and knows how long one has taken none.</summary>
+/// <summary>Sends strong writes to every partition again and again, and measures the longest time in which a partition acknowledged none.</summary>
 internal sealed class SimProbe
 {
-    private const long Millisecond = 1_000_000;
-    private const long IntervalNs = 50 * Millisecond;
+    /// <summary>Of the keys that it writes.</summary>
+    public const string Prefix = "zprobe";
 
-    /// <summary>Node 1 is the one that tests make sick.</summary>
-    private const int Through = 2;
+    private const long Millisecond = 1_000_000;
 
     private readonly SimCluster _cluster;
+    private readonly (int Through, long IntervalMs, long TimeoutMs) _load;
     private readonly long[] _lastNs;
     private readonly string[] _keys;
     private readonly List<(int Partition, SimReply Reply)> _waiting = [];
     private long _longestNs;
+    private long _sent;
+    private bool _isStopped;
 
-    public SimProbe(SimCluster cluster)
+    /// <param name="through">The node that gets the requests. Tests make node 1 sick.</param>
+    public SimProbe(SimCluster cluster, int through = 2, long intervalMs = 50, long timeoutMs = 2_000)
     {
         _cluster = cluster;
+        _load = (through, intervalMs, timeoutMs);
         _lastNs = new long[cluster.Topology.PartitionCount];
         Array.Fill(_lastNs, cluster.World.NowNs);
         _keys = [.. _lastNs.Select((_, partition) => KeyOf(cluster, new PartitionId((ushort)partition)))];
@@ -29,8 +33,18 @@ internal sealed class SimProbe
 
     public long LongestGapMs => Math.Max(_longestNs, _cluster.World.NowNs - _lastNs.Min()) / Millisecond;
 
+    /// <summary>Ends the open gaps: a new fault begins now, and gets its own time.</summary>
+    public void RestartGaps()
+    {
+        _longestNs = LongestGapMs * Millisecond;
+        Array.Fill(_lastNs, _cluster.World.NowNs);
+    }
+
+    public void Stop() => _isStopped = true;
+
     private void Probe()
     {
+        if (_isStopped) return;
         foreach (var (partition, reply) in _waiting)
         {
             if (reply.Type != FrameType.WriteReply) continue;
@@ -39,10 +53,11 @@ internal sealed class SimProbe
         }
 
         _waiting.RemoveAll(waiting => waiting.Reply.IsDone);
-        for (var partition = 0; partition < _keys.Length; partition++) _waiting.Add((partition, _cluster.Put(Through, _keys[partition], "probe", timeoutMs: 2_000)));
-        _cluster.World.After(IntervalNs, Probe);
+        for (var partition = 0; partition < _keys.Length; partition++)
+            _waiting.Add((partition, _cluster.Put(_load.Through, _keys[partition], $"z.probe{++_sent}", timeoutMs: _load.TimeoutMs)));
+        _cluster.World.After(_load.IntervalMs * Millisecond, Probe);
     }
 
     private static string KeyOf(SimCluster cluster, PartitionId partition) =>
-        Enumerable.Range(0, int.MaxValue).Select(i => $"probe{i}").First(key => cluster.PartitionOf(key) == partition);
+        Enumerable.Range(0, int.MaxValue).Select(i => $"{Prefix}{i}").First(key => cluster.PartitionOf(key) == partition);
 }

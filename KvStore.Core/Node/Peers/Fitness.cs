@@ -13,15 +13,16 @@ public readonly record struct Fitness(NodeCondition Condition, long RoundTripNs,
 
     private long WriteNs => RoundTripNs + SyncNs;
 
-    private bool IsSlowAtMost => (Condition & ~(NodeCondition.SlowDisk | NodeCondition.Starved)) == NodeCondition.None;
+    private bool TakesWrites =>
+        (Condition & ~(NodeCondition.SlowDisk | NodeCondition.Starved | NodeCondition.ClockWrong | NodeCondition.Drained)) == NodeCondition.None;
 
     /// <summary>
-    /// Whether this node must take over at once: it is well, and the leader is not well, or needs several times as long for a write. If all are sick, one that
-    /// is slow leads better than one that takes no writes.
+    /// Whether this node must take over at once: it is well, and the leader is not well, or needs several times as long for a write. If all are sick, any node
+    /// that takes writes leads better than one whose disk is full.
     /// </summary>
     public bool MustRelieve(Fitness leader) => Condition == NodeCondition.None
         ? leader.Condition != NodeCondition.None || leader.WriteNs > (4 * WriteNs) + (4 * NoiseNs)
-        : IsSlowAtMost && leader.Condition.HasFlag(NodeCondition.DiskFull);
+        : TakesWrites && leader.Condition.HasFlag(NodeCondition.DiskFull);
 
     /// <summary>Whether this node may take over from a leader that is well.</summary>
     public bool MayRelieve(Fitness leader) => Condition == NodeCondition.None && SlownessBeside(leader) == 0;

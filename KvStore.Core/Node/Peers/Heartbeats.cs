@@ -41,6 +41,7 @@ internal sealed class Heartbeats : IDisposable
     private long _lastSentNs;
     private int _hurried;
     private long _startedNs;
+    private long _ownSyncNs;
     private readonly Lock _stopGate = new();
     private volatile bool _stopped;
 
@@ -49,7 +50,7 @@ internal sealed class Heartbeats : IDisposable
         (_context, _holdings) = (context, holdings);
         _peers = new PeerTable(context.Self);
         _peers.Add(context.Topology, context.Clock.BootTimeNs);
-        _self = new SelfExamination(context, holdings.Shards, _peers, () => log.OldestPendingSinceNs);
+        _self = new SelfExamination(context, holdings.Shards, _peers, log);
         _succession = new Succession(context, holdings, _self, _peers, random);
         _detours = new Detours(context, _peers);
         _leaders = new Leaders(context, holdings, log, _peers, _succession);
@@ -60,6 +61,7 @@ internal sealed class Heartbeats : IDisposable
         _lane = context.Scheduler.CreateLane("heartbeat");
         _beat = new WorkItem(Beat);
         _hurry = new WorkItem(SendHurried);
+        context.SyncNsOf = SyncNsOf;
     }
 
     private long TimeoutNs => _context.Options.TimeoutNs;
@@ -230,6 +232,7 @@ internal sealed class Heartbeats : IDisposable
         _nextSendNs = now + IntervalNs;
         _context.Clock.Look();
         _self.Examine(now);
+        Volatile.Write(ref _ownSyncNs, _self.Fitness.SyncNs);
         foreach (var peer in _peers.Values) peer.SlownessMs = peer.Fitness.SlownessBeside(_self.Fitness);
         SendToAll(now);
         _quorums.Check(now);
@@ -237,6 +240,8 @@ internal sealed class Heartbeats : IDisposable
         foreach (var shard in _holdings.Shards) shard.Post(ShardEvent.Tick);
         Ticked?.Invoke();
     }
+
+    private long? SyncNsOf(NodeId node) => node == _context.Self ? Volatile.Read(ref _ownSyncNs) : Find(node) is { Alive: true } peer ? peer.SyncNs : null;
 
     private void SendHurried()
     {

@@ -10,7 +10,8 @@ namespace KvStore.Core.Node.Peers;
 /// <remarks>
 /// A replica has a leader as long as a recent list claims the partition in the replica's own term. The list must come from the current run of the
 /// leader's process, and must not be older than the timeout. A node only claims a partition while the partition's shard runs and the log syncs,
-/// because a node with a hanging disk must lose its partitions.
+/// because a node with a hanging disk must lose its partitions. A disk that is as slow as those of the other voters does not count as hanging:
+/// each successor would lose the partition in the same way.
 /// </remarks>
 internal sealed class Leaders(NodeContext context, Holdings holdings, WriteAheadLog log, PeerTable peers, Succession succession)
 {
@@ -19,6 +20,8 @@ internal sealed class Leaders(NodeContext context, Holdings holdings, WriteAhead
 
     /// <summary>What this node claims.</summary>
     public OwnClaims Own { get; } = new(context.Topology.PartitionCount);
+
+    private long ShardTimeoutNs => (context.Options.TimeoutNs / 2) + context.Options.HeartbeatNs;
 
     /// <summary>Since when this node has claimed a partition in its present term (ns since boot).</summary>
     public long OwnSinceNs(PartitionId partition) => _ownSinceNs[partition.Value];
@@ -29,12 +32,12 @@ internal sealed class Leaders(NodeContext context, Holdings holdings, WriteAhead
     /// <summary>Claims what is led here now.</summary>
     public void Claim(long now)
     {
-        var diskHangs = DiskHangs(now);
+        var stallNs = StallNs(now);
         foreach (var held in holdings.All)
         {
             var status = held.Status;
             var seen = status.Read();
-            var claims = seen.Role == RaftRole.Leader && !diskHangs && now - held.Shard.LastTurnNs < (context.Options.TimeoutNs / 2) + context.Options.HeartbeatNs;
+            var claims = seen.Role == RaftRole.Leader && !DiskHangs(status, stallNs) && now - held.Shard.LastTurnNs < ShardTimeoutNs;
             if (claims && Own[status.Id.Value].Term != seen.Term) _ownSinceNs[status.Id.Value] = now;
             Own.Set(status.Id.Value, claims ? new LeaderClaim(status.Id, seen.Term, seen.LastIndex, seen.Commit) : default);
             if (seen.Role == RaftRole.Leader) _known[status.Id.Value] = new KnownLeader(default, seen.Term, status);
@@ -92,16 +95,20 @@ internal sealed class Leaders(NodeContext context, Holdings holdings, WriteAhead
     public void HandOver(long now)
     {
         succession.BeginRound(now);
-        var diskHangs = DiskHangs(now);
+        var stallNs = StallNs(now);
         foreach (var held in holdings.All)
         {
             succession.JudgeReturn(held.Status, now);
             if (!Own[held.Id.Value].IsWithdrawn) succession.HandOver(held.Status, OwnSinceNs(held.Id), now);
-            else if (diskHangs && held.Status.Role == RaftRole.Leader) succession.HandToWorkingDisk(held.Status);
+            else if (held.Status.Role == RaftRole.Leader && DiskHangs(held.Status, stallNs)) succession.HandToWorkingDisk(held.Status);
         }
     }
 
-    private bool DiskHangs(long now) => log.OldestPendingSinceNs is not 0 and var since && now - since > context.Options.TimeoutNs;
+    /// <summary>How long the oldest record in the WAL has waited for its sync.</summary>
+    private long StallNs(long now) => log.OldestPendingSinceNs is not 0 and var since ? now - since : 0;
+
+    private bool DiskHangs(PartitionStatus status, long stallNs) =>
+        stallNs > context.Options.TimeoutNs && succession.SyncNsWithoutSelf(status) is { } othersNs && stallNs > context.Options.TimeoutNs + (2 * othersNs);
 
     /// <summary>
     /// A claim may be older than what this node knows. It then comes from a leader that has been replaced by another one or by this node.

@@ -67,9 +67,13 @@ internal sealed class PeerState(NodeId id, int partitionCount)
         set
         {
             _fitness = value;
+            SyncNs = value.SyncNs;
             Volatile.Write(ref _condition, (uint)value.Condition);
         }
     }
+
+    /// <summary>How long a record waits for its sync on the peer, according to itself. Any thread.</summary>
+    public long SyncNs { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
 
     /// <summary>What is wrong with the peer, according to itself. Any thread.</summary>
     public NodeCondition Condition => (NodeCondition)Volatile.Read(ref _condition);

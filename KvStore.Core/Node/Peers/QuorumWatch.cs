@@ -19,7 +19,8 @@ internal sealed class QuorumWatch(NodeContext context, Holdings holdings, Leader
     private readonly long[] _seenNs = new long[context.Topology.PartitionCount];
     private readonly List<ReplicaId> _fresh = [];
 
-    private long TimeoutNs => context.Options.TimeoutNs;
+    /// <summary>The age at which an echo stops counting. On a slow link, even the newest echo is a round trip old.</summary>
+    private long _maxEchoAgeNs;
 
     /// <summary>This process was stopped, and heard nobody. This time does not count.</summary>
     public void SubtractPause(long pauseNs, long now)
@@ -33,6 +34,9 @@ internal sealed class QuorumWatch(NodeContext context, Holdings holdings, Leader
     /// </summary>
     public void Check(long now)
     {
+        var roundTripNs = 0L;
+        foreach (var peer in peers.Values) roundTripNs = Math.Max(roundTripNs, peer.RoundTrips.Read(now));
+        _maxEchoAgeNs = context.Options.TimeoutNs + roundTripNs;
         foreach (var held in holdings.All)
         {
             var (i, status) = (held.Id.Value, held.Status);
@@ -44,7 +48,7 @@ internal sealed class QuorumWatch(NodeContext context, Holdings holdings, Leader
                 _seenNs[i] = Math.Max(_seenNs[i], followedNs);
                 if (status.Read() is { HoldsAllAcknowledged: true } seen && seen.Term == leaders.Own[i].Term) status.Staleness.Confirm(followedNs);
             }
-            else if (now - Math.Max(_seenNs[i], leaders.OwnSinceNs(held.Id)) > TimeoutNs)
+            else if (now - Math.Max(_seenNs[i], leaders.OwnSinceNs(held.Id)) > _maxEchoAgeNs)
             {
                 held.Shard.Post(ShardEvent.QuorumSuspect(held.Id, [.. _fresh]));
             }
@@ -74,6 +78,6 @@ internal sealed class QuorumWatch(NodeContext context, Holdings holdings, Leader
     }
 
     private long EchoedNs(NodeId node, PartitionId partition, long now) =>
-        peers.TryGetValue(node, out var peer) && !peer.Exceptions.Contains(partition) && now - peer.EchoedNs < TimeoutNs
+        peers.TryGetValue(node, out var peer) && !peer.Exceptions.Contains(partition) && now - peer.EchoedNs < _maxEchoAgeNs
         && peer.EchoedNs >= leaders.OwnSinceNs(partition) ? peer.EchoedNs : 0;
 }

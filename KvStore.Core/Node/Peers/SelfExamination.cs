@@ -1,6 +1,8 @@
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Shared;
+using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
+using KvStore.Core.Storage.Wal;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Peers;
@@ -8,7 +10,7 @@ namespace KvStore.Core.Node.Peers;
 /// <summary>
 /// Examines this node at every heartbeat: the space on its disk, how long syncs take, how late its loops run, and how far away the other nodes are.
 /// </summary>
-internal sealed class SelfExamination(NodeContext context, IReadOnlyList<Shard> shards, PeerTable peers, Func<long> oldestSyncNs)
+internal sealed class SelfExamination(NodeContext context, IReadOnlyList<Shard> shards, PeerTable peers, WriteAheadLog log)
 {
     /// <summary>A disk that is only busy syncs faster than this.</summary>
     private const long SlowSyncNs = 500_000_000;
@@ -20,6 +22,10 @@ internal sealed class SelfExamination(NodeContext context, IReadOnlyList<Shard> 
     private long _slowDiskUntilNs;
     private long _starvedUntilNs;
     private uint _condition;
+    private (Lsn Durable, long WaitNs) _lastSeen;
+
+    /// <summary>How long the records of the last completed sync waited, if that was slow; otherwise 0. Slow syncs are too rare for a time window.</summary>
+    private long _slowSyncNs;
 
     /// <summary>Any thread.</summary>
     public NodeCondition Condition => (NodeCondition)Volatile.Read(ref _condition);
@@ -28,7 +34,7 @@ internal sealed class SelfExamination(NodeContext context, IReadOnlyList<Shard> 
 
     public void Examine(long nowNs)
     {
-        if (oldestSyncNs() is var since and not 0 && nowNs - since > SlowSyncNs) _slowDiskUntilNs = nowNs + RememberedNs;
+        ExamineLog(nowNs);
         if (_lateness.IsTooMuch(nowNs, shards.Min(shard => shard.LastTurnNs))) _starvedUntilNs = nowNs + RememberedNs;
         var condition = NodeCondition.None;
         if (context.Storage().Pressure == WritePressure.DiskFull) condition |= NodeCondition.DiskFull;
@@ -38,7 +44,16 @@ internal sealed class SelfExamination(NodeContext context, IReadOnlyList<Shard> 
         if (context.Drained) condition |= NodeCondition.Drained;
         if (context.Clock.IsContradicted) condition |= NodeCondition.ClockWrong;
         Volatile.Write(ref _condition, (uint)condition);
-        Fitness = new Fitness(condition, NearestNs(nowNs), context.SyncTimes.Read(nowNs));
+        Fitness = new Fitness(condition, NearestNs(nowNs), Math.Max(context.SyncTimes.Read(nowNs), _slowSyncNs));
+    }
+
+    private void ExamineLog(long nowNs)
+    {
+        var durable = log.Durable;
+        var waitNs = log.OldestPendingSinceNs is not 0 and var sinceNs ? nowNs - sinceNs : 0;
+        if (waitNs > SlowSyncNs) _slowDiskUntilNs = nowNs + RememberedNs;
+        if (durable != _lastSeen.Durable) _slowSyncNs = _lastSeen.WaitNs > SlowSyncNs ? _lastSeen.WaitNs : 0;
+        _lastSeen = (durable, waitNs);
     }
 
     private long NearestNs(long nowNs)

@@ -27,18 +27,18 @@ internal sealed class Succession(
     /// <summary>... and has kept it when it still leads after this.</summary>
     private const long KeptNs = 60 * SecondNs;
 
-    /// <summary>A handover does not take longer. A node that does not lead by then did not take over.</summary>
-    private const long HandoverNs = 3 * SecondNs;
-
-    /// <summary>If a primary has not heard a replica for this long, it hands over to a node that hears it.</summary>
-    private const long OutOfEarshotNs = 5 * SecondNs;
-
     /// <summary>For each partition, the peer that got it back, and when (ns since boot).</summary>
     private readonly (PeerState? To, long AtNs)[] _returned = new (PeerState?, long)[context.Topology.PartitionCount];
     private long _nextReturnNs;
     private int _returnsLeft;
 
     private long TimeoutNs => context.Options.TimeoutNs;
+
+    /// <summary>A handover does not take longer. A node that does not lead by then did not take over.</summary>
+    private long HandoverNs => 3 * Math.Max(TimeoutNs, SecondNs);
+
+    /// <summary>If a primary has not heard a replica for this long, it hands over to a node that hears it.</summary>
+    private long OutOfEarshotNs => 5 * Math.Max(TimeoutNs, SecondNs);
 
     /// <summary>
     /// Called at the start. The leader may still have to connect to this node. It gets time to say that it leads, or to show a longer log.
@@ -86,16 +86,25 @@ internal sealed class Succession(
     }
 
     /// <summary>
-    /// The disk here hangs, so any replica whose disk works leads better, even a drained one. It is not enough to claim the partition no longer, because
-    /// the followers do not stand for election while they get entries.
+    /// The disk here hangs, so any replica whose disk works leads better, even a drained one, or else a slow one. It is not enough to claim the
+    /// partition no longer, because the followers do not stand for election while they get entries.
     /// </summary>
     public void HandToWorkingDisk(PartitionStatus status)
     {
+        const NodeCondition unable = NodeCondition.DiskFull | NodeCondition.Leaving;
+        if (!TryHandTo(status, avoiding: unable | NodeCondition.SlowDisk)) TryHandTo(status, avoiding: unable);
+    }
+
+    /// <summary>How long the slower of the other voters needs for a sync. Null if they are no majority without this node.</summary>
+    public long? SyncNsWithoutSelf(PartitionStatus status)
+    {
         foreach (var voter in status.Configuration.Voters)
         {
-            if (!peers.TryGetValue(voter.Node, out var peer) || !peer.Alive || peer.Exceptions.Contains(status.Id)) continue;
-            if ((peer.Condition & (NodeCondition.SlowDisk | NodeCondition.DiskFull | NodeCondition.Leaving)) == NodeCondition.None) Transfer(status.Id, peer.Id);
+            if (!peers.TryGetValue(voter.Node, out var peer) || !peer.Alive || ThirdOf(status, peer) is not { } third) continue;
+            if (third.Alive || peer.Hears(third.Id)) return Math.Max(peer.Fitness.SyncNs, third.Fitness.SyncNs);
         }
+
+        return null;
     }
 
     /// <summary>Whether a partition that was returned to the preferred node stayed there.</summary>
@@ -115,6 +124,19 @@ internal sealed class Succession(
     /// </summary>
     private bool ReachesMore(PeerState peer, PeerState? third, long now) =>
         third is { Alive: false } && now - third.DownSinceNs > OutOfEarshotNs && peer.Hears(third.Id) && peer.Fitness.MayRelieve(self.Fitness);
+
+    private bool TryHandTo(PartitionStatus status, NodeCondition avoiding)
+    {
+        var isAsked = false;
+        foreach (var voter in status.Configuration.Voters)
+        {
+            if (!peers.TryGetValue(voter.Node, out var peer) || !peer.Alive || peer.Exceptions.Contains(status.Id) || (peer.Condition & avoiding) != 0) continue;
+            Transfer(status.Id, peer.Id);
+            isAsked = true;
+        }
+
+        return isAsked;
+    }
 
     /// <summary>Null while the group is smaller, or if that node is no member any more.</summary>
     private PeerState? ThirdOf(PartitionStatus status, PeerState peer)

@@ -1,3 +1,4 @@
+using KvStore.Core.Node.Shared;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 
@@ -9,12 +10,9 @@ namespace KvStore.Core.Node.Replicas;
 public readonly record struct MemberProgress(ReplicaId Replica, bool HasAnswered, bool HasCaughtUp);
 
 /// <summary>Measures how far the other replicas of a group are behind the one here, if that one leads.</summary>
-internal sealed class FollowerWatch(PartitionId id, RaftNode raft, PartitionStatus status, ISnapshots snapshots)
+internal sealed class FollowerWatch(NodeContext context, PartitionId id, RaftNode raft, PartitionStatus status, ISnapshots snapshots)
 {
     private const int SecondMs = 1_000;
-
-    /// <summary>When a write has waited this long for a majority, the next one would have no better chance.</summary>
-    private const int UndecidedSeconds = 5;
 
     private readonly LagMeter _lag = new();
     private (Term Term, LogIndex Commit) _undecided;
@@ -26,6 +24,9 @@ internal sealed class FollowerWatch(PartitionId id, RaftNode raft, PartitionStat
 
     /// <summary>Whether this primary is the only voter, because an operator gave up the others. A strong write promises more than one copy.</summary>
     public bool IsAlone => raft.Role == RaftRole.Leader && raft.Configuration.Voters.Length == 1;
+
+    /// <summary>When a write has waited this long for a majority, the next one would have no better chance.</summary>
+    private double UndecidedSeconds => (Math.Max(5_000_000_000, 5 * context.Options.TimeoutNs) + (2 * QuorumSyncTime.Of(context, raft.Configuration))) / 1e9;
 
     /// <summary>Publishes how far the members are. Called at least once a second, and at every tick while there are learners.</summary>
     public void LookAtMembers(long nowMs)
@@ -55,7 +56,8 @@ internal sealed class FollowerWatch(PartitionId id, RaftNode raft, PartitionStat
         foreach (var member in raft.Configuration.Voters)
             if (raft.TryGetProgress(member.Replica, out var progress)) held = LogIndex.Min(held, progress.Match);
         _lag.Look(raft.Term, held, raft.Log.LastIndex, nowNs);
-        _undecided = _lag.Measure(raft.Commit, raft.Log, nowNs).Seconds >= UndecidedSeconds ? (raft.Term, raft.Commit) : default;
+        var waitSeconds = _lag.Measure(raft.Commit, raft.Log, nowNs).Seconds;
+        _undecided = waitSeconds > 0 && waitSeconds >= UndecidedSeconds ? (raft.Term, raft.Commit) : default;
         foreach (var member in raft.Configuration.Voters)
         {
             if (!raft.TryGetProgress(member.Replica, out var progress)) continue;

@@ -38,7 +38,12 @@ internal sealed class LeaderWatch(Shard shard, RaftNode raft)
     }
 
     /// <summary>Before each step of Raft, because its term may have changed.</summary>
-    public void TellRaft() => raft.LeaderAlive = _isClaimed && _claimTerm == raft.Term && raft.Role != RaftRole.Leader;
+    public void TellRaft()
+    {
+        var leads = raft.Role == RaftRole.Leader;
+        raft.LeaderAlive = _isClaimed && _claimTerm == raft.Term && !leads;
+        if (!leads && !raft.LeaderAlive) raft.SyncDelayMs = (int)(QuorumSyncTime.Of(shard.Context, raft.Configuration) / 1_000_000);
+    }
 
     /// <summary>True if Raft follows another leader now, or none.</summary>
     public bool Look()

@@ -50,7 +50,7 @@ internal sealed class Partition : IDisposable
         Writes = new PartitionWrites(shard.Context);
         Reads = new PartitionReads(id, raft, Writes);
         _handover = new Handover(shard, raft, status);
-        _followers = new FollowerWatch(id, raft, status, snapshots);
+        _followers = new FollowerWatch(shard.Context, id, raft, status, snapshots);
         _leader = new LeaderWatch(shard, raft);
         _applies = new ApplyQueue(shard, raft, log, store, status, Writes);
         _intake = new Intake(shard, raft, _applies);
@@ -267,7 +267,7 @@ internal sealed class Partition : IDisposable
     public void OnPeerReturned(NodeId node)
     {
         if (_raft.Configuration.ReplicaOn(node) is not { } replica) return;
-        _raft.OnReturned(replica);
+        _raft.OnReturned(replica, _shard.NowMs);
         if (_raft.HasReady) _shard.MarkDirty(this);
     }
 

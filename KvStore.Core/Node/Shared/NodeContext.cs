@@ -103,6 +103,9 @@ internal sealed class NodeContext
     /// <summary>The primary of a partition, as far as this node knows. It need not hold the partition. Any thread.</summary>
     public Func<PartitionId, NodeId> LeaderOf { get; set; } = _ => default;
 
+    /// <summary>How long a record waits for its sync on a node, as heartbeats report it. Null if the node is down. Any thread.</summary>
+    public Func<NodeId, long?> SyncNsOf { get; set; } = _ => 0;
+
     /// <summary>Called on the shard's thread when a replica here has other records of the cluster's own.</summary>
     public Action? SystemChanged { get; set; }
 

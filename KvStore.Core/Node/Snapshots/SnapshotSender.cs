@@ -78,10 +78,14 @@ internal sealed class SnapshotSender(
     public void Tick()
     {
         var now = context.Clock.BootTimeNs;
-        foreach (var outgoing in _outgoing.Values.Where(o => now - o.LastAckNs > (o.Export is null ? AnswerNs : CatchUp.SilenceNs) || !MayGoOn(o)).ToList()) End(outgoing, false);
+        foreach (var outgoing in _outgoing.Values.Where(o => IsSilent(o, now) || !MayGoOn(o)).ToList()) End(outgoing, false);
         foreach (var partition in _keptUntilNs.Where(kept => kept.Value < now && !IsCopying(kept.Key)).Select(kept => kept.Key).ToList()) LetLogGo(partition);
         StartWaiting();
     }
+
+    /// <summary>Before some answers, the receiver syncs several files.</summary>
+    private bool IsSilent(OutgoingCopy outgoing, long now) =>
+        now - outgoing.LastAckNs > (outgoing.Export is null ? AnswerNs : CatchUp.SilenceNs) + (8 * (context.SyncNsOf(outgoing.Node) ?? 0));
 
     public void Dispose()
     {

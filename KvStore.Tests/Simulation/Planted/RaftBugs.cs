@@ -19,6 +19,8 @@ internal static class RaftBugs
         new("vote-for-anybody", "a leader has everything that is committed",
             new PlantedEdit(
                 ReplicaLog, "lastTerm > Entries.LastTerm || (lastTerm == Entries.LastTerm && lastIndex >= Entries.LastIndex)", "true")),
+        new("fixed-campaign-timeout", "a live majority elects a leader, however long a vote takes",
+            new PlantedEdit(Election, "standing.Campaigns && !_tally.HasDenial && !log.HasUnappliedConfiguration", "nowMs < 0")),
         new("commit-earlier-term", "an entry of an earlier term is committed by one of the own term alone (Raft paper, figure 8)",
             new PlantedEdit(Leadership, "index <= log.Commit || log.Entries.TermAt(index) != standing.Term", "index <= log.Commit"))
         {

@@ -90,7 +90,7 @@ internal sealed record Scenario
             Keys = random.Chance(1, 3) ? 1 + random.Next(3) : 4 + random.Next(30),
             ValueBytes = random.Chance(1, 3) ? 16_000 : 40,
             Operations = DrawOperations(random),
-            Faults = FaultPlan.Draw(random.Fork(), nodes, durationMs),
+            Faults = SlowPlan.IsFor(seed) ? SlowPlan.Draw(random.Fork(), nodes, durationMs) : FaultPlan.Draw(random.Fork(), nodes, durationMs),
         };
     }
 

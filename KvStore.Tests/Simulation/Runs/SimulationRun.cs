@@ -76,7 +76,9 @@ internal sealed class SimulationRun : IDisposable
             Look();
             _nemesis.Plan(_scenario.Faults);
             foreach (var client in _clients) client.Start();
+            var liveness = SlowPlan.IsFor(_scenario.Seed) ? new LivenessProbe(_cluster, _scenario) : null;
             _cluster.World.RunFor(_scenario.DurationMs * NsPerMs);
+            if (liveness?.Stop() is { } stall) Note("liveness", $"{stall}:\n{Standing()}");
             foreach (var client in _clients) client.Stop();
             _nemesis.HealAll();
             _healedNs = _cluster.World.NowNs;
