@@ -266,6 +266,11 @@ internal sealed class Heartbeats : IDisposable
 
     private void TakeNewest(PeerState peer)
     {
-        if (Find(peer.Id) == peer && peer.TakeNewest() is { } heartbeat) _receiver.Take(peer, heartbeat);
+        if (Find(peer.Id) != peer || peer.TakeNewest() is not { } heartbeat) return;
+        var (boot, hadEcho) = (peer.Boot, peer.EchoedNs != 0);
+        _receiver.Take(peer, heartbeat);
+
+        // A node that has just started takes no writes until echoes have timed the other clocks. So the first two heartbeats get a reply at once.
+        if (UpNs > 0 && (peer.Boot != boot || (!hadEcho && peer.EchoedNs != 0))) SendToAll(_context.Clock.BootTimeNs);
     }
 }

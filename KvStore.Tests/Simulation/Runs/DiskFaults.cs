@@ -70,7 +70,8 @@ internal sealed class DiskFaults(SimCluster cluster)
             case FaultKind.PowerCutInCall or FaultKind.PowerCutInStart:
                 disk.PowerCutAtStep = disk.Steps + fault.Amount;
                 break;
-            case FaultKind.StuckHeart or FaultKind.SlowDisk or FaultKind.HungDisk or FaultKind.FullDisk or FaultKind.WriteError or FaultKind.SyncError or FaultKind.ReadError or FaultKind.DeadDisk:
+            case FaultKind.StuckHeart or FaultKind.SlowDisk or FaultKind.SlowSync or FaultKind.HungDisk or FaultKind.FullDisk
+                or FaultKind.WriteError or FaultKind.SyncError or FaultKind.ReadError or FaultKind.DeadDisk:
                 _active.Add(new Trouble(active, fault.Kind == FaultKind.FullDisk ? disk.UsedBytes + ((long)fault.Amount << 10) : long.MaxValue));
                 Apply(fault.Node);
                 break;
@@ -93,8 +94,12 @@ internal sealed class DiskFaults(SimCluster cluster)
         if (!cluster.IsUp(node)) return;
         var scheduler = cluster.SchedulerOf(node);
         scheduler.LaneDelays.Clear();
-        foreach (var slow in troubles.Where(trouble => trouble.Fault.Kind == FaultKind.SlowDisk))
-            foreach (var lane in Lanes) scheduler.LaneDelays[lane] = scheduler.LaneDelays.GetValueOrDefault(lane) + (slow.Fault.Amount * NsPerMs);
+        foreach (var slow in troubles.Where(trouble => trouble.Fault.Kind is FaultKind.SlowDisk or FaultKind.SlowSync))
+        {
+            foreach (var lane in slow.Fault.Kind == FaultKind.SlowDisk ? Lanes : ["wal"])
+                scheduler.LaneDelays[lane] = scheduler.LaneDelays.GetValueOrDefault(lane) + (slow.Fault.Amount * NsPerMs);
+        }
+
         scheduler.IsHeld = lane => troubles.Exists(trouble => trouble.Holds(lane));
     }
 

@@ -77,6 +77,9 @@ internal enum FaultKind
     /// <summary>Each piece of work of the node's disk takes <see cref="Fault.Amount"/> ms longer.</summary>
     SlowDisk,
 
+    /// <summary>Each sync of the WAL takes <see cref="Fault.Amount"/> ms longer. Reads and flushes are as fast as ever.</summary>
+    SlowSync,
+
     /// <summary>The disk answers nobody until the end.</summary>
     HungDisk,
 

@@ -72,6 +72,7 @@ internal static class FaultPlan
             FaultKind.KillStorm => fault with { DurationMs = random.Next(2_000, 20_000), Amount = random.Next(200, 4_000) },
             FaultKind.Leave => fault with { Amount = random.Next(1, 1_000) },
             FaultKind.SlowDisk => fault with { Amount = random.Next(2, 600) },
+            FaultKind.SlowSync => fault with { Amount = random.Next(100, 4_000) },
             FaultKind.FullDisk => fault with { Amount = random.Chance(1, 2) ? random.Next(4_000) : random.Next(200_000) },
             FaultKind.WriteError => fault with { Amount = random.Next(1, 200) },
             FaultKind.SyncError => fault with { Amount = random.Next(1, 100) },

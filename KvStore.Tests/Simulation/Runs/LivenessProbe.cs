@@ -16,7 +16,7 @@ internal sealed class LivenessProbe
 
     public LivenessProbe(SimCluster cluster, Scenario scenario)
     {
-        var delayMs = Longest(FaultKind.SlowDisk) + (4 * Longest(FaultKind.SlowLink));
+        var delayMs = Longest(FaultKind.SlowSync) + (4 * Longest(FaultKind.SlowLink));
         var intervalMs = Math.Max(250, delayMs / 2);
         var through = scenario.Faults.Any(fault => fault is { Kind: FaultKind.Kill or FaultKind.PowerCut, Node: 1 }) ? 2 : 1;
 

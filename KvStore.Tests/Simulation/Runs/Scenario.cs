@@ -88,7 +88,9 @@ internal sealed record Scenario
             Clients = 2 + random.Next(8),
             ThinkMs = random.Chance(1, 8) ? 5 : 20 + random.Next(200),
             Keys = random.Chance(1, 3) ? 1 + random.Next(3) : 4 + random.Next(30),
-            ValueBytes = random.Chance(1, 3) ? 16_000 : 40,
+
+            // Large entries are replicated one at a time, so with slow syncs the clients would only measure an overload.
+            ValueBytes = random.Chance(1, 3) && !SlowPlan.IsFor(seed) ? 16_000 : 40,
             Operations = DrawOperations(random),
             Faults = SlowPlan.IsFor(seed) ? SlowPlan.Draw(random.Fork(), nodes, durationMs) : FaultPlan.Draw(random.Fork(), nodes, durationMs),
         };

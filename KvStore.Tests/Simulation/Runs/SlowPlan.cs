@@ -26,7 +26,7 @@ internal static class SlowPlan
         List<Fault> faults = [];
         for (var node = 1; node <= nodes; node++)
         {
-            if (hasSlowDisks && random.Chance(3, 4)) faults.Add(new Fault(BeginsMs + random.Next(4_000), ForeverMs, FaultKind.SlowDisk, node, Amount: syncMs));
+            if (hasSlowDisks && random.Chance(3, 4)) faults.Add(new Fault(BeginsMs + random.Next(4_000), ForeverMs, FaultKind.SlowSync, node, Amount: syncMs));
             if (hasSlowLinks && random.Chance(3, 4)) faults.Add(new Fault(BeginsMs + random.Next(4_000), ForeverMs, FaultKind.SlowLink, node, Amount: linkMs));
         }
 
