@@ -93,7 +93,7 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
         standing.Role = standing.RoleAtRest;
         _hasGivenWay = false;
         _timer.OnLeader();
-        _timer.Restart(nowMs);
+        _timer.Follow(nowMs);
         return true;
     }
 
@@ -104,14 +104,19 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
         _timer.Clear();
     }
 
+    /// <summary>A pre-vote and its grant promise nothing, so neither waits for the disk.</summary>
     public void OnPreVote(in RaftMessage question, long nowMs)
     {
         if (standing.IsLed) Deny(question, RejectReason.LeaderAlive);
         else if (!log.IsCoveredBy(question.Index, question.LogTerm)) DenyAndCampaign(question, nowMs);
         else if (question.Term <= standing.Term) Deny(question, RejectReason.AlreadyVoted);
         else if (standing.Role == RaftRole.PreCandidate) AnswerRival(question);
-        else outbox.Grant(question, standing.AfterTermDurable);
+        else if (AwaitsVoteOf(question.From)) RepeatRound(nowMs);
+        else outbox.Grant(question, afterDurable: false);
     }
+
+    // The voter's timer has run out while the request or its vote waited for a disk. A grant would end an election that is about to be won.
+    private bool AwaitsVoteOf(ReplicaId voter) => standing.Role == RaftRole.Candidate && standing.Configuration.IsVoter(voter) && !_tally.HasAnswered(voter);
 
     // On a slow link, the pre-votes of two replicas cross. If both won, both would vote for themselves, and the split vote would cost two more
     // syncs. So only one goes on: the one with the longer log, else the one that has won already, else the one with the lower id.
@@ -124,7 +129,7 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
             return;
         }
 
-        outbox.Grant(question, standing.AfterTermDurable);
+        outbox.Grant(question, afterDurable: false);
         if (!_hasGivenWay && (isLonger || question.From.Value < standing.Self.Value)) GiveWay();
     }
 
@@ -259,16 +264,15 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
     {
         var isPreVote = standing.Role == RaftRole.PreCandidate;
         if (isPreVote) _patientUntilMs = nowMs + options.PreVotePatienceMs;
-        var afterDurable = !isPreVote || standing.AfterTermDurable;
         var question = isPreVote
             ? new RaftMessage { Type = RaftMessageType.PreVote, Term = standing.Term.Next, Context = _preVoteRound }
             : new RaftMessage { Type = RaftMessageType.Vote, Term = standing.Term, Context = standing.Term.Value, Transfer = transfer };
         question = question with { Index = log.Entries.LastIndex, LogTerm = log.Entries.LastTerm };
         var configuration = standing.Configuration;
         foreach (var voter in configuration.Voters)
-            if (IsSilent(voter)) outbox.Send(voter.Replica, question, afterDurable);
+            if (IsSilent(voter)) outbox.Send(voter.Replica, question, afterDurable: !isPreVote);
         foreach (var voter in configuration.VotersOutgoing)
-            if (IsSilent(voter) && !configuration.Voters.Contains(voter)) outbox.Send(voter.Replica, question, afterDurable);
+            if (IsSilent(voter) && !configuration.Voters.Contains(voter)) outbox.Send(voter.Replica, question, afterDurable: !isPreVote);
     }
 
     private bool IsSilent(Member voter) => voter.Replica != standing.Self && !_tally.HasAnswered(voter.Replica);

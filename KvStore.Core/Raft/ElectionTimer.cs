@@ -29,8 +29,11 @@ internal sealed class ElectionTimer(RaftOptions options, Standing standing, Prng
 
     public void Set(long atMs) => _deadlineMs = atMs;
 
-    /// <summary>After a sign of life of a leader, or a vote for another replica: one to two timeouts from now (Raft paper, 5.2).</summary>
-    public void Restart(long nowMs) => _deadlineMs = nowMs + ElectionDelayMs + random.Next(options.ElectionTimeoutMs, 2 * options.ElectionTimeoutMs);
+    /// <summary>After a sign of life of a leader: one to two timeouts from now (Raft paper, 5.2).</summary>
+    public void Follow(long nowMs) => _deadlineMs = nowMs + random.Next(options.ElectionTimeoutMs, 2 * options.ElectionTimeoutMs);
+
+    /// <summary>The same while another replica may be a candidate.</summary>
+    public void Restart(long nowMs) => Follow(nowMs + ElectionDelayMs);
 
     /// <summary>There is a leader, so earlier rivals no longer matter.</summary>
     public void OnLeader() => (_hasMetRival, _rivalries) = (false, 0);
@@ -69,7 +72,7 @@ internal sealed class ElectionTimer(RaftOptions options, Standing standing, Prng
         _hasMetRival |= reason == RejectReason.AlreadyVoted;
         var wait = reason == RejectReason.LeaderAlive ? options.LeaderAliveRetryMs : _lostVoteWaitMs;
         _deadlineMs = _deadlineMs == Unset ? nowMs + wait : Math.Min(_deadlineMs, nowMs + wait);
-        if (reason == RejectReason.AlreadyVoted) _deadlineMs += ElectionDelayMs;
+        if (reason == RejectReason.AlreadyVoted || standing.Role == RaftRole.Candidate) _deadlineMs += ElectionDelayMs;
     }
 
     /// <summary>A campaign is not possible now. The timer expires again soon.</summary>

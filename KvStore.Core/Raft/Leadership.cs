@@ -109,12 +109,12 @@ internal sealed class Leadership(RaftOptions options, Standing standing, Replica
 
     public ulong? RequestRead() => HasCommittedInTerm ? _reads.Join() : null;
 
-    public bool Transfer(ReplicaId target, long nowMs)
+    public bool Transfer(ReplicaId target, long nowMs, int graceMs = 0)
     {
         if (_noOpPending || target == standing.Self || !standing.Configuration.IsVoter(target)) return false;
         if (target == TransferTarget) return true;
         TransferTarget = target;
-        _transferDeadlineMs = nowMs + options.ElectionTimeoutMs;
+        _transferDeadlineMs = nowMs + options.ElectionTimeoutMs + graceMs;
         _transferMatch = _replicator.Find(target)!.Match;
         SendTimeoutNow();
         return true;

@@ -198,10 +198,11 @@ public sealed class RaftNode
     /// 3.10). Given up after an election timeout: if the target had been told by then, this leader steps down, since the word may still arrive.
     /// False if this is not a leader or the target no other voter.
     /// </summary>
-    public bool TransferLeadership(ReplicaId target, long nowMs)
+    /// <param name="graceMs">Is added to the timeout, for a target with a slow disk.</param>
+    public bool TransferLeadership(ReplicaId target, long nowMs, int graceMs = 0)
     {
         SeeTime(nowMs);
-        return _standing.Leads && _leadership.Transfer(target, nowMs);
+        return _standing.Leads && _leadership.Transfer(target, nowMs, graceMs);
     }
 
     /// <summary>

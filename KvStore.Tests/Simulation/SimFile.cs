@@ -38,6 +38,7 @@ internal sealed class SimFile(SimDisk disk, string path, SimInode inode, bool wr
     public void DataSync()
     {
         CheckOpen(true);
+        SyncCoroutine.OnSync();
         disk.OnSync(Path, inode);
     }
 

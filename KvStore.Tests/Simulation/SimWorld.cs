@@ -86,6 +86,9 @@ internal sealed class NodeScheduler(SimWorld world) : IScheduler
     /// <summary>How much longer each item of a lane takes, in ns, by the lane's name: a slow disk for some of the work.</summary>
     public Dictionary<string, long> LaneDelays { get; } = [];
 
+    /// <summary>How long each sync of the WAL takes, in ns.</summary>
+    public long SyncDelayNs { get; set; }
+
     /// <summary>Told when the power went off in the middle of something; says whether that was expected.</summary>
     public Func<bool> PowerCut { get; set; } = static () => false;
 
@@ -94,10 +97,17 @@ internal sealed class NodeScheduler(SimWorld world) : IScheduler
 
     private readonly List<Action> _held = [];
 
+    /// <summary>The WAL's work item, while it waits in a slow sync.</summary>
+    private SyncCoroutine? _syncing;
+
     /// <summary>The lanes, by name, that stand still for now: a disk that does not answer those who work there.</summary>
     public Func<string, bool> IsHeld { get; set; } = _ => false;
 
-    public void Kill() => Dead = true;
+    public void Kill()
+    {
+        Dead = true;
+        _syncing?.Dispose();
+    }
 
     public void Pause() => Paused = true;
 
@@ -168,6 +178,10 @@ internal sealed class NodeScheduler(SimWorld world) : IScheduler
         private readonly Queue<IWorkItem> _queue = new();
         private bool _running;
 
+        private bool IsWal => name == "wal";
+
+        private bool IsSyncing => IsWal && owner._syncing is not null;
+
         public void Post(IWorkItem item)
         {
             _queue.Enqueue(item);
@@ -178,6 +192,7 @@ internal sealed class NodeScheduler(SimWorld world) : IScheduler
 
         public void Dispose()
         {
+            while (IsSyncing && !owner.Dead) Resume();
             while (_queue.TryDequeue(out var item)) owner.Run(item);
         }
 
@@ -202,9 +217,25 @@ internal sealed class NodeScheduler(SimWorld world) : IScheduler
                 return;
             }
 
+            if (IsWal && !IsSyncing && owner.SyncDelayNs > 0 && _queue.TryDequeue(out var slow)) owner._syncing = new SyncCoroutine(slow.Execute);
+            if (IsSyncing)
+            {
+                Resume();
+                if (IsSyncing) world.After(owner.SyncDelayNs, Next);
+                else Schedule();
+                return;
+            }
+
             _running = false;
             if (_queue.TryDequeue(out var item)) owner.Guarded(item.Execute);
             if (_queue.Count > 0 && !_running) Schedule();
+        }
+
+        private void Resume()
+        {
+            var isSyncing = false;
+            owner.Guarded(() => isSyncing = owner._syncing!.Resume());
+            if (!isSyncing) owner._syncing = null;
         }
     }
 }

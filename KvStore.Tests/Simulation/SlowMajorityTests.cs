@@ -12,11 +12,12 @@ internal sealed class SlowMajorityTests
     private const long Millisecond = 1_000_000;
     private const int Victim = 1;
 
+    /// <param name="crashAfterMs">From when the disks become slow. After half a second, their nodes begin to hand partitions to the victim.</param>
     [Test]
-    public void Fails_over_with_slow_disks([Values(300, 700, 1_500, 4_000)] int syncMs, [Values("2", "3", "23")] string slow) =>
-        MustFailOver(syncMs, cluster => SlowDown(cluster, slow, syncMs));
+    public void Fails_over_with_slow_disks(
+        [Values(300, 700, 1_500, 4_000)] int syncMs, [Values("2", "3", "23")] string slow, [Values(0, 650, 1_000, 5_000)] int crashAfterMs) =>
+        MustFailOver(syncMs, cluster => SlowDown(cluster, slow, syncMs), crashAfterMs: crashAfterMs);
 
-    /// <summary>A message that waits so long for the WAL is dropped.</summary>
     [Test]
     public void Fails_over_with_syncs_of_twelve_seconds() => MustFailOver(12_000, cluster => SlowDown(cluster, "23", 12_000));
 
@@ -51,7 +52,9 @@ internal sealed class SlowMajorityTests
         cluster[Victim].PrimaryCount.ShouldBe(16);
         cluster.SchedulerOf(Victim).IsHeld = lane => lane == "wal";
         cluster.World.RunFor(20 * syncMs * Millisecond);
-        probe.LongestGapMs.ShouldBeLessThan(cluster.Options.TimeoutMs + (8 * syncMs), cluster.Told);
+
+        // The first four syncs only show that this disk is slower than the others.
+        probe.LongestGapMs.ShouldBeLessThan(cluster.Options.TimeoutMs + ((4 + 8) * syncMs), cluster.Told);
     }
 
     [Test]
@@ -67,24 +70,24 @@ internal sealed class SlowMajorityTests
         cluster.Await(cluster.Put(2, "key", "value")).Type.ShouldBe(FrameType.WriteReply);
     }
 
-    private static void MustFailOver(int delayMs, Action<SimCluster> slowDown, int seed = 1, NodeOptions? options = null)
+    private static void MustFailOver(int delayMs, Action<SimCluster> slowDown, int seed = 1, NodeOptions? options = null, int crashAfterMs = 400)
     {
         using var cluster = new SimCluster((ulong)seed, 3, 16, options ?? SimCluster.SmallOptions).Led(3_000 * Millisecond);
         var boundMs = cluster.Options.TimeoutMs + (8 * delayMs);
         var probe = NewProbe(cluster, delayMs);
         slowDown(cluster);
-        cluster.World.RunFor(400 * Millisecond);
+        cluster.World.RunFor(crashAfterMs * Millisecond);
         cluster.Crash(Victim);
         probe.RestartGaps();
         cluster.World.RunFor(2 * boundMs * Millisecond);
         probe.LongestGapMs.ShouldBeLessThan(boundMs, cluster.Told);
     }
 
-    private static SimProbe NewProbe(SimCluster cluster, int delayMs) => new(cluster, intervalMs: delayMs / 3, timeoutMs: 10_000 + (10 * delayMs));
+    private static SimProbe NewProbe(SimCluster cluster, int delayMs) => new(cluster, intervalMs: delayMs / 5, timeoutMs: 10_000 + (10 * delayMs));
 
     private static void SlowDown(SimCluster cluster, string nodes, int syncMs)
     {
-        foreach (var node in nodes) cluster.SchedulerOf(node - '0').LaneDelays["wal"] = syncMs * Millisecond;
+        foreach (var node in nodes) cluster.SchedulerOf(node - '0').SyncDelayNs = syncMs * Millisecond;
     }
 
     private static List<Term> Terms(SimCluster cluster) => [.. cluster[2].Replicas.Select(replica => replica.Raft.Term)];

@@ -81,6 +81,18 @@ internal sealed class Leaders(NodeContext context, Holdings holdings, WriteAhead
             if (_known[i].Node == node) Lose(i);
     }
 
+    /// <summary>A node is down. It may have been a candidate where no node leads, so the others do not wait for the end of its election.</summary>
+    public void OnDown(NodeId node)
+    {
+        foreach (var held in holdings.All)
+        {
+            var isLeaderless = _known[held.Id.Value].Node.IsNone && Own[held.Id.Value].IsWithdrawn;
+            if (isLeaderless && held.Status.Configuration.ReplicaOn(node) is not null) succession.Stand(held.Status);
+        }
+
+        Lose(node);
+    }
+
     /// <summary>A node has said what it leads. Where all who could lead have, and nobody does, there is nothing to wait for.</summary>
     public void StandWhereNobodyLeads()
     {

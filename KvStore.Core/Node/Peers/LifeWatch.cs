@@ -30,6 +30,6 @@ internal sealed class LifeWatch(NodeContext context, Holdings holdings, Leaders 
 
         peer.TakeReport(null, now);
         peer.Forget();
-        leaders.Lose(peer.Id);
+        leaders.OnDown(peer.Id);
     }
 }

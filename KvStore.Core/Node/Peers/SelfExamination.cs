@@ -13,7 +13,10 @@ namespace KvStore.Core.Node.Peers;
 internal sealed class SelfExamination(NodeContext context, IReadOnlyList<Shard> shards, PeerTable peers, WriteAheadLog log)
 {
     /// <summary>A disk that is only busy syncs faster than this.</summary>
-    private const long SlowSyncNs = 500_000_000;
+    public const long SlowSyncNs = 500_000_000;
+
+    /// <summary>One sync that ended a longer stall says little about the next one.</summary>
+    private const long MaxSyncNs = 30_000_000_000;
 
     /// <summary>A bad sign counts for this long. Otherwise the condition would change with every sync.</summary>
     private const long RememberedNs = 10_000_000_000;
@@ -52,7 +55,7 @@ internal sealed class SelfExamination(NodeContext context, IReadOnlyList<Shard> 
         var durable = log.Durable;
         var waitNs = log.OldestPendingSinceNs is not 0 and var sinceNs ? nowNs - sinceNs : 0;
         if (waitNs > SlowSyncNs) _slowDiskUntilNs = nowNs + RememberedNs;
-        if (durable != _lastSeen.Durable) _slowSyncNs = _lastSeen.WaitNs > SlowSyncNs ? _lastSeen.WaitNs : 0;
+        if (durable != _lastSeen.Durable) _slowSyncNs = _lastSeen.WaitNs > SlowSyncNs ? Math.Min(_lastSeen.WaitNs, MaxSyncNs) : 0;
         _lastSeen = (durable, waitNs);
     }
 

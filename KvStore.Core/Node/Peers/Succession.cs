@@ -101,10 +101,13 @@ internal sealed class Succession(
         foreach (var voter in status.Configuration.Voters)
         {
             if (!peers.TryGetValue(voter.Node, out var peer) || !peer.Alive || ThirdOf(status, peer) is not { } third) continue;
-            if (third.Alive || peer.Hears(third.Id)) return Math.Max(peer.Fitness.SyncNs, third.Fitness.SyncNs);
+            if (third.Alive || peer.Hears(third.Id)) return Math.Max(Expected(peer.Fitness), Expected(third.Fitness));
         }
 
         return null;
+
+        // A disk that has just become slow has not completed a slow sync yet.
+        long Expected(Fitness other) => other.Condition.HasFlag(NodeCondition.SlowDisk) && other.SyncNs <= SelfExamination.SlowSyncNs ? 2 * TimeoutNs : other.SyncNs;
     }
 
     /// <summary>Whether a partition that was returned to the preferred node stayed there.</summary>

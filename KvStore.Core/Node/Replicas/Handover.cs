@@ -26,7 +26,7 @@ internal sealed class Handover(Shard shard, RaftNode raft, PartitionStatus statu
         status.OtherDamagedUntilNs = shard.NowNs + shard.Context.Options.TimeoutNs;
     }
 
-    public bool TryTo(ReplicaId replica) => MayTakeOver(replica) && raft.TransferLeadership(replica, shard.NowMs);
+    public bool TryTo(ReplicaId replica) => MayTakeOver(replica) && raft.TransferLeadership(replica, shard.NowMs, graceMs: 2 * SyncMsOf(replica));
 
     /// <summary>
     /// Some records of this replica cannot be read. It continues, and heartbeats say so, until the primary rebuilds it. If it is the primary itself,
@@ -51,6 +51,8 @@ internal sealed class Handover(Shard shard, RaftNode raft, PartitionStatus statu
             if (member.Replica != raft.Self && TryTo(member.Replica)) return true;
         return false;
     }
+
+    private int SyncMsOf(ReplicaId replica) => (int)((shard.Context.SyncNsOf(raft.Configuration.Find(replica)!.Value.Node) ?? 0) / 1_000_000);
 
     private bool MayTakeOver(ReplicaId replica) =>
         raft.TransferTarget.IsNone && _damagedUntilMs.GetValueOrDefault(replica) <= shard.NowMs

@@ -18,7 +18,7 @@ internal sealed class PeerOutbox(IPeerTransport transport, NodeCounters counters
     /// A message that has waited longer for the WAL is dropped. Raft repeats its questions sooner (<see cref="RaftOptions.MaxRetransmitMs"/>), so a newer
     /// answer waits behind it. While a disk hangs, answers would pile up for hours.
     /// </summary>
-    private const long PatienceMs = 10_000;
+    private const long PatienceMs = 60_000;
 
     /// <summary>When a slow disk has answered, most buffers are not needed any more.</summary>
     private const int MaxSpare = 64;

@@ -6,15 +6,12 @@ namespace KvStore.Core.Node.Replicas;
 /// <summary>Estimates how long a majority of a group needs to sync something. Timeouts that wait for such a sync grow by it.</summary>
 internal static class QuorumSyncTime
 {
-    /// <summary>One sync that ended a long stall says little about the next one.</summary>
-    private const long MaxNs = 30_000_000_000;
-
     /// <summary>The slower of this node and the fastest other live voter, in ns.</summary>
     public static long Of(NodeContext context, RaftConfiguration configuration)
     {
         long? fastestNs = null;
         foreach (var voter in configuration.Voters)
             if (voter.Node != context.Self && context.SyncNsOf(voter.Node) is { } syncNs) fastestNs = Math.Min(fastestNs ?? syncNs, syncNs);
-        return Math.Min(Math.Max(context.SyncNsOf(context.Self) ?? 0, fastestNs ?? 0), MaxNs);
+        return Math.Max(context.SyncNsOf(context.Self) ?? 0, fastestNs ?? 0);
     }
 }

@@ -94,12 +94,9 @@ internal sealed class DiskFaults(SimCluster cluster)
         if (!cluster.IsUp(node)) return;
         var scheduler = cluster.SchedulerOf(node);
         scheduler.LaneDelays.Clear();
-        foreach (var slow in troubles.Where(trouble => trouble.Fault.Kind is FaultKind.SlowDisk or FaultKind.SlowSync))
-        {
-            foreach (var lane in slow.Fault.Kind == FaultKind.SlowDisk ? Lanes : ["wal"])
-                scheduler.LaneDelays[lane] = scheduler.LaneDelays.GetValueOrDefault(lane) + (slow.Fault.Amount * NsPerMs);
-        }
-
+        foreach (var slow in troubles.Where(trouble => trouble.Fault.Kind == FaultKind.SlowDisk))
+            foreach (var lane in Lanes) scheduler.LaneDelays[lane] = scheduler.LaneDelays.GetValueOrDefault(lane) + (slow.Fault.Amount * NsPerMs);
+        scheduler.SyncDelayNs = troubles.Where(trouble => trouble.Fault.Kind == FaultKind.SlowSync).Sum(slow => slow.Fault.Amount * NsPerMs);
         scheduler.IsHeld = lane => troubles.Exists(trouble => trouble.Holds(lane));
     }
 
