@@ -23,8 +23,8 @@ internal sealed class PeerOutboxTests
         for (byte answer = 1; answer <= 200; answer++) Answer(outbox, answer, nowMs: answer * 4_000);
         transport.Bodies.ShouldBeEmpty();
         outbox.Flush(submitted: new Lsn(1), durable: new Lsn(1), nowMs: 200 * 4_000);
-        transport.Bodies.ShouldBe([[198, 199, 200]]);
-        counters.RaftMessagesDropped.ShouldBe(197);
+        transport.Bodies.ShouldBe([[.. Enumerable.Range(185, 16).Select(answer => (byte)answer)]], "those of the last minute");
+        counters.RaftMessagesDropped.ShouldBe(184);
         outbox.AwaitsLog.ShouldBeFalse();
     }
 

@@ -2,7 +2,8 @@ namespace KvStore.Tests.Simulation.Runs;
 
 /// <summary>
 /// Checks liveness during a <see cref="SlowPlan"/>: after each fault begins, and from then on, every partition acknowledges a strong write
-/// within the timeout plus eight times the delay of a sync and a round trip.
+/// within the timeout plus twelve times the delay of a sync and a round trip. One failover takes up to eight (<see cref="SlowMajorityTests"/>).
+/// Faults that begin together can cost a second election: a primary hands over to a node whose disk has not shown yet that it is slow, too.
 /// </summary>
 internal sealed class LivenessProbe
 {
@@ -21,7 +22,7 @@ internal sealed class LivenessProbe
         var through = scenario.Faults.Any(fault => fault is { Kind: FaultKind.Kill or FaultKind.PowerCut, Node: 1 }) ? 2 : 1;
 
         // The probe sends a write, and sees its reply, up to one interval late.
-        _boundMs = scenario.Options.TimeoutMs + (8 * delayMs) + (2 * intervalMs) + SlackMs;
+        _boundMs = scenario.Options.TimeoutMs + (12 * delayMs) + (2 * intervalMs) + SlackMs;
         if (scenario.DurationMs <= SlowPlan.BeginsMs) return;
         cluster.World.After(SlowPlan.BeginsMs * NsPerMs, () => _probe = new SimProbe(cluster, through, intervalMs, _boundMs));
         foreach (var fault in scenario.Faults) cluster.World.After(fault.AtMs * NsPerMs, () => _probe?.RestartGaps());
