@@ -13,7 +13,7 @@ internal static class ConfigValues
         throw Refuse(value, $"a whole number from {least} to {most}");
     }
 
-    public static bool Switch(ConfigValue value) => value.Text switch
+    public static bool Switch(ConfigValue value) => value.Text.ToLowerInvariant() switch
     {
         "true" => true,
         "false" => false,

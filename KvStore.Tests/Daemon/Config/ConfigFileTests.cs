@@ -95,6 +95,10 @@ public sealed class ConfigFileTests
         (options.ScrubIntervalMs, options.DeadNodeTimeoutMs).ShouldBe((2_592_000_000, 2_592_000_000));
     }
 
+    [TestCase("True", true)]
+    [TestCase("FALSE", false)]
+    public void The_case_of_a_switch_does_not_matter(string text, bool value) => Load($"[network]\ninsecure = {text}").Insecure.ShouldBe(value);
+
     [Test]
     public void Host_names_are_a_list() => Load("[network]\nhttp_hosts = a.example, b.example").HttpHosts.ShouldBe(["a.example", "b.example"]);
 
