@@ -34,7 +34,7 @@ internal sealed class PeerHandshake(NodeId self, NodeIdentity identity, Lsn reco
             return null;
         }
 
-        var refusal = isRemoved ? $"node {hello.Node} was removed from the cluster" : RefusalOf(hello, member, cluster);
+        var refusal = isRemoved ? $"{cluster.Topology.NameOf(new NodeId(hello.Node))} is not a member any more" : RefusalOf(hello, member, cluster);
         if (refusal is not null)
         {
             log.LogWarning("refused a peer connection from {Remote}: {Reason}", connection.RemoteName, refusal);
