@@ -43,6 +43,15 @@ internal static partial class InputFile
         return [.. lines];
     }
 
+    /// <summary>The bytes of such a file.</summary>
+    public static byte[] ReadBytes(string path)
+    {
+        using var file = OpenRead(path);
+        using var bytes = new MemoryStream();
+        file.CopyTo(bytes);
+        return bytes.ToArray();
+    }
+
     private static Exception Failure(int errno, string path) => errno switch
     {
         NotFound or NotDirectory => new FileNotFoundException(Marshal.GetPInvokeErrorMessage(errno), path),

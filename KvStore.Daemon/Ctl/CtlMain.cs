@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Help;
 using System.Text;
+using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Help;
 using KvStore.Daemon.Ctl.Output;
@@ -17,7 +18,7 @@ internal static class CtlMain
     /// <summary>Whether this process was called as kvctl: through a link, a copy or any other way to name it.</summary>
     public static bool IsCalledByName()
     {
-        var first = File.ReadAllBytes(CommandLineFile).AsSpan();
+        var first = InputFile.ReadBytes(CommandLineFile).AsSpan();
         if (first.IndexOf((byte)0) is var end and >= 0) first = first[..end];
         return first[(first.LastIndexOf((byte)'/') + 1)..].StartsWith("kvctl"u8);
     }
@@ -27,7 +28,7 @@ internal static class CtlMain
     /// <returns>One of <see cref="ExitCode"/>.</returns>
     internal static async Task<int> RunAsync(string[] args)
     {
-        var words = RawArguments.Restore(args, () => File.ReadAllBytes(CommandLineFile));
+        var words = RawArguments.Restore(args, () => InputFile.ReadBytes(CommandLineFile));
         using var interrupt = new InterruptSignal();
         return await RunAsync(words, CtlStreams.OfProcess(), interrupt.Token);
     }
