@@ -6,6 +6,8 @@ using KvStore.Daemon.Ctl.Load;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Notation;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Links;
+using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Verbs;
@@ -116,7 +118,41 @@ internal sealed class BenchVerb : Verb
         public async Task ConnectAsync(int count, CtlContext context)
         {
             var options = context.ClientOptions with { InlineCompletions = true, SessionConsistency = false };
-            while (_all.Count < count) _all.Add(await context.ConnectAsync(options));
+            _all.Add(await context.ConnectAsync(options));
+            var members = await ReachAsync(_all[0], _all[0].KnownTopology?.Members.Select(member => member.Address) ?? [], context);
+
+            // A client that knows the local socket would send a part of the load through it, which is faster than the network.
+            if (options.Endpoints.Any(NodeAddress.IsPath) && members.Count > 1)
+            {
+                options = options with { Endpoints = members };
+                await DisposeAsync();
+                _all.Clear();
+            }
+
+            while (_all.Count < count)
+            {
+                _all.Add(await context.ConnectAsync(options));
+                members = await ReachAsync(_all[^1], members, context);
+            }
+        }
+
+        /// <summary>Opens the connections that the first requests would otherwise wait for. Returns the addresses that answer.</summary>
+        private static async Task<List<string>> ReachAsync(KvClient client, IEnumerable<string> addresses, CtlContext context)
+        {
+            return [.. (await Task.WhenAll(addresses.Select(TryAsync))).OfType<string>()];
+
+            async Task<string?> TryAsync(string address)
+            {
+                try
+                {
+                    await client.StatusAsync(address, cancellation: context.Interrupted);
+                    return address;
+                }
+                catch (KvException e) when (e.Code != KvError.Cancelled)
+                {
+                    return null;
+                }
+            }
         }
 
         public async ValueTask DisposeAsync()

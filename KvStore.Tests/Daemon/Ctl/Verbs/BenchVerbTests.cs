@@ -3,6 +3,7 @@ using KvStore.Daemon.Ctl;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Daemon.Ctl.Documents;
+using KvStore.Tests.Protocol.Client;
 using NUnit.Framework;
 using Shouldly;
 
@@ -50,9 +51,23 @@ public sealed class BenchVerbTests
     }
 
     [Test]
+    public async Task Connects_to_every_member_before_it_measures()
+    {
+        var nodes = StubNode.Cluster(3, 16, (node, request) =>
+        {
+            if (request.Type == FrameType.Status) request.Reply(FrameType.StatusReply, new StatusReply { State = NodeState.Up }.Encode);
+            else request.Applied(node.Node);
+        });
+        var run = await CtlRun.OfAsync("--endpoints", nodes[0].Address, "bench", "--ops", "1", "--mix", "put=1", "--clients", "4", "--connections", "4");
+        run.Code.ShouldBe(ExitCode.Done, run.Error);
+        nodes.Select(node => node.Connections).ShouldBe([4, 4, 4]);
+        await ClientOutcomeTests.Stop(nodes);
+    }
+
+    [Test]
     public async Task Opens_as_many_connections_as_asked_and_says_so()
     {
-        await using var node = ScriptedNode.Whole();
+        await using var node = ScriptedNode.Whole().On(FrameType.Status, _ => ScriptedReply.Of(FrameType.StatusReply, new StatusReply { State = NodeState.Up }.Encode));
         var run = await BenchAsync(node, "--ops", "50", "--keys", "5", "--mix", "put=1", "--clients", "8", "--connections", "4");
         run.Code.ShouldBe(ExitCode.Done, run.Error);
         run.Document.GetProperty("connections").GetInt32().ShouldBe(4);
