@@ -12,7 +12,7 @@ public readonly ref struct GetKeyView
 }
 
 /// <summary>A get request that is read in place, and valid as long as the body. The layout is at <see cref="GetRequest"/>.</summary>
-public readonly ref struct GetRequestView
+public readonly ref partial struct GetRequestView
 {
     private readonly ReadOnlySpan<byte> _keys;
 

@@ -11,7 +11,7 @@ namespace KvStore.Protocol.Messages;
 /// As text: <c>1795360600000:order-7</c>.
 /// </summary>
 /// <param name="Encoded">Empty: there is none.</param>
-public readonly record struct IdempotencyId(ReadOnlyMemory<byte> Encoded)
+public readonly partial record struct IdempotencyId(ReadOnlyMemory<byte> Encoded)
 {
     /// <summary>How long after the cluster's time an id should end at most: the cluster has to remember it until then.</summary>
     public const ulong LongestMs = 3_600_000;

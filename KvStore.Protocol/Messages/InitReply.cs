@@ -10,13 +10,13 @@ namespace KvStore.Protocol.Messages;
 /// list of the operation (none or one)
 /// </code>
 /// </summary>
-public sealed record InitReply
+public sealed partial record InitReply
 {
     /// <summary>The node is a member: <see cref="Nodes"/> are those of the cluster.</summary>
     public bool IsMember { get; init; }
 
     /// <summary>How many nodes the cluster begins with.</summary>
-    public required ushort Size { get; init; }
+    public ushort Size { get; init; }
 
     /// <summary>Who has come so far. Only members have numbers.</summary>
     public IReadOnlyList<InitMember> Nodes { get; init; } = [];

@@ -10,7 +10,7 @@ namespace KvStore.Protocol.Messages;
 /// u16 size, u32 partitions, string address, u8 flags (1 secured)
 /// </code>
 /// </summary>
-public sealed record InitRequest
+public sealed partial record InitRequest
 {
     /// <summary>The cluster begins when so many nodes have come; 0: three.</summary>
     public ushort Size { get; init; }

@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace KvStore.Protocol.Messages;
 
 /// <summary>
@@ -29,6 +31,11 @@ public enum KvError : ushort
 
     /// <summary>The idempotency id belongs to another request.</summary>
     IdReused = 16,
+
+    /// <summary>No release sends it.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    ClockSkew = 17,
+
     Unauthorized = 18,
 
     /// <summary>The node is a member of a cluster already.</summary>
@@ -117,6 +124,7 @@ public static class KvErrorNames
         KvError.ConditionFailed => "condition_failed",
         KvError.NotFound => "not_found",
         KvError.IdReused => "id_reused",
+        KvError.ClockSkew => "clock_skew",
         KvError.Unauthorized => "unauthorized",
         KvError.AlreadyInitialized => "already_initialized",
         KvError.IdExpired => "id_expired",

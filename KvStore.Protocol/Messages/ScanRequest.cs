@@ -10,7 +10,7 @@ namespace KvStore.Protocol.Messages;
 /// u16 n + n bytes prefix, start, end, cursor (each)
 /// </code>
 /// </summary>
-public sealed record ScanRequest
+public sealed partial record ScanRequest
 {
     public ReadConsistency Consistency { get; init; } = ReadConsistency.Local;
 

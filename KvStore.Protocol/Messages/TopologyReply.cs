@@ -40,7 +40,7 @@ public sealed record TopologyMember(
 /// u8 1 = paused, list of <see cref="ClusterOperation"/>, list of <see cref="FormerMember"/>, <see cref="FeatureLevel"/>
 /// </code>
 /// </summary>
-public sealed record TopologyReply
+public sealed partial record TopologyReply
 {
     /// <summary>Each `cluster recover` leaves out so many versions. No other changes ever make so many.</summary>
     public const ulong VersionsPerRescue = 1UL << 20;

@@ -25,7 +25,7 @@ public enum OperationFlags : byte
 /// The operand is u64 expiry if the flag says so, then what the condition compares with. Because n is given, an operation of a later release
 /// can be passed over without being understood.
 /// </remarks>
-public readonly ref struct WriteOperationView
+public readonly ref partial struct WriteOperationView
 {
     internal const int HeadBytes = 10;
 

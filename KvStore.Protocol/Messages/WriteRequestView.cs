@@ -6,7 +6,7 @@ namespace KvStore.Protocol.Messages;
 /// A write request that is read in place, without copies or allocations. Valid as long as the body. The layout is at <see cref="WriteRequest"/>.
 /// <c>foreach</c> gives the operations, whose structure <see cref="Decode"/> has checked.
 /// </summary>
-public readonly ref struct WriteRequestView
+public readonly ref partial struct WriteRequestView
 {
     private WriteRequestView(ReadOnlySpan<byte> encoded, WriteMode mode, bool perPartition, int count, ReadOnlySpan<byte> requestId, ReadOnlySpan<byte> operations)
     {

@@ -7,7 +7,7 @@ namespace KvStore.Protocol.Wire;
 /// the buffer moves on.
 /// </summary>
 /// <param name="DeadlineMs">How many milliseconds the sender waits, counted from when it sent the frame. 0 = it did not say.</param>
-public readonly record struct Frame(
+public readonly partial record struct Frame(
     FrameType Type, FrameFlags Flags, ulong RequestId, uint DeadlineMs, TraceContext Trace, ReadOnlySequence<byte> Body)
 {
     /// <summary>

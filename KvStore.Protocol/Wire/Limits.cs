@@ -4,7 +4,7 @@ namespace KvStore.Protocol.Wire;
 /// The sizes that the contract promises. A request above one of them is refused as <c>too_large</c>, and the connection stays usable. A frame above
 /// <see cref="FrameBytes"/> ends the connection.
 /// </summary>
-public static class Limits
+public static partial class Limits
 {
     public const int KeyBytes = 4096;
     public const int ValueBytes = 16 << 20;

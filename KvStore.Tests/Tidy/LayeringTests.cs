@@ -87,7 +87,7 @@ public sealed partial class LayeringTests
     public void Namespaces_follow_the_folders()
     {
         var wrong = SourceFiles.With(".cs")
-            .Where(f => NamespaceOf(f) is { } name && name != Path.GetDirectoryName(f.Path)!.Replace('/', '.'))
+            .Where(f => NamespaceOf(f) is { } name && !NamespacesFor(Path.GetDirectoryName(f.Path)!.Replace('/', '.')).Contains(name))
             .Select(f => $"{f.Path}: {NamespaceOf(f)}");
         wrong.ShouldBeEmpty();
     }
@@ -149,6 +149,9 @@ public sealed partial class LayeringTests
     /// </summary>
     private static IEnumerable<string> NamesIn(string code) =>
         FullName().Matches(code).Select(m => m.Value).Concat(PartialName().Matches(code).Select(m => "KvStore.Core." + m.Groups[1].Value));
+
+    /// <summary>A folder named Legacy may hold former members of its parent's namespace, because released programs use them by that name.</summary>
+    private static string[] NamespacesFor(string folder) => folder.EndsWith(".Legacy", StringComparison.Ordinal) ? [folder, folder[..^".Legacy".Length]] : [folder];
 
     private static string? LayerOf(string name) => LayersSeen.Keys
         .Where(layer => name == layer || name.StartsWith(layer + ".", StringComparison.Ordinal))
