@@ -9,24 +9,50 @@ namespace KvStore.Protocol.Messages;
 public enum KvError : ushort
 {
     None = 0,
+
+    /// <summary>A defect in kvd, or an error that this release does not know.</summary>
     Internal = 1,
+
+    /// <summary>The request is malformed, or its options contradict each other.</summary>
     InvalidRequest = 2,
+
+    /// <summary>The two sides have no protocol version or feature level in common.</summary>
     UnsupportedVersion = 3,
+
+    /// <summary>The node belongs to another cluster than the caller named.</summary>
     WrongCluster = 4,
+
+    /// <summary>The node belongs to no cluster yet.</summary>
     NotInitialized = 5,
+
+    /// <summary>The request exceeds a limit, so it can never succeed.</summary>
     TooLarge = 6,
+
+    /// <summary>A queue or a quota is full now.</summary>
     Overloaded = 7,
+
+    /// <summary>The request had no result before its deadline.</summary>
     DeadlineExceeded = 8,
+
+    /// <summary>The node is stopping.</summary>
     ShuttingDown = 9,
 
     /// <summary>The node is not the partition's primary, and did not pass the request on.</summary>
     NotLeader = 10,
+
+    /// <summary>Fewer than two of the partition's three replicas take part.</summary>
     NoQuorum = 11,
 
     /// <summary>No replica that could answer is reachable.</summary>
     Unavailable = 12,
+
+    /// <summary>The disk has no space for writes. Reads still work.</summary>
     DiskFull = 13,
+
+    /// <summary>The record does not meet the condition of the write.</summary>
     ConditionFailed = 14,
+
+    /// <summary>The named node, operation or write does not exist. An absent key is no error.</summary>
     NotFound = 15,
 
     /// <summary>The idempotency id belongs to another request.</summary>
@@ -36,6 +62,7 @@ public enum KvError : ushort
     [EditorBrowsable(EditorBrowsableState.Never)]
     ClockSkew = 17,
 
+    /// <summary>The token or key is wrong, or does not allow the request.</summary>
     Unauthorized = 18,
 
     /// <summary>The node is a member of a cluster already.</summary>
