@@ -15,7 +15,7 @@ public sealed class OutgoingQueue(ILink link, Action<Exception?> onBroken, Actio
     /// Much that waits is kept in buffers of this size. One growing buffer would take up to twice what it holds, leave as much garbage, and be returned only
     /// when its last byte has left.
     /// </summary>
-    private const int ChunkBytes = 256 << 10;
+    private const int ChunkBytes = FrameMemory.ChunkBytes;
 
     [ThreadStatic]
     private static FrameBuffer? t_scratch;

@@ -112,6 +112,18 @@ public sealed class OutgoingQueueTests
         queue.IsHandedOver((ulong)bytes.Length - 1).ShouldBeTrue();
     }
 
+    /// <summary>Otherwise each wave of clients that never read would leave its memory as garbage.</summary>
+    [Test]
+    [NonParallelizable]
+    public void All_returned_chunks_are_used_again()
+    {
+        const int Chunks = 400;
+        var first = Enumerable.Range(0, Chunks).Select(_ => FrameMemory.Rent(FrameMemory.ChunkBytes)).ToList();
+        first.ForEach(FrameMemory.Return);
+        var second = Enumerable.Range(0, Chunks).Select(_ => FrameMemory.Rent(FrameMemory.ChunkBytes)).ToList();
+        second.Except(first).ShouldBeEmpty();
+    }
+
     [Test]
     public void A_closed_queue_takes_nothing()
     {
