@@ -34,6 +34,22 @@ internal sealed class CopyTests
         ((cluster.World.NowNs - began) / (double)Second).ShouldBeInRange(bytes / (double)(1 << 20) * 0.8, (bytes / (double)(1 << 20) * 1.5) + 10);
     }
 
+    /// <summary>One node is far behind, and then another one fails. Each partition has a majority again only after its snapshot.</summary>
+    [Test]
+    public void The_partition_whose_writes_wait_gets_its_snapshot_first([Range(1, 3)] int seed)
+    {
+        using var cluster = new SimCluster((ulong)seed, nodes: 3, partitions: 64, SimCluster.SmallOptions with { MoveRate = 1 << 20 }).Led();
+        cluster.Kill(3);
+        cluster.World.RunFor(3 * Second);
+        Fill(cluster, 400);
+        cluster.World.RunFor(3 * Second);
+        var key = Enumerable.Range(0, 400).Select(i => $"key{i}").MaxBy(name => cluster.PartitionOf(name).Value)!;
+        cluster.Kill(2);
+        cluster.Restart(3);
+        cluster.Await(cluster.Put(1, key, "waits", timeoutMs: 60_000)).Type.ShouldBe(FrameType.WriteReply);
+        cluster[3].Counters.SnapshotsInstalled.ShouldBeInRange(1, 16);
+    }
+
     [Test]
     public void A_node_without_room_gets_no_copy_and_the_report_says_so()
     {

@@ -118,7 +118,7 @@ internal sealed class SnapshotSender(
     {
         _waiting.RemoveAll(IsUnwanted);
         var now = context.Clock.BootTimeNs;
-        while (_outgoing.Count < MaxSending && _waiting.Where(o => MayAsk(o, now)).MaxBy(IsUrgent) is { } next)
+        while (_outgoing.Count < MaxSending && _waiting.Where(o => MayAsk(o, now)).MaxBy(PriorityOf) is { } next)
         {
             _waiting.Remove(next);
             Ask(next);
@@ -160,7 +160,13 @@ internal sealed class SnapshotSender(
 
     private bool CanSpareOne(PartitionStatus status) => status.Configuration.Voters.All(voter => isUp(voter.Node));
 
-    private bool IsUrgent(OutgoingCopy next) => holdings.Find(next.Partition) is { } held && CatchUp.IsUrgent(held.Status.Configuration, next.To, isUp);
+    /// <summary>Of the urgent snapshots, that one goes first whose partition has the most entries that wait for a majority: clients wait for them.</summary>
+    private ulong PriorityOf(OutgoingCopy next)
+    {
+        if (holdings.Find(next.Partition) is not { Status: var status } || !CatchUp.IsUrgent(status.Configuration, next.To, isUp)) return 0;
+        var seen = status.Read();
+        return 1 + seen.LastIndex.Value - LogIndex.Min(seen.Commit, seen.LastIndex).Value;
+    }
 
     private void Ask(OutgoingCopy next)
     {
