@@ -37,7 +37,8 @@ internal static class DaemonCommands
     public static int Run(string[] args)
     {
         var root = Tree();
-        var parsed = root.Parse(args, new ParserConfiguration { ResponseFileTokenReplacer = null });
+        var parsed = root.Parse(OptionValues.Bind(root, args, out var misused), new ParserConfiguration { ResponseFileTokenReplacer = null });
+        if (misused is not null) return Refuse(misused, parsed);
         try
         {
             if (OldOptions.TryAnswer(parsed)) return 0;
@@ -55,7 +56,12 @@ internal static class DaemonCommands
             return ExitCodeOf(trouble);
         }
 
-        Console.Error.WriteLine($"kvd: {CommandLine.Complaint(parsed)}");
+        return Refuse(CommandLine.Complaint(parsed)!, parsed);
+    }
+
+    private static int Refuse(string complaint, ParseResult parsed)
+    {
+        Console.Error.WriteLine($"kvd: {CommandLine.Printable(complaint, parsed)}");
         Console.Error.WriteLine("See 'kvd help'.");
         return ExitUsage;
     }

@@ -35,6 +35,7 @@ internal static class DevCommand
             if (!HostPort.TryParse(listen, out var first)) throw new UsageException($"--listen {listen} is not HOST:PORT");
             if (!first.IsLoopback) throw new UsageException($"--listen {listen}: this cluster is for this host alone. Name a loopback address, such as 127.0.0.1:{first.Port}");
             if (HttpOf(first, nodes - 1).Port is > ushort.MaxValue and var last) throw new UsageException($"--listen {listen}: {nodes} nodes would need ports up to {last}. Name a lower port");
+            if (directory == "") throw new UsageException("--data-dir is empty: name a directory, or leave the option out");
             var temporary = directory is null;
             SweepTemporaries();
             directory ??= Directory.CreateTempSubdirectory(TemporaryPrefix + Environment.ProcessId + "-").FullName;

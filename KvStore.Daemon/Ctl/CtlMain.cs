@@ -41,7 +41,8 @@ internal static class CtlMain
         var tree = new CommandTree();
         var parse = tree.Parse(RawArguments.MarkLiterals(OptionValues.Bind(tree.Root, words, out var misused)));
         if (misused is not null) return Refuse(streams, parse, misused);
-        if (parse is { Action: HelpAction, CommandResult.Command: Verb { WritesArguments: true } writer } && writer.Arguments.Any(a => parse.GetResult(a) is { Tokens.Count: > 0 }))
+        if (parse is { Action: HelpAction, CommandResult.Command: Verb { WritesArguments: true } writer }
+            && writer.Arguments.Any(a => parse.GetResult(a) is { Tokens.Count: > 0 }))
             return Refuse(streams, parse, "-h and --help ask for help, so nothing was changed; put -- before arguments that begin with -");
         if (parse.Action is HelpAction || parse is { CommandResult.Command: not Verb, UnmatchedTokens.Count: 0 })
             return Print(streams, HelpText.Of((ToolCommand)parse.CommandResult.Command));

@@ -13,11 +13,13 @@ internal static partial class MomentText
     {
         unixMs = 0;
         if (!Iso8601().IsMatch(text)) return false;
-        if (!DateTimeOffset.TryParse(text.ToUpperInvariant().Replace(',', '.'), CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var moment)) return false;
+        if (!DateTimeOffset.TryParse(text.ToUpperInvariant().Replace(',', '.'), CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var moment))
+            return false;
         unixMs = moment.ToUnixTimeMilliseconds();
         return true;
     }
 
-    [GeneratedRegex(@"\A[0-9]{4}-[0-9]{2}-[0-9]{2}([Tt ][0-9]{2}:[0-9]{2}(:[0-9]{2}([.,][0-9]{1,9})?)? ?([Zz]|[+-][0-9]{2}(:?[0-9]{2})?)?)?\z", RegexOptions.ExplicitCapture)]
+    [GeneratedRegex(@"\A[0-9]{4}-[0-9]{2}-[0-9]{2}([Tt ][0-9]{2}:[0-9]{2}(:[0-9]{2}([.,][0-9]{1,9})?)? ?([Zz]|[+-][0-9]{2}(:?[0-9]{2})?)?)?\z",
+        RegexOptions.ExplicitCapture)]
     private static partial Regex Iso8601();
 }

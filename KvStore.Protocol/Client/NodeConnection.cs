@@ -199,7 +199,8 @@ internal sealed class NodeConnection : IDisposable
         }
         catch (Exception exception) when (exception is WireException or OverflowException)
         {
-            Abandon(id, KvError.TooLarge, exception.Message, sent: false);
+            var cause = exception is OverflowException ? "a key, name or list in the request is longer than the protocol allows" : exception.Message;
+            Abandon(id, KvError.TooLarge, cause, sent: false);
         }
 
         return task;

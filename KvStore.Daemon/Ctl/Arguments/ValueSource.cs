@@ -49,7 +49,8 @@ internal static class ValueSource
 
     /// <summary>The bytes of a value that is only a value, whatever it begins with.</summary>
     /// <exception cref="UsageException">Not base64.</exception>
-    public static byte[] Literal(string argument, bool base64) => base64 ? FromBase64(RawArguments.ToBytes(argument), "--value-base64") : RawArguments.ToBytes(argument);
+    public static byte[] Literal(string argument, bool base64) =>
+        base64 ? FromBase64(RawArguments.ToBytes(argument), "--value-base64") : RawArguments.ToBytes(argument);
 
     /// <summary>Whether the argument is `-` or `@FILE`.</summary>
     public static bool IsStream(string argument) => argument is "-" or ['@', ..];

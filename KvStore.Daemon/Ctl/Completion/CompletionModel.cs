@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Completions;
+using KvStore.Daemon.Ctl.Arguments;
 
 namespace KvStore.Daemon.Ctl.Completion;
 
@@ -56,7 +57,7 @@ internal static class CompletionModel
 
     private static CompletionOption Of(Option option)
     {
-        var takesWord = option.ValueType != typeof(bool) && option.Arity.MaximumNumberOfValues > 0;
+        var takesWord = OptionValues.TakesValue(option);
         return new CompletionOption(option.Name, option.Description ?? "", takesWord, takesWord ? WordsOf(option) : [], Asked(option.HelpName), option.Recursive);
     }
 

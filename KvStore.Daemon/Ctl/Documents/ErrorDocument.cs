@@ -1,6 +1,8 @@
 using System.Text;
+using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Documents;
 
@@ -32,7 +34,7 @@ internal static class ErrorDocument
     public static string Text(byte[]? key, CtlError error, NodeNames names)
     {
         var text = new StringBuilder("kvctl: ");
-        if (key is not null) text.Append($"{KeyText.Display(key)}: ");
+        if (key is not null) text.Append($"{(key.Length > Limits.KeyBytes ? CommandLine.Shortened(KeyText.Display(key)) : KeyText.Display(key))}: ");
         text.Append($"{error.Code.Name()}: {error.Message}");
         if (OutcomeText(error) is { } outcome) text.Append($" (outcome: {outcome})");
         if (error.Missing.Count > 0)

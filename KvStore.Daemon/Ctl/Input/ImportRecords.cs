@@ -37,7 +37,9 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
     /// <summary>Records that were left out because they have expired. Writing one would delete what its key has now.</summary>
     public long Expired { get; private set; }
 
-    /// <summary>Keys of etcd that were left out because they have a lease. The export does not say when it ends, and without it they would stay for ever.</summary>
+    /// <summary>
+    /// Keys of etcd that were left out because they have a lease. The export does not say when it ends, and without it they would stay for ever.
+    /// </summary>
     public long Leased { get; private set; }
 
     /// <summary>Records of Consul that lose their flags.</summary>
@@ -66,7 +68,8 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
             : record.TryGetProperty("flags"u8, out _) ? ImportFormat.Consul : ImportFormat.Kvd;
         _recognised ??= format;
         return format == _recognised ? format : throw new FormatException(
-            $"this record has the format {NameOf(format)}, but those before it have {NameOf(_recognised.Value)}; import each format by itself, or name one with --format");
+            $"this record has the format {NameOf(format)}, but those before it have {NameOf(_recognised.Value)}; "
+            + "import each format by itself, or name one with --format");
     }
 
     private WriteOperation? FromKvd(JsonElement record)
@@ -92,7 +95,8 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
                     expiresAtMs = ExpiryOf(field.Value);
                     break;
                 case "schema" or "ok":
-                case "revision" or "version" or "timestamp" or "requested" or "achieved" or "staleness_ms" or "detached" or "cursor" when schema == ScanDocument.Schema:
+                case "revision" or "version" or "timestamp" or "requested" or "achieved" or "staleness_ms" or "detached" or "cursor"
+                    when schema == ScanDocument.Schema:
                     break;
                 default:
                     throw JsonFields.Unknown(field, "key, value, expires_at");
@@ -171,7 +175,8 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
     {
         if (time.ValueKind == JsonValueKind.Null) return 0;
         if (time.ValueKind == JsonValueKind.String && MomentText.TryParse(time.GetString()!, out var unixMs) && unixMs > 0) return (ulong)unixMs;
-        throw new FormatException($"\"expires_at\" is a time in ISO 8601 after 1970, such as \"2031-12-24T18:00:00Z\", or null; not {JsonFields.Shown(time.GetRawText())}");
+        throw new FormatException(
+            $"\"expires_at\" is a time in ISO 8601 after 1970, such as \"2031-12-24T18:00:00Z\", or null; not {JsonFields.Shown(time.GetRawText())}");
     }
 
     /// <summary>jq prints null for a field that was left out.</summary>

@@ -6,7 +6,9 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Input;
 
-/// <summary>The fields that the records of `import` and the operations of `batch` share. Every method throws a <see cref="FormatException"/> that names the field.</summary>
+/// <summary>
+/// The fields that the records of `import` and the operations of `batch` share. Every method throws a <see cref="FormatException"/> that names the field.
+/// </summary>
 internal static class JsonFields
 {
     public static string Text(JsonProperty field) =>
@@ -32,10 +34,14 @@ internal static class JsonFields
             : throw new FormatException($"\"{field.Name}\" is not a string in base64");
 
     public static byte[] RequiredKey(byte[]? key) =>
-        key is { Length: > 0 and <= Limits.KeyBytes } ? key : throw new FormatException(key is null ? "\"key\" is missing" : $"a key has 1 to {Limits.KeyBytes} bytes");
+        key is { Length: > 0 and <= Limits.KeyBytes }
+            ? key
+            : throw new FormatException(key is null ? "\"key\" is missing" : $"a key has 1 to {Limits.KeyBytes} bytes");
 
     public static byte[] RequiredValue(byte[]? value) =>
-        value is { Length: <= Limits.ValueBytes } ? value : throw new FormatException(value is null ? "\"value\" is missing" : $"a value has at most {Limits.ValueBytes} bytes");
+        value is { Length: <= Limits.ValueBytes }
+            ? value
+            : throw new FormatException(value is null ? "\"value\" is missing" : $"a value has at most {Limits.ValueBytes} bytes");
 
     /// <param name="known">The fields that there are.</param>
     public static FormatException Unknown(JsonProperty field, string known) => new($"there is no field \"{Shown(field.Name)}\": {known}");

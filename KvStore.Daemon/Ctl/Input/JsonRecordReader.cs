@@ -111,7 +111,8 @@ internal sealed class JsonRecordReader(Stream input, int mostBytes, string examp
         await ExpectAsync(',', closing == ']' ? "',' or ']'" : "',' or '}'", cancellation);
         var line = _text.Line;
         _text.Advance(1);
-        if (await PeekAsync(cancellation) == closing) throw new FormatException($"line {line}: not JSON: a comma stands before the closing '{closing}'; remove it");
+        if (await PeekAsync(cancellation) == closing)
+            throw new FormatException($"line {line}: not JSON: a comma stands before the closing '{closing}'; remove it");
     }
 
     /// <summary>Enters `kvs`, or passes over another field.</summary>
@@ -119,9 +120,10 @@ internal sealed class JsonRecordReader(Stream input, int mostBytes, string examp
     {
         await ExpectAsync('"', "a field name in double quotes", cancellation);
         var length = await ValueAsync(cancellation);
-        var (isList, isMore) = (_text.Bytes.Span.StartsWith("\"kvs\""u8), _text.Bytes.Span.StartsWith("\"more\""u8));
-        if (!isList && !IsResponseField(_text.Bytes.Span[1..(length - 1)]))
-            throw _text.Failure($"a response of etcd has no field \"{JsonFields.Shown(Encoding.UTF8.GetString(_text.Bytes.Span[1..(length - 1)]))}\": header, kvs, more, count");
+        var name = _text.Bytes.Span[1..(length - 1)];
+        var (isList, isMore) = (name.SequenceEqual("kvs"u8), name.SequenceEqual("more"u8));
+        if (!IsResponseField(name))
+            throw _text.Failure($"a response of etcd has no field \"{JsonFields.Shown(Encoding.UTF8.GetString(name))}\": header, kvs, more, count");
         _text.Advance(length);
         await ExpectAsync(':', "':'", cancellation);
         _text.Advance(1);

@@ -24,7 +24,9 @@ internal static class JsonSyntax
         {
             for (var tokens = 1; reader.Read(); tokens++)
             {
-                if (tokens > MostTokens) throw new FormatException($"line {line}: this object is too large for a record; if it holds a list of records, extract that list, for example with jq");
+                if (tokens > MostTokens)
+                    throw new FormatException(
+                        $"line {line}: this object is too large for a record; if it holds a list of records, extract that list, for example with jq");
                 if (reader.CurrentDepth > 0 || reader.TokenType is JsonTokenType.StartObject or JsonTokenType.StartArray) continue;
                 RequireUtf8(text[..(int)reader.BytesConsumed], line);
                 return (int)reader.BytesConsumed;

@@ -5,7 +5,9 @@ using System.Text;
 
 namespace KvStore.Daemon.Ctl.Input;
 
-/// <summary>Turns a file or a pipe into UTF-8. It recognises gzip, UTF-16 and UTF-32 by their first bytes, and names other formats that it cannot read.</summary>
+/// <summary>
+/// Turns a file or a pipe into UTF-8. It recognises gzip, UTF-16 and UTF-32 by their first bytes, and names other formats that it cannot read.
+/// </summary>
 internal static class TextInput
 {
     private const int SignatureBytes = 4;
@@ -13,7 +15,9 @@ internal static class TextInput
     // Otherwise GZipStream takes a truncated file for a complete one.
     static TextInput() => AppContext.SetSwitch("System.IO.Compression.UseStrictValidation", true);
 
-    /// <summary>The text. Reading it throws an <see cref="InvalidDataException"/> for corrupt gzip, and a <see cref="DecoderFallbackException"/> for invalid UTF-16.</summary>
+    /// <summary>
+    /// The text. Reading it throws an <see cref="InvalidDataException"/> for corrupt gzip, and a <see cref="DecoderFallbackException"/> for invalid UTF-16.
+    /// </summary>
     /// <exception cref="FormatException">The input is of another format.</exception>
     public static async Task<Stream> AsUtf8Async(Stream input, CancellationToken cancellation)
     {

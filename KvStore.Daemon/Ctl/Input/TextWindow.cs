@@ -49,7 +49,8 @@ internal sealed class TextWindow(Stream input)
         {
             // A read of a terminal or a pipe does not notice the token: it is left behind, and the process ends.
             _text ??= await TextInput.AsUtf8Async(input, cancellation).WaitAsync(cancellation);
-            while (_end < bytes && await _text.ReadAsync(_buffer.AsMemory(_end), cancellation).AsTask().WaitAsync(cancellation) is > 0 and var read) _end += read;
+            while (_end < bytes && await _text.ReadAsync(_buffer.AsMemory(_end), cancellation).AsTask().WaitAsync(cancellation) is > 0 and var read)
+                _end += read;
             return _end > held;
         }
         catch (InvalidDataException)

@@ -30,7 +30,8 @@ internal sealed class BatchVerb : Verb
         await using var input = ValueSource.OpenStream(source, context.Streams.OpenInput);
         var operations = (await BatchOperations.ReadAsync(input, context.Interrupted))?.ToArray();
         context = context.WithJson().ToTheEnd();
-        if (operations is null) return context.Fail(TooLarge($"a batch has at most {Limits.BatchOperations} operations and {Limits.BatchBytes >> 20} MiB, and the input has more"));
+        if (operations is null)
+            return context.Fail(TooLarge($"a batch has at most {Limits.BatchOperations} operations and {Limits.BatchBytes >> 20} MiB, and the input has more"));
         if (operations.Length == 0) return ExitCode.Done;
         var conditional = operations.Any(operation => operation.Condition.Kind != ConditionKind.None);
         var options = new WriteOptions(_mode.Mode(parse, context.Settings.Write, conditional), RequestId: _mode.IdOf(parse));

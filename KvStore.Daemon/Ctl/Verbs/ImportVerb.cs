@@ -12,7 +12,8 @@ namespace KvStore.Daemon.Ctl.Verbs;
 /// <summary>`import FILE|-`: writes records that `export`, etcd or Consul have printed. If two have the same key, the later one wins.</summary>
 internal sealed class ImportVerb : Verb
 {
-    private readonly Argument<string> _source = Words.Operand("FILE|-", "a file with JSON records, as lines or an array, also gzipped; or - for standard input");
+    private readonly Argument<string> _source = Words.Operand(
+        "FILE|-", "a file with JSON records, as lines or an array, also gzipped; or - for standard input");
     private readonly WriteModeOptions _mode = new();
     private readonly Option<bool> _ifAbsent = Words.Flag("--if-absent", "only keys that have no record; implies --strong");
     private readonly Option<long?> _offset = Words.Number("--offset", "BYTES", "begin there: continues an import that stopped", 0, long.MaxValue);
@@ -71,7 +72,8 @@ internal sealed class ImportVerb : Verb
             }
 
             canContinue = false;
-            if (reader.Position < offset) throw new UsageException($"--offset {offset}: the input has only {reader.Position} bytes, so it is not the one whose import stopped there");
+            if (reader.Position < offset)
+                throw new UsageException($"--offset {offset}: the input has only {reader.Position} bytes, so it is not the one whose import stopped there");
             if (reader.IsEtcdResponsePartial) context.Say("kvctl: etcd has more keys than the input holds (\"more\": true): export them again without --limit");
             if (records.LacksEtcdValues) context.Say("kvctl: all values were empty: if that is wrong, export the keys from etcd again without --keys-only");
             var result = new ImportDocument(writer.Written, writer.Kept, records.Expired, records.Leased, records.Flagged);

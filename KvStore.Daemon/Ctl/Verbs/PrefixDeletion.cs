@@ -16,7 +16,8 @@ internal static class PrefixDeletion
         try
         {
             await using var client = await context.ConnectToAllAsync();
-            await using (writer = new BulkWriter(client, client.KnownTopology!.PartitionCount, mode, keepsExisting: false, context.Patience, context.Interrupted))
+            var partitions = client.KnownTopology!.PartitionCount;
+            await using (writer = new BulkWriter(client, partitions, mode, keepsExisting: false, context.Patience, context.Interrupted))
                 await DeleteAsync(client, prefix, mode == WriteMode.Strong ? ReadConsistency.Quorum : ReadConsistency.Local, writer, context);
             context.Print(DeleteDocument.Json(prefix, writer.Written), DeleteDocument.Text(writer.Written));
             if (writer.Written == 0 && prefix[^1] == '*') context.Say("kvctl: a prefix is no pattern: leave out the *");

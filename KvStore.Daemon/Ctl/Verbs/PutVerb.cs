@@ -10,7 +10,8 @@ namespace KvStore.Daemon.Ctl.Verbs;
 internal sealed class PutVerb : Verb
 {
     private readonly Argument<string> _key = Words.Operand("KEY", "the key, 1 to 4096 bytes");
-    private readonly Argument<string?> _value = Words.OptionalOperand("VALUE", "the value; - is standard input, @FILE a file, unless -- stands between KEY and VALUE");
+    private readonly Argument<string?> _value = Words.OptionalOperand(
+        "VALUE", "the value; - is standard input, @FILE a file, unless -- stands between KEY and VALUE");
     private readonly Option<string?> _literal = Words.Literal("--value", "TEXT", "instead of VALUE: exactly this text, whatever it begins with");
     private readonly WriteModeOptions _mode = new();
     private readonly Option<TimeSpan?> _ttl = Words.Duration("--ttl", "the record expires after this time");

@@ -125,7 +125,8 @@ internal sealed class ScanVerb : Verb
             if (form == Form.NulTerminatedKeys && record.Key.Span.Contains((byte)0))
             {
                 context.Flush();
-                throw new IOException($"the key {KeyText.Display(record.Key.Span)} contains the byte NUL, so --null cannot print it: use --json, or 'kvctl delete --prefix'");
+                throw new IOException(
+                    $"the key {KeyText.Display(record.Key.Span)} contains the byte NUL, so --null cannot print it: use --json, or 'kvctl delete --prefix'");
             }
 
             PrintBytes(record.Key.Span, context);

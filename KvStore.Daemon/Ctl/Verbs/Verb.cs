@@ -27,7 +27,9 @@ internal abstract class Verb(string name, string description, string example) : 
     /// <summary>Whether it can show where the time of its requests went.</summary>
     public virtual bool KnowsTrace => false;
 
-    /// <summary>Whether its arguments are keys and values to write. One that reads `-h` must not end with help and status 0, as if it had been written.</summary>
+    /// <summary>
+    /// Whether its arguments are keys and values to write. One that reads `-h` must not end with help and status 0, as if it had been written.
+    /// </summary>
     public virtual bool WritesArguments => false;
 
     /// <summary>Refuses two options together while parsing.</summary>

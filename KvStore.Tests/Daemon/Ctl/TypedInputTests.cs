@@ -64,6 +64,17 @@ internal sealed class TypedInputTests
         (await CtlRun.OfAsync(verb, first, new string('-', 100_000))).Error.Length.ShouldBeLessThan(300);
     }
 
+    [TestCase("get", "4096")]
+    [TestCase("scan", "longer than the protocol allows")]
+    public async Task A_huge_key_gets_a_short_refusal(string verb, string cause)
+    {
+        await using var node = new ScriptedNode();
+        var run = await CtlRun.AtAsync(node, verb, new string('k', 100_000));
+        run.Code.ShouldBe(ExitCode.Refused);
+        run.Error.ShouldContain(cause);
+        run.Error.Length.ShouldBeLessThan(300);
+    }
+
     [Test]
     public async Task A_terminal_gets_no_control_characters_and_a_pipe_gets_the_bytes()
     {

@@ -21,6 +21,7 @@ public sealed class MomentTextTests
     }
 
     [Test]
-    public void Nothing_is_guessed([Values("03/04/2031", "04.03.2031", "18:00", "March 4", "2031-03", "31-03-04", "2031-02-30", "2031-03-04T6:00 PM", "1930413600", "")] string text) =>
+    public void Nothing_is_guessed(
+        [Values("03/04/2031", "04.03.2031", "18:00", "March 4", "2031-03", "31-03-04", "2031-02-30", "2031-03-04T6:00 PM", "1930413600", "")] string text) =>
         MomentText.TryParse(text, out _).ShouldBeFalse();
 }

@@ -58,8 +58,10 @@ internal static class DaemonTargets
         Text("revision", ["WireRevision.TryParse", "WireRevision.TryParseVersion", "WireRevision.Parse"], ["1.2@3.4.n5", "7.8"], ReadRevision, typeof(FormatException)),
         Text("ctl-request-id", ["IdempotencyId.TryParse", "RequestIds.TryParse"], ["1795360600000:order-7", "1795360600000::"], t => RequestIds.TryParse(t, out var id) ? $"{id}" : null),
         Text("ctl-command-line", ["CommandTree.Parse", "RawArguments.MarkLiterals", "RawArguments.Printable"], CommandLines, ParseCommand) with { StatedBytes = 4 << 20, BytesPerByte = 20_000 },
-        Text("ctl-batch", ["BatchOperations.ReadAsync", "Conditions.TryParse"], BatchLines, ReadBatch, typeof(UsageException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
-        Text("ctl-import", ["ImportRecords.PutOf", "JsonRecordReader.NextAsync"], RecordTexts, ReadRecord, typeof(FormatException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
+        Text("ctl-batch", ["BatchOperations.ReadAsync", "Conditions.TryParse"], BatchLines, ReadBatch,
+            typeof(UsageException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
+        Text("ctl-import", ["ImportRecords.PutOf", "JsonRecordReader.NextAsync"], RecordTexts, ReadRecord,
+            typeof(FormatException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
         Text("ctl-value", ["ValueSource.Key", "ValueSource.Text"], ["YWJj", "YQ=="], t => Convert.ToHexString(ValueSource.Key(t, base64: true)), typeof(UsageException)) with { BytesPerByte = 100 },
         new DecoderTarget
         {
@@ -124,7 +126,8 @@ internal static class DaemonTargets
         return $"{parse.CommandResult.Command.Name} {string.Join('|', parse.Errors.Select(error => CommandLine.Printable(error.Message, parse)))}";
     }
 
-    private static string ReadBatch(string text) => string.Join('\n', (BatchOperations.ReadAsync(StreamOf(text), default).GetAwaiter().GetResult() ?? []).Select(
+    private static string ReadBatch(string text) =>
+        string.Join('\n', (BatchOperations.ReadAsync(StreamOf(text), default).GetAwaiter().GetResult() ?? []).Select(
         operation => $"{operation.Kind} {Convert.ToHexString(operation.Key.Span)} {Convert.ToHexString(operation.Value.Span)} {operation.TtlMs} {operation.Condition}"));
 
     private static string ReadRecord(string text)
@@ -133,7 +136,8 @@ internal static class DaemonTargets
         var reader = records.ReaderOf(StreamOf(text));
         var meaning = new StringBuilder();
         while (reader.NextAsync(default).AsTask().GetAwaiter().GetResult() is { } record)
-            if (records.PutOf(record) is { } put) meaning.Append($"{Convert.ToHexString(put.Key.Span)} {Convert.ToHexString(put.Value.Span)} {put.ExpiresAtMs}\n");
+            if (records.PutOf(record) is { } put)
+                meaning.Append($"{Convert.ToHexString(put.Key.Span)} {Convert.ToHexString(put.Value.Span)} {put.ExpiresAtMs}\n");
         return meaning.ToString();
     }
 

@@ -78,14 +78,16 @@ internal sealed class JsonRecordReaderTests
     [TestCase("4B5644534E415031", "kvctl snapshot restore")]
     [TestCase("0A7B226B223A22E9227D", "line 2: the byte 0xE9 is not UTF-8; convert the input")]
     [TestCase("FFFE7B0022", "line 1: the input begins as UTF-16")]
-    public async Task Other_formats_are_named(string hex, string message) => (await RefusalAsync(new MemoryStream(Convert.FromHexString(hex)))).ShouldContain(message);
+    public async Task Other_formats_are_named(string hex, string message) =>
+        (await RefusalAsync(new MemoryStream(Convert.FromHexString(hex)))).ShouldContain(message);
 
     /// <summary>Also if the cut falls between two records, or takes only the checksum.</summary>
     [Test]
     public async Task No_truncated_gzip_file_passes_for_a_whole_one()
     {
         var whole = Gzip(Encoding.UTF8.GetBytes(Lines));
-        for (var length = 2; length < whole.Length; length++) (await RefusalAsync(new MemoryStream(whole[..length]))).ShouldContain("the gzip data is truncated");
+        for (var length = 2; length < whole.Length; length++)
+            (await RefusalAsync(new MemoryStream(whole[..length]))).ShouldContain("the gzip data is truncated");
     }
 
     [Test]
@@ -151,6 +153,7 @@ internal sealed class JsonRecordReaderTests
 
     private sealed class Trickle(byte[] bytes) : MemoryStream(bytes)
     {
-        public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) => new(Read(buffer.Span[..Math.Min(1, buffer.Length)]));
+        public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>
+            new(Read(buffer.Span[..Math.Min(1, buffer.Length)]));
     }
 }

@@ -9,15 +9,18 @@ namespace KvStore.Tests.Daemon.Ctl.Verbs;
 /// <summary>What `import` stores for the files of kvctl, etcd and Consul.</summary>
 internal sealed class ImportFormatTests
 {
-    private const string Consul = "[\n\t{\n\t\t'key': 'app/',\n\t\t'flags': 0,\n\t\t'value': ''\n\t},\n\t{'key': 'app/greeting', 'flags': 42, 'value': 'aGVsbG8='}\n]";
+    private const string Consul =
+        "[\n\t{\n\t\t'key': 'app/',\n\t\t'flags': 0,\n\t\t'value': ''\n\t},\n\t{'key': 'app/greeting', 'flags': 42, 'value': 'aGVsbG8='}\n]";
 
-    private const string Etcd = "{'header':{'cluster_id':14841639068965178418,'revision':3},'kvs':[{'key':'L2U=','create_revision':2,'mod_revision':2,'version':1},"
+    private const string Etcd = "{'header':{'cluster_id':14841639068965178418,'revision':3},'kvs':["
+        + "{'key':'L2U=','create_revision':2,'mod_revision':2,'version':1},"
         + "{'key':'L2c=','create_revision':3,'mod_revision':3,'version':1,'value':'aGVsbG8='},"
         + "{'key':'L2w=','create_revision':4,'mod_revision':4,'version':1,'value':'eA==','lease':7587848875122224907}],'count':3}";
 
     [TestCase(Consul, "", "app/\t\napp/greeting\thello\n", "Records written: 2.\nRecords that lost their Consul flags: 1.\n")]
     [TestCase(Etcd, "", "/e\t\n/g\thello\n", "Records written: 2.\nKeys left out because they have a lease in etcd: 1.\n")]
-    [TestCase(Etcd, "--format etcd --prefix {etcd}", "{etcd}/e\t\n{etcd}/g\thello\n", "Records written: 2.\nKeys left out because they have a lease in etcd: 1.\n")]
+    [TestCase(Etcd, "--format etcd --prefix {etcd}", "{etcd}/e\t\n{etcd}/g\thello\n",
+        "Records written: 2.\nKeys left out because they have a lease in etcd: 1.\n")]
     [TestCase("{'key':'L2c=','mod_revision':'3','value':'eA==','lease':'0'}", "", "/g\tx\n", "Records written: 1.\n")]
     [TestCase("{'key':'a','value':'eA=='}", "--format consul", "a\tx\n", "Records written: 1.\n")]
     [TestCase("{'key':'YQ==','value':null}", "--format etcd", "a\t\n", "Records written: 1.\n")]
