@@ -63,6 +63,16 @@ internal sealed class ForwardedPortTests
         }
     }
 
+    [Test]
+    [Slow]
+    public void A_secured_cluster_forms_and_serves_over_round_trips_of_700_ms()
+    {
+        _routers = [.. _nodes.Select(node => new PortForwarder(node.Endpoint) { RoundTrip = TimeSpan.FromMilliseconds(700) })];
+        Form("--secured");
+        KvdCluster.Within(90, () => Kvctl.Run(_nodes[0].LocalSocket, "put", "a", "1"), put => put.ExitCode == 0);
+        Kvctl.Run(_nodes[0].LocalSocket, "cluster", "status").Out.ShouldNotContain("silent");
+    }
+
     private static Hello? HelloIn(byte[] first)
     {
         var bytes = new ReadOnlySequence<byte>(first);
