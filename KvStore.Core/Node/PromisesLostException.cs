@@ -1,4 +1,5 @@
 using KvStore.Core.Io;
+using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node;
@@ -19,7 +20,12 @@ public sealed class PromisesLostException(string message) : Exception(message)
 /// acknowledged writes.
 /// </summary>
 /// <param name="message">A sentence without the full stop, for the operator.</param>
-public sealed class ForkedHistoryException(string message) : Exception(message);
+public sealed class ForkedHistoryException(string message) : Exception(message)
+{
+    internal static ForkedHistoryException OfWitness(IEnumerable<string> rolledBack) => new(
+        $"{Spoken.And(rolledBack)} ran on an old copy of the data directory while this node was away, so only this node may have some acknowledged writes. "
+        + "Read 'Diverged logs' in docs/operations.md");
+}
 
 /// <summary>This process runs on a copy of a member's data directory, and another process is the member.</summary>
 public sealed class CopiedDirectoryException(string message) : Exception(message);

@@ -51,12 +51,12 @@ internal sealed class CommandTree
 
     private static ToolCommand Cluster() => new("cluster", "form the cluster and see how it is", "kvctl cluster status")
     {
-        new ClusterInitVerb(), new ClusterJoinVerb(), new ClusterInviteVerb(), new ClusterReplaceVerb(), new ClusterLeaveVerb(), new ClusterRebalanceVerb(), new ClusterRecoverVerb(), new ClusterRotateKeyVerb(), new ClusterFinalizeVerb(), new ClusterStatusVerb(), new ClusterRingVerb(), new ClusterMembersVerb(),
+        new ClusterInitVerb(), new ClusterJoinVerb(), new ClusterInviteVerb(), new ClusterReplaceVerb(), new ClusterLeaveVerb(), new ClusterRebalanceVerb(), new ClusterRecoverVerb(), AcceptVerb.Acknowledge(), new ClusterRotateKeyVerb(), new ClusterFinalizeVerb(), new ClusterStatusVerb(), new ClusterRingVerb(), new ClusterMembersVerb(),
     };
 
     private static ToolCommand Node() => new("node", "prepare a node for maintenance", "kvctl node safe-to-stop n3")
     {
-        NodeSafetyVerb.Stop(), NodeSafetyVerb.Wipe(), new NodeDrainVerb(),
+        NodeSafetyVerb.Stop(), NodeSafetyVerb.Wipe(), new NodeDrainVerb(), AcceptVerb.Admit(),
     };
 
     private static ToolCommand Collection() => new("gc", "see what keeps the space of deleted records", "kvctl gc why") { new GcWhyVerb(), new GcForgetVerb() };

@@ -38,6 +38,12 @@ public sealed record NodeFigures
     /// <summary>By how much this node's wall clock is ahead of the cluster's time.</summary>
     public double ClockSkewSeconds { get; init; }
 
+    /// <summary>How many members ran on an old copy of their data without an operator's acknowledgement.</summary>
+    public int RolledBackNodes { get; init; }
+
+    /// <summary>Whether this node waits to be admitted on a cloned directory.</summary>
+    public bool AwaitsAdmission { get; init; }
+
     /// <summary>By how much new records may expire too late.</summary>
     public double ExpiryDelaySeconds { get; init; }
 

@@ -39,11 +39,13 @@ internal sealed class Membership : IDisposable
     private readonly DormantData _dormant;
     private readonly FormerLives _formerLives;
     private readonly SplitBrain _splitBrain;
+    private readonly CloneAdmission _clone;
     private NodeIdentity _identity;
     private ClusterFile? _cluster;
     private NodeId _self;
     private string _standstill = "";
     private Renewal? _renewal;
+    private KvNode? _begun;
 
     /// <summary>Reads the data directory, which is this process's alone.</summary>
     /// <exception cref="DiskException">It cannot be read or written.</exception>
@@ -53,6 +55,7 @@ internal sealed class Membership : IDisposable
         NextLife.Finish(files, config.DataDirectory);
         _running = new RunningNode(config.DataDirectory, options, files, clock, loops, observer, log, fatal);
         _dormant = new DormantData(config, options, files, clock, log, fatal);
+        _clone = new CloneAdmission(this, files, config.DataDirectory, new PeerTimeouts(config.TimeoutMs), log);
         _ = _dormant.FinishRescue();
         _identity = NodeIdentity.Open(files, config.DataDirectory, new Prng(RunningNode.RandomSeed()));
         _cluster = ClusterFile.Read(files, config.DataDirectory);
@@ -60,7 +63,8 @@ internal sealed class Membership : IDisposable
         _splitBrain = new SplitBrain(log);
     }
 
-    public PeerLinks? Links => _running.Links;
+    /// <summary>Null while this node must not talk to its peers.</summary>
+    public PeerLinks? Links => _clone.IsPending ? null : _running.Links;
 
     /// <inheritdoc cref="RunningNode.Node"/>
     public KvNode? Node => _running.Node;
@@ -122,12 +126,26 @@ internal sealed class Membership : IDisposable
 
         lock (_changing)
         {
-            if (Links is not { } links || Node is not { } node) return;
-            links.Start();
+            if (Node is not { } node) return;
+            Links?.Start();
             node.Start();
+            _ = Task.Run(() => _clone.AskAsync(node));
+            _begun = node;
         }
 
         Tidy();
+    }
+
+    /// <summary>Lets a node on a cloned directory take part. False if none waits.</summary>
+    /// <exception cref="DiskException">It still waits.</exception>
+    public bool TryAdmitClone()
+    {
+        lock (_changing)
+        {
+            if (Node is not { } node || !_clone.TryEnd()) return false;
+            if (_begun == node) Links?.Start();
+            return true;
+        }
     }
 
     /// <summary>Draws an identity that no clone of this host has.</summary>
@@ -231,7 +249,7 @@ internal sealed class Membership : IDisposable
             }
 
             node.Adopt(newer);
-            Links!.Adopt(cluster);
+            _running.Links!.Adopt(cluster);
             Tidy();
         }
     }
@@ -245,6 +263,7 @@ internal sealed class Membership : IDisposable
 
     public void Dispose()
     {
+        _clone.Dispose();
         _formerLives.Dispose();
         _running.Dispose();
     }
@@ -259,11 +278,13 @@ internal sealed class Membership : IDisposable
             if (Node is { } running && !running.IsConcernedBy(order))
             {
                 Adopt(order.Cluster.Topology);
+                _ = TryAdmitClone();
                 return false;
             }
 
             try
             {
+                _ = TryAdmitClone(); // The operator has decided which data counts.
                 order.Write(_files, _config.DataDirectory);
             }
             catch (DiskException e)
@@ -310,6 +331,7 @@ internal sealed class Membership : IDisposable
         try
         {
             _identity = _running.Open(_self, _identity, cluster, Adopt, OnFatal);
+            _clone.Hold(Node!);
         }
         catch (Exception lost) when (lost is PromisesLostException or CorruptionException)
         {

@@ -1,4 +1,3 @@
-using System.Runtime.InteropServices;
 using System.Text;
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
@@ -11,11 +10,9 @@ namespace KvStore.Daemon.Founding;
 /// the inode. No other file has these three. So whoever holds the lock of a directory with a true mark has the original, and no other process can have
 /// it. After a restart of the host the mark proves nothing, and is written again.
 /// </summary>
-internal static partial class OriginalMark
+internal static class OriginalMark
 {
     private const string KernelRun = "/proc/sys/kernel/random/boot_id";
-    private const int CurrentDirectory = -100; // AT_FDCWD
-    private const uint InodeWanted = 0x100; // STATX_INO
 
     /// <summary>Marks the directory in which this process is the member.</summary>
     public static void Put(IFileSystem files, string directory)
@@ -51,24 +48,7 @@ internal static partial class OriginalMark
     }
 
     /// <exception cref="IOException">The system does not say which file it is.</exception>
-    private static byte[] MarkOf(string path) => Status(CurrentDirectory, path, 0, InodeWanted, out var status) == 0
+    private static byte[] MarkOf(string path) => FileStatus.Of(path) is { } status
         ? Encoding.ASCII.GetBytes($"{InputFile.ReadLines(KernelRun)[0]} {status.DeviceMajor:x8}:{status.DeviceMinor:x8} {status.Inode:x16}\n")
         : throw new IOException($"statx of {path} failed");
-
-    [LibraryImport("libc.so.6", EntryPoint = "statx", StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int Status(int directory, string path, int flags, uint wanted, out FileStatus status);
-
-    /// <summary>struct statx, which is the same on all machines.</summary>
-    [StructLayout(LayoutKind.Explicit, Size = 256)]
-    private readonly struct FileStatus
-    {
-        [FieldOffset(32)]
-        public readonly ulong Inode;
-
-        [FieldOffset(136)]
-        public readonly uint DeviceMajor;
-
-        [FieldOffset(140)]
-        public readonly uint DeviceMinor;
-    }
 }

@@ -50,7 +50,7 @@ internal sealed class Reception(Membership membership, IFileSystem files, KvdCon
 
     private DateTimeOffset WallTime => DateTimeOffset.FromUnixTimeMilliseconds(clock.WallMs);
 
-    public static bool Takes(FrameType type) => type is FrameType.Init or FrameType.Join or FrameType.Invite or FrameType.Recover or FrameType.ChangeKey
+    public static bool Takes(FrameType type) => type is FrameType.Init or FrameType.Join or FrameType.Invite or FrameType.Recover or FrameType.ChangeKey or FrameType.Accept
         || (PeerFrame)type is PeerFrame.Arrival or PeerFrame.Survey or PeerFrame.Rescue or PeerFrame.Former or PeerFrame.GiveWay or PeerFrame.Probe;
 
     /// <inheritdoc cref="Candidacy.Start"/>
@@ -136,9 +136,10 @@ internal sealed class Reception(Membership membership, IFileSystem files, KvdCon
     private async Task<Action<IBufferWriter<byte>>> ObeyAsync(FrameType type, Identity by, ReadOnlyMemory<byte> body)
     {
         if (by != Identity.Operator)
-            throw new KvException(KvError.Unauthorized, "a node founds, joins or rescues a cluster, and invites others, only when it is told so through its local socket") { Advice = $"on the host of that node, add sudo and --endpoints {config.LocalSocket}" };
+            throw new KvException(KvError.Unauthorized, "a node founds, joins or rescues a cluster, invites others, and accepts an old copy, only when it is told so through its local socket") { Advice = $"on the host of that node, add sudo and --endpoints {config.LocalSocket}" };
         if (type == FrameType.Recover && membership.Cluster is null) throw new KvException(KvError.NotInitialized, Progress);
         if (type == FrameType.Recover) return (await _rescuer.RunAsync(RecoverRequest.Decode(body.Span))).Encode;
+        if (type == FrameType.Accept) return Accept(AcceptRequest.Decode(body.Span).Risk).Encode;
         await _orders.WaitAsync();
         try
         {
@@ -157,6 +158,21 @@ internal sealed class Reception(Membership membership, IFileSystem files, KvdCon
         {
             _orders.Release();
         }
+    }
+
+    private AcceptReply Accept(AcceptedRisk risk)
+    {
+        if (membership.Cluster is null) throw new KvException(KvError.NotInitialized, Progress);
+        if (membership.Node is not { } node)
+        {
+            if (membership.OwnStandstill is not { Length: > 0 } reason) throw new KvException(KvError.Starting, Membership.Starting);
+            throw new KvException(KvError.Unavailable, $"{config.NodeName} is quarantined: {reason}") { Advice = "'kvctl cluster status' says what to do first" };
+        }
+
+        if (risk == AcceptedRisk.Rollback) return new AcceptReply(node.Coordinator.AcknowledgeRollbacks());
+        if (!membership.TryAdmitClone()) return new AcceptReply([]);
+        log.LogWarning("an operator has admitted this node's cloned directory");
+        return new AcceptReply([config.NodeName]);
     }
 
     private async Task<InitReply> InviteAsync(InviteRequest request)

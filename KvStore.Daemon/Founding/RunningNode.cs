@@ -53,7 +53,7 @@ internal sealed class RunningNode(
             var report = opened.WalReport;
             log.LogInformation("log replayed: {Records} records, {Bytes} bytes, torn tail {Torn} bytes", report.RecordsRead, report.BytesRead, report.TornBytes);
             opened.Learned = learned;
-            links.Attach(opened);
+            links.Attach(new RollbackGuard(opened, failed));
             Links = links;
             Volatile.Write(ref _node, opened);
             return marked;

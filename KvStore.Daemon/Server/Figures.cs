@@ -3,6 +3,7 @@ using KvStore.Core.Node;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Daemon.Diagnostics;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Server;
 
@@ -62,6 +63,8 @@ internal static class Figures
             Condition = node.ConditionOf(node.Self),
             Partitions = node.Topology.PartitionCount,
             ClockSkewSeconds = node.SkewMs / 1e3,
+            RolledBackNodes = report.RolledBack.Count,
+            AwaitsAdmission = report.State == NodeState.Cloned,
             ExpiryDelaySeconds = report.ExpiryDelayMs / 1e3,
             DetachedWrites = node.Counters.DetachedWrites,
             DetachedOldestSeconds = report.DetachedOldestMs / 1e3,

@@ -48,6 +48,7 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
     private PeerHandshake? _handshake;
     private PeerAdmission? _admission;
     private Timer? _watch;
+    private bool _isStarted;
 
     public bool TrySend(NodeId to, PeerLane lane, PeerFrame type, ulong requestId, ReadOnlySpan<byte> body)
     {
@@ -66,6 +67,7 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
     /// <summary>Begins to dial the peers with greater ids.</summary>
     public void Start()
     {
+        lock (_gate) _isStarted = true;
         Dial(_links.Values);
         _watch = new Timer(_ => Watch(), null, WatchEvery, WatchEvery);
         _ = AskWhyNobodyCallsAsync();
@@ -81,7 +83,7 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
             var older = _links;
             var links = newer.Topology.Members.Where(member => member.Id != self).ToDictionary(
                 member => member.Id, member => older.TryGetValue(member.Id, out var link) && IsStillAt(link, member) ? link : new PeerLink(member, _stop.Token));
-            begun = [.. links.Values.Except(older.Values)];
+            begun = _isStarted ? [.. links.Values.Except(older.Values)] : [];
             foreach (var left in older.Values.Where(link => newer.Topology.Find(link.Member.Id) is null))
             {
                 left.Leave();

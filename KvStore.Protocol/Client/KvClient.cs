@@ -336,6 +336,10 @@ public sealed class KvClient : IAsyncDisposable
     public ValueTask<bool> ChangeKeyAsync(ChangeKeyRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
         AskAsync(_options.Endpoints[0], new OtherRequest(FrameType.ChangeKey, request.Encode), static body => body.IsEmpty, timeout, cancellation);
 
+    /// <summary>Admits a cloned directory, or acknowledges starts on old copies. The client's first endpoint must be the local socket of the node.</summary>
+    public ValueTask<AcceptReply> AcceptAsync(AcceptRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
+        AskAsync(_options.Endpoints[0], new OtherRequest(FrameType.Accept, request.Encode), AcceptReply.Decode, timeout, cancellation);
+
     /// <summary>
     /// Tells a member to rescue the cluster from what is left of it, or asks what that would lead to. The client's first endpoint must be the path of its
     /// local socket.

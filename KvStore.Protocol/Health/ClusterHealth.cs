@@ -75,7 +75,9 @@ public sealed class ClusterHealth
         }
         else if (_withoutMajority > 0)
         {
-            Advice = Remedy.For(Members);
+            // A clone that only waits for nodes that are down needs them started, or an operator's word, and no forced recovery.
+            var standing = Members.Where(member => member.State == HealthState.StandingStill).ToList();
+            Advice = standing.Count > 0 && standing.TrueForAll(member => member.Status?.State == NodeState.Cloned) ? "" : Remedy.For(Members);
             foreach (var member in Members) member.LeaveAdviceToCluster();
 
             // The usual advice promises merges and catching up. Neither happens between nodes with different keys.
@@ -95,10 +97,15 @@ public sealed class ClusterHealth
             Advice = Remedy.LateExpiry(_expiryDelay);
         }
 
+        RolledBack = [.. answers.SelectMany(answer => answer.Status?.RolledBack ?? []).Distinct().Order(StringComparer.Ordinal)];
+        if (RolledBack.Count > 0) Advice = $"{Advice} {OldCopy.Acknowledge}".TrimStart();
         _refusingForSpace = Members.Where(m => m.Findings.Any(f => f.State == HealthState.Full)).Sum(m => m.Status?.PrimaryCount ?? 0);
     }
 
     public TopologyReply Topology { get; }
+
+    /// <inheritdoc cref="StatusReply.RolledBack"/>
+    public IReadOnlyList<string> RolledBack { get; }
 
     /// <summary>Locks and sessions stay longer than they should. The data is as safe as ever.</summary>
     public bool ExpiresLate => _expiryDelay.Length > 0;
@@ -159,7 +166,7 @@ public sealed class ClusterHealth
 
     public HealthLevel Level =>
         WithoutPrimary + _undecided.Count + _refusingForSpace > 0 ? HealthLevel.Critical
-        : IsSound ? HealthLevel.Healthy
+        : IsSound && RolledBack.Count == 0 ? HealthLevel.Healthy
         : HealthLevel.Degraded;
 
     /// <summary>healthy, degraded or critical.</summary>
@@ -171,7 +178,7 @@ public sealed class ClusterHealth
     /// <summary>The state of the cluster in a sentence, without the full stop.</summary>
     public string Sentence => Remedy.AloneWithKey(Members) is { } alone
         ? $"most nodes have another key than {alone}, so {alone} cannot tell how they are"
-        : $"{Sick()}; {Consequence()}{Expiring()}{Moving()}";
+        : $"{Rollback()}{Sick()}; {Consequence()}{Expiring()}{Moving()}";
 
     /// <summary>Whether any one node may fail, if partitions take writes at all.</summary>
     private bool IsSound => _withMissing + Differing == 0 && Members.All(member => member.IsWell);
@@ -195,6 +202,8 @@ public sealed class ClusterHealth
         var said = Mentioned.Select(member => $"{member.Member.Name} {member.Findings[0].What}");
         return string.Join(", ", Members.All(member => member.IsWell) ? said.Prepend($"all {Members.Count} nodes are up") : said);
     }
+
+    private string Rollback() => RolledBack.Count == 0 ? "" : $"{OldCopy.Rollback(RolledBack)}; ";
 
     private string Expiring() => _expiryDelay.Length == 0 ? "" : $"; records expire up to {_expiryDelay} late";
 

@@ -171,7 +171,8 @@ public sealed class MemberHealth
             HealthState.StandingStill, "stands still",
             $"Its data is not complete: {Status.Standstill}. When the others can do without this data, the node begins anew with an empty store."),
         NodeState.Superseded => new Finding(HealthState.StandingStill, "stands still, because the others go on without it", Remedy.Parted),
-        NodeState.Forked => new Finding(HealthState.StandingStill, "stands still, because it and another node have committed different writes", Remedy.Forked),
+        NodeState.Forked => new Finding(HealthState.StandingStill, "is quarantined, because its log and that of another node have diverged", Remedy.Forked),
+        NodeState.Cloned => new Finding(HealthState.StandingStill, "runs on a cloned directory and waits to be admitted", OldCopy.Admit(Status.Standstill)),
         NodeState.Leaving => new Finding(HealthState.Stopping, "was removed from the cluster", "It hands over the fast writes that only it may have. Then it stops, or says why it does not."),
         _ => null,
     };

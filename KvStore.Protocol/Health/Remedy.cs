@@ -13,10 +13,10 @@ public static class Remedy
     internal const string Parted = "Since a 'kvctl cluster recover', each side may have writes that the other one lacks. Before you delete any data, read 'A recover by mistake' in docs/operations.md.";
 
     /// <summary>For a node whose log contradicts that of another one.</summary>
-    internal const string Forked = "A member ran on an old copy of its data, so each side may have acknowledged writes that the other one lacks. Before you delete any data, read 'Two histories' in docs/operations.md.";
+    internal const string Forked = "A member ran on an old copy of its data, so each side may have acknowledged writes that the other one lacks. Before you delete any data, read 'Diverged logs' in docs/operations.md.";
 
     /// <summary>A rescue keeps one copy of each partition, so it mixes two histories, and drops the rest of both.</summary>
-    public const string SaveBothHistories = "The nodes have two histories, and 'kvctl cluster recover' drops acknowledged writes of both. Save them first, as 'Two histories' in docs/operations.md says.";
+    public const string SaveBothHistories = "The logs of the nodes have diverged, and 'kvctl cluster recover' drops acknowledged writes of both sides. Save them first, as 'Diverged logs' in docs/operations.md says.";
 
     /// <summary>For a member that is gone while the others do without it.</summary>
     public static string Replace(string name) => $"type 'sudo kvctl cluster replace {name}' on another node, and then 'sudo kvctl cluster join' on the host that takes its place";

@@ -4,7 +4,7 @@ namespace KvStore.Protocol.Messages;
 
 /// <summary>
 /// What a node knows of another one: from its heartbeats, and as the primary of partitions that the other holds too.
-/// <code>u16 node, u8 flags (1 heard, 2 stores nothing, 4 given up), u32 condition, i32 skew ms, u32 damaged, u32 outdated, u32 behind, u64 entries, u64 bytes, u32 ms, u32 forgetful, u32 slowness ms</code>
+/// <code>u16 node, u8 flags (1 heard, 2 stores nothing, 4 given up), u32 condition, i32 skew ms, u32 damaged, u32 outdated, u32 behind, u64 entries, u64 bytes, u32 ms, u32 forgetful, u32 slowness ms, u64 durable LSN</code>
 /// </summary>
 public sealed record PeerView
 {
@@ -48,6 +48,9 @@ public sealed record PeerView
     /// <summary>For how many ms a write would take if it led, if that is so long that it does not get back what it should lead. Otherwise 0.</summary>
     public uint SlownessMs { get; init; }
 
+    /// <summary>The greatest LSN that it has reported as durable. A log that ends below it is an old copy. 0 = unknown.</summary>
+    public ulong DurableLsn { get; init; }
+
     internal void Encode(ref WireWriter writer)
     {
         writer.UInt16(Node);
@@ -62,6 +65,7 @@ public sealed record PeerView
         writer.UInt32(BehindMs);
         writer.UInt32(Forgetful);
         writer.UInt32(SlownessMs);
+        writer.UInt64(DurableLsn);
     }
 
     internal static PeerView Decode(ref WireReader reader)
@@ -84,6 +88,7 @@ public sealed record PeerView
             BehindMs = reader.ReadUInt32(),
             Forgetful = reader.ReadUInt32(),
             SlownessMs = reader.ReadUInt32(),
+            DurableLsn = reader.ReadUInt64(),
         };
     }
 }

@@ -32,6 +32,9 @@ public enum NodeState : byte
 
     /// <summary>It and another node have committed different writes. It takes no part in the cluster, and keeps its data.</summary>
     Forked = 9,
+
+    /// <summary>Its data directory is a clone, and may be old. It takes no part in the cluster until all other members or an operator admit it.</summary>
+    Cloned = 10,
 }
 
 /// <summary>
@@ -49,7 +52,8 @@ public enum NodeState : byte
 /// u64 ms by which records may expire too late, string why the others do not take its new address, <see cref="Messages.Traffic"/>,
 /// u8 feature level of its program,
 /// <see cref="RequestCounts"/>, u64 begin of the newest nightly snapshot on its host,
-/// u8 1 = it waits for its turn to restart
+/// u8 1 = it waits for its turn to restart,
+/// list of strings: the members that ran on an old copy of their data
 /// </code>
 /// </summary>
 public sealed record StatusReply
@@ -151,6 +155,9 @@ public sealed record StatusReply
     /// <summary>Its program was replaced, and it waits for its turn to restart (<see cref="Health.RestartTurn"/>).</summary>
     public bool AwaitsRestart { get; init; }
 
+    /// <summary>The names of the members that took part in the cluster on an old copy of their data, until an operator acknowledges that.</summary>
+    public IReadOnlyList<string> RolledBack { get; init; } = [];
+
     /// <summary>How many partitions it is the primary of.</summary>
     public int PrimaryCount => Leaders.Count(leader => leader == Node && leader != 0);
 
@@ -196,6 +203,7 @@ public sealed record StatusReply
         Counts.Encode(ref writer);
         writer.UInt64(NewestSnapshotMs);
         writer.Bool(AwaitsRestart);
+        writer.List(RolledBack, static (ref WireWriter element, string name) => element.String(name));
         writer.Complete();
     }
 
@@ -241,6 +249,7 @@ public sealed record StatusReply
             Counts = RequestCounts.Decode(ref reader),
             NewestSnapshotMs = reader.ReadUInt64(),
             AwaitsRestart = reader.ReadBool(),
+            RolledBack = reader.ReadList(static (ref WireReader element) => element.ReadString(), ushort.MaxValue),
         };
     }
 }

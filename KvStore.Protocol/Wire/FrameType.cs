@@ -72,6 +72,10 @@ public enum FrameType : byte
     Times = 0x3a,
     TimesReply = 0x3b,
 
+    /// <summary>An operator admits a cloned directory, or acknowledges a start on an old copy.</summary>
+    Accept = 0x3c,
+    AcceptReply = 0x3d,
+
     /// <summary>Forms an open cluster from a list of nodes. Only for the hidden <c>cluster init --nodes</c>.</summary>
     Bootstrap = 0x3e,
     BootstrapReply = 0x3f,
@@ -85,7 +89,7 @@ public static class FrameTypes
     /// <summary>Whether a request may leave an effect behind. An error then says what is known of that.</summary>
     public static bool HasEffect(this FrameType type) => type is FrameType.Write or FrameType.EndConflict
         or FrameType.Bootstrap
-        or FrameType.Init or FrameType.Join or FrameType.ChangeTopology or FrameType.Drain or FrameType.Recover or FrameType.ChangeKey;
+        or FrameType.Init or FrameType.Join or FrameType.ChangeTopology or FrameType.Drain or FrameType.Recover or FrameType.ChangeKey or FrameType.Accept;
 }
 
 /// <summary>Optional parts of a frame. A receiver refuses unknown bits, because they may change the layout.</summary>

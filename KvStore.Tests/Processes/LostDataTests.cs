@@ -112,8 +112,13 @@ internal sealed class LostDataTests
         using var cluster = new KvdCluster(16);
         var witness = cluster["n1"];
         Fork(cluster, firstWrites: 100, secondWrites: 10);
+
+        // n1 refuses n3 before it hears from n2 that the two went on together. So no majority is left.
+        cluster["n2"].Stop();
         witness.Start(cluster.Options);
-        AwaitStatus(witness, "have committed different writes", "Save them first", "'sudo kvctl cluster recover --plan'");
+        AwaitStatus(witness, "n3 stands still");
+        cluster["n2"].Start(cluster.Options);
+        AwaitStatus(witness, "n1 is quarantined", "Save them first", "'sudo kvctl cluster recover --plan'");
         Told(Kvctl.Run(witness.LocalSocket, "cluster", "recover", "--plan")).ShouldContain("drops acknowledged writes of both");
 
         // As docs/operations.md says.
@@ -123,7 +128,11 @@ internal sealed class LostDataTests
         saved[1].AsSpan().Count("second history").ShouldBe(10);
         foreach (var node in cluster.Nodes) node.Start(cluster.Options);
         AwaitStatus(witness, "'sudo kvctl cluster recover --plan'");
-        KvdCluster.Within(30, () => Kvctl.Run(witness.LocalSocket, "cluster", "recover", "--yes"), recovered => recovered.ExitCode == 0);
+        Told(KvdCluster.Within(30, () => Kvctl.Run(witness.LocalSocket, "cluster", "recover", "--yes"), recovered => recovered.ExitCode == 0))
+            .ShouldContain("drops acknowledged writes of both");
+        AwaitStatus(witness, "degraded", "n3 ran on an old copy", "all 3 nodes are up", "'sudo kvctl cluster acknowledge'");
+        witness.MetricAsync("kvd_rolled_back_nodes").GetAwaiter().GetResult().ShouldBe(1);
+        Kvctl.Run(witness.LocalSocket, "cluster", "acknowledge").Out.ShouldContain("no longer reports that n3");
         cluster.WaitUntilWritable();
         KvdCluster.Within(60, () => Kvctl.Run(witness.LocalSocket, "repair"), repair => repair.ExitCode == 0).Out.ShouldContain("equal");
         cluster.Nodes.ShouldAllBe(node => !node.Log.Contains("bug in kvd", StringComparison.Ordinal));
@@ -156,7 +165,7 @@ internal sealed class LostDataTests
         others[1].Start(cluster.Options);
         Put(others[0].Endpoint, "k0", "second history");
         witness.Start(cluster.Options);
-        AwaitStatus(others[0], "n1 stands still, because it and another node have committed different writes", "'Two histories'");
+        AwaitStatus(others[0], "n1 is quarantined, because its log and that of another node have diverged", "'Diverged logs'");
 
         foreach (var node in cluster.Nodes) node.Stop();
         witness.Start(cluster.Options);
@@ -280,7 +289,7 @@ internal sealed class LostDataTests
         Kvctl.Run(cluster["n3"].Endpoint, "get", "alone", "--quorum").Out.ShouldBe("v\n", away.Log);
     }
 
-    /// <summary>Only n1 knows that n3 is old, and n1 is off. So n2 and n3 go on without what n1 and n3 had acknowledged.</summary>
+    /// <summary>Only n1 knows that n3 is old, and n1 is off. An operator admits n3, so n2 and n3 go on without what n1 and n3 had acknowledged.</summary>
     private static void Fork(KvdCluster cluster, int firstWrites, int secondWrites)
     {
         var (witness, unaware, old) = (cluster["n1"], cluster["n2"], cluster["n3"]);
@@ -295,6 +304,7 @@ internal sealed class LostDataTests
         Directory.Move(old.DataDirectory + ".image", old.DataDirectory);
         unaware.Start(cluster.Options);
         old.Start(cluster.Options);
+        KvdCluster.Within(30, () => Kvctl.Run(old.LocalSocket, "node", "admit"), admitted => admitted.Out.StartsWith("n3 is admitted", StringComparison.Ordinal));
         for (var i = 0; i < secondWrites; i++) Put(unaware.Endpoint, $"k{i}", "second history");
     }
 

@@ -73,7 +73,7 @@ internal sealed class RenewalTests
         Directory.Move(old, node.DataDirectory);
         node.Start(cluster.Options);
         BeginsAnew(cluster, node);
-        node.Log.ShouldContain($"{name} has forgotten what it promised");
+        node.Log.ShouldContain($"{name} runs on an old copy of its data directory");
 
         // The cluster goes on without the member that has the newest directory.
         node.Stop();

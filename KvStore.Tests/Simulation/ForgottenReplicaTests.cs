@@ -31,8 +31,8 @@ public sealed class ForgottenReplicaTests
         for (var node = 1; node <= 4; node++)
         {
             cluster.Crash(node);
-            var marks = $"{SimCluster.Directory}/{PeerMarks.FileName}";
-            if (cluster.DiskOf(node).FileExists(marks)) cluster.DiskOf(node).Delete(marks);
+            var marks = ((string[])[PeerMarks.FileName, StartsFile.FileName]).Select(name => $"{SimCluster.Directory}/{name}");
+            foreach (var path in marks.Where(cluster.DiskOf(node).FileExists)) cluster.DiskOf(node).Delete(path);
         }
 
         cluster.PutDisk(4, old);

@@ -102,7 +102,7 @@ public sealed class OldDiskTests
         WriteFor(cluster, [], secondsOfWrites * Second, through: 2);
         cluster.Restart(1);
         cluster.World.RunUntil(() => reasons.Count > 0, 10 * Second).ShouldBeTrue(cluster.Told);
-        reasons[0].ShouldContain("have committed different writes");
+        reasons[0].ShouldContain("ran on an old copy");
     }
 
     /// <summary>The store is on a disk of its own, and only that was restored. The log says as much as ever, so the others notice nothing.</summary>

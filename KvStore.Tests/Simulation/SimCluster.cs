@@ -231,7 +231,7 @@ internal sealed class SimCluster : IDisposable
         };
         if (opensForNs > 0) World.RunFor(opensForNs);
         state.Node.Start();
-        Network.Attach(id, state.Node, state.Scheduler);
+        Network.Attach(id, state.Node, state.Scheduler, seams.Fatal);
     }
 
     /// <summary>Power cut: what was not synced may be gone. Of a node that is down as well.</summary>

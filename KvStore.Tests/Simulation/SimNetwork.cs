@@ -25,6 +25,7 @@ internal sealed class SimNetwork(SimWorld world)
     private const long MaxQueuedBytes = 64 << 20;
 
     private readonly Dictionary<NodeId, KvNode> _nodes = [];
+    private readonly Dictionary<NodeId, RollbackGuard> _guards = [];
     private readonly Dictionary<(NodeId From, NodeId To), int> _epochs = [];
     private readonly Dictionary<(NodeId From, NodeId To, PeerLane Lane), long> _lastArrival = [];
     private readonly Dictionary<(NodeId From, NodeId To), long> _busyUntil = [];
@@ -58,9 +59,10 @@ internal sealed class SimNetwork(SimWorld world)
     public IPeerTransport For(NodeId self) => new Port(this, self);
 
     /// <summary>A node is reachable from now on; its neighbours' lanes to it come up.</summary>
-    public void Attach(NodeId id, KvNode node, NodeScheduler scheduler)
+    public void Attach(NodeId id, KvNode node, NodeScheduler scheduler, Action<Exception> fatal)
     {
         _nodes[id] = node;
+        _guards[id] = new RollbackGuard(node, fatal);
         _schedulers[id] = scheduler;
         foreach (var other in _nodes.Keys.Where(o => o != id).Order().ToList()) Connect(id, other);
     }
@@ -100,8 +102,8 @@ internal sealed class SimNetwork(SimWorld world)
         if (IsCut(a, b) || IsCut(b, a) || !Greet(a, b) || !Greet(b, a)) return;
         foreach (var (self, peer) in ((NodeId, NodeId)[])[(a, b), (b, a)])
         {
-            if (!_nodes.TryGetValue(self, out var node) || !_nodes.ContainsKey(peer)) continue;
-            foreach (var lane in Enum.GetValues<PeerLane>()) node.OnPeerLane(peer, lane, true);
+            if (!_nodes.ContainsKey(self) || !_nodes.ContainsKey(peer)) continue;
+            foreach (var lane in Enum.GetValues<PeerLane>()) _guards[self].OnPeerLane(peer, lane, true);
         }
     }
 
@@ -110,7 +112,7 @@ internal sealed class SimNetwork(SimWorld world)
     {
         if (!_nodes.TryGetValue(caller, out var node) || !_nodes.TryGetValue(asked, out var judge)) return true;
         var wasRemoved = WasRemoved(caller, judge.Topology);
-        var refusal = wasRemoved ? "removed" : judge.RefusalOf(caller, node.Identity.Boot, node.Recovered);
+        var refusal = wasRemoved ? "removed" : _guards[asked].RefusalOf(caller, node.Identity.Boot, node.Recovered);
         if (refusal is null) return true;
         Detach(caller);
         node.OnRefused(wasRemoved ? KvError.Removed : KvError.Forgot, refusal);
@@ -145,10 +147,11 @@ internal sealed class SimNetwork(SimWorld world)
 
         void Arrive(long atNs) => world.At(atNs, () =>
         {
-            if (_epochs.GetValueOrDefault((from, to)) != epoch || !_nodes.TryGetValue(to, out var node)) return;
+            if (_epochs.GetValueOrDefault((from, to)) != epoch || !_nodes.ContainsKey(to)) return;
+            var guard = _guards[to];
             Delivered++;
             if (type == PeerFrame.Piece) Pieces++;
-            _schedulers[to].Deliver(() => node.OnPeerFrame(from, type, requestId, bytes));
+            _schedulers[to].Deliver(() => guard.OnPeerFrame(from, type, requestId, bytes));
         });
     }
 

@@ -17,13 +17,16 @@ namespace KvStore.Core.Node.DataDirectory;
 /// <param name="HasForgotten">Flag 2: another member remembers promises of this node that were not in its log. They will not be there at a later start either.</param>
 public sealed record NodeIdentity(ulong Incarnation, ulong Boot, bool HasData = false, bool HasForgotten = false)
 {
-    private const string FileName = "identity";
+    public const string FileName = "identity";
     private const int HeadSize = 32;
     private const int Size = 56;
     private const int StartsShift = 32;
 
     /// <summary>How often a node has started on the directory.</summary>
-    public ulong Starts => Boot >> StartsShift;
+    public ulong Starts => StartsOf(Boot);
+
+    /// <summary>Which start of its directory a boot number belongs to.</summary>
+    public static ulong StartsOf(ulong boot) => boot >> StartsShift;
 
     /// <summary>Reads the identity and gives it the boot number of a new start. An empty directory gets a new identity. Durable when the call returns.</summary>
     /// <exception cref="CorruptionException">The file is damaged. The directory must not be used, because it may belong to another node.</exception>

@@ -26,6 +26,9 @@ internal sealed class ClusterWatch(
     /// <summary>A replica counts as up to date if its data is not older than this.</summary>
     private const long FreshMs = 1_000;
 
+    /// <summary>A probe on a disk with longer syncs would often delay a vote or a write.</summary>
+    private const long CheapSyncNs = 100_000_000;
+
     private readonly HashSet<NodeId> _told = [];
     private readonly ByteBuffer _buffer = new();
     private ulong _toldVersion;
@@ -43,6 +46,11 @@ internal sealed class ClusterWatch(
 
     /// <summary>Whether this node has had everything that it should hold, at least once since its start. Any thread.</summary>
     public bool HasCaughtUp => Volatile.Read(ref _hasCaughtUp);
+
+    public RollbackWatch Rollbacks { get; } = new(context, marks);
+
+    /// <summary>What this node waits for before it may take part on its cloned directory. Empty if it does not wait. Any thread.</summary>
+    public string AdmissionObstacle { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = "";
 
     /// <summary>For how long the log has now waited for the disk. 0 = it does not wait. Any thread.</summary>
     public long PendingSyncNs => wal.OldestPendingSinceNs is not 0 and var since ? Math.Max(0, context.Clock.BootTimeNs - since) : 0;
@@ -66,6 +74,8 @@ internal sealed class ClusterWatch(
         if (!_hasCaughtUp && LacksNothing(now)) Volatile.Write(ref _hasCaughtUp, true);
         if (_toldVersion != context.Topology.Version || !_told.All(heartbeats.IsAlive)) _told.Clear();
         _toldVersion = context.Topology.Version;
+        SetProbes(now);
+        Rollbacks.Tick();
         var peers = heartbeats.Peers.Where(peer => peer.Alive && (isDue || !_told.Contains(peer.Id))).ToList();
         if (!isDue && peers.Count == 0) return;
         var own = Report();
@@ -87,12 +97,14 @@ internal sealed class ClusterWatch(
     {
         var topology = context.Topology;
         var self = context.Member;
-        var now = moves();
+        var (now, obstacle) = (moves(), AdmissionObstacle);
         var storage = context.Storage().ReadStatistics();
         return context.Observer.Complete(new StatusReply
         {
             Node = context.Self.Value,
-            State = context.Leaving ? NodeState.Draining : HasCaughtUp ? NodeState.Up : NodeState.Starting,
+            State = obstacle.Length > 0 ? NodeState.Cloned : context.Leaving ? NodeState.Draining : HasCaughtUp ? NodeState.Up : NodeState.Starting,
+            Standstill = obstacle,
+            RolledBack = Rollbacks.RolledBack,
             ClusterId = topology.ClusterId,
             TopologyVersion = now.TopologyVersion,
             Incarnation = identity.Incarnation,
@@ -146,6 +158,17 @@ internal sealed class ClusterWatch(
         PatienceMs = context.Options.DeadNodeTimeoutMs is > 0 and var patience ? (ulong)patience : ulong.MaxValue,
     };
 
+    /// <summary>
+    /// While a member is down, a write may be on two disks only, and the marks hear of it up to two seconds late. If an idle log stood still, an image of any
+    /// age would pass for current after a write and a crash. So the log advances every second then, and the marks tell older images by that.
+    /// </summary>
+    private void SetProbes(long nowNs)
+    {
+        var isExposed = heartbeats.KnowsWhoIsDown && heartbeats.Peers.Any(peer => peer.Alive) && heartbeats.Peers.Any(peer => !peer.Alive);
+        var probes = isExposed && context.SyncTimes.Read(nowNs) < CheapSyncNs && !context.Storage().LacksSpace;
+        foreach (var shard in holdings.Shards) shard.Log.ProbesEverySecond = probes;
+    }
+
     private ulong DetachedOldestMs()
     {
         var oldest = holdings.Shards.Select(shard => shard.OldestDetached).Append(context.Counters.OldestFormer).Where(time => time > 0).DefaultIfEmpty().Min();
@@ -183,6 +206,7 @@ internal sealed class ClusterWatch(
             BehindBytes = (ulong)lag.Bytes,
             BehindMs = (uint)Math.Min(lag.Seconds * 1000, uint.MaxValue),
             SlownessMs = (uint)peer.SlownessMs,
+            DurableLsn = marks.DurableOf(peer.Id).Value,
             Forgetful = (uint)(marks.HasForgotten(peer.Id) ? context.Topology.PartitionCount : lag.Forgetful),
         };
     }

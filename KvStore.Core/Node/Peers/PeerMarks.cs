@@ -31,6 +31,10 @@ internal sealed class PeerMarks(IFileSystem fileSystem, string directory, INodeL
     /// <param name="HasForgotten">A later start was refused.</param>
     private readonly record struct Mark(ulong Boot, Lsn Durable, bool HasForgotten);
 
+    public IFileSystem Files => fileSystem;
+
+    public string Directory => directory;
+
     /// <summary>Reads the file, if it is there.</summary>
     /// <exception cref="DiskException">It cannot be read.</exception>
     public static PeerMarks Open(IFileSystem fileSystem, string directory, INodeLog log)
@@ -73,6 +77,18 @@ internal sealed class PeerMarks(IFileSystem fileSystem, string directory, INodeL
     public bool Knows(NodeId peer)
     {
         lock (_gate) return _marks.ContainsKey(peer);
+    }
+
+    /// <summary>The greatest LSN that was durable on a peer. Zero if it was never admitted. Any thread.</summary>
+    public Lsn DurableOf(NodeId peer)
+    {
+        lock (_gate) return _marks.GetValueOrDefault(peer).Durable;
+    }
+
+    /// <summary>For each peer, the start that was admitted last, and how far its log was durable. Any thread.</summary>
+    public IReadOnlyList<(NodeId Peer, ulong Boot, Lsn Durable)> All()
+    {
+        lock (_gate) return [.. _marks.Select(mark => (mark.Key, mark.Value.Boot, mark.Value.Durable))];
     }
 
     /// <summary>A peer says how far its log is durable. Any thread.</summary>

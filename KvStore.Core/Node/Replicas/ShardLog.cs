@@ -28,6 +28,9 @@ internal sealed class ShardLog(NodeContext context, IReadOnlyList<Partition> act
 
     private readonly record struct DurableWait(Lsn After, Partition? Partition, Term Term, LogIndex Index, Term HardStateTerm, Action? Next = null);
 
+    /// <summary>Whether an idle log gets a record every second. Any thread.</summary>
+    public bool ProbesEverySecond { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     public WriteAheadLog Wal => _wal!;
 
     public Lsn LastSubmitted => _wal!.LastSubmitted;
@@ -57,7 +60,7 @@ internal sealed class ShardLog(NodeContext context, IReadOnlyList<Partition> act
     public bool NeedsProbe(long nowNs)
     {
         if (_idle.Last != LastSubmitted) _idle = (LastSubmitted, nowNs);
-        return nowNs - _idle.SinceNs >= ProbeAfterNs && Durable == _idle.Last;
+        return (ProbesEverySecond || nowNs - _idle.SinceNs >= ProbeAfterNs) && Durable == _idle.Last;
     }
 
     /// <summary>Hands an entry to the WAL, and keeps it in the partition's log: a large one stands in the same array for both, and for the followers.</summary>

@@ -63,6 +63,12 @@ public sealed class Coordinator
 
     internal FloorWatch Floors { get; }
 
+    /// <summary>Reports what this node waits for before it may take part on its cloned directory. Empty ends that. The host keeps the peers away.</summary>
+    public void AwaitAdmission(string reason) => Watch.AdmissionObstacle = reason;
+
+    /// <inheritdoc cref="RollbackWatch.Acknowledge"/>
+    public IReadOnlyList<string> AcknowledgeRollbacks() => Watch.Rollbacks.Acknowledge();
+
     internal LocalReads Reads { get; }
 
     internal Explanation Explanation { get; }

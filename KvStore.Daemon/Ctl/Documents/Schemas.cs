@@ -7,6 +7,7 @@ internal static class Schemas
 
     private static readonly (string Name, Func<string> Text)[] s_all =
     [
+        (AcceptDocument.Schema, AcceptDocument.JsonSchema),
         (BenchDocument.Schema, BenchDocument.JsonSchema),
         (ChangeDocument.Schema, ChangeDocument.JsonSchema),
         (ConflictDocument.Schema, ConflictDocument.JsonSchema),

@@ -33,11 +33,8 @@ internal sealed class ClusterRecoverVerb : Verb
     {
         var request = new RecoverRequest { IsPlan = parse.GetValue(_plan), Lost = parse.GetValue(_lost) ?? [] };
         if (parse.GetValue(_yes)) RequireNetwork(request.Lost);
-        else
-        {
-            if (await HasTwoHistoriesAsync(context)) context.Say(HumanText.Wrap(Remedy.SaveBothHistories));
-            if (!request.IsPlan) await AskAsync(context, request.Lost);
-        }
+        if (await HaveLogsDivergedAsync(context)) context.Say(HumanText.Wrap(Remedy.SaveBothHistories));
+        if (!parse.GetValue(_yes) && !request.IsPlan) await AskAsync(context, request.Lost);
 
         try
         {
@@ -52,12 +49,13 @@ internal sealed class ClusterRecoverVerb : Verb
         }
     }
 
-    private static async Task<bool> HasTwoHistoriesAsync(CtlContext context)
+    private static async Task<bool> HaveLogsDivergedAsync(CtlContext context)
     {
         try
         {
             await using var client = await context.ConnectAsync();
-            return (await ClusterSurvey.AskAsync(client, context)).Members.Any(member => member.IsForked);
+            var health = await ClusterSurvey.AskAsync(client, context);
+            return health.RolledBack.Count > 0 || health.Members.Any(member => member.IsForked);
         }
         catch (KvException e) when (e.Code != KvError.Cancelled)
         {

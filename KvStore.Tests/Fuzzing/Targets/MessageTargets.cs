@@ -37,6 +37,8 @@ internal static class MessageTargets
         ["RepairReply"] = [$"{nameof(RepairReply)}.{nameof(RepairReply.Decode)}"],
         ["TokensReply"] = [$"{nameof(TokensReply)}.{nameof(TokensReply.Decode)}"],
         ["ChangeKey"] = [$"{nameof(ChangeKeyRequest)}.{nameof(ChangeKeyRequest.Decode)}"],
+        ["Accept"] = [$"{nameof(AcceptRequest)}.{nameof(AcceptRequest.Decode)}"],
+        ["AcceptReply"] = [$"{nameof(AcceptReply)}.{nameof(AcceptReply.Decode)}"],
         ["Times"] = [$"{nameof(TimesRequest)}.{nameof(TimesRequest.Decode)}"],
         ["TimesReply"] = [$"{nameof(TimesReply)}.{nameof(TimesReply.Decode)}", "NodeTimes.Read"],
         ["Recover"] = [$"{nameof(RecoverRequest)}.{nameof(RecoverRequest.Decode)}"],

@@ -79,6 +79,10 @@ internal static class SmallFileTargets
             (disk, random) => NodeIdentity.Open(disk, Directory, new Prng((ulong)random.NextInt64())), ReadIdentity),
         OnDisk("peers", ["PeerMarks"], PeerMarks.FileName, RepairEnd,
             (disk, random) => disk.SetContent($"{Directory}/{PeerMarks.FileName}", RandomMarks(random).Encode()), disk => PeerMarks.Open(disk, Directory, new NodeNotes()).Encode()),
+        OnDisk("starts", [nameof(StartsFile), nameof(StartHistory), nameof(RollbackWatch)], StartsFile.FileName, RepairEnd,
+            (disk, random) => new StartsFile(RandomStarts(random), new NodeId(1)).Write(disk, Directory), disk => StartsFile.Read(disk, Directory, new NodeNotes()).Encode()),
+        OnDisk("origin", [nameof(OriginFile)], OriginFile.FileName, RepairEnd,
+            (disk, random) => new OriginFile((ulong)random.NextInt64(), 3, 1, new Lsn(2)).Write(disk, Directory), disk => OriginFile.Read(disk, Directory)?.Encode() ?? []),
         OnDisk("current", [$"{nameof(CurrentFile)}.{nameof(CurrentFile.Read)}"], CurrentFile.Name, RepairEnd,
             (disk, random) => CurrentFile.Write(disk, Directory, (ulong)random.Next(1000)), disk => BitConverter.GetBytes(CurrentFile.Read(disk, Directory))),
     ];
@@ -130,6 +134,9 @@ internal static class SmallFileTargets
             Zone = random.Next(2) == 0 ? "" : $"z{i}",
             Incarnation = (ulong)random.NextInt64(),
         })]);
+
+    private static StartHistory RandomStarts(Random random) => StartHistory.Empty.Merge(Enumerable.Range(0, random.Next(5)).Select(
+        _ => new AdmittedStart(new NodeId((ushort)random.Next(1, 3)), "n", (ulong)random.NextInt64(), new Lsn((ulong)random.Next(9)), new Lsn((ulong)random.Next(9)))));
 
     private static PeerMarks RandomMarks(Random random)
     {

@@ -20,7 +20,7 @@ _kvctl() {
     local cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]} path= words= asks= word
     for word in "${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
         case "${path:+$path }$word" in
-            'put'|'get'|'delete'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'token'|'token create'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'token'|'token create'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
                 path="${path:+$path }$word" ;;
         esac
     done
@@ -76,7 +76,7 @@ _kvctl() {
         'conflicts list') words='--key --key-base64 --help --endpoints --json --timeout --consistency --no-color' ;;
         'conflicts show') words='--help --endpoints --json --timeout --consistency --no-color' ;;
         'conflicts restore') words='--help --endpoints --json --timeout --consistency --no-color' ;;
-        'cluster') words='init join invite replace leave rebalance recover rotate-key finalize-upgrade status ring members --help --endpoints --json --timeout --consistency --no-color' ;;
+        'cluster') words='init join invite replace leave rebalance recover acknowledge rotate-key finalize-upgrade status ring members --help --endpoints --json --timeout --consistency --no-color' ;;
         'cluster init') words='--size --partitions --address --secured --help --endpoints --json --timeout --consistency --no-color' ;;
         'cluster join') words='--address --detach --help --endpoints --json --timeout --consistency --no-color' ;;
         'cluster invite') words='--plan --help --endpoints --json --timeout --consistency --no-color' ;;
@@ -84,6 +84,7 @@ _kvctl() {
         'cluster leave') asks=nodes words='--plan --detach --help --endpoints --json --timeout --consistency --no-color' ;;
         'cluster rebalance') words='--plan --detach --weight --help --endpoints --json --timeout --consistency --no-color' ;;
         'cluster recover') words='--lost --plan --yes --help --endpoints --json --timeout --consistency --no-color' ;;
+        'cluster acknowledge') words='--help --endpoints --json --timeout --consistency --no-color' ;;
         'cluster rotate-key') words='--finish --force --help --endpoints --json --timeout --consistency --no-color' ;;
         'cluster finalize-upgrade') words='--help --endpoints --json --timeout --consistency --no-color' ;;
         'cluster status') words='--watch --help --endpoints --json --timeout --consistency --no-color' ;;
@@ -96,10 +97,11 @@ _kvctl() {
         'op cancel') words='--plan --detach --help --endpoints --json --timeout --consistency --no-color' ;;
         'op pause') words='--help --endpoints --json --timeout --consistency --no-color' ;;
         'op resume') words='--help --endpoints --json --timeout --consistency --no-color' ;;
-        'node') words='safe-to-stop safe-to-wipe drain --help --endpoints --json --timeout --consistency --no-color' ;;
+        'node') words='safe-to-stop safe-to-wipe drain admit --help --endpoints --json --timeout --consistency --no-color' ;;
         'node safe-to-stop') asks=nodes words='--help --endpoints --json --timeout --consistency --no-color' ;;
         'node safe-to-wipe') asks=nodes words='--help --endpoints --json --timeout --consistency --no-color' ;;
         'node drain') asks=nodes words='--undo --help --endpoints --json --timeout --consistency --no-color' ;;
+        'node admit') words='--help --endpoints --json --timeout --consistency --no-color' ;;
         'repair') asks=nodes words='--help --endpoints --json --timeout --consistency --no-color' ;;
         'gc') words='why forget --help --endpoints --json --timeout --consistency --no-color' ;;
         'gc why') asks=keys words='--key-base64 --partition --help --endpoints --json --timeout --consistency --no-color' ;;
@@ -121,7 +123,7 @@ _kvctl() {
         'bench') words='--clients --depth --connections --rate --ops --duration --mix --keys --value-size --strong --fast --quorum --local --nearest --zipf --no-fill --help --endpoints --json --timeout --consistency --no-color' ;;
         'help') words='batch bench check cluster completion conflicts delete doctor explain export gc get help import node op outcome put repair scan schema snapshot token top version --man --help --endpoints --json --timeout --consistency --no-color' ;;
         'version') words='--help --endpoints --json --timeout --consistency --no-color' ;;
-        'schema') words='kvd.bench/1 kvd.change/1 kvd.conflict/1 kvd.count/1 kvd.delete/1 kvd.doctor/1 kvd.drain/1 kvd.error/1 kvd.explain/1 kvd.gc/1 kvd.import/1 kvd.init/1 kvd.key/1 kvd.members/1 kvd.op/1 kvd.overview/1 kvd.progress/1 kvd.read/1 kvd.record/1 kvd.recover/1 kvd.repair/1 kvd.restore/1 kvd.ring/1 kvd.scan/1 kvd.snapshot/1 kvd.status/1 kvd.stop/1 kvd.token/1 kvd.top/1 kvd.version/1 kvd.write/1 --help --endpoints --json --timeout --consistency --no-color' ;;
+        'schema') words='kvd.accept/1 kvd.bench/1 kvd.change/1 kvd.conflict/1 kvd.count/1 kvd.delete/1 kvd.doctor/1 kvd.drain/1 kvd.error/1 kvd.explain/1 kvd.gc/1 kvd.import/1 kvd.init/1 kvd.key/1 kvd.members/1 kvd.op/1 kvd.overview/1 kvd.progress/1 kvd.read/1 kvd.record/1 kvd.recover/1 kvd.repair/1 kvd.restore/1 kvd.ring/1 kvd.scan/1 kvd.snapshot/1 kvd.status/1 kvd.stop/1 kvd.token/1 kvd.top/1 kvd.version/1 kvd.write/1 --help --endpoints --json --timeout --consistency --no-color' ;;
         'completion') words='bash fish zsh --help --endpoints --json --timeout --consistency --no-color' ;;
     esac
     COMPREPLY=($(compgen -W "$words" -- "$cur"))

@@ -12,7 +12,7 @@ _kvctl() {
     local -a offers
     for word in "${(@)words[2,CURRENT-1]}"; do
         case "${place:+$place }$word" in
-            'put'|'get'|'delete'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'token'|'token create'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'token'|'token create'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
                 place="${place:+$place }$word" ;;
         esac
     done
@@ -247,6 +247,7 @@ _kvctl() {
             'leave:move the data off a node, and take it out'
             'rebalance:spread the data over the nodes again'
             'recover:go on with what is left when most copies are lost'
+            'acknowledge:end the report that a node ran on an old copy'
             'rotate-key:give the cluster another key, and end the old one'
             'finalize-upgrade:keep the new release, and use all that is new'
             'status:show the health of the cluster'
@@ -324,6 +325,14 @@ _kvctl() {
             '--lost:a member whose data is lost for good; it must be off; may be repeated'
             '--plan:only show what would go on from where; change nothing'
             '--yes:do not ask\: for scripts, because without a terminal nobody can be asked'
+            '--help:show help'
+            '--endpoints:nodes to ask, any will do; or the path of a local socket (or KVCTL_ENDPOINTS, which also takes a kvd\:// line; default\: the node on this host)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, carried to the servers (default 5s)'
+            '--consistency:with fast, writes are fast; with strong, reads are quorum reads (or KVCTL_CONSISTENCY)'
+            '--no-color:no colours on a terminal (or NO_COLOR)'
+            ) ;;
+        'cluster acknowledge') offers=(
             '--help:show help'
             '--endpoints:nodes to ask, any will do; or the path of a local socket (or KVCTL_ENDPOINTS, which also takes a kvd\:// line; default\: the node on this host)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
@@ -442,6 +451,7 @@ _kvctl() {
             'safe-to-stop:check whether nodes may stop now; status 0 or 5'
             'safe-to-wipe:check whether their data may be deleted; status 0 or 5'
             'drain:let other nodes take over what a node leads'
+            'admit:let this host'\''s node vote on a cloned directory'
             '--help:show help'
             '--endpoints:nodes to ask, any will do; or the path of a local socket (or KVCTL_ENDPOINTS, which also takes a kvd\:// line; default\: the node on this host)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
@@ -467,6 +477,14 @@ _kvctl() {
             ) ;;
         'node drain') asks=nodes offers=(
             '--undo:let it lead again'
+            '--help:show help'
+            '--endpoints:nodes to ask, any will do; or the path of a local socket (or KVCTL_ENDPOINTS, which also takes a kvd\:// line; default\: the node on this host)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, carried to the servers (default 5s)'
+            '--consistency:with fast, writes are fast; with strong, reads are quorum reads (or KVCTL_CONSISTENCY)'
+            '--no-color:no colours on a terminal (or NO_COLOR)'
+            ) ;;
+        'node admit') offers=(
             '--help:show help'
             '--endpoints:nodes to ask, any will do; or the path of a local socket (or KVCTL_ENDPOINTS, which also takes a kvd\:// line; default\: the node on this host)'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
@@ -706,6 +724,7 @@ _kvctl() {
             '--no-color:no colours on a terminal (or NO_COLOR)'
             ) ;;
         'schema') offers=(
+            'kvd.accept/1'
             'kvd.bench/1'
             'kvd.change/1'
             'kvd.conflict/1'

@@ -46,6 +46,8 @@ internal static class RandomMessages
         }.Encode), b => Bytes(RepairReply.Decode(b.Span).Encode)),
         new("TokensReply", r => Bytes(RandomTokens(r).Encode), b => Bytes(TokensReply.Decode(b.Span).Encode)),
         new("ChangeKey", r => Bytes(new ChangeKeyRequest(r.Next(2) == 0).Encode), b => Bytes(ChangeKeyRequest.Decode(b.Span).Encode)),
+        new("Accept", r => Bytes(new AcceptRequest((AcceptedRisk)r.Next(1, 3)).Encode), b => Bytes(AcceptRequest.Decode(b.Span).Encode)),
+        new("AcceptReply", r => Bytes(new AcceptReply(RandomList(r, 3, Text)).Encode), b => Bytes(AcceptReply.Decode(b.Span).Encode)),
         new("Times", r => Bytes(new TimesRequest(r.Next(2) == 0, U16(r), U64(r)).Encode), b => Bytes(TimesRequest.Decode(b.Span).Encode)),
         new("TimesReply", r => Bytes(new TimesReply((uint)r.Next(), RandomList(r, 4, RandomTimes)).Encode), b => Bytes(TimesReply.Decode(b.Span).Encode)),
         new("Recover", r => Bytes(new RecoverRequest { IsPlan = r.Next(2) == 0, Lost = RandomList(r, 3, Text) }.Encode), b => Bytes(RecoverRequest.Decode(b.Span).Encode)),
@@ -56,7 +58,7 @@ internal static class RandomMessages
     ];
 
     /// <summary>They are exact.</summary>
-    public static IEnumerable<MessageCase> Requests => All.Where(message => message.Name is "Write" or "Get" or "Scan" or "Export" or "Conflicts" or "Init" or "Join" or "Invite" or "Recover" or "Explain" or "ChangeTopology" or "Drain" or "Repair" or "ChangeKey" or "Times");
+    public static IEnumerable<MessageCase> Requests => All.Where(message => message.Name is "Write" or "Get" or "Scan" or "Export" or "Conflicts" or "Init" or "Join" or "Invite" or "Recover" or "Explain" or "ChangeTopology" or "Drain" or "Repair" or "ChangeKey" or "Accept" or "Times");
 
     /// <summary>They are open at their end, and so is the handshake.</summary>
     public static IEnumerable<MessageCase> Replies => All.Except(Requests);
@@ -356,6 +358,7 @@ internal static class RandomMessages
         BehindMs = (uint)r.Next(),
         Forgetful = (uint)r.Next(),
         SlownessMs = (uint)r.Next(),
+        DurableLsn = U64(r),
     };
 
     private static StatusReply RandomStatus(Random r) => new()
@@ -388,6 +391,7 @@ internal static class RandomMessages
         Differing = RandomList(r, 3, U16),
         DetachedOldestMs = U64(r),
         ExpiryDelayMs = U64(r),
+        RolledBack = RandomList(r, 3, Text),
         AddressObstacle = Text(r),
         AwaitsRestart = r.Next(2) == 0,
         Traffic = new Traffic { Reads = (uint)r.Next(), Writes = (uint)r.Next(), Failures = (uint)r.Next(), MedianUs = (uint)r.Next(), P99Us = (uint)r.Next() },

@@ -66,6 +66,7 @@ public sealed class DocumentTests
         ["init"] = () => InitDocument.Json(s_founded),
         ["join"] = () => InitDocument.Json(s_joined),
         ["join-later"] = () => InitDocument.Json(s_joined with { Operation = Samples.Joining }),
+        ["accept"] = () => AcceptDocument.Json(new AcceptReply(["n1"])),
         ["drain"] = () => DrainDocument.Json("n3", isUndone: false),
         ["repair"] = () => RepairDocument.Json(new RepairProgress(64, 60, 2, 1, [7])),
         ["token"] = () => TokenDocument.Json(

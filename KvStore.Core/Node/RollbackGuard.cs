@@ -1,0 +1,37 @@
+using KvStore.Core.Node.Peers;
+using KvStore.Core.Node.Shared;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Core.Node;
+
+/// <summary>Stands between the network and a node, so that its <see cref="RollbackWatch"/> sees each connection and each frame first.</summary>
+/// <param name="fatal">Takes the node out, a moment after it has stopped taking frames.</param>
+public sealed class RollbackGuard(KvNode node, Action<Exception> fatal) : IPeerListener
+{
+    private readonly RollbackWatch _rollbacks = node.Coordinator.Watch.Rollbacks;
+
+    public Lsn Recovered => node.Recovered;
+
+    public string? RefusalOf(NodeId peer, ulong boot, Lsn recovered) => _rollbacks.RefusalOf(peer, boot, recovered);
+
+    public void OnPeerLane(NodeId peer, PeerLane lane, bool up)
+    {
+        if (up) _rollbacks.SendTo(peer, lane);
+        node.OnPeerLane(peer, lane, up);
+    }
+
+    public void OnPeerFrame(NodeId from, PeerFrame type, ulong requestId, ReadOnlySpan<byte> body)
+    {
+        if (type == PeerFrame.Starts) _rollbacks.Receive(body, node.HearsMajority, Quarantine);
+        else if (!_rollbacks.IsQuarantined) node.OnPeerFrame(from, type, requestId, body);
+    }
+
+    public void OnPeerGoodbye(NodeId peer) => node.OnPeerGoodbye(peer);
+
+    public bool HasMet(NodeId peer, ulong boot) => node.HasMet(peer, boot);
+
+    public void OnRefused(KvError reason, string message) => node.OnRefused(reason, message);
+
+    private void Quarantine() => fatal(ForkedHistoryException.OfWitness(_rollbacks.RolledBack));
+}

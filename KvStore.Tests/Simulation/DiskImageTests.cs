@@ -1,0 +1,84 @@
+using KvStore.Core.Node;
+using KvStore.Protocol.Health;
+using KvStore.Protocol.Wire;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Simulation;
+
+/// <summary>
+/// n1 and n2 acknowledge one write while n3 is down, and crash at once. n1 starts on an image from before the write, and goes on with n3. Nothing on an image
+/// shows that it is one, so the loss can only be reported.
+/// </summary>
+public sealed class DiskImageTests
+{
+    private const long Second = 1_000_000_000;
+
+    [Test]
+    public void The_returning_witness_is_quarantined_and_the_others_report_it([Range(1, 4)] int seed, [Values] bool isRestartedAgain)
+    {
+        var failures = new List<(int Node, Exception Cause)>();
+        using var cluster = Diverged((ulong)seed, failures);
+        if (isRestartedAgain) Restart(cluster, 1);
+
+        // The two go on for so long that the log of n1 is longer than n2 has known it.
+        for (var i = 0; i < 50; i++) cluster.Await(cluster.Put(3, $"later{i}", "v"));
+        if (isRestartedAgain) Restart(cluster, 1);
+        cluster.Restart(2);
+        cluster.World.RunFor(3 * Second);
+        failures.ShouldContain(failure => failure.Node == 2 && failure.Cause is ForkedHistoryException, cluster.Told);
+        failures.ShouldNotContain(failure => failure.Node == 3, cluster.Told);
+        cluster[3].Report().RolledBack.ShouldBe(["sim1"]);
+    }
+
+    [Test]
+    public void The_report_outlasts_restarts_and_ends_with_an_acknowledgement()
+    {
+        var failures = new List<(int Node, Exception Cause)>();
+        using var cluster = Diverged(1, failures);
+        for (var i = 0; i < 50; i++) cluster.Await(cluster.Put(3, $"later{i}", "v"));
+        Restart(cluster, 1);
+        cluster.Restart(2);
+        cluster.World.RunFor(3 * Second);
+        foreach (var node in (int[])[1, 3]) cluster.Crash(node);
+        cluster.Restart(3);
+        cluster[3].Report().RolledBack.ShouldBe(["sim1"]);
+        cluster.Restart(1);
+        cluster.World.RunFor(5 * Second);
+        cluster[1].Health!.Sentence.ShouldStartWith(OldCopy.Rollback(["sim1"]));
+        cluster[1].Health!.Advice.ShouldContain("'sudo kvctl cluster acknowledge'");
+
+        cluster[3].Coordinator.AcknowledgeRollbacks().ShouldBe(["sim1"]);
+        cluster.World.RunFor(2 * Second);
+        cluster[1].Report().RolledBack.ShouldBeEmpty();
+        foreach (var node in (int[])[1, 3]) Restart(cluster, node);
+        cluster.Running.ShouldAllBe(node => node.Report().RolledBack.Count == 0);
+    }
+
+    private static SimCluster Diverged(ulong seed, List<(int Node, Exception Cause)> failures)
+    {
+        var cluster = new SimCluster(seed).Led();
+        cluster.Failed = (node, cause) =>
+        {
+            failures.Add((node, cause));
+            cluster.Kill(node);
+        };
+        cluster.Kill(3);
+        cluster.World.RunFor(5 * Second);
+        var image = cluster.DiskOf(1).Clone();
+        cluster.World.RunFor(3 * Second);
+        cluster.Await(cluster.Put(2, "lost", "v")).Type.ShouldBe(FrameType.WriteReply);
+        foreach (var node in (int[])[2, 1]) cluster.Kill(node);
+        cluster.PutDisk(1, image);
+        foreach (var node in (int[])[1, 3]) cluster.Restart(node);
+        cluster.World.RunUntil(cluster.EveryPartitionIsLed, 30 * Second).ShouldBeTrue(cluster.Told);
+        return cluster;
+    }
+
+    private static void Restart(SimCluster cluster, int node)
+    {
+        cluster.Crash(node);
+        cluster.Restart(node);
+        cluster.World.RunFor(3 * Second);
+    }
+}
