@@ -163,6 +163,22 @@ tests:
       - eval_time: 2h
         alertname: KvdDataDamaged
 
+  - name: a node ran on an old image, and an operator acknowledges it
+    interval: 1m
+    input_series:
+      - series: kvd_rolled_back_nodes{job="kvd", instance="a"}
+        values: 0x9 1x20 0x20
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: KvdOldCopy
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: kvd }
+            exp_annotations:
+              summary: A node of kvd ran on an old copy of its data
+              action: "Acknowledged writes may be missing. See 'Diverged logs' in docs/operations.md."
+      - eval_time: 40m
+        alertname: KvdOldCopy
+
   - name: most clocks were an hour ahead for a while
     interval: 1m
     input_series:

@@ -70,6 +70,14 @@ groups:
           summary: "{{ $labels.instance }} has met damaged data"
           action: "Other nodes replace it. See 'Damage on a disk' in docs/operations.md: if it happens again, replace the disk."
 
+      - alert: KvdOldCopy
+        expr: max by (job) (kvd_rolled_back_nodes) > 0
+        labels:
+          severity: ticket
+        annotations:
+          summary: "A node of {{ $labels.job }} ran on an old copy of its data"
+          action: "Acknowledged writes may be missing. See 'Diverged logs' in docs/operations.md."
+
       - alert: KvdExpiresLate
         expr: max by (job) (kvd_expiry_delay_seconds) > 60
         for: 5m
