@@ -27,6 +27,8 @@ internal static class ExplainDocument
         WriteVerdict(document, "local_read", reply.LocalRead);
         WriteVerdict(document, "quorum_read", reply.QuorumRead);
         WriteVerdict(document, "strong_write", reply.StrongWrite);
+        if (reply.FastWrite.Why.Length > 0) WriteVerdict(document, "fast_write", reply.FastWrite);
+        else document.Text("fast_write", null);
         return document.OldExplainReplicas(reply, NameOf, Role);
     }
 
@@ -44,6 +46,7 @@ internal static class ExplainDocument
         text.Append(VerdictText("local read", reply.LocalRead));
         text.Append(VerdictText("quorum read", reply.QuorumRead));
         text.Append(VerdictText("strong write", reply.StrongWrite));
+        if (reply.FastWrite.Why.Length > 0) text.Append(VerdictText("fast write", reply.FastWrite));
         return text.ToString();
     }
 
@@ -65,6 +68,7 @@ internal static class ExplainDocument
                 new("local_read", verdict, "what a local read would meet now"),
                 new("quorum_read", verdict, "what a quorum read would meet now"),
                 new("strong_write", verdict, "what a strong write would meet now"),
+                new("fast_write", verdict.OrNull(), "what a fast write would meet now; null if the node runs an older release"),
                 OldFields.ExplainReplicas,
             ]);
     }

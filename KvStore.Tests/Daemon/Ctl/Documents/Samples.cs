@@ -155,6 +155,7 @@ internal static class Samples
         LocalRead = new(true, "n1 answers"),
         QuorumRead = new(true, "n1 leads and 2 of 3 replicas are up"),
         StrongWrite = new(false, "a reason"),
+        FastWrite = new(true, "another reason"),
     };
 
     public static BenchResult Bench
