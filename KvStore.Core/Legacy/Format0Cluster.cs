@@ -70,20 +70,25 @@ public sealed class Format0Cluster : IDisposable
         var examined = new Examined(directory, Format0.TryDecodeIdentity(identity), Format0Topology.TryDecode(cluster));
         if (examined is not { Incarnation: null, Topology: null }) return examined;
         if (identity.Length == 0)
-            throw new WrongDirectoriesException($"'{directory}' is not the data directory of a node: it has no file 'identity'. Name what [node] data_dir names");
+            throw new WrongDirectoriesException(
+                $"'{directory}' is not the data directory of a node: it has no file 'identity'. Name what [node] data_dir names");
         if (Storage.SmallFile.IsIntact(identity, "KVDIDENT"u8))
-            throw new WrongDirectoriesException($"'{directory}' does not have data format 0, so it needs no conversion. For a snapshot of its cluster, use 'kvctl snapshot save'");
+            throw new WrongDirectoriesException(
+                $"'{directory}' does not have data format 0, so it needs no conversion. For a snapshot of its cluster, use 'kvctl snapshot save'");
         return examined;
     }
 
     private static Format0Topology CommonTopology(List<Examined> found)
     {
         if (found.Find(one => one.Topology is not null) is not { Topology: { } topology } first)
-            throw new WrongDirectoriesException("none of the directories has an intact file 'cluster' of data format 0. Name the directories of the cluster's members");
-        if (found.Find(one => one.Topology is { } other && (other.ClusterId != topology.ClusterId || !other.Members.SequenceEqual(topology.Members))) is { } foreign)
+            throw new WrongDirectoriesException(
+                "none of the directories has an intact file 'cluster' of data format 0. Name the directories of the cluster's members");
+        if (found.Find(one => one.Topology is { } other
+            && (other.ClusterId != topology.ClusterId || !other.Members.SequenceEqual(topology.Members))) is { } foreign)
         {
             throw new WrongDirectoriesException(
-                $"'{first.Directory}' ({topology.ClusterId:x32}) and '{foreign.Directory}' ({foreign.Topology!.ClusterId:x32}) belong to different clusters. Convert each cluster by itself");
+                $"'{first.Directory}' ({topology.ClusterId:x32}) and '{foreign.Directory}' ({foreign.Topology!.ClusterId:x32}) belong to different clusters. "
+                + "Convert each cluster by itself");
         }
 
         return topology;
@@ -95,9 +100,11 @@ public sealed class Format0Cluster : IDisposable
         foreach (var (directory, incarnation, _) in found)
         {
             if (incarnation is null) warn($"'{directory}' is left out: its file 'identity' is damaged or missing");
-            else if (Topology.Members.FirstOrDefault(member => member.Incarnation == incarnation) is not { } member) warn($"'{directory}' is left out: its node is not a member of this cluster");
+            else if (Topology.Members.FirstOrDefault(member => member.Incarnation == incarnation) is not { } member)
+                warn($"'{directory}' is left out: its node is not a member of this cluster");
             else if (!directories.TryAdd(member, directory))
-                throw new WrongDirectoriesException($"'{directories[member]}' and '{directory}' are both of the node {member.Name}. Name each node once, by its newest directory");
+                throw new WrongDirectoriesException(
+                    $"'{directories[member]}' and '{directory}' are both of the node {member.Name}. Name each node once, by its newest directory");
         }
 
         return directories;

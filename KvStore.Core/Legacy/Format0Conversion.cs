@@ -38,7 +38,8 @@ public sealed class Format0Conversion(Format0Cluster cluster, Action<FrameBuffer
     {
         var partitions = new List<SnapshotPartition>();
         for (ushort partition = 0; partition < cluster.Partitions; partition++) partitions.Add(Convert(new PartitionId(partition)));
-        if (_fastWritesLeftOut > 0) warn($"fast writes that no majority had, and that are not in the log of the last primary, are left out: {_fastWritesLeftOut}");
+        if (_fastWritesLeftOut > 0)
+            warn($"fast writes that no majority had, and that are not in the log of the last primary, are left out: {_fastWritesLeftOut}");
         return partitions;
     }
 
@@ -84,7 +85,8 @@ public sealed class Format0Conversion(Format0Cluster cluster, Action<FrameBuffer
         using var state = new Format0State(cluster.Files, tables, partition, cache);
         try
         {
-            foreach (var (index, entry) in leader.LogOf(partition).After(state.Applied.Index)) state.Apply(new Version(entry.Term, index), EntryOf(leader, entry));
+            foreach (var (index, entry) in leader.LogOf(partition).After(state.Applied.Index))
+                state.Apply(new Version(entry.Term, index), EntryOf(leader, entry));
             return Write(partition, attempt, state);
         }
         catch (IOException failure) when (CorruptionException.Of(failure) is { } damage)

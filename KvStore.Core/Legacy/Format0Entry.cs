@@ -60,7 +60,9 @@ internal sealed record Format0Entry(HybridTimestamp Timestamp, IReadOnlyList<For
         if (kind is not (Put or Delete) || condition > Format0Condition.IfRevision || keyBytes is 0 or > Limits.KeyBytes || valueBytes > Limits.ValueBytes)
             throw new WireException(WireError.Malformed, "an operation of an entry is malformed");
         var expected = condition < Format0Condition.IfVersion ? Revision.None : new Revision(
-            new Version(new Term(reader.ReadUInt64()), new LogIndex(reader.ReadUInt64())), new HybridTimestamp(reader.ReadUInt64(), new NodeId(reader.ReadUInt16())));
-        return new Format0Operation(kind == Delete, condition, expected, expiresAtMs, reader.ReadBytes(keyBytes).ToArray(), reader.ReadBytes((int)valueBytes).ToArray());
+            new Version(new Term(reader.ReadUInt64()), new LogIndex(reader.ReadUInt64())),
+            new HybridTimestamp(reader.ReadUInt64(), new NodeId(reader.ReadUInt16())));
+        return new Format0Operation(
+            kind == Delete, condition, expected, expiresAtMs, reader.ReadBytes(keyBytes).ToArray(), reader.ReadBytes((int)valueBytes).ToArray());
     }
 }

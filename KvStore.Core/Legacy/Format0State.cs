@@ -14,7 +14,8 @@ namespace KvStore.Core.Legacy;
 /// </summary>
 internal sealed class Format0State : IDisposable
 {
-    private readonly SortedDictionary<byte[], (RecordInfo Info, byte[] Value)> _changed = new(Comparer<byte[]>.Create((a, b) => a.AsSpan().SequenceCompareTo(b)));
+    private readonly SortedDictionary<byte[], (RecordInfo Info, byte[] Value)> _changed =
+        new(Comparer<byte[]>.Create((a, b) => a.AsSpan().SequenceCompareTo(b)));
     private readonly List<TableFile> _files = [];
     private readonly byte[] _prefix;
     private readonly BoundedCursor _tables;

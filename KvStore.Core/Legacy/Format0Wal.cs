@@ -19,7 +19,8 @@ internal sealed class Format0Wal(IFileSystem fs, string directory, ulong incarna
     /// <summary>Takes a record. The payload is valid only during the call.</summary>
     public delegate void RecordVisitor(in WalRecordHeader record, WalAddress address, ReadOnlySpan<byte> payload);
 
-    private sealed record Segment(IFile File, ulong Number, ulong Epoch, ulong FirstLsn, ulong Durable, ulong Previous, ulong PreviousEnd, uint Bytes, int FirstBatch);
+    private sealed record Segment(
+        IFile File, ulong Number, ulong Epoch, ulong FirstLsn, ulong Durable, ulong Previous, ulong PreviousEnd, uint Bytes, int FirstBatch);
 
     /// <summary>Visits all records in order. A torn tail ends the log, as it did at a start of the node.</summary>
     /// <exception cref="CorruptionException">The log is damaged or incomplete. The records before the damage were visited.</exception>
@@ -32,7 +33,8 @@ internal sealed class Format0Wal(IFileSystem fs, string directory, ulong incarna
         foreach (var number in numbers.Skip(1))
         {
             var successor = ReadHeader(number);
-            if (successor.Previous != segment.Number) throw new CorruptionException(successor.File.Path, 0, $"segment {successor.Previous}, which comes before, is missing");
+            if (successor.Previous != segment.Number)
+                throw new CorruptionException(successor.File.Path, 0, $"segment {successor.Previous}, which comes before, is missing");
             var (end, lsn) = ReplayBatches(segment, successor.PreviousEnd, visit);
             if ((ulong)end != successor.PreviousEnd || lsn != successor.FirstLsn) throw BrokenBatch(segment, end);
             segment = successor;
@@ -101,7 +103,8 @@ internal sealed class Format0Wal(IFileSystem fs, string directory, ulong incarna
         if (_scanner.Unreadable is var (place, reason)) throw new CorruptionException(segment.File.Path, place, reason);
 
         // A node cut a segment short only after it had written the next one.
-        if (_scanner.FileBytes < segment.Bytes) throw new CorruptionException(segment.File.Path, _scanner.FileBytes, "the file is cut short, or the next segment is missing");
+        if (_scanner.FileBytes < segment.Bytes)
+            throw new CorruptionException(segment.File.Path, _scanner.FileBytes, "the file is cut short, or the next segment is missing");
     }
 
     /// <summary>The head and the records of a valid batch. Empty if there is none at this offset.</summary>

@@ -19,12 +19,21 @@ internal static class ConvertCommand
 {
     public static ToolCommand Verb()
     {
-        var directories = new Argument<string[]>("DIR") { Description = "the data directories of all nodes, or copies of them", HelpName = "DIR...", Arity = ArgumentArity.OneOrMore };
+        var directories = new Argument<string[]>("DIR")
+        {
+            Description = "the data directories of all nodes, or copies of them",
+            HelpName = "DIR...",
+            Arity = ArgumentArity.OneOrMore,
+        };
         var to = new Option<string>("--to") { Description = "the new snapshot, for 'kvctl snapshot restore'", HelpName = "FILE", Required = true };
         var partial = Words.Flag("--partial", "write what can be read, even if committed records may be missing");
         var json = Words.Flag("--json", "one JSON document instead of text");
-        var verb = new ToolCommand("convert", "write a snapshot of a stopped cluster of data format 0", "kvd storage convert n1 n2 n3 --to old.snapshot") { directories, to, partial, json };
-        verb.SetAction(result => Run(result.GetRequiredValue(directories), result.GetRequiredValue(to), result.GetValue(partial), result.GetValue(json), Console.Out, Console.Error));
+        var verb = new ToolCommand("convert", "write a snapshot of a stopped cluster of data format 0", "kvd storage convert n1 n2 n3 --to old.snapshot")
+        {
+            directories, to, partial, json,
+        };
+        verb.SetAction(result => Run(
+            result.GetRequiredValue(directories), result.GetRequiredValue(to), result.GetValue(partial), result.GetValue(json), Console.Out, Console.Error));
         return verb;
     }
 
@@ -34,10 +43,12 @@ internal static class ConvertCommand
     {
         var fs = new OsFileSystem();
         if (!Format0.Wrote(fs, directory)) return;
-        throw new KvdStartException($"{directory} has data format 0, which an earlier build of kvd wrote. Nothing was changed. " + (Format0.HasCluster(fs, directory)
+        var remedy = Format0.HasCluster(fs, directory)
             ? "Stop all nodes of that cluster, and run 'kvd storage convert DIR... --to FILE' on their data directories. "
                 + "Then form a new cluster on empty directories, and load the file with 'kvctl snapshot restore FILE'"
-            : "It names no cluster, so start this node on an empty directory. For the data of a cluster of that build, use 'kvd storage convert DIR... --to FILE'"));
+            : "It names no cluster, so start this node on an empty directory. "
+                + "For the data of a cluster of that build, use 'kvd storage convert DIR... --to FILE'";
+        throw new KvdStartException($"{directory} has data format 0, which an earlier build of kvd wrote. Nothing was changed. {remedy}");
     }
 
     internal static int Run(string[] named, string to, bool allowPartial, bool json, TextWriter output, TextWriter errors)
@@ -77,7 +88,8 @@ internal static class ConvertCommand
 
         using var cluster = new Format0Cluster(new OsFileSystem(), directories, Warn);
         using var file = new CompleteFile(path);
-        var head = new SnapshotHead(MemoryMarshal.Read<UInt128>(RandomNumberGenerator.GetBytes(16)), cluster.ClusterId, (ushort)cluster.Partitions, NowMs(), BuildInfo.Version);
+        var head = new SnapshotHead(
+            MemoryMarshal.Read<UInt128>(RandomNumberGenerator.GetBytes(16)), cluster.ClusterId, (ushort)cluster.Partitions, NowMs(), BuildInfo.Version);
         var writer = new SnapshotWriter(file.Stream, head);
         var conversion = new Format0Conversion(cluster, part =>
         {

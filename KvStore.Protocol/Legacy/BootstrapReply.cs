@@ -61,7 +61,8 @@ public sealed record BootstrapReply
             IsFormed = reader.ReadBool(),
             ClusterId = reader.ReadUInt128(),
             Partitions = reader.ReadUInt32(),
-            Members = reader.ReadList(static (ref WireReader element) => new InitMember(element.ReadUInt16(), element.ReadString(), element.ReadString()), Limits.MaxNodes),
+            Members = reader.ReadList(static (ref WireReader element) =>
+                new InitMember(element.ReadUInt16(), element.ReadString(), element.ReadString()), Limits.MaxNodes),
             Boot = reader.ReadUInt64(),
             Invitation = reader.ReadString(),
             Obstacle = reader.ReadString(),

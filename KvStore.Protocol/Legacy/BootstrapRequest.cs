@@ -70,7 +70,8 @@ public sealed record BootstrapRequest
         var reader = new WireReader(body);
         var (step, clusterId, partitions) = ((BootstrapStep)reader.ReadUInt8(), reader.ReadUInt128(), reader.ReadUInt32());
         var members = new string[reader.ReadCount(sizeof(ushort), Limits.MaxNodes)];
-        if (step > BootstrapStep.Release || members.Length == 0) throw new WireException(WireError.Malformed, "a bootstrap has an unknown step, or names no node");
+        if (step > BootstrapStep.Release || members.Length == 0)
+            throw new WireException(WireError.Malformed, "a bootstrap has an unknown step, or names no node");
         for (var i = 0; i < members.Length; i++) members[i] = reader.ReadString();
         var request = new BootstrapRequest { Step = step, ClusterId = clusterId, Partitions = partitions, Members = members, Invitation = reader.ReadString() };
         reader.End();

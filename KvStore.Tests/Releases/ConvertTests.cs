@@ -55,7 +55,8 @@ internal sealed class ConvertTests : IDisposable
 
     [Test]
     public void Damage_in_one_directory_costs_no_committed_record(
-        [Values("n1", "n2", "n3")] string node, [Values("identity", "cluster", "CURRENT", "MANIFEST-*", "*.sst", "*.wal")] string files, [Values] bool isDeleted)
+        [Values("n1", "n2", "n3")] string node,
+        [Values("identity", "cluster", "CURRENT", "MANIFEST-*", "*.sst", "*.wal")] string files, [Values] bool isDeleted)
     {
         foreach (var file in Directory.GetFiles(_release.PathOf(node), files, SearchOption.AllDirectories))
         {
@@ -137,6 +138,7 @@ internal sealed class ConvertTests : IDisposable
     private (int Status, string Said) Convert(string nodes, bool partial = false, string? to = null)
     {
         using var errors = new StringWriter();
-        return (ConvertCommand.Run([.. nodes.Split(' ').Select(_release.PathOf)], to ?? Target, partial, json: false, TextWriter.Null, errors), errors.ToString());
+        return (ConvertCommand.Run([.. nodes.Split(' ').Select(_release.PathOf)], to ?? Target, partial, json: false, TextWriter.Null, errors),
+            errors.ToString());
     }
 }

@@ -147,7 +147,8 @@ internal static class Format0Files
         for (var reader = new SnapshotReader(new MemoryStream(snapshot)); reader.MoveNext();)
         {
             if (reader.Attempt != end.Partitions[reader.Partition].Attempt) continue;
-            for (var part = reader.Records(); SnapshotRecord.TryTake(ref part, out var record);) records.Add(StoredValue.Of(record.Key, record.Value, (long)record.ExpiresAtMs));
+            for (var part = reader.Records(); SnapshotRecord.TryTake(ref part, out var record);)
+                records.Add(StoredValue.Of(record.Key, record.Value, (long)record.ExpiresAtMs));
         }
 
         return StoredValue.Sorted(records);

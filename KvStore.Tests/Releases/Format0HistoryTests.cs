@@ -71,7 +71,8 @@ internal sealed class Format0HistoryTests
     public void Conditions_and_expiries_go_by_log_time()
     {
         Node(
-            1, Entry(1, 1, Operation("held", "first", expiresAtMs: 9000), Operation("free", "first", expiresAtMs: 3000), Operation("gone", "", expiresAtMs: 3000)),
+            1,
+            Entry(1, 1, Operation("held", "first", expiresAtMs: 9000), Operation("free", "first", expiresAtMs: 3000), Operation("gone", "", expiresAtMs: 3000)),
             Entry(1, 2, Operation("held", "second", Format0Condition.IfAbsent)), Entry(1, 3, Operation("free", "second", Format0Condition.IfAbsent)));
         Node(2);
         Convert(_disk, _warnings, 1, 2).ShouldBe([new StoredValue("free", "second"), new StoredValue("held", "first", 9000)]);

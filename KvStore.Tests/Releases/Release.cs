@@ -40,7 +40,8 @@ internal sealed class Release : IDisposable
 
     /// <summary>The words of the lines of surface.txt that begin with <paramref name="kind"/>, without that word.</summary>
     public static List<string[]> Surface(string commit, string kind) =>
-        [.. File.ReadLines(Path.Combine(Folder, commit, "surface.txt")).Select(line => line.Split(' ')).Where(words => words[0] == kind).Select(words => words[1..])];
+        [.. File.ReadLines(Path.Combine(Folder, commit, "surface.txt")).Select(line => line.Split(' '))
+            .Where(words => words[0] == kind).Select(words => words[1..])];
 
     public string PathOf(string name) => Path.Combine(Root, name);
 
@@ -69,7 +70,8 @@ internal sealed record StoredValue(string Key, string Value, long ExpiresAtMs = 
         let record = JsonElement.Parse(line)
         where record.TryGetProperty("key", out var key) && key.ValueKind == JsonValueKind.Object
         let expiry = record.GetProperty("expires_at")
-        select Of(BytesOf(record.GetProperty("key")), BytesOf(record.GetProperty("value")), expiry.ValueKind == JsonValueKind.Null ? 0 : expiry.GetDateTimeOffset().ToUnixTimeMilliseconds()));
+        select Of(BytesOf(record.GetProperty("key")), BytesOf(record.GetProperty("value")),
+            expiry.ValueKind == JsonValueKind.Null ? 0 : expiry.GetDateTimeOffset().ToUnixTimeMilliseconds()));
 
     public static List<StoredValue> Sorted(IEnumerable<StoredValue> records) => [.. records.OrderBy(record => record.Key, StringComparer.Ordinal)];
 

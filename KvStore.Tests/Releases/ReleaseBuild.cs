@@ -28,10 +28,12 @@ internal sealed class ReleaseBuild
         try
         {
             var archive = Path.Combine(sources, "sources.tar");
-            Require(Run(SourceFiles.Root, "git", "archive", "--output", archive, commit), $"the history lacks {commit}; in a shallow clone, run 'git fetch --unshallow'");
+            Require(Run(SourceFiles.Root, "git", "archive", "--output", archive, commit),
+                $"the history lacks {commit}; in a shallow clone, run 'git fetch --unshallow'");
             Require(Run(sources, "tar", "-xf", archive), $"the sources of {commit} cannot be unpacked");
             Require(
-                Run(sources, "dotnet", "build", "KvStore.Daemon", "-c", "Release", "-o", partial, "-nologo", "-v", "quiet", "--disable-build-servers", "-p:RunAnalyzers=false", "-p:TreatWarningsAsErrors=false"),
+                Run(sources, "dotnet", "build", "KvStore.Daemon", "-c", "Release", "-o", partial, "-nologo", "-v",
+                    "quiet", "--disable-build-servers", "-p:RunAnalyzers=false", "-p:TreatWarningsAsErrors=false"),
                 $"{commit} does not compile");
             Directory.Move(partial, directory);
         }
@@ -49,7 +51,8 @@ internal sealed class ReleaseBuild
 
     private static CtlResult Run(string directory, string program, params string[] arguments)
     {
-        using var process = Process.Start(new ProcessStartInfo(program, arguments) { WorkingDirectory = directory, RedirectStandardOutput = true, RedirectStandardError = true })!;
+        using var process = Process.Start(
+            new ProcessStartInfo(program, arguments) { WorkingDirectory = directory, RedirectStandardOutput = true, RedirectStandardError = true })!;
         var error = process.StandardError.ReadToEndAsync();
         var output = process.StandardOutput.ReadToEnd();
         process.WaitForExit();

@@ -30,7 +30,8 @@ internal sealed class RollingUpgradeTests
                     cluster.WaitUntilWritable();
                     written.AddRange(WriteWithBothClients(released, node, $"step/{written.Count:00}"));
                     StoredValue.Parse(released.Kvctl(node.Endpoint, "scan", "step/", "--quorum", "--json").Out).ShouldBe(written);
-                    released.Kvctl(node.Endpoint, "cluster", "status", "--json").Json.GetProperty("nodes").EnumerateArray().ShouldAllBe(member => member.GetProperty("reachable").GetBoolean());
+                    released.Kvctl(node.Endpoint, "cluster", "status", "--json").Json.GetProperty("nodes")
+                        .EnumerateArray().ShouldAllBe(member => member.GetProperty("reachable").GetBoolean());
 
                     // Both builds compute the digests of their replicas.
                     if (node == cluster["n2"]) Kvctl.Run(cluster.Endpoints, "repair").Out.ShouldBe("All copies of 16 partitions are equal and undamaged.\n");
@@ -47,7 +48,8 @@ internal sealed class RollingUpgradeTests
     private static StoredValue[] WriteWithBothClients(ReleaseBuild released, KvdProcess node, string key)
     {
         var large = new string('v', 120_000);
-        foreach (var put in (CtlResult[])[released.Kvctl(node.Endpoint, "put", $"{key}/a", large, "--if-absent"), Kvctl.Run(node.Endpoint, "put", $"{key}/b", "small", "--strong")])
+        foreach (var put in (CtlResult[])[released.Kvctl(node.Endpoint, "put", $"{key}/a", large, "--if-absent"),
+            Kvctl.Run(node.Endpoint, "put", $"{key}/b", "small", "--strong")])
             put.ExitCode.ShouldBe(0, put.ToString());
         return [StoredValue.Of(System.Text.Encoding.UTF8.GetBytes($"{key}/a"), System.Text.Encoding.UTF8.GetBytes(large), 0), new($"{key}/b", "small")];
     }

@@ -29,7 +29,8 @@ internal sealed class StoredDataTests
             var expected = release.Acknowledged;
             foreach (var node in nodes)
             {
-                KvdCluster.Within(60, () => Kvctl.Run(node.Endpoint, "scan", "--nearest", "--json"), scan => scan.ExitCode == 0 && StoredValue.Parse(scan.Out).SequenceEqual(expected));
+                KvdCluster.Within(60, () => Kvctl.Run(node.Endpoint, "scan", "--nearest", "--json"), scan =>
+                    scan.ExitCode == 0 && StoredValue.Parse(scan.Out).SequenceEqual(expected));
                 (await node.MetricAsync("kvd_corruptions_total")).ShouldBe(0);
             }
 
@@ -49,7 +50,8 @@ internal sealed class StoredDataTests
         if (commit == Release.First)
         {
             (snapshot, expected) = (release.PathOf("converted.snapshot"), release.Acknowledged);
-            var converted = StorageVerbTests.Kvd("storage", "convert", release.PathOf("n1"), release.PathOf("n2"), release.PathOf("n3"), "--to", snapshot, "--json");
+            var converted =
+                StorageVerbTests.Kvd("storage", "convert", release.PathOf("n1"), release.PathOf("n2"), release.PathOf("n3"), "--to", snapshot, "--json");
             converted.Json.GetProperty("records").GetString().ShouldBe($"{expected.Count}");
         }
 

@@ -13,7 +13,8 @@ internal static class OldFields
 
     public static readonly Field RingReplicas = new("replicas", Shape.List(Shape.Text), "deprecated: use held_by");
 
-    public static readonly Field MemberState = new("state", Shape.OneOf("up", "down", "joining", "leaving", "unknown"), "deprecated: use membership and reachable");
+    public static readonly Field MemberState =
+        new("state", Shape.OneOf("up", "down", "joining", "leaving", "unknown"), "deprecated: use membership and reachable");
 
     public static readonly Field ExplainReplicas = new("replicas", Shape.List(Shape.Object(
     [

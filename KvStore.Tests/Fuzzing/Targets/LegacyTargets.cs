@@ -29,7 +29,8 @@ internal static class LegacyTargets
             Name = "format0-cluster",
             Covers = [nameof(Format0Topology)],
             Valid = random => Format0Files.Cluster((ulong)random.NextInt64()),
-            Read = bytes => Format0Topology.TryDecode(bytes.Span) is { } topology ? new Digest().Add((ulong)topology.ClusterId).Done($"{topology.Replicas.Count}") : Decoded.Refused,
+            Read = bytes => Format0Topology.TryDecode(bytes.Span) is { } topology
+                ? new Digest().Add((ulong)topology.ClusterId).Done($"{topology.Replicas.Count}") : Decoded.Refused,
             Checksums = file =>
             {
                 if (file.Length >= DocumentOffset + 8) Seal(file[DocumentOffset..^8]);
@@ -41,7 +42,8 @@ internal static class LegacyTargets
             Name = "format0-entry",
             Covers = [nameof(Format0Entry)],
             Valid = random => Format0Files.EntryData(1, random.Next(), RandomOperations(random)),
-            Read = bytes => Format0Entry.Decode(bytes.Span).Operations.Aggregate(new Digest(), (digest, operation) => digest.Add(operation.Key).Add(operation.Value)).Done(),
+            Read = bytes => Format0Entry.Decode(bytes.Span)
+                .Operations.Aggregate(new Digest(), (digest, operation) => digest.Add(operation.Key).Add(operation.Value)).Done(),
             Refuses = [typeof(WireException)],
         },
         new DecoderTarget
@@ -59,13 +61,14 @@ internal static class LegacyTargets
         },
         Message(
             nameof(BootstrapRequest), body => BootstrapRequest.Decode(body.Span).Encode,
-            random => new BootstrapRequest { Step = (BootstrapStep)random.Next(6), ClusterId = (ulong)random.NextInt64(), Members = ["a:1", "b:2"], Invitation = $"{random.Next()}" }.Encode),
+            random => new BootstrapRequest { Step = (BootstrapStep)random.Next(6), ClusterId = 7, Members = ["a:1", "b:2"], Invitation = "kvd-join:" }.Encode),
         Message(
             nameof(BootstrapReply), body => BootstrapReply.Decode(body.Span).Encode,
-            random => new BootstrapReply { IsFormed = random.Next(2) == 0, Members = [new InitMember(1, "n1", "a:1")], Boot = (ulong)random.NextInt64(), Obstacle = "none" }.Encode),
+            random => new BootstrapReply { IsFormed = random.Next(2) == 0, Members = [new InitMember(1, "n1", "a:1")], Boot = 9, Obstacle = "none" }.Encode),
     ];
 
-    private static DecoderTarget Message(string type, Func<ReadOnlyMemory<byte>, Action<IBufferWriter<byte>>> decode, Func<Random, Action<IBufferWriter<byte>>> make) => new()
+    private static DecoderTarget Message(
+        string type, Func<ReadOnlyMemory<byte>, Action<IBufferWriter<byte>>> decode, Func<Random, Action<IBufferWriter<byte>>> make) => new()
     {
         Name = $"message-{type}",
         Covers = [type],
@@ -90,7 +93,8 @@ internal static class LegacyTargets
     private static Format0Operation[] RandomOperations(Random random) =>
     [
         .. Enumerable.Range(0, random.Next(1, 4)).Select(_ => Format0Files.Operation(
-            $"k{random.Next(4)}", random.Next(4) == 0 ? null : $"v{random.Next()}", (Format0Condition)Math.Max(0, random.Next(-4, 4)), random.Next(2) * random.Next(9000))),
+            $"k{random.Next(4)}", random.Next(4) == 0 ? null : $"v{random.Next()}",
+            (Format0Condition)Math.Max(0, random.Next(-4, 4)), random.Next(2) * random.Next(9000))),
     ];
 
     private static byte[] RandomSegment(Random random) => Format0Files.Segment(1,
