@@ -41,8 +41,9 @@ internal sealed class Candidacy(Membership membership, IFileSystem files, KvdCon
         else if (PendingCluster.Read(files, config.DataDirectory) is { } pending) Wait(NewcomerFor(pending));
     }
 
+    /// <param name="clusterId">Null: this node draws one.</param>
     /// <exception cref="KvException">Nothing has changed.</exception>
-    public async Task FoundAsync(InitRequest request)
+    public async Task FoundAsync(InitRequest request, UInt128? clusterId = null)
     {
         if (membership.Cluster is { } cluster) throw AlreadyMember(cluster, "for an invitation, type 'sudo kvctl cluster invite'");
         var size = request.Size == 0 ? Topology.MinMembers : request.Size;
@@ -55,8 +56,9 @@ internal sealed class Candidacy(Membership membership, IFileSystem files, KvdCon
         var earlier = _newcomer?.Pending;
         var isSecured = request.IsSecured || !config.MayBeOpen;
         using var key = TlsKey.Draw();
-        var plan = earlier?.Plan is { } same && same.Size == size && same.Partitions == partitions && same.IsSecured == isSecured ? same
-            : new FoundingPlan(MemoryMarshal.Read<UInt128>(RandomNumberGenerator.GetBytes(16)), (int)partitions, size, isSecured, key.Secret());
+        var plan = earlier?.Plan is { } same && same.Size == size && same.Partitions == partitions && same.IsSecured == isSecured
+            && same.ClusterId == (clusterId ?? same.ClusterId) ? same
+            : new FoundingPlan(clusterId ?? MemoryMarshal.Read<UInt128>(RandomNumberGenerator.GetBytes(16)), (int)partitions, size, isSecured, key.Secret());
         if (earlier?.Plan == plan && earlier.Address == $"{address}" && Invitation.EndOf(earlier.Invitation.Span) > WallTime) return;
         await WaitForAsync(address, new PendingCluster { Address = $"{address}", Hosts = [$"{address}"], Invitation = Invitation.ProofOf(plan.Secret.Span, WallTime), Plan = plan });
     }
@@ -85,11 +87,18 @@ internal sealed class Candidacy(Membership membership, IFileSystem files, KvdCon
             await WaitForAsync(address, new PendingCluster { Address = $"{address}", Hosts = [$"{invitation.Host}"], Invitation = proof, Key = invitation.Key });
         else if (_newcomer!.Refusal is { } refusal)
         {
-            await StopWaitingAsync();
-            PendingCluster.Remove(files, config.DataDirectory);
-            _newcomer = null;
+            await GiveUpAsync();
             throw refusal;
         }
+    }
+
+    /// <summary>Stops waiting for a cluster, also after a restart.</summary>
+    /// <exception cref="KvException">It was too late: this node is a member.</exception>
+    public async Task GiveUpAsync()
+    {
+        await StopWaitingAsync();
+        PendingCluster.Remove(files, config.DataDirectory);
+        _newcomer = null;
     }
 
     /// <summary>Settings of a member that have no effect, because the cluster has other values since the node joined.</summary>

@@ -9,8 +9,10 @@ using KvStore.Core.Node.Shared;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Config;
+using KvStore.Daemon.Legacy;
 using KvStore.Daemon.Server;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Legacy;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -37,6 +39,8 @@ internal sealed class Reception(Membership membership, IFileSystem files, KvdCon
     /// <summary>One order after the other.</summary>
     private readonly SemaphoreSlim _orders = new(1);
 
+    private Bootstrap? _bootstrap;
+
     /// <summary>Why this node cannot answer requests for data yet.</summary>
     public string Progress => _own.Newcomer is not { Last: var last } ? "this node is not a member of a cluster yet"
         : $"this node waits to get into its cluster: {last.Arrived.Count} of {last.Size} nodes have come{(last.Obstacle.Length > 0 ? $", and {last.Obstacle}" : "")}";
@@ -51,10 +55,15 @@ internal sealed class Reception(Membership membership, IFileSystem files, KvdCon
     private DateTimeOffset WallTime => DateTimeOffset.FromUnixTimeMilliseconds(clock.WallMs);
 
     public static bool Takes(FrameType type) => type is FrameType.Init or FrameType.Join or FrameType.Invite or FrameType.Recover or FrameType.ChangeKey or FrameType.Accept
+        or FrameType.Bootstrap
         || (PeerFrame)type is PeerFrame.Arrival or PeerFrame.Survey or PeerFrame.Rescue or PeerFrame.Former or PeerFrame.GiveWay or PeerFrame.Probe;
 
     /// <inheritdoc cref="Candidacy.Start"/>
-    public void Start() => _own.Start();
+    public void Start()
+    {
+        _own.Start();
+        _bootstrap = new Bootstrap(new BootstrapSteps(membership, _own, config, _orders), config);
+    }
 
     /// <summary>Answers later, from another thread: disks and other nodes take their time.</summary>
     public void Handle(in RequestFrame request)
@@ -106,6 +115,7 @@ internal sealed class Reception(Membership membership, IFileSystem files, KvdCon
     {
         _own.Dispose();
         _rescuer.Dispose();
+        _bootstrap?.Dispose();
         _orders.Dispose();
     }
 
@@ -130,6 +140,7 @@ internal sealed class Reception(Membership membership, IFileSystem files, KvdCon
                 return output => output.Write(BitConverter.GetBytes(merged));
         }
 
+        if (type == FrameType.Bootstrap) return (await _bootstrap!.AnswerAsync(BootstrapRequest.Decode(body.Span))).Encode;
         return await ObeyAsync(type, by, body);
     }
 

@@ -1,5 +1,7 @@
+using System.ComponentModel;
 using System.Runtime.CompilerServices;
 using System.Text;
+using KvStore.Protocol.Legacy;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -323,6 +325,11 @@ public sealed class KvClient : IAsyncDisposable
     /// <summary>Tells an empty node to found a cluster. The client's first endpoint must be the path of the node's local socket.</summary>
     public ValueTask<InitReply> InitAsync(InitRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
         AskAsync(_options.Endpoints[0], new OtherRequest(FrameType.Init, request.Encode), InitReply.Decode, timeout, cancellation);
+
+    /// <summary>Sends a request of the hidden <c>cluster init --nodes</c> to the client's first endpoint.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public ValueTask<BootstrapReply> BootstrapAsync(BootstrapRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
+        AskAsync(_options.Endpoints[0], new OtherRequest(FrameType.Bootstrap, request.Encode), BootstrapReply.Decode, timeout, cancellation);
 
     /// <summary>Tells an empty node to join a cluster. The client's first endpoint must be the path of the node's local socket.</summary>
     public ValueTask<InitReply> JoinAsync(JoinRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>

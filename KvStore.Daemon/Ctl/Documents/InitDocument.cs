@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvStore.Daemon.Ctl.Legacy;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
@@ -14,7 +15,7 @@ internal static class InitDocument
         .Text("state", reply.IsMember ? "member" : "waiting")
         .Number("size", reply.Size)
         .Optional("invitation", reply.Invitation)
-        .List("nodes", reply.Nodes, (item, node) => item.Text("name", node.Name).Text("address", node.Address))
+        .List("nodes", reply.Nodes, (item, node) => item.Wide("id", node.Node == 0 ? null : node.Node).Text("name", node.Name).Text("address", node.Address))
         .Wide("operation", reply.Operation?.Id);
 
     public static string Text(InitReply reply)
@@ -34,12 +35,14 @@ internal static class InitDocument
     public static string JsonSchema() => Shape.Document(
         Schema, ok: true, "How far a node is on its way into a cluster.",
         [
-            new("state", Shape.OneOf("waiting", "member"), "whether the cluster has begun"),
+            new("state", Shape.OneOf(["waiting", "member", .. InitWithNodes.States]), "whether the cluster has begun; the last two only with --nodes"),
             new("size", Shape.Integer, "with how many nodes it begins, or how many it has"),
             new("invitation", Shape.Text.OrNull(), "for 'cluster join' on the other hosts; from a founder that waits, or from a member that was asked for one"),
             new("nodes", Shape.List(Shape.Object(
+                new Field("id", Shape.Wide.OrNull(), "its number; null until the cluster has begun"),
                 new Field("name", Shape.Text, "its name"),
                 new Field("address", Shape.Text, "host:port of the data protocol"))), "who has come"),
             new("operation", Shape.Wide.OrNull(), "brings a node that joined later its share of the data: for 'kvctl op'"),
-        ]);
+        ],
+        InitWithNodes.Fields);
 }

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Numerics;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Legacy;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -19,15 +20,19 @@ internal sealed class ClusterInitVerb : Verb
 
     private readonly Option<bool> _secured = Words.Flag("--secured", "encrypt, and ask clients for tokens, although only this host reaches the nodes");
 
+    private readonly InitWithNodes _legacy;
+
     public ClusterInitVerb() : base("init", "found a cluster: prints the line with which other nodes join", "sudo kvctl cluster init")
     {
         foreach (Option option in (Option[])[_size, _partitions, _address, _secured]) Options.Add(option);
+        _legacy = new InitWithNodes(this, _size, _address, _secured);
     }
 
     public override bool IsForOwnNode(ParseResult parse) => true;
 
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
+        if (_legacy.IsAsked(parse)) return _legacy.RunAsync(parse, context, parse.GetValue(_partitions));
         var request = new InitRequest
         {
             Size = (ushort)(parse.GetValue(_size) ?? 0),

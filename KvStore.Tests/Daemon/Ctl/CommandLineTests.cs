@@ -181,7 +181,7 @@ public sealed class CommandLineTests
     {
         var manual = (await CtlRun.OfAsync("help", "--man")).Out;
         manual.ShouldStartWith(".TH KVCTL 1 ");
-        foreach (var option in Commands.SelectMany(c => c.Options)) manual.ShouldContain(option.Name.Replace("-", "\\-"));
+        foreach (var option in Commands.SelectMany(c => c.Options).Where(o => !o.Hidden)) manual.ShouldContain(option.Name.Replace("-", "\\-"));
     }
 
     [TestCase("bash")]

@@ -1,0 +1,116 @@
+using System.CommandLine;
+using System.Net;
+using System.Text.Json;
+using KvStore.Daemon.Commands;
+using KvStore.Daemon.Config;
+using KvStore.Daemon.Ctl;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Tests.Processes;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Releases;
+
+/// <summary>Every name that a release has offered to programs still exists. If one of these tests fails, hide the old name, and do not edit the list.</summary>
+[TestFixture]
+internal sealed class SurfaceTests
+{
+    [TestCaseSource(typeof(Release), nameof(Release.All))]
+    public void Commands_and_flags_stay(string commit)
+    {
+        var (kvd, kvctl) = (DaemonCommands.Tree(), new CommandTree().Root);
+        Lost(commit, "command", [.. Commands(kvd, "kvd").Concat(Commands(kvctl, "kvctl")).Select(found => found.Path)]).ShouldBeEmpty();
+        Lost(commit, "flag", [.. Commands(kvd, "kvd").Concat(Commands(kvctl, "kvctl")).SelectMany(found => found.Options
+            .SelectMany(option => option.Aliases.Append(option.Name)).Select(name => $"{found.Path} {name}"))]).ShouldBeEmpty();
+    }
+
+    /// <summary>DocumentTests checks that the documents have what their schemas say.</summary>
+    [TestCaseSource(typeof(Release), nameof(Release.All))]
+    public void Fields_stay_with_their_types(string commit) =>
+        Lost(commit, "field", [.. Schemas.Names.SelectMany(name => Fields(JsonElement.Parse(Schemas.Find(name)!), $"{name} "))]).ShouldBeEmpty();
+
+    [TestCaseSource(typeof(Release), nameof(Release.All))]
+    public void Settings_stay(string commit) => Lost(commit, "setting", [.. Settings.All.Select(setting => setting.Key)]).ShouldBeEmpty();
+
+    [TestCaseSource(typeof(Release), nameof(Release.All))]
+    public void The_fields_of_storage_inspect_stay(string commit)
+    {
+        using var release = new Release(Release.Compatible.First());
+        Lost(commit, "storage", [.. Paths(StorageVerbTests.Kvd("storage", "inspect", release.PathOf("n1"), "--json").Json, "")]).ShouldBeEmpty();
+    }
+
+    [Test]
+    public async Task Metrics_labels_and_routes_stay()
+    {
+        using var cluster = new KvdCluster(KvdCluster.PatientNodes, 16);
+        var node = cluster["n1"];
+        KvdCluster.Order(() => node.Endpoint, "put", "key", "value", "--strong");
+        using var http = new HttpClient { BaseAddress = new Uri($"http://127.0.0.1:{node.HttpPort}") };
+        var lines = (await http.GetStringAsync(new Uri("/metrics", UriKind.Relative))).Split('\n');
+        foreach (var commit in Release.All)
+        {
+            Lost(commit, "metric", [.. lines.Where(line => line.StartsWith("# TYPE ", StringComparison.Ordinal)).Select(line => line.Split(' ')[2])])
+                .ShouldBeEmpty(commit);
+            Lost(commit, "label", [.. lines.Select(line => line.Split('{', '}')).Where(parts => parts.Length == 3)
+                .SelectMany(parts => parts[1].Split(',').Select(label => $"{parts[0]} {label.Split('=')[0]}"))]).ShouldBeEmpty(commit);
+            foreach (var route in Release.Surface(commit, "route"))
+            {
+                using var response = await http.GetAsync(new Uri(route[0], UriKind.Relative));
+                response.StatusCode.ShouldBeOneOf([HttpStatusCode.OK, HttpStatusCode.ServiceUnavailable], route[0]);
+            }
+        }
+    }
+
+    [Test]
+    public void Exit_codes_stay()
+    {
+        ((int[])[
+            ExitCode.Done, ExitCode.Unclassified, ExitCode.Usage, ExitCode.NotFound, ExitCode.ConditionFailed, ExitCode.Refused, ExitCode.OutcomeUnknown,
+            ExitCode.Unauthorized, ExitCode.Unreachable, ExitCode.Cancelled, ExitCode.Partial, ExitCode.Interrupted])
+                .ShouldBe([0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 130]);
+        ((int[])[DaemonCommands.ExitUsage, DaemonCommands.ExitDamaged, DaemonCommands.ExitIo, DaemonCommands.ExitReplaced, ConfigException.ExitCode])
+            .ShouldBe([64, 70, 74, 75, 78]);
+    }
+
+    [Test]
+    public void The_hidden_options_of_kvd_work()
+    {
+        StorageVerbTests.Kvd("--version").ShouldBe(new CtlResult(0, $"{KvStore.Daemon.BuildInfo.Version}\n", ""));
+        var help = StorageVerbTests.Kvd("run", "--help");
+        StorageVerbTests.Kvd("run", "-?").ShouldBe(help);
+        help.Out.ShouldNotContain("-?");
+    }
+
+    private static IEnumerable<string> Lost(string commit, string kind, HashSet<string> today)
+    {
+        var released = Release.Surface(commit, kind);
+        released.ShouldNotBeEmpty($"{commit} has no list of this kind: {kind}");
+        return released.Select(words => string.Join(' ', words)).Where(name => !today.Contains(name));
+    }
+
+    private static IEnumerable<(string Path, Option[] Options)> Commands(Command command, string path, params Option[] inherited) => command.Subcommands
+        .SelectMany(child => child.Aliases.Append(child.Name)
+            .SelectMany(name => Commands(child, $"{path} {name}", [.. inherited, .. command.Options.Where(option => option.Recursive)])))
+        .Prepend((path, [.. inherited, .. command.Options]));
+
+    /// <summary>Path and type of each field, as record.sh writes them.</summary>
+    private static IEnumerable<string> Fields(JsonElement schema, string path)
+    {
+        schema = WithoutNull(schema);
+        if (schema.TryGetProperty("items", out var items)) return Fields(items, $"{path}[]");
+        if (!schema.TryGetProperty("properties", out var properties)) return [];
+        return properties.EnumerateObject()
+            .SelectMany(field => Fields(field.Value, $"{path}.{field.Name}").Append($"{path}.{field.Name} {TypeOf(WithoutNull(field.Value))}"));
+
+        static JsonElement WithoutNull(JsonElement shape) => shape.TryGetProperty("anyOf", out var choices) ? choices[0] : shape;
+        static string? TypeOf(JsonElement shape) => shape.TryGetProperty("type", out var type)
+            ? type.GetString() : shape.TryGetProperty("enum", out _) ? "string" : "boolean";
+    }
+
+    private static IEnumerable<string> Paths(JsonElement value, string path) => value.ValueKind switch
+    {
+        JsonValueKind.Object => value.EnumerateObject().SelectMany(field => Paths(field.Value, $"{path}.{field.Name}").Append($"{path}.{field.Name}")),
+        JsonValueKind.Array => value.EnumerateArray().SelectMany(item => Paths(item, $"{path}[]")),
+        _ => [],
+    };
+}
