@@ -24,6 +24,7 @@ internal static class StatusOf
             Zone = config.Zone,
             BuildVersion = BuildInfo.Version,
         };
+        if (host.Node is { } node) report = report with { LagMs = Legacy.FollowerLag.MsOf(node) };
         return SnapshotDirectory.Newest(config.SnapshotDirectory, DateTime.UtcNow) is { } begun
             ? report with { NewestSnapshotMs = (ulong)new DateTimeOffset(begun).ToUnixTimeMilliseconds() } : report;
     }

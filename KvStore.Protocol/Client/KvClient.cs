@@ -13,7 +13,7 @@ namespace KvStore.Protocol.Client;
 /// connections. Every method fails with <see cref="KvException"/> alone; for writes its outcome says whether they may have taken effect. A strong write
 /// whose answer does not come is sent again until its deadline, and takes effect once.
 /// </summary>
-public sealed class KvClient : IAsyncDisposable
+public sealed partial class KvClient : IAsyncDisposable
 {
     private readonly KvClientOptions _options;
     private readonly ChannelPool _channels;
@@ -270,7 +270,8 @@ public sealed class KvClient : IAsyncDisposable
     /// <summary>The topology as any node has it now; the client routes by it from here on.</summary>
     public async ValueTask<TopologyReply> TopologyAsync(TimeSpan timeout = default, CancellationToken cancellation = default)
     {
-        var topology = await AskAsync(Target.AnyNode, new OtherRequest(FrameType.Topology), TopologyReply.Decode, timeout, cancellation).ConfigureAwait(false);
+        var topology = WithHintEpoch(
+            await AskAsync(Target.AnyNode, new OtherRequest(FrameType.Topology), TopologyReply.Decode, timeout, cancellation).ConfigureAwait(false));
         _channels.PreferLocalSockets(topology);
         if (!_options.CoordinatorOnly) Install(topology);
         return topology;
@@ -324,7 +325,7 @@ public sealed class KvClient : IAsyncDisposable
 
     /// <summary>Tells an empty node to found a cluster. The client's first endpoint must be the path of the node's local socket.</summary>
     public ValueTask<InitReply> InitAsync(InitRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
-        AskAsync(_options.Endpoints[0], new OtherRequest(FrameType.Init, request.Encode), InitReply.Decode, timeout, cancellation);
+        InitAsync(request, endpoint: null, timeout, cancellation);
 
     /// <summary>Sends a request of the hidden <c>cluster init --nodes</c> to the client's first endpoint.</summary>
     [EditorBrowsable(EditorBrowsableState.Never)]

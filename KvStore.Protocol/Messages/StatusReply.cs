@@ -53,10 +53,10 @@ public enum NodeState : byte
 /// u8 feature level of its program,
 /// <see cref="RequestCounts"/>, u64 begin of the newest nightly snapshot on its host,
 /// u8 1 = it waits for its turn to restart,
-/// list of strings: the members that ran on an old copy of their data
+/// list of strings: the members that ran on an old copy of their data, u32 largest staleness bound in ms
 /// </code>
 /// </summary>
-public sealed record StatusReply
+public sealed partial record StatusReply
 {
     public ushort Node { get; init; }
 
@@ -204,6 +204,7 @@ public sealed record StatusReply
         writer.UInt64(NewestSnapshotMs);
         writer.Bool(AwaitsRestart);
         writer.List(RolledBack, static (ref WireWriter element, string name) => element.String(name));
+        writer.UInt32(LagMs);
         writer.Complete();
     }
 
@@ -250,6 +251,7 @@ public sealed record StatusReply
             NewestSnapshotMs = reader.ReadUInt64(),
             AwaitsRestart = reader.ReadBool(),
             RolledBack = reader.ReadList(static (ref WireReader element) => element.ReadString(), ushort.MaxValue),
+            LagMs = reader.ReadUInt32(),
         };
     }
 }

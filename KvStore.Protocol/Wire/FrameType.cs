@@ -82,6 +82,10 @@ public enum FrameType : byte
 
     /// <summary>The first of the types that only nodes send to each other.</summary>
     FirstPeer = 0x40,
+
+    /// <summary>The last of them.</summary>
+    [System.ComponentModel.EditorBrowsable(System.ComponentModel.EditorBrowsableState.Never)]
+    LastPeer = 0x7f,
 }
 
 public static class FrameTypes

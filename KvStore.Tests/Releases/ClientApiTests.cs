@@ -11,6 +11,7 @@ namespace KvStore.Tests.Releases;
 /// </summary>
 public sealed class ClientApiTests
 {
+    [TestCase("f1293fbd", 800)]
     [TestCase("1092bb26", 2_000)]
     public void Every_member_of_a_release_is_still_there(string release, int atLeast)
     {
