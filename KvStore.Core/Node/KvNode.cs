@@ -453,7 +453,7 @@ public sealed class KvNode : IPeerListener, IDisposable
     }
 
     private void OnForked(PartitionId partition, NodeId other) => _seams.Fatal(new ForkedHistoryException(
-        $"this node and {_context.NameOf(other)} have committed different writes in partition {partition.Value}, because a member ran on an old copy of its data. Read 'Two histories' in docs/operations.md"));
+        $"this node and {_context.NameOf(other)} have committed different writes in partition {partition.Value}, because a member ran on an old copy of its data. Read 'Diverged logs' in docs/operations.md"));
 
     private void OnLeaderChanged(PartitionId partition)
     {

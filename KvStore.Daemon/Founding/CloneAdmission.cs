@@ -95,7 +95,8 @@ internal sealed class CloneAdmission(Membership membership, IFileSystem files, s
         switch (verdict)
         {
             case CloneVerdict.Outdated(var witness, var durable):
-                node.OnRefused(KvError.Forgot, $"{self.Name} runs on an old copy of its data directory: its log ends at LSN {recovered}, and {witness} knows that it was durable up to {durable}");
+                node.OnRefused(KvError.Forgot, $"{self.Name} runs on an old copy of its data directory: "
+                    + $"its log ends at LSN {recovered}, and {witness} knows that it was durable up to {durable}");
                 break;
             case CloneVerdict.Removed:
                 node.OnRefused(KvError.Removed, "");

@@ -74,6 +74,10 @@ internal sealed class UpgradeTests
         old.Stop().ShouldBe(0);
         Directory.Delete(old.DataDirectory, recursive: true);
         Directory.Move(image, old.DataDirectory);
+
+        // A disk image has none of the signs of a cloned directory.
+        File.Delete(Path.Combine(old.DataDirectory, "origin"));
+        File.SetLastWriteTimeUtc(Path.Combine(old.DataDirectory, "identity"), DateTime.UtcNow);
         Refused(old).ShouldContain("n1 runs an older release than this cluster allows: install kvd 0.2 or newer there");
 
         // A new node with the old release is as welcome.

@@ -6,7 +6,9 @@ using KvStore.Core.Storage;
 namespace KvStore.Core.Node.DataDirectory;
 
 /// <summary>Tells a data directory from its clones, and remembers that a clone has not been admitted yet.</summary>
-/// <remarks>File <c>origin</c>, little-endian: 8 bytes "KVDORIGN", u64 stamp, u64 unadmitted, u64 recovered LSN, u64 starts, u64 XXH3-64 of all before.</remarks>
+/// <remarks>
+/// File <c>origin</c>, little-endian: 8 bytes "KVDORIGN", u64 stamp, u64 unadmitted, u64 recovered LSN, u64 starts, u64 XXH3-64 of all before.
+/// </remarks>
 /// <param name="Stamp">A property of the directory that copying changes. 0 if the file system has none.</param>
 /// <param name="Starts">The number of the start that wrote the file. If the identity counts more, a release that ignores the file has run since.</param>
 /// <param name="Unadmitted">The incarnation that runs on a cloned directory and has not been admitted. 0 if there is none.</param>

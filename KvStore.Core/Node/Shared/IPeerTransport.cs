@@ -72,7 +72,7 @@ public enum PeerFrame : byte
     GiveWay = 0x5C,
     GaveWay = 0x5D,
 
-    /// <summary>The starts of members that the sender knows to be admitted. It is the first frame after the handshake, and is repeated after a change.</summary>
+    /// <summary>The starts of members that the sender knows to be admitted. Sent first on each connection, and again after a change.</summary>
     Starts = 0x5E,
 
     /// <summary>Asks the receiver who answers at the sender's address, and what it found. On a client connection, signed.</summary>
