@@ -12,11 +12,12 @@ internal sealed class FigureFamilies(IMetricFactory factory)
 
     private readonly Gauge _walBytes = factory.CreateGauge("kvd_wal_size_bytes", "Size of the log's files, recycled ones included.");
     private readonly Gauge _lagEntries = factory.CreateGauge("kvd_replication_lag_entries", "Log entries that a peer's replicas do not have yet, over all partitions that this node leads.", ["peer"]);
-    private readonly Gauge _lagBytes = factory.CreateGauge("kvd_replication_lag_bytes", "The same in bytes.", ["peer"]);
+    private readonly Gauge _lagBytes = factory.CreateGauge(
+        "kvd_replication_lag_bytes", "Bytes of the log entries that a peer's replicas do not have yet.", ["peer"]);
     private readonly Gauge _lagSeconds = factory.CreateGauge("kvd_replication_lag_seconds", "Age of the oldest entry that one of a peer's replicas does not have yet.", ["peer"]);
     private readonly Gauge _atRiskWrites = factory.CreateGauge("kvd_at_risk_writes", "Fast writes acknowledged here and not yet on a majority.");
-    private readonly Gauge _atRiskBytes = factory.CreateGauge("kvd_at_risk_bytes", "The same in bytes.");
-    private readonly Gauge _atRiskOldest = factory.CreateGauge("kvd_at_risk_oldest_seconds", "Age of the oldest of them; 0 if there is none.");
+    private readonly Gauge _atRiskBytes = factory.CreateGauge("kvd_at_risk_bytes", "Bytes of fast writes acknowledged here and not yet on a majority.");
+    private readonly Gauge _atRiskOldest = factory.CreateGauge("kvd_at_risk_oldest_seconds", "Age of the oldest fast write not yet on a majority; 0 if none.");
     private readonly Gauge _roles = factory.CreateGauge("kvd_partition_role", "Partitions on this node by role.", ["role"]);
     private readonly Gauge _condition = factory.CreateGauge("kvd_node_condition", "1 while this keeps the node from leading as well as others could, else 0.", ["condition"]);
     private readonly Gauge _partitions = factory.CreateGauge("kvd_partitions", "Partitions of the cluster.");
@@ -28,9 +29,9 @@ internal sealed class FigureFamilies(IMetricFactory factory)
     private readonly Counter _elections = factory.CreateCounter("kvd_elections_total", "Elections that a replica here stood in.");
     private readonly Counter _leaderChanges = factory.CreateCounter("kvd_leader_changes_total", "How often a replica here learned of another leader.");
     private readonly Gauge _detachedWrites = factory.CreateGauge("kvd_detached_writes", "Fast writes that only this node has, and that wait to be merged.");
-    private readonly Gauge _detachedBytes = factory.CreateGauge("kvd_detached_bytes", "The same in bytes.");
-    private readonly Gauge _detachedOldest = factory.CreateGauge("kvd_detached_oldest_seconds", "Age of the oldest of them; 0 if there is none.");
-    private readonly Counter _detachedTaken = factory.CreateCounter("kvd_detached_taken_total", "How many there have been, by cause.", ["cause"]);
+    private readonly Gauge _detachedBytes = factory.CreateGauge("kvd_detached_bytes", "Bytes of fast writes that only this node has.");
+    private readonly Gauge _detachedOldest = factory.CreateGauge("kvd_detached_oldest_seconds", "Age of the oldest write that waits to be merged; 0 if none.");
+    private readonly Counter _detachedTaken = factory.CreateCounter("kvd_detached_taken_total", "Fast writes that became detached on this node.", ["cause"]);
     private readonly Counter _fastWritesCut = factory.CreateCounter(
         "kvd_fast_writes_cut_total", "Deprecated: the same as kvd_detached_taken_total with the cause salvaged. These writes are merged, not lost.");
     private readonly Counter _merges = factory.CreateCounter("kvd_merges_total", "Merges that this node decided as a primary, by result.", ["result"]);
