@@ -4,7 +4,7 @@ using KvStore.Core.Storage;
 
 namespace KvStore.Core.Legacy;
 
-/// <summary>Recognizes data directories of format 0, which commit f1293fbd wrote (docs/storage-format.md, 'Format 0').</summary>
+/// <summary>Recognizes data directories of format 0, which commit f1293fbd wrote (docs/reference/storage-format.md, 'Format 0').</summary>
 public static class Format0
 {
     internal const string IdentityName = "identity";

@@ -19,7 +19,7 @@ public sealed record FeatureLevel(byte Number, string Release)
     /// </summary>
     private static readonly FeatureLevel[] s_all =
     [
-        new(1, "0.1"), // what docs/storage-format.md and docs/protocol.md describe
+        new(1, "0.1"), // what docs/reference/storage-format.md and docs/reference/protocol.md describe
     ];
 
     public static FeatureLevel First => s_all[0];

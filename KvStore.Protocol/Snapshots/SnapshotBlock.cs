@@ -15,7 +15,7 @@ internal enum SnapshotBlockKind : byte
 }
 
 /// <summary>
-/// A snapshot file is the word KVDSNAP1, then blocks up to the end of the file (docs/storage-format.md, 'User snapshot'):
+/// A snapshot file is the word KVDSNAP1, then blocks up to the end of the file (docs/reference/storage-format.md, 'User snapshot'):
 /// <code>u64 checksum, u32 length of the body, u8 kind, body</code>
 /// The checksum is the XXH3-64 of everything behind it in the block. Its seed is the checksum of the block before. So the last one covers the whole file.
 /// </summary>

@@ -5,7 +5,7 @@ using KvStore.Tests.Protocol.Snapshots;
 
 namespace KvStore.Tests.Protocol;
 
-/// <summary>The frames that docs/protocol.md shows as worked examples, by the names it gives them.</summary>
+/// <summary>The frames that docs/reference/protocol.md shows as worked examples, by the names it gives them.</summary>
 internal static class DocumentedExamples
 {
     private static readonly WireRevision Revision = new(7, 318, 1764000000123UL << 16, 1);

@@ -8,10 +8,10 @@ using Shouldly;
 
 namespace KvStore.Tests.Protocol;
 
-/// <summary>docs/protocol.md against the code: its examples byte by byte, its numbers one by one.</summary>
+/// <summary>docs/reference/protocol.md against the code: its examples byte by byte, its numbers one by one.</summary>
 public sealed partial class ProtocolDocumentTests
 {
-    private static readonly string Text = File.ReadAllText(Path.Combine(SourceFiles.Root, "docs/protocol.md"));
+    private static readonly string Text = File.ReadAllText(Path.Combine(SourceFiles.Root, "docs/reference/protocol.md"));
 
     public static IEnumerable<string> Names => DocumentedExamples.All.Keys;
 

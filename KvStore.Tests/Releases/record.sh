@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Records what a release stores and offers, for the tests in this folder (docs/compatibility.md).
+# Records what a release stores and offers, for the tests in this folder (docs/reference/compatibility.md).
 # usage: record.sh COMMIT KVD [PORT]    KVD is the build of COMMIT. Three nodes listen on loopback from PORT (27400) on. Needs curl and jq.
 set -euo pipefail
 

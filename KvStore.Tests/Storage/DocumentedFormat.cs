@@ -2,13 +2,13 @@ using KvStore.Tests.Tidy;
 
 namespace KvStore.Tests.Storage;
 
-/// <summary>The worked examples of docs/storage-format.md.</summary>
+/// <summary>The worked examples of docs/reference/storage-format.md.</summary>
 internal static class DocumentedFormat
 {
     /// <summary>The first example behind a heading.</summary>
     public static string Example(string heading)
     {
-        var section = File.ReadAllText(Path.Combine(SourceFiles.Root, "docs/storage-format.md")).Split($"# {heading}\n")[1];
+        var section = File.ReadAllText(Path.Combine(SourceFiles.Root, "docs/reference/storage-format.md")).Split($"# {heading}\n")[1];
         return section.Split("```hex\n")[1].Split("```")[0];
     }
 

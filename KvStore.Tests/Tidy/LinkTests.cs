@@ -19,11 +19,11 @@ public sealed partial class LinkTests
     public void Relative_links_lead_somewhere() => Pages.SelectMany(page => Broken(page, File.ReadAllText(page))).ShouldBeEmpty();
 
     [TestCase("[a](README.md)", 0)]
-    [TestCase("[a](docs/protocol.md#1-frames)", 0)]
+    [TestCase("[a](docs/reference/protocol.md#1-frames)", 0)]
     [TestCase("[a](https://example.org/nothing.md) [b](#here)\n## Here\n", 0)]
     [TestCase("`[a](nothing.md)`\n```\n[b](nothing.md)\n```\n", 0)]
     [TestCase("[a](nothing.md)", 1)]
-    [TestCase("[a](docs/protocol.md#no-such-heading) [b](#nor-this)", 2)]
+    [TestCase("[a](docs/reference/protocol.md#no-such-heading) [b](#nor-this)", 2)]
     public void A_broken_link_is_found(string text, int count) => Broken(Path.Combine(SourceFiles.Root, "X.md"), text).Count().ShouldBe(count);
 
     private static IEnumerable<string> Broken(string page, string text)

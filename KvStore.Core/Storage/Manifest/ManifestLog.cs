@@ -4,7 +4,7 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Storage.Manifest;
 
 /// <summary>
-/// The append-only file of edits (docs/storage-format.md, 'Manifest'). Each edit is synced before the next is written, and before anyone
+/// The append-only file of edits (docs/reference/storage-format.md, 'Manifest'). Each edit is synced before the next is written, and before anyone
 /// relies on it. Every opening begins a new file with the whole state. One owner at a time.
 /// </summary>
 internal sealed class ManifestLog : IDisposable

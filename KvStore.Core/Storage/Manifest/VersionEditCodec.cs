@@ -5,7 +5,7 @@ using KvStore.Core.Storage.Table;
 namespace KvStore.Core.Storage.Manifest;
 
 /// <summary>
-/// An edit in bytes (docs/storage-format.md, 'Manifest'): fields of a tag (1 byte) and its content; numbers are varints, byte strings are
+/// An edit in bytes (docs/reference/storage-format.md, 'Manifest'): fields of a tag (1 byte) and its content; numbers are varints, byte strings are
 /// a varint length and the bytes.
 /// </summary>
 internal static class VersionEditCodec

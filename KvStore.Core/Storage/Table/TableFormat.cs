@@ -14,7 +14,7 @@ internal enum BlockKind : byte
 /// <summary>Where a block is in its file. The length is that of the stored content, without the trailer.</summary>
 internal readonly record struct BlockAddress(long Offset, int Length);
 
-/// <summary>Constants of table files; docs/storage-format.md, 'SSTable'.</summary>
+/// <summary>Constants of table files; docs/reference/storage-format.md, 'SSTable'.</summary>
 internal static class TableFormat
 {
     public const uint Version = 1;

@@ -5,7 +5,7 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Storage.Table;
 
 /// <summary>
-/// Writes one table file from records in key order: data blocks, filter, index blocks, top index, properties, footer (docs/storage-format.md,
+/// Writes one table file from records in key order: data blocks, filter, index blocks, top index, properties, footer (docs/reference/storage-format.md,
 /// 'SSTable'). The file has a temporary name until it is complete and synced. One owner.
 /// </summary>
 internal sealed class TableWriter : IDisposable

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace KvStore.Core.Storage.Wal;
 
-/// <summary>Sizes and names of the log's files. The format is specified in docs/storage-format.md, 'Write-ahead log'.</summary>
+/// <summary>Sizes and names of the log's files. The format is specified in docs/reference/storage-format.md, 'Write-ahead log'.</summary>
 internal static class WalFormat
 {
     /// <summary>Batches start on multiples of this, so that no device sector that holds synced data is ever written again.</summary>

@@ -11,7 +11,7 @@ namespace KvStore.Core.Storage.Wal;
 /// </summary>
 /// <remarks>
 /// Submission never waits for the disk, and the log sets no limit. So callers must watch <see cref="PendingBytes"/>, and refuse work before they
-/// submit it. docs/storage-format.md, 'Write-ahead log', describes format and recovery.
+/// submit it. docs/reference/storage-format.md, 'Write-ahead log', describes format and recovery.
 /// </remarks>
 public sealed class WriteAheadLog : IDisposable
 {

@@ -1,0 +1,33 @@
+using KvStore.Daemon.Ctl.Help;
+
+namespace KvStore.Tests.Docs;
+
+/// <summary>The help of every command of a tool, as one page.</summary>
+internal static class CommandsPage
+{
+    public static string Of(ToolCommand tool)
+    {
+        var page = new Markdown();
+        foreach (var section in HelpPage.Of(tool).Sections.Where(s => s.Title == HelpPage.CommonOptions || tool.More.Contains(s)))
+            Table(page.Paragraph($"## {section.Title}"), section.Title == HelpPage.CommonOptions ? "Option" : "Status", section);
+
+        foreach (var group in tool.Subcommands.OfType<ToolCommand>().GroupBy(command => command.Heading))
+        {
+            page.Paragraph($"## {group.Key}");
+            foreach (var help in group.SelectMany(Leaves).Select(HelpPage.Of))
+            {
+                page.Paragraph($"### {help.Path[(tool.Name.Length + 1)..]}").Paragraph($"{Markdown.Code(help.Usage)}: {Markdown.Plain(help.Description)}.");
+                foreach (var section in help.Sections.Where(s => s.Title != HelpPage.CommonOptions)) Table(page, section.Title, section);
+                page.Shell(help.Example);
+            }
+        }
+
+        return page.ToString();
+    }
+
+    private static IEnumerable<ToolCommand> Leaves(ToolCommand command) =>
+        command.Hidden ? [] : command.Subcommands.Count == 0 ? [command] : command.Subcommands.OfType<ToolCommand>().SelectMany(Leaves);
+
+    private static void Table(Markdown page, string title, HelpSection section) =>
+        page.Table([title, "Meaning"], section.Rows.Select(row => new[] { Markdown.Code(row.Term), Markdown.Plain(row.Meaning) }));
+}
