@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes an archive for hosts without dpkg from the files of a Debian package. docs/operations.md says how to install it.
+# Makes an archive for hosts without dpkg from the files of a Debian package. docs/how-to/install.md says how to install it.
 # usage: packaging/build-tarball.sh PACKAGE
 set -euo pipefail
 

@@ -14,11 +14,16 @@ cd "$unpacked"
 
 [[ -x usr/bin/kvd ]] || fail "usr/bin/kvd is not executable"
 [[ $(readlink usr/bin/kvctl) == kvd ]] || fail "usr/bin/kvctl is no link to kvd"
-for file in usr/lib/systemd/system/kvd{,-snapshot}.service usr/lib/systemd/system/kvd-snapshot.timer etc/kvd/kvd.conf usr/share/kvd/{alerts.yml,board.json} usr/share/doc/kvd/{copyright,components,changelog.gz,README.md,docs/operations.md} \
+for file in usr/lib/systemd/system/kvd{,-snapshot}.service usr/lib/systemd/system/kvd-snapshot.timer etc/kvd/kvd.conf usr/share/kvd/{alerts.yml,board.json} \
+  usr/share/doc/kvd/{copyright,components,changelog.gz,README.md,docs/operations.md} \
   usr/share/man/man1/kvctl.1.gz usr/share/man/man8/kvd.8.gz usr/share/bash-completion/completions/kvctl \
   usr/share/zsh/vendor-completions/_kvctl usr/share/fish/vendor_completions.d/kvctl.fish; do
   [[ -s $file ]] || fail "$file is missing"
 done
+# Messages cite operations.md, which leads to the guides and runbooks.
+while read -r page; do
+  [[ -s usr/share/doc/kvd/docs/$page ]] || fail "docs/operations.md links to $page, which is missing"
+done < <(grep -oP '(how-to|runbooks)/[\w-]+\.md' usr/share/doc/kvd/docs/operations.md)
 [[ $(cat DEBIAN/conffiles) == $'/etc/kvd/kvd.conf\n/etc/needrestart/conf.d/kvd.conf' ]] || fail "the configuration is no conffile"
 for script in postinst prerm postrm; do
   [[ -x DEBIAN/$script ]] || fail "$script is not executable"

@@ -13,11 +13,19 @@ public sealed partial class MetricNameTests
     [TestCase("packaging/monitoring/alerts.yml")]
     [TestCase("packaging/monitoring/alerts-test.yml")]
     [TestCase("packaging/monitoring/board.json")]
-    [TestCase("docs/operations.md")]
     public void Only_metrics_that_kvd_exports_are_named(string path)
     {
         var text = File.ReadAllText(Path.Combine(SourceFiles.Root, path));
         Name().Count(text).ShouldBeGreaterThan(5);
+        Unknown(text).ShouldBeEmpty();
+    }
+
+    [TestCase("docs/how-to")]
+    [TestCase("docs/runbooks")]
+    public void The_guides_name_only_metrics_that_kvd_exports(string folder)
+    {
+        var text = string.Concat(Directory.GetFiles(Path.Combine(SourceFiles.Root, folder)).Select(File.ReadAllText));
+        Name().IsMatch(text).ShouldBeTrue();
         Unknown(text).ShouldBeEmpty();
     }
 

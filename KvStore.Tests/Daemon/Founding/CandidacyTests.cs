@@ -10,6 +10,6 @@ public sealed class CandidacyTests
     /// <summary>Somebody pastes it at night. It asks first whether others need what it deletes.</summary>
     [Test]
     public void The_guide_and_the_node_empty_a_directory_with_the_same_line() =>
-        File.ReadAllText(Path.Combine(SourceFiles.Root, "docs", "operations.md"))
+        File.ReadAllText(Path.Combine(SourceFiles.Root, "docs", "how-to", "add-or-replace-a-node.md"))
             .ShouldContain($"\n{Candidacy.WipingOf("host3", "/var/lib/kvd").Replace("'", "", StringComparison.Ordinal)}\n");
 }

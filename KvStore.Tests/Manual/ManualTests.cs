@@ -1,0 +1,70 @@
+using System.Text.RegularExpressions;
+using KvStore.Tests.Tidy;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Manual;
+
+/// <summary>The manual against the code: its examples compile, and what the product cites exists.</summary>
+public sealed partial class ManualTests
+{
+    /// <summary>Everything that reaches a user and may cite the manual.</summary>
+    private static IEnumerable<string> Shipped =>
+        SourceFiles.With(".cs").Where(file => file.Project != "KvStore.Tests").Select(file => file.Text)
+            .Concat(FilesIn("packaging").Concat(FilesIn("systemd")).Select(File.ReadAllText));
+
+    [TestCase("docs/getting-started.md", nameof(ClientExamples.GettingStarted))]
+    [TestCase("docs/how-to/use-the-client.md", nameof(ClientExamples.UseTheClient))]
+    public void The_examples_of_a_page_are_the_body_of_a_compiled_method(string page, string method)
+    {
+        var source = Read("KvStore.Tests/Manual/ClientExamples.cs");
+        var body = source.Split($" Task {method}(")[1].Split("\n    {\n")[1].Split("\n    }\n")[0];
+        var shown = Example().Matches(Read(page)).SelectMany(example => Lines(example.Groups[1].Value)).ToLookup(IsUsing);
+
+        shown[false].ShouldBe(Lines(body));
+        shown[true].ShouldBeSubsetOf(Lines(source));
+
+        static bool IsUsing(string line) => line.StartsWith("using ", StringComparison.Ordinal);
+    }
+
+    [Test]
+    public void Cited_pages_exist()
+    {
+        var cited = Cited(CitedPage());
+        cited.ShouldContain("docs/operations.md");
+        cited.Where(page => !File.Exists(Path.Combine(SourceFiles.Root, page))).ShouldBeEmpty();
+    }
+
+    /// <summary>Released programs and alert files keep citing their headings, even if today's no longer do.</summary>
+    [Test]
+    public void The_index_has_every_cited_heading()
+    {
+        string[] released =
+        [
+            "A recover by mistake", "All hosts have new addresses", "Damage on a disk", "Look at a stopped store", "Records expire late",
+            "Replace a node", "Secure an open cluster", "Snapshots", "Two histories",
+        ];
+        var index = Lines(Read("docs/operations.md"));
+        var cited = Cited(CitedHeading());
+        cited.ShouldNotBeEmpty();
+        cited.Union(released).Where(heading => !index.Contains($"## {heading}")).ShouldBeEmpty();
+    }
+
+    private static List<string> Cited(Regex citation) =>
+        [.. Shipped.SelectMany(text => citation.Matches(text)).Select(match => match.Groups["name"].Value).Distinct()];
+
+    private static string[] FilesIn(string folder) => Directory.GetFiles(Path.Combine(SourceFiles.Root, folder), "*", SearchOption.AllDirectories);
+
+    private static string Read(string path) => File.ReadAllText(Path.Combine(SourceFiles.Root, path));
+
+    private static string[] Lines(string text) => text.Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+
+    [GeneratedRegex("```csharp\n(.*?)```", RegexOptions.Singleline)]
+    private static partial Regex Example();
+
+    [GeneratedRegex(@"(?<name>docs/[\w/-]+\.md)")]
+    private static partial Regex CitedPage();
+
+    [GeneratedRegex(@"'(?<name>[\w ]+)' in docs/operations\.md|docs/operations\.md, '(?<name>[\w ]+)'")]
+    private static partial Regex CitedHeading();
+}
