@@ -1,6 +1,6 @@
 using System.Diagnostics;
-using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node;
+using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Shared;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;

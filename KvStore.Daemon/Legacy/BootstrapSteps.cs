@@ -26,7 +26,8 @@ internal sealed class BootstrapSteps(Membership membership, Candidacy candidacy,
         RequireMayBeOpen(config);
         if (candidacy.Newcomer?.Pending is { Plan.IsSecured: true } or { Key: not null })
             throw new KvException(
-                KvError.AlreadyInitialized, $"{config.NodeName} waits for a secured cluster") { Advice = "finish that with 'sudo kvctl cluster join'" };
+                KvError.AlreadyInitialized, $"{config.NodeName} waits for a secured cluster")
+            { Advice = "finish that with 'sudo kvctl cluster join'" };
     }
 
     /// <exception cref="KvException">The settings of this node forbid an open cluster.</exception>

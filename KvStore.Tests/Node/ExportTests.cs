@@ -126,10 +126,10 @@ public sealed class ExportTests
         if (Enumerable.Range(1, 3).FirstOrDefault(n => !cluster.IsUp(n)) is var down and not 0) cluster.Restart(down);
         else if (random.Chance(1, 2)) cluster.Kill(node);
         else foreach (var other in Enumerable.Range(1, 3).Where(n => n != node))
-            {
-                cluster.Network.Cut(new NodeId((ushort)node), new NodeId((ushort)other));
-                cluster.Network.Cut(new NodeId((ushort)other), new NodeId((ushort)node));
-            }
+        {
+            cluster.Network.Cut(new NodeId((ushort)node), new NodeId((ushort)other));
+            cluster.Network.Cut(new NodeId((ushort)other), new NodeId((ushort)node));
+        }
     }
 
     private static void Write(SimCluster cluster, int asked, string key, string value, Dictionary<string, HashSet<string?>> possible)

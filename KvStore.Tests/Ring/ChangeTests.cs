@@ -19,7 +19,12 @@ public sealed class ChangeTests
         joined.Document.Version.ShouldBe(2UL);
         joined.Document.Members[3].ShouldBe(new ClusterMember
         {
-            Id = new NodeId(4), Name = "n4", Address = "n4:7400", Incarnation = 4_000, Zone = "b", Weight = 2,
+            Id = new NodeId(4),
+            Name = "n4",
+            Address = "n4:7400",
+            Incarnation = 4_000,
+            Zone = "b",
+            Weight = 2,
         });
         var share = joined.Document.Wanted.ReplicasOn(new NodeId(4));
         share.ShouldBeInRange(Partitions / 2, Partitions);

@@ -1,5 +1,5 @@
-using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Peers;
+using KvStore.Core.Node.Replicas;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Protocol.Messages;

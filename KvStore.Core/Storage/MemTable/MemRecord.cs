@@ -46,7 +46,8 @@ internal unsafe struct MemRecord
             new Revision(
                 new Primitives.Version(new Term(record->_term), new LogIndex(record->Index < FirstDetached ? record->Index : 0)),
                 new HybridTimestamp(record->_ticks, new NodeId(record->_node))),
-            (long)Get(record, ExpiryFlag), (record->_flags & TombstoneFlag) != 0) { IsFast = (record->_flags & FastFlag) != 0 };
+            (long)Get(record, ExpiryFlag), (record->_flags & TombstoneFlag) != 0)
+        { IsFast = (record->_flags & FastFlag) != 0 };
         return (record->_flags & BaseFlag) == 0 ? info : info.MergedOver(new LogIndex(Get(record, BaseFlag)));
     }
 

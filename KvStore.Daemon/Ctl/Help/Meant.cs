@@ -9,7 +9,13 @@ internal static class Meant
     /// <summary>What other stores and shells call it.</summary>
     private static readonly Dictionary<string, string> OtherNames = new()
     {
-        ["set"] = "put", ["del"] = "delete", ["rm"] = "delete", ["ls"] = "scan", ["list"] = "scan", ["keys"] = "scan", ["health"] = "cluster status",
+        ["set"] = "put",
+        ["del"] = "delete",
+        ["rm"] = "delete",
+        ["ls"] = "scan",
+        ["list"] = "scan",
+        ["keys"] = "scan",
+        ["health"] = "cluster status",
     };
 
     /// <param name="group">The command under which the word was looked for.</param>

@@ -37,7 +37,11 @@ internal sealed partial class CompleteFile : IDisposable
         if (Path.Exists(_part)) throw new IOException($"another command writes '{path}' at present: wait for it, or name another file");
         Stream = new FileStream(_part, new FileStreamOptions
         {
-            Mode = FileMode.CreateNew, Access = FileAccess.Write, Share = FileShare.None, BufferSize = 0, UnixCreateMode = OwnerOnly,
+            Mode = FileMode.CreateNew,
+            Access = FileAccess.Write,
+            Share = FileShare.None,
+            BufferSize = 0,
+            UnixCreateMode = OwnerOnly,
         });
     }
 

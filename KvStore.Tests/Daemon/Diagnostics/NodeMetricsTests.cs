@@ -1,9 +1,9 @@
 using System.Diagnostics;
 using System.Text;
-using KvStore.Protocol.Messages;
 using KvStore.Core.Node.Shared;
 using KvStore.Core.Storage;
 using KvStore.Daemon.Diagnostics;
+using KvStore.Protocol.Messages;
 using KvStore.Tests.Daemon.Ctl.Documents;
 using NUnit.Framework;
 using Shouldly;

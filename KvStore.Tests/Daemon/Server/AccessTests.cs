@@ -42,7 +42,7 @@ internal sealed class AccessTests
 
     [Test]
     public void Everything_else_is_for_operators([Values(FrameType.ChangeTopology, FrameType.Export, FrameType.Repair, FrameType.EndConflict, FrameType.Tokens, FrameType.Drain)] FrameType type) =>
-        RefusalOf((type, _ => { }), AccessRole.Write).ShouldEndWith("use 'sudo kvctl' on the host of a node");
+        RefusalOf((type, body => body.Advance(0)), AccessRole.Write).ShouldEndWith("use 'sudo kvctl' on the host of a node");
 
     [Test]
     public void Everybody_with_a_token_finds_the_nodes([Values(FrameType.Topology, FrameType.Status)] FrameType type) => RefusalOf((type, _ => { }), AccessRole.Monitor, "shop/").ShouldBe("");

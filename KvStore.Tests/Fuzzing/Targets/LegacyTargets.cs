@@ -69,14 +69,14 @@ internal static class LegacyTargets
 
     private static DecoderTarget Message(
         string type, Func<ReadOnlyMemory<byte>, Action<IBufferWriter<byte>>> decode, Func<Random, Action<IBufferWriter<byte>>> make) => new()
-    {
-        Name = $"message-{type}",
-        Covers = [type],
-        Valid = random => Bytes(make(random)),
-        Read = body => Decoded.Of(Bytes(decode(body))),
-        Refuses = [typeof(WireException)],
-        RoundTrips = true,
-    };
+        {
+            Name = $"message-{type}",
+            Covers = [type],
+            Valid = random => Bytes(make(random)),
+            Read = body => Decoded.Of(Bytes(decode(body))),
+            Refuses = [typeof(WireException)],
+            RoundTrips = true,
+        };
 
     private static byte[] Bytes(Action<IBufferWriter<byte>> encode)
     {

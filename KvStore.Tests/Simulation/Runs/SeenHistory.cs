@@ -28,18 +28,18 @@ internal sealed class SeenHistory
     public ObservedHistory With(
         IReadOnlyList<ReplicaContent> replicas, long? clockErrorMs, IReadOnlyList<(ushort Node, long AtNs)> starts, bool isFaultless = false,
         MergeWatch? merges = null, IEnumerable<ushort>? survivors = null, bool dropsDead = false, IReadOnlyList<Absence>? absences = null) => new()
-    {
-        DropsDead = dropsDead,
-        Absences = absences ?? [],
-        Merges = merges?.Merged,
-        Survivors = (survivors ?? []).ToHashSet(),
-        IsFaultless = isFaultless,
-        Pages = Pages,
-        Starts = starts,
-        ClockErrorMs = clockErrorMs,
-        Writes = Writes,
-        Reads = Reads,
-        ReadErrors = ReadErrors,
-        Replicas = replicas,
-    };
+        {
+            DropsDead = dropsDead,
+            Absences = absences ?? [],
+            Merges = merges?.Merged,
+            Survivors = (survivors ?? []).ToHashSet(),
+            IsFaultless = isFaultless,
+            Pages = Pages,
+            Starts = starts,
+            ClockErrorMs = clockErrorMs,
+            Writes = Writes,
+            Reads = Reads,
+            ReadErrors = ReadErrors,
+            Replicas = replicas,
+        };
 }

@@ -39,8 +39,13 @@ public sealed class DocumentTests
 
     private static readonly HostFacts s_neglected = new()
     {
-        StartsAtBoot = false, IsConfigurationValid = false, DataDirectory = "/var/lib/kvd", FileSystem = "nfs4", IsClockSet = false,
-        MemoryBytes = 1L << 30, Node = new NodeProcess(300 << 20, 1024),
+        StartsAtBoot = false,
+        IsConfigurationValid = false,
+        DataDirectory = "/var/lib/kvd",
+        FileSystem = "nfs4",
+        IsClockSet = false,
+        MemoryBytes = 1L << 30,
+        Node = new NodeProcess(300 << 20, 1024),
     };
 
     private static readonly Dictionary<string, Func<DocumentWriter>> s_documents = new()

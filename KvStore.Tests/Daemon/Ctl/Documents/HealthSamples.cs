@@ -86,7 +86,12 @@ internal static class HealthSamples
             };
             var moves = Enumerable.Range(1, 15).Select(partition => new PartitionMove
             {
-                Partition = (ushort)partition, Voters = [1, 2, 3], Bytes = 1000, CopiedBytes = partition == 1 ? 500u : 0, Obstacle = MoveObstacle.Copying, WaitsFor = 4,
+                Partition = (ushort)partition,
+                Voters = [1, 2, 3],
+                Bytes = 1000,
+                CopiedBytes = partition == 1 ? 500u : 0,
+                Obstacle = MoveObstacle.Copying,
+                WaitsFor = 4,
             });
             var first = Samples.Answering(topology, 1);
             return new(topology, [

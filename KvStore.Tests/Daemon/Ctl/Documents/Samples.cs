@@ -167,8 +167,17 @@ internal static class Samples
             var errors = new Dictionary<string, long> { ["overloaded"] = 3, ["no_quorum"] = 12 };
             var plan = new LoadPlan
             {
-                Loops = 64, Connections = 16, Rate = 50_000, Ops = 200_000, Duration = TimeSpan.MaxValue, Mix = new OperationMix(1, 1), Keys = 100_000,
-                ValueSize = 256, Zipf = 0, Write = WriteOptions.Strong, Read = ReadOptions.Quorum,
+                Loops = 64,
+                Connections = 16,
+                Rate = 50_000,
+                Ops = 200_000,
+                Duration = TimeSpan.MaxValue,
+                Mix = new OperationMix(1, 1),
+                Keys = 100_000,
+                ValueSize = 256,
+                Zipf = 0,
+                Write = WriteOptions.Strong,
+                Read = ReadOptions.Quorum,
             };
             return new BenchResult(plan, 200_000, TimeSpan.FromSeconds(4.1), latencies, errors, 0.2101);
         }
