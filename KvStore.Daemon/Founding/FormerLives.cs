@@ -7,6 +7,7 @@ using KvStore.Core.Node.Replicas.Detached;
 using KvStore.Core.Node.Shared;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage.Wal;
+using KvStore.Daemon.Server;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -70,6 +71,34 @@ internal sealed class FormerLives : IDisposable
     /// <returns>The version of the topology with which they go on.</returns>
     /// <exception cref="OperationCanceledException">Disposed.</exception>
     public Task<ulong> HandOverAllAsync(ClusterFile cluster) => HandOverAsync(["", .. NextLife.FormerLogs(_files, _directory)], cluster, counters: null);
+
+    /// <summary>
+    /// For a node that was removed: shows a member the starts that this node has admitted. Returns why this node has to keep its data, or null.
+    /// Does not return before a member has answered.
+    /// </summary>
+    /// <exception cref="OperationCanceledException">Disposed.</exception>
+    public async Task<string?> FindRollbackAsync(NodeId self, ClusterFile cluster)
+    {
+        for (; ; await Task.Delay(s_tryAgainAfter, _stop.Token))
+        {
+            try
+            {
+                var witness = new RemovedWitness(_files, _directory, new NodeLogger(_log));
+                var question = MemberSeal.Put(cluster, PeerFrame.CompareStarts, witness.Encode());
+                var (member, _) = await NewestTopologyAsync(self, cluster);
+                return witness.ReasonToKeepData(await AskAsync(cluster, member, (FrameType)PeerFrame.CompareStarts, question, answer => answer.ToArray()));
+            }
+            catch (KvException refusal) when (refusal.Code == KvError.InvalidRequest)
+            {
+                // A member of an earlier release does not know the question, and keeps no history of starts.
+                return null;
+            }
+            catch (Exception obstacle) when (obstacle is KvException or DiskException or WireException && !_stop.IsCancellationRequested)
+            {
+                _log.LogWarning("this node cannot check yet whether the cluster lacks any of its writes: {Reason}", obstacle.Message);
+            }
+        }
+    }
 
     public void Dispose()
     {

@@ -368,11 +368,13 @@ internal sealed class Membership : IDisposable
 
         await VacateAsync();
         var version = await _formerLives.HandOverAllAsync(_cluster!);
+        var rollback = await _formerLives.FindRollbackAsync(_self, _cluster!);
         lock (_changing)
         {
             // An operator may have decided otherwise meanwhile.
             if (Stance != NodeState.Leaving) return;
-            if (Math.Max(version, _cluster!.Topology.Version) > TopologyReply.VersionsPerRescue)
+            if (rollback is not null) StandStill(rollback, NodeState.Forked);
+            else if (Math.Max(version, _cluster!.Topology.Version) > TopologyReply.VersionsPerRescue)
                 StandStill($"the cluster goes on without it, and may lack writes that are here, because there was a 'kvctl cluster recover'. {WhatToDo}", NodeState.Superseded);
             else _fatal(removed);
         }

@@ -56,7 +56,8 @@ internal sealed class Reception(Membership membership, IFileSystem files, KvdCon
 
     public static bool Takes(FrameType type) => type is FrameType.Init or FrameType.Join or FrameType.Invite or FrameType.Recover or FrameType.ChangeKey or FrameType.Accept
         or FrameType.Bootstrap
-        || (PeerFrame)type is PeerFrame.Arrival or PeerFrame.Survey or PeerFrame.Rescue or PeerFrame.Former or PeerFrame.GiveWay or PeerFrame.Probe;
+        || (PeerFrame)type is PeerFrame.Arrival or PeerFrame.Survey or PeerFrame.Rescue or PeerFrame.Former or PeerFrame.GiveWay or PeerFrame.Probe
+            or PeerFrame.CompareStarts;
 
     /// <inheritdoc cref="Candidacy.Start"/>
     public void Start()
@@ -68,7 +69,7 @@ internal sealed class Reception(Membership membership, IFileSystem files, KvdCon
     /// <summary>Answers later, from another thread: disks and other nodes take their time.</summary>
     public void Handle(in RequestFrame request)
     {
-        if (request.Body.Length > MostBytes && (PeerFrame)request.Type != PeerFrame.Former)
+        if (request.Body.Length > MostBytes && (PeerFrame)request.Type is not (PeerFrame.Former or PeerFrame.CompareStarts))
         {
             request.Context.Reply(ErrorReply.Refusal(KvError.TooLarge, $"a request of type {(byte)request.Type} has at most {MostBytes} bytes, and this one has {request.Body.Length}", isWrite: true));
             return;
@@ -135,6 +136,9 @@ internal sealed class Reception(Membership membership, IFileSystem files, KvdCon
             case PeerFrame.GiveWay:
                 membership.GiveWay(Encoding.UTF8.GetString(MemberSeal.PayloadOf(membership.Cluster, PeerFrame.GiveWay, body.Span)));
                 return _ => { };
+            case PeerFrame.CompareStarts:
+                var starts = MemberSeal.PayloadOf(membership.Cluster, PeerFrame.CompareStarts, body.Span);
+                return (membership.Node ?? throw new KvException(KvError.Unavailable, "this node takes no part in its cluster now")).Coordinator.CompareStarts(starts);
             case PeerFrame.Former:
                 var merged = await MergeAsync(MemberSeal.PayloadOf(membership.Cluster, PeerFrame.Former, body.Span).ToArray());
                 return output => output.Write(BitConverter.GetBytes(merged));

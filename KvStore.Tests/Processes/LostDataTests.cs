@@ -114,6 +114,7 @@ internal sealed class LostDataTests
         Fork(cluster, firstWrites: 100, secondWrites: 10);
 
         // n1 refuses n3 before it hears from n2 that the two went on together. So no majority is left.
+        KvdCluster.Within(30, () => Kvctl.Run(cluster["n2"].LocalSocket, "export", "--local"), export => export.Out.AsSpan().Count("second history") == 10);
         cluster["n2"].Stop();
         witness.Start(cluster.Options);
         AwaitStatus(witness, "n3 stands still");
@@ -170,6 +171,26 @@ internal sealed class LostDataTests
         foreach (var node in cluster.Nodes) node.Stop();
         witness.Start(cluster.Options);
         KvdCluster.Within(30, () => Kvctl.Run(witness.Endpoint, "get", "k99"), read => read.Out == "first history\n");
+    }
+
+    [Test]
+    public void A_replaced_node_proves_an_old_copy_and_keeps_its_data()
+    {
+        using var cluster = new KvdCluster(16);
+        var (witness, member) = (cluster["n1"], cluster["n2"]);
+        Fork(cluster, firstWrites: 10, secondWrites: 1);
+        using var successor = new KvdProcess("n4", Path.GetDirectoryName(witness.DataDirectory)!, new Dictionary<string, string>());
+        successor.Start(cluster.Options);
+        TakePlaceOf("n1", member, successor);
+
+        witness.Start(cluster.Options);
+        AwaitStatus(member, "degraded", "n3 ran on an old copy", "'sudo kvctl cluster acknowledge'");
+        KvdCluster.Within(30, () => witness.Log, log => log.Contains("only this node may have some acknowledged writes", StringComparison.Ordinal));
+        witness.Log.ShouldNotContain("empty its data directory");
+
+        foreach (var node in cluster.Nodes.Append(successor)) node.Stop();
+        witness.Start(cluster.Options);
+        KvdCluster.Within(30, () => Kvctl.Run(witness.LocalSocket, "export", "--local"), export => export.Out.AsSpan().Count("first history") == 10);
     }
 
     /// <summary>The hosts of the others hang while somebody gives them up. They have all strong writes.</summary>

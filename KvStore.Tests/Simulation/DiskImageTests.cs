@@ -14,6 +14,16 @@ public sealed class DiskImageTests
 {
     private const long Second = 1_000_000_000;
 
+    [TestCase(0, true)]
+    [TestCase(1, false)]
+    public void A_start_that_repeats_the_number_of_the_last_one_is_refused(int laterStarts, bool isRefused)
+    {
+        using var cluster = new SimCluster(1).Led(Second);
+        var (peer, boot) = (cluster[1].Self, cluster[1].Identity.Boot + ((ulong)laterStarts << 32) + 1);
+        var known = new Core.Primitives.Lsn(cluster[2].Report().Peers.Single(view => view.Node == 1).DurableLsn);
+        (cluster[2].Coordinator.Watch.Rollbacks.RefusalOf(peer, boot, known) is not null).ShouldBe(isRefused);
+    }
+
     [Test]
     public void The_returning_witness_is_quarantined_and_the_others_report_it([Range(1, 4)] int seed, [Values] bool isRestartedAgain)
     {

@@ -1,7 +1,9 @@
 using KvStore.Core.Io;
+using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Shared;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Health;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Peers;
 
@@ -42,7 +44,7 @@ internal sealed class RollbackWatch(NodeContext context, PeerMarks marks)
         {
             // The marks are about to forget how far the peer's previous start came.
             Learn([]);
-            var refusal = marks.RefusalOf(peer, context.NameOf(peer), boot, recovered);
+            var refusal = RepeatedStartOf(peer, boot, recovered) ?? marks.RefusalOf(peer, context.NameOf(peer), boot, recovered);
             if (refusal is null) Learn([new AdmittedStart(peer, context.NameOf(peer), boot, recovered, recovered)]);
             return refusal;
         }
@@ -73,6 +75,17 @@ internal sealed class RollbackWatch(NodeContext context, PeerMarks marks)
             _isQuarantined = true;
             _pending = (quarantine, context.NowNs + context.Options.TimeoutNs);
         }
+    }
+
+    /// <summary>Merges the history of a removed member, and returns the result when that is durable.</summary>
+    /// <exception cref="WireException">The history is malformed.</exception>
+    /// <exception cref="DiskException">The result is not on this node's disk yet.</exception>
+    public StartHistory Compare(ReadOnlySpan<byte> body)
+    {
+        var other = StartHistory.Decode(body);
+        lock (_gate) Learn(other.Starts);
+        Write();
+        return _state.History;
     }
 
     /// <summary>An operator has dealt with the rollbacks. Returns the names of their members, when that is durable.</summary>
@@ -130,6 +143,15 @@ internal sealed class RollbackWatch(NodeContext context, PeerMarks marks)
             _hasSaveFailed = true;
         }
     }
+
+    /// <summary>
+    /// An image from just before the peer's previous start has all that the marks know of, if this node went down soon after that start. But the
+    /// image counts that start again.
+    /// </summary>
+    private string? RepeatedStartOf(NodeId peer, ulong boot, Lsn recovered) =>
+        marks.All().Any(mark => mark.Peer == peer && mark.Boot != boot && mark.Durable == recovered && NodeIdentity.StartsOf(mark.Boot) >= NodeIdentity.StartsOf(boot))
+            ? $"{context.NameOf(peer)} runs on an old copy of its data directory: another node knows of a start that this copy lacks"
+            : null;
 
     private void Write()
     {

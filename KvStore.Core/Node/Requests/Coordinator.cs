@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Collections.Concurrent;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Entries;
@@ -68,6 +69,9 @@ public sealed class Coordinator
 
     /// <inheritdoc cref="RollbackWatch.Acknowledge"/>
     public IReadOnlyList<string> AcknowledgeRollbacks() => Watch.Rollbacks.Acknowledge();
+
+    /// <summary>Answers a <see cref="RemovedWitness"/>. Blocks on the disk, and throws as <see cref="RollbackWatch.Compare"/>.</summary>
+    public Action<IBufferWriter<byte>> CompareStarts(ReadOnlySpan<byte> body) => Watch.Rollbacks.Compare(body).Encode;
 
     internal LocalReads Reads { get; }
 

@@ -78,6 +78,10 @@ public enum PeerFrame : byte
     /// <summary>Asks the receiver who answers at the sender's address, and what it found. On a client connection, signed.</summary>
     Probe = 0x60,
     Probed = 0x61,
+
+    /// <summary>The starts that a removed member has admitted, and the receiver's, merged with them. On a client connection, signed.</summary>
+    CompareStarts = 0x62,
+    ComparedStarts = 0x63,
 }
 
 /// <summary>The network seam of a node. In production these are a few connections per peer, and in a simulation a queue.</summary>

@@ -1,0 +1,39 @@
+using KvStore.Core.Io;
+using KvStore.Core.Node.Peers;
+using KvStore.Core.Node.Shared;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node;
+
+/// <summary>
+/// The starts that a removed member has admitted. It gets no peer connection any more, but it may be the only node that can prove a rollback, and
+/// the only one with the writes that the rollback lost (see <see cref="RollbackWatch"/>).
+/// </summary>
+public sealed class RemovedWitness
+{
+    private readonly StartHistory _history;
+
+    /// <summary>Reads the data directory of a node that does not run.</summary>
+    /// <exception cref="DiskException">A file cannot be read.</exception>
+    public RemovedWitness(IFileSystem files, string directory, INodeLog log)
+    {
+        var marks = PeerMarks.Open(files, directory, log).All().Select(mark => new AdmittedStart(mark.Peer, "", mark.Boot, mark.Durable, mark.Durable));
+        _history = StartsFile.Read(files, directory, log).History.Merge(marks);
+    }
+
+    /// <summary>The question for a member, which answers it with <see cref="Requests.Coordinator.CompareStarts"/>.</summary>
+    public byte[] Encode()
+    {
+        var body = new ByteBuffer();
+        _history.Encode(body);
+        return body.Written.ToArray();
+    }
+
+    /// <summary>Why this node has to keep its data, by a member's answer. Null if it need not.</summary>
+    /// <exception cref="WireException">The answer is malformed.</exception>
+    public string? ReasonToKeepData(ReadOnlySpan<byte> answer)
+    {
+        var merged = _history.Merge(StartHistory.Decode(answer).Starts);
+        return _history.IsWitnessOf(merged) ? ForkedHistoryException.OfWitness(merged.RolledBack).Message : null;
+    }
+}
