@@ -56,6 +56,21 @@ internal sealed class WrongClockTests
         for (var i = 0; i < Keys; i++) cluster.Await(cluster.Get(wrong, $"later{i}", ReadConsistency.Nearest)).Value.ShouldBeNull();
     }
 
+    [Test]
+    public void The_last_clock_of_a_dead_node_does_not_side_with_a_wrong_one([Values(HourMs, 9_000)] long aheadMs)
+    {
+        using var cluster = Started(1);
+        cluster.ClockOf(3).WallOffsetMs = aheadMs;
+        cluster.World.RunFor(SecondNs);
+        cluster.Crash(3);
+        cluster.World.RunFor(3 * SecondNs);
+        for (var i = 0; i < Keys; i++) Put(cluster, $"lock{i}", ttlMs: 8_000);
+        cluster.ClockOf(2).WallOffsetMs = aheadMs;
+        cluster.World.RunFor(2 * SecondNs);
+        for (var i = 0; i < Keys; i++) cluster.Await(cluster.Get(1 + (i % 2), $"lock{i}")).Value.ShouldBe("v");
+        cluster[1].SkewMs.ShouldBeInRange(-2, 2);
+    }
+
     /// <summary>All clocks are set back. A later write must have a later time all the same.</summary>
     [Test]
     public void A_primary_whose_clock_is_behind_gives_later_times_than_the_one_before_it([Range(1, 3)] int seed)

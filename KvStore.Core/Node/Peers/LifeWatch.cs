@@ -30,6 +30,7 @@ internal sealed class LifeWatch(NodeContext context, Holdings holdings, Leaders 
 
         peer.TakeReport(null, now);
         peer.Forget();
+        context.Clock.OnDown(peer.Id);
         leaders.OnDown(peer.Id);
     }
 }

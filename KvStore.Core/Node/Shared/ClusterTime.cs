@@ -35,7 +35,8 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs, int ti
     /// <summary>After this time, every reachable node has been heard.</summary>
     private readonly long _waitNs = 2_000_000L * Math.Max(timeoutMs, 1_000);
 
-    private readonly Dictionary<NodeId, Reading> _peers = [];
+    /// <summary>Null for a peer that is down.</summary>
+    private readonly Dictionary<NodeId, Reading?> _peers = [];
     private long _offsetMs = Unknown;
     private long _earliestMs = long.MaxValue;
     private long _waitsSinceNs = long.MaxValue;
@@ -117,6 +118,16 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs, int ti
         Look();
     }
 
+    /// <summary>
+    /// A peer is down. Its clock may have been wrong, so its last reading no longer counts: until it returns, it sides with the cluster's time as that
+    /// is. On the thread of <see cref="Hear"/>.
+    /// </summary>
+    public void OnDown(NodeId peer)
+    {
+        if (_isConfirmed && _peers.ContainsKey(peer)) _peers[peer] = null;
+        else _peers.Remove(peer);
+    }
+
     /// <summary>Compares the host's clock with the others. On the thread of <see cref="Hear"/>.</summary>
     public void Look()
     {
@@ -124,7 +135,7 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs, int ti
         var own = clock.WallMs - BootMs;
         Span<long> clocks = stackalloc long[1 + _peers.Count];
         var count = 0;
-        foreach (var reading in _peers.Values) clocks[count++] = reading.Allows(own) ? own : reading.AheadMs + (reading.MaxDelayMs / 2);
+        foreach (var reading in _peers.Values) clocks[count++] = reading?.Estimate(own) ?? _offsetMs;
         clocks[count] = own;
         clocks.Sort();
         if (clocks.Length <= _members / 2)
@@ -142,5 +153,7 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs, int ti
     private readonly record struct Reading(long AheadMs, long MaxDelayMs)
     {
         public bool Allows(long aheadMs) => aheadMs >= AheadMs - RoundingMs && aheadMs <= AheadMs + MaxDelayMs + RoundingMs;
+
+        public long Estimate(long ownMs) => Allows(ownMs) ? ownMs : AheadMs + (MaxDelayMs / 2);
     }
 }
