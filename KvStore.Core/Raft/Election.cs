@@ -130,7 +130,7 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
         }
 
         outbox.Grant(question, afterDurable: false);
-        if (!_hasGivenWay && (isLonger || question.From.Value < standing.Self.Value)) GiveWay();
+        if (isLonger ? !_hasGivenWay : question.From.Value < standing.Self.Value) GiveWay();
     }
 
     public void OnVote(in RaftMessage question, long nowMs)

@@ -22,7 +22,7 @@ internal sealed class SlowMajorityTests
     public void Fails_over_with_syncs_of_twelve_seconds() => MustFailOver(12_000, cluster => SlowDown(cluster, "23", 12_000));
 
     [Test]
-    public void Fails_over_with_slow_links([Values(150, 300, 700, 1_200)] int roundTripMs, [Range(1, 3)] int seed) =>
+    public void Fails_over_with_slow_links([Values(150, 300, 700, 1_200, 6_000)] int roundTripMs, [Range(1, 3)] int seed) =>
         MustFailOver(roundTripMs, cluster => cluster.Network.Delay = (_, _, _) => roundTripMs * Millisecond / 2, seed);
 
     [Test]

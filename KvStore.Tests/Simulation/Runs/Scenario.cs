@@ -76,7 +76,7 @@ internal sealed record Scenario
     {
         var random = new Prng(seed);
         var nodes = random.Chance(1, 2) ? 3 : 4 + random.Next(2);
-        return new Scenario
+        var scenario = new Scenario
         {
             Seed = seed,
             DurationMs = durationMs,
@@ -88,12 +88,11 @@ internal sealed record Scenario
             Clients = 2 + random.Next(8),
             ThinkMs = random.Chance(1, 8) ? 5 : 20 + random.Next(200),
             Keys = random.Chance(1, 3) ? 1 + random.Next(3) : 4 + random.Next(30),
-
-            // Large entries are replicated one at a time, so with slow syncs the clients would only measure an overload.
-            ValueBytes = random.Chance(1, 3) && !SlowPlan.IsFor(seed) ? 16_000 : 40,
+            ValueBytes = random.Chance(1, 3) ? 16_000 : 40,
             Operations = DrawOperations(random),
-            Faults = SlowPlan.IsFor(seed) ? SlowPlan.Draw(random.Fork(), nodes, durationMs) : FaultPlan.Draw(random.Fork(), nodes, durationMs),
+            Faults = FaultPlan.Draw(random.Fork(), nodes, durationMs),
         };
+        return SlowPlan.IsFor(seed) ? SlowPlan.ApplyTo(scenario, random.Fork()) : scenario;
     }
 
     private static NodeOptions DrawOptions(Prng random) => SimCluster.SmallOptions with

@@ -16,7 +16,18 @@ internal static class SlowPlan
 
     public static bool IsFor(ulong seed) => seed % 8 == 5;
 
-    public static ImmutableArray<Fault> Draw(Prng random, int nodes, int durationMs)
+    /// <summary>
+    /// Large entries and Raft snapshots are sent one at a time, and each waits for a sync. The scenario avoids both, because the probe would measure
+    /// their queues, and not the election.
+    /// </summary>
+    public static Scenario ApplyTo(Scenario scenario, Prng random) => scenario with
+    {
+        ValueBytes = 40,
+        Options = scenario.Options with { WalRetentionBytes = 64L << 20 },
+        Faults = Draw(random, scenario.Nodes, scenario.DurationMs),
+    };
+
+    private static ImmutableArray<Fault> Draw(Prng random, int nodes, int durationMs)
     {
         var (hasSlowDisks, hasSlowLinks) = random.Next(5) switch { < 2 => (true, false), < 4 => (false, true), _ => (true, true) };
         var syncMs = random.Chance(1, 4) ? random.Next(1_500, 4_000) : random.Next(200, 1_500);
