@@ -23,7 +23,7 @@ internal sealed class FigureFamilies(IMetricFactory factory)
     private readonly Gauge _partitions = factory.CreateGauge("kvd_partitions", "Partitions of the cluster.");
     private readonly Gauge _peerUp = factory.CreateGauge("kvd_peer_up", "1 if this node hears the peer, else 0.", ["peer"]);
     private readonly Gauge _clockSkew = factory.CreateGauge("kvd_clock_skew_seconds", "How far this node's clock is ahead of what most clocks of the cluster say.");
-    private readonly Gauge _expiryDelay = factory.CreateGauge("kvd_expiry_delay_seconds", "By how much new records may expire too late, because the log is ahead of the clocks; 0 if they expire in time.");
+    private readonly Gauge _expiryDelay = factory.CreateGauge("kvd_expiry_delay_seconds", "By how much new records may expire too late, because the log is ahead or two clocks differ; 0 if they expire in time.");
     private readonly Gauge _rolledBack = factory.CreateGauge("kvd_rolled_back_nodes", "Nodes that took part on an old copy of their data, until an operator acknowledges it.");
     private readonly Gauge _awaitsAdmission = factory.CreateGauge("kvd_awaiting_admission", "1 while this node runs on a cloned directory and waits to be admitted.");
     private readonly Counter _elections = factory.CreateCounter("kvd_elections_total", "Elections that a replica here stood in.");

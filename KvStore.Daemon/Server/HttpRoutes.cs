@@ -35,9 +35,10 @@ internal static class HttpRoutes
         ? HttpResponse.Text(200, "ok\n")
         : HttpResponse.Text(503, "an event loop has made no progress for 10 s\n");
 
-    /// <summary>What speaks against a node, in the words of the status. Null if clients would not be better off elsewhere, because most nodes are not well.</summary>
+    /// <summary>What speaks against a node, in the words of the status. Null if clients would not be better off elsewhere, because most running nodes are not well.</summary>
     internal static string? ReasonAgainst(ClusterHealth health, ushort node) =>
-        health.Members.FirstOrDefault(member => member.Member.Node == node) is { IsWell: false } itself && health.Members.Count(member => member.IsWell) * 2 > health.Members.Count
+        health.Members.FirstOrDefault(member => member.Member.Node == node) is { IsWell: false } itself
+        && health.Members.Count(member => member.IsWell) * 2 >= health.Members.Count(member => member.State != HealthState.Down)
             ? itself.Findings[0].What
             : null;
 

@@ -75,9 +75,11 @@ public sealed class ClusterHealth
         }
         else if (_withoutMajority > 0)
         {
-            // A clone that only waits for nodes that are down needs them started, or an operator's word, and no forced recovery.
-            var standing = Members.Where(member => member.State == HealthState.StandingStill).ToList();
-            Advice = standing.Count > 0 && standing.TrueForAll(member => member.Status?.State == NodeState.Cloned) ? "" : Remedy.For(Members);
+            // A clone that waits needs the other nodes started, or an operator's word. Once admitted, it votes, so one quarantined node beside it
+            // is no reason for a forced recovery.
+            var clones = Members.Count(member => member.Status?.State == NodeState.Cloned);
+            var quarantined = Members.Count(member => member.State == HealthState.StandingStill) - clones;
+            Advice = clones > 0 && quarantined < 2 ? "" : Remedy.For(Members);
             foreach (var member in Members) member.LeaveAdviceToCluster();
 
             // The usual advice promises merges and catching up. Neither happens between nodes with different keys.
@@ -250,7 +252,8 @@ public sealed class ClusterHealth
     /// </summary>
     private static List<PeerView> ViewsOf(ushort node, IReadOnlyList<MemberAnswer> answers) =>
     [
-        .. answers.Where(other => other.Member.Node != node && other.Status is not null)
+        // A clone that waits for admission has no peer connections, so what it does not hear says nothing about the others.
+        .. answers.Where(other => other.Member.Node != node && other.Status is { State: not NodeState.Cloned })
             .SelectMany(other => other.Status!.Peers.Where(view => view.Node == node && (view.IsHeard || !MemberHealth.HasJustStarted(other.Status)))),
     ];
 

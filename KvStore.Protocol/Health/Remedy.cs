@@ -26,7 +26,8 @@ public static class Remedy
 
     /// <summary>For a log that is ahead of the clocks. Nobody can know which of them is right.</summary>
     internal static string LateExpiry(string delay) =>
-        $"The log is {delay} ahead of the clocks: they are behind, or they were ahead before. If they are behind, set them. If they are right, this ends by itself in {delay}. Until then, delete locks and the like yourself.";
+        $"The log is {delay} ahead of the clocks, or only two clocks are known and differ by that much. If a clock is wrong, set it. "
+        + $"If the clocks are right, this ends by itself in {delay}. Until then, delete locks and the like yourself.";
 
     /// <summary>The member that has the key of the caller, although most have another one. Null if most have the same.</summary>
     internal static string? AloneWithKey(IReadOnlyList<MemberHealth> members) => members.Count(member => member.HasOtherKey) * 2 > members.Count

@@ -27,6 +27,7 @@ internal sealed class ClonedDirectoryTests
         unaware.Start(cluster.Options);
         AwaitStatus(unaware, "n1 runs on a cloned directory and waits to be admitted", "there is no answer from n2.", "'sudo kvctl node admit'");
         old.Log.ShouldContain("'sudo kvctl node admit'");
+        Kvctl.Run(unaware.Endpoint, "cluster", "status").Out.ShouldNotContain("cut_off");
         (await old.MetricAsync("kvd_awaiting_admission")).ShouldBe(1);
         Kvctl.Run(unaware.Endpoint, "put", "later", "v", "--timeout", "2s").ExitCode.ShouldNotBe(0);
 

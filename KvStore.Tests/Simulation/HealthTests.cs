@@ -86,6 +86,19 @@ internal sealed class HealthTests
         static bool ExpiresLate(KvNode node) => node.Health!.Sentence.Contains("; records expire up to ", StringComparison.Ordinal);
     }
 
+    [Test]
+    public void Says_that_records_expire_late_while_the_only_two_clocks_differ()
+    {
+        using var cluster = Healthy();
+        for (var node = 1; node <= 3; node++) cluster.Kill(node);
+        cluster.ClockOf(2).WallOffsetMs = 3_600_000;
+        for (var node = 1; node <= 2; node++) cluster.Restart(node);
+        cluster.World.RunFor(10 * Second);
+        cluster[1].Health!.ExpiresLate.ShouldBeTrue(Told(cluster));
+        cluster.ClockOf(2).WallOffsetMs = 0;
+        cluster.World.RunUntil(() => !cluster[1].Health!.ExpiresLate, 10 * Second).ShouldBeTrue(Told(cluster));
+    }
+
     /// <summary>The age of such a write cannot be told from the log then.</summary>
     [Test]
     public void Names_writes_that_only_one_node_has_while_the_log_is_ahead_of_the_clocks()

@@ -184,7 +184,7 @@ internal sealed class ClusterWatch(
     private ulong ExpiryDelayMs()
     {
         if (!context.Clock.IsAgreed) return 0;
-        var aheadMs = (long)Math.Max(context.TimeMs, holdings.NewestMs) - context.Clock.WallMs;
+        var aheadMs = Math.Max((long)Math.Max(context.TimeMs, holdings.NewestMs), context.Clock.LifeBeginsMs(0)) - context.Clock.WallMs;
         return aheadMs > context.Options.MaxClockSkewMs ? (ulong)aheadMs : 0;
     }
 

@@ -21,6 +21,17 @@ public sealed class HttpRoutesTests
     }
 
     [Test]
+    public void Of_two_running_nodes_the_healthy_one_gets_the_clients()
+    {
+        var topology = Samples.Topology(Liveness.Down);
+        var full = Samples.Answering(topology, 2);
+        full = full with { Status = full.Status! with { Condition = NodeCondition.DiskFull } };
+        var cluster = new ClusterHealth(topology, [Samples.Answering(topology, 1), full, Samples.Silent(topology, 3)]);
+        HttpRoutes.ReasonAgainst(cluster, 2).ShouldBe("has a full disk");
+        HttpRoutes.ReasonAgainst(cluster, 1).ShouldBeNull();
+    }
+
+    [Test]
     public void Clients_are_not_sent_away_from_all_nodes()
     {
         var topology = Samples.Topology();

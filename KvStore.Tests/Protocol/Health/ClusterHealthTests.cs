@@ -332,7 +332,7 @@ public sealed class ClusterHealthTests
         var cluster = HealthSamples.Third(view => view, status => status with { ExpiryDelayMs = delayMs });
         cluster.Level.ShouldBe(HealthLevel.Healthy);
         cluster.Sentence.ShouldBe($"all 3 nodes are up; each of 16 partitions has a primary and 3 up-to-date copies; records expire up to {delay} late");
-        cluster.Advice.ShouldContain($"If they are right, this ends by itself in {delay}.");
+        cluster.Advice.ShouldContain($"If the clocks are right, this ends by itself in {delay}.");
     }
 
     /// <summary>It cannot know that others lead by now, so it does not count them as detached. A healthy node always has some that are on their way.</summary>
@@ -431,6 +431,18 @@ public sealed class ClusterHealthTests
         HealthSamples.Critical.Advice.ShouldStartWith("n2 and n3 may still run: check the network first.");
         HealthSamples.Critical.Advice.ShouldContain("'sudo kvctl cluster recover --lost n2 --lost n3 --plan'");
         HealthSamples.StandingStill.Advice.ShouldContain("'sudo kvctl cluster recover --plan'");
+    }
+
+    [TestCase(3, false)]
+    [TestCase(2, false)]
+    [TestCase(1, true)]
+    public void Advises_no_forced_recovery_while_waiting_clones_could_be_a_majority(int clones, bool isAdvised)
+    {
+        var topology = Samples.Topology(Liveness.Unknown);
+        topology = topology with { Members = [.. topology.Members.Select(member => member with { Liveness = Liveness.Down })], Leaders = new ushort[16] };
+        var cluster = new ClusterHealth(topology, [.. topology.Members.Select(member => new MemberAnswer(
+            member, new StatusReply { Node = member.Node, State = member.Node <= clones ? NodeState.Cloned : NodeState.StandingStill, Standstill = "reason" }))]);
+        cluster.Advice.Contains("cluster recover", StringComparison.Ordinal).ShouldBe(isAdvised, cluster.Advice);
     }
 
     /// <summary>The first node has told who is in the cluster, through its local socket. Whoever runs may not be given up, and nobody knows who does.</summary>
