@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Collections.Concurrent;
 using KvStore.Core.Io;
+using KvStore.Core.Node.DataDirectory;
 using KvStore.Daemon.Founding;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
@@ -44,7 +45,13 @@ internal sealed class ForwardedPortTests
         _routers = [.. _nodes.Select(node => new PortForwarder(node.Endpoint) { Drops = async first => await IsFromOwnHostAsync(node, first) })];
         Form();
 
-        // A node marks its directory when it has been found at its address.
+        // A node marks its directory when it joins, and again when it has been found at its address.
+        foreach (var node in _nodes)
+        {
+            using var mark = new OsFileSystem().Open(Path.Combine(node.DataDirectory, NodeLock.FileName), FileOpenMode.ReadWrite);
+            mark.Write(0, new byte[8]);
+        }
+
         Eventually.Holds(() => _nodes.All(node => OriginalMark.IsIn(new OsFileSystem(), node.DataDirectory)), TimeSpan.FromSeconds(60));
         var status = KvdCluster.Within(60, () => Kvctl.Run(_nodes[0].LocalSocket, "cluster", "status", "--json"), run => run.ExitCode == 0);
         hairpins.Count.ShouldBe(3);

@@ -22,7 +22,10 @@ internal sealed class SmallFileWork : FaultWork
 
     public static PendingCluster Pending { get; } = new()
     {
-        Address = "a:1", Hosts = ["a:1", "b:2"], Invitation = new byte[20], Plan = new FoundingPlan(9, 16, 3, false, new byte[ClusterFile.SecretBytes]),
+        Address = "a:1",
+        Hosts = ["a:1", "b:2"],
+        Invitation = new byte[20],
+        Plan = new FoundingPlan(9, 16, 3, false, new byte[ClusterFile.SecretBytes]),
     };
 
     public static Topology Topology => Topology.Form(1, 16, [.. Enumerable.Range(1, 3).Select(i => new ClusterMember { Id = new NodeId((ushort)i), Name = $"n{i}", Address = $"h{i}:1", Incarnation = (ulong)i })]);
@@ -54,6 +57,16 @@ internal sealed class SmallFileWork : FaultWork
         PendingCluster.Read(Disk, Directory).ShouldBeNull();
         ClusterFile.Read(Disk, Directory)!.Secret.Span.SequenceEqual(Secret).ShouldBeTrue();
         RememberPeer();
+        RememberStarts();
+    }
+
+    private void RememberStarts()
+    {
+        var origin = new OriginFile(Stamp: 7, Starts: 2);
+        origin.Write(Disk, Directory);
+        OriginFile.Read(Disk, Directory).ShouldBe(origin);
+        new StartsFile(StartHistory.Empty, Witness: Peer).Write(Disk, Directory);
+        StartsFile.Read(Disk, Directory, _notes).Witness.ShouldBe(Peer);
     }
 
     private void RememberPeer()
