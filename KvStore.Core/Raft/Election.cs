@@ -185,7 +185,8 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
     }
 
     // A majority can elect a leader without the longest log, and cut entries that an earlier leader acknowledged on its own disk alone. The
-    // replica with that log campaigns now, because it was asked. This one gives way once only: a replica that cannot win must not block the others.
+    // replica with that log campaigns now, because it was asked. This one gives way to a longer log once only: a replica that cannot win must not
+    // block the others. A tie has no such limit, because on a slow link the pre-votes of each round cross again.
     private void GiveWay()
     {
         _hasGivenWay = true;
