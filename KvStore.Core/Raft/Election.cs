@@ -38,9 +38,7 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
 
     public void Tick(long nowMs)
     {
-        if (!IsTimed || !_timer.HasExpired(nowMs)) return;
-        if (standing.Role == RaftRole.PreCandidate && _tally.IsWon(standing.Configuration)) BecomeCandidate(nowMs, transfer: false);
-        else ContinueCampaign(nowMs);
+        if (IsTimed && _timer.HasExpired(nowMs)) ContinueCampaign(nowMs);
     }
 
     /// <summary>The node of a voter is reachable again. Requests that were sent to it may be lost.</summary>
@@ -54,9 +52,11 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
         if (standing.MayLead) Stand(nowMs, transfer);
     }
 
+    // A pre-vote that is won is never repeated. Each repeat restarts the timer, so a rival that keeps asking would postpone the election for ever.
     private void ContinueCampaign(long nowMs)
     {
-        if (standing.Campaigns && !_tally.HasDenial && !log.HasUnappliedConfiguration) RepeatRound(nowMs);
+        if (standing.Role == RaftRole.PreCandidate && _tally.IsWon(standing.Configuration)) BecomeCandidate(nowMs, transfer: false);
+        else if (standing.Campaigns && !_tally.HasDenial && !log.HasUnappliedConfiguration) RepeatRound(nowMs);
         else Stand(nowMs, transfer: false);
     }
 
