@@ -27,7 +27,10 @@ internal sealed class CloneAdmission(Membership membership, IFileSystem files, s
     /// <summary>A successor of the member has another incarnation and none of its state, so it does not wait.</summary>
     public bool IsPending => _origin.Unadmitted == membership.Identity.Incarnation;
 
-    /// <summary>Holds back a node that has just opened its store, if it has to wait. Call this before the node writes or reports anything.</summary>
+    /// <summary>
+    /// Holds back a node that has just opened its store, if it has to wait. Call this before <see cref="Membership.Node"/> returns the node. Otherwise an
+    /// admission could write the origin file at the same time, and other clones could take the node for an admitted one.
+    /// </summary>
     /// <exception cref="DiskException">The directory cannot be written.</exception>
     public void Hold(KvNode node)
     {

@@ -330,8 +330,7 @@ internal sealed class Membership : IDisposable
     {
         try
         {
-            _identity = _running.Open(_self, _identity, cluster, Adopt, OnFatal);
-            _clone.Hold(Node!);
+            _identity = _running.Open(_self, _identity, cluster, _clone.Hold, Adopt, OnFatal);
         }
         catch (Exception lost) when (lost is PromisesLostException or CorruptionException)
         {

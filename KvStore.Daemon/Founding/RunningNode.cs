@@ -38,11 +38,12 @@ internal sealed class RunningNode(
     /// <param name="self">This node.</param>
     /// <param name="identity">Of its data directory.</param>
     /// <param name="cluster">That it is a member of.</param>
+    /// <param name="prepare">Gets the node before any other thread can.</param>
     /// <param name="learned">Takes each newer topology.</param>
     /// <param name="failed">Takes what the node cannot go on with.</param>
     /// <exception cref="PromisesLostException">The node has forgotten promises.</exception>
     /// <exception cref="CorruptionException">The store is damaged, which means the same.</exception>
-    public NodeIdentity Open(NodeId self, NodeIdentity identity, ClusterFile cluster, Action<Topology> learned, Action<Exception> failed)
+    public NodeIdentity Open(NodeId self, NodeIdentity identity, ClusterFile cluster, Action<KvNode> prepare, Action<Topology> learned, Action<Exception> failed)
     {
         try
         {
@@ -53,6 +54,7 @@ internal sealed class RunningNode(
             var report = opened.WalReport;
             log.LogInformation("log replayed: {Records} records, {Bytes} bytes, torn tail {Torn} bytes", report.RecordsRead, report.BytesRead, report.TornBytes);
             opened.Learned = learned;
+            prepare(opened);
             links.Attach(new RollbackGuard(opened, failed));
             Links = links;
             Volatile.Write(ref _node, opened);

@@ -15,10 +15,11 @@ namespace KvStore.Tests.Daemon.Founding;
 internal static class LoneMember
 {
     /// <summary>The configuration names another address than the cluster knows, so the node wants to tell the others.</summary>
-    public static Membership In(string directory, string address, string other, NodeMetrics metrics, Action<Exception> fatal, out KvdConfig config)
+    public static Membership In(
+        string directory, string address, string other, NodeMetrics metrics, Action<Exception> fatal, out KvdConfig config, IFileSystem? files = null)
     {
         config = KvdConfig.Load(new ConfigSources { Flags = [new("--data-dir", directory), new("--advertise", "host1:7400")] });
-        var files = new OsFileSystem();
+        files ??= new OsFileSystem();
         var incarnation = NodeIdentity.Open(files, directory, new Prng(1)).Incarnation;
         var self = SimCluster.Member(1) with { Address = address, Incarnation = incarnation };
         new ClusterFile(Topology.Form(1, 16, [self, SimCluster.Member(2) with { Address = other }, SimCluster.Member(3)]), new byte[ClusterFile.SecretBytes]).Write(files, directory);
