@@ -1,6 +1,4 @@
 using System.CommandLine;
-using KvStore.Bench.Load;
-using KvStore.Bench.Processes;
 using KvStore.Bench.Reports;
 
 namespace KvStore.Bench.Cluster;

@@ -1,4 +1,3 @@
-using KvStore.Bench.Load;
 using KvStore.Bench.Processes;
 using KvStore.Bench.Reports;
 

@@ -17,7 +17,7 @@ internal sealed class FailoverScenario(ServerCluster cluster, KeySpace keys, int
     private const int LoadClients = 64;
 
     private static readonly TimeSpan LoadBeforeKill = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan PauseAfterFailure = TimeSpan.FromMilliseconds(5);
 
     private readonly int[] _keyOfPartition = OneKeyEach(keys, partitions);
@@ -43,7 +43,7 @@ internal sealed class FailoverScenario(ServerCluster cluster, KeySpace keys, int
         await using ILoadTarget target = cluster.CreateTarget(ConnectionDesign.Multiplexed);
         await target.ConnectAsync(LoadClients + partitions, cancellation);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        stop.CancelAfter(LoadBeforeKill + Patience);
+        stop.CancelAfter(LoadBeforeKill + Timeout);
         Task[] load = [.. Enumerable.Range(0, LoadClients).Select(client => Task.Run(() => LoadAsync(target, client, stop.Token), cancellation))];
         await Task.Delay(LoadBeforeKill, cancellation);
 
@@ -56,7 +56,7 @@ internal sealed class FailoverScenario(ServerCluster cluster, KeySpace keys, int
         await stop.CancelAsync();
         await Task.WhenAll([killing, .. load]);
         int silent = recovered.Count(static isBack => !isBack);
-        return silent == 0 ? gap : throw new LoadFailedException($"{silent} partitions took no strong put within {Patience.TotalSeconds} s of a kill");
+        return silent == 0 ? gap : throw new LoadFailedException($"{silent} partitions took no strong put within {Timeout.TotalSeconds} s of a kill");
     }
 
     private async Task LoadAsync(ILoadTarget target, int client, CancellationToken stop)

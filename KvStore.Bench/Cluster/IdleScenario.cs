@@ -14,10 +14,10 @@ internal static class IdleScenario
         await Task.Delay(Settling, cancellation);
         double[] before = [.. cluster.Processes.Select(static process => process.CpuSeconds)];
         await Task.Delay(observed, cancellation);
-        double mostCpu = cluster.Processes.Zip(before, static (process, earlier) => process.CpuSeconds - earlier).Max();
+        double maxCpu = cluster.Processes.Zip(before, static (process, earlier) => process.CpuSeconds - earlier).Max();
         return
         [
-            FigureRow.Of(cluster, "idle CPU of a node", 100 * mostCpu / observed.TotalSeconds, "% of a core", Goal.AtMost(2)),
+            FigureRow.Of(cluster, "idle CPU of a node", 100 * maxCpu / observed.TotalSeconds, "% of a core", Goal.AtMost(2)),
             FigureRow.Of(cluster, "idle RSS of a node", Memory.LargestMegabytes(cluster), "MB", Goal.AtMost(80)),
         ];
     }

@@ -1,8 +1,6 @@
 using System.Diagnostics;
-using KvStore.Bench.Load;
 using KvStore.Bench.Processes;
 using KvStore.Bench.Reports;
-using KvStore.Core.Primitives;
 
 namespace KvStore.Bench.Engine;
 

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using KvStore.Bench.Load;
 using KvStore.Core.Primitives;
 
 namespace KvStore.Bench.Engine;

@@ -12,7 +12,7 @@ internal sealed class KvdStore : IStore
     public const int Partitions = 16;
 
     /// <summary>Of the log: submitted and not yet synced.</summary>
-    private const long MostPendingBytes = 16 << 20;
+    private const long MaxPendingBytes = 16 << 20;
 
     private readonly OsFileSystem _fs = new();
     private readonly string _directory;
@@ -139,7 +139,7 @@ internal sealed class KvdStore : IStore
     private void Hold(int bytes)
     {
         if (_engine.Pressure >= WritePressure.Stall) _longestStallNs = Math.Max(_longestStallNs, TimeOf(() => _engine.Pressure >= WritePressure.Stall));
-        if (_log.PendingBytes > MostPendingBytes) _longestLogWaitNs = Math.Max(_longestLogWaitNs, TimeOf(() => _log.PendingBytes > MostPendingBytes));
+        if (_log.PendingBytes > MaxPendingBytes) _longestLogWaitNs = Math.Max(_longestLogWaitNs, TimeOf(() => _log.PendingBytes > MaxPendingBytes));
         if (_engine.TryPaceWrite(bytes, out var pauseNs) && pauseNs > 0) Thread.Sleep(TimeSpan.FromMicroseconds(pauseNs / 1000));
     }
 

@@ -17,12 +17,12 @@ internal sealed class HalfOpenHandshakes(int connections) : IHostileClient
     public async Task RunAsync(KvdCluster cluster, CancellationToken stop)
     {
         IPEndPoint node = IPEndPoint.Parse(cluster.Endpoints[0]);
-        byte[] greeting = await GreetingAsync(node);
-        await Task.WhenAll(Enumerable.Range(0, connections).Select(i => GreetForeverAsync(node, greeting, Silence * i / connections, stop)));
+        byte[] handshake = await HandshakeAsync(node);
+        await Task.WhenAll(Enumerable.Range(0, connections).Select(i => GreetForeverAsync(node, handshake, Silence * i / connections, stop)));
     }
 
     /// <summary>The first bytes of a real one. They can be sent again.</summary>
-    private static async Task<byte[]> GreetingAsync(IPEndPoint node)
+    private static async Task<byte[]> HandshakeAsync(IPEndPoint node)
     {
         using var written = new FirstWrite();
         await using var tls = new SslStream(written);
@@ -37,7 +37,7 @@ internal sealed class HalfOpenHandshakes(int connections) : IHostileClient
         return written.ToArray();
     }
 
-    private static async Task GreetForeverAsync(IPEndPoint node, byte[] greeting, TimeSpan firstPause, CancellationToken stop)
+    private static async Task GreetForeverAsync(IPEndPoint node, byte[] handshake, TimeSpan firstPause, CancellationToken stop)
     {
         await Task.Delay(firstPause, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         while (!stop.IsCancellationRequested)
@@ -46,7 +46,7 @@ internal sealed class HalfOpenHandshakes(int connections) : IHostileClient
             try
             {
                 await socket.ConnectAsync(node, stop);
-                await socket.SendAsync(greeting, stop);
+                await socket.SendAsync(handshake, stop);
             }
             catch (Exception error) when (error is SocketException or OperationCanceledException)
             {

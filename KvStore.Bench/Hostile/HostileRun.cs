@@ -2,7 +2,6 @@ using KvStore.Bench.Cluster;
 using KvStore.Bench.Load;
 using KvStore.Bench.Peers.Kvd;
 using KvStore.Bench.Probes;
-using KvStore.Bench.Processes;
 using KvStore.Bench.Reports;
 
 namespace KvStore.Bench.Hostile;
@@ -13,7 +12,7 @@ internal sealed class HostileRun(KvdCluster cluster, KeySpace keys, TextWriter p
     /// <summary>Of a node with the default configuration: memtables, block cache, large requests, and what waits for answers.</summary>
     private const double MemoryBudgetMegabytes = 768;
 
-    private const double MostTimesSlower = 3;
+    private const double MaxTimesSlower = 3;
 
     private static readonly (LoadOperation Operation, int Clients)[] Mix =
         [(LoadOperation.StrongPut, 8), (LoadOperation.QuorumGet, 4), (LoadOperation.LocalGet, 4)];
@@ -64,7 +63,7 @@ internal sealed class HostileRun(KvdCluster cluster, KeySpace keys, TextWriter p
             double disturbed = Statistics.Median(beside.Select(results => results[part].P99Us / 1000));
             string less = diskMs > 0 ? FormattableString.Invariant($" (less {diskMs:0} ms for the disk)") : "";
             rows.Add(new(
-                $"{client.Name}: p99 of {Mix[part].Operation}, beside it{less} and alone", Math.Max(0, disturbed - diskMs), null, quiet, "ms", Goal.AtMost(MostTimesSlower)));
+                $"{client.Name}: p99 of {Mix[part].Operation}, beside it{less} and alone", Math.Max(0, disturbed - diskMs), null, quiet, "ms", Goal.AtMost(MaxTimesSlower)));
         }
         rows.Add(new($"{client.Name}: failed requests of others", beside.Sum(static results => results.Sum(static result => result.Failures)), null, null, "", Goal.AtMost(0)));
         rows.Add(new($"{client.Name}: nodes declared down", TimesDown() - downBefore, null, null, "", Goal.AtMost(0)));

@@ -11,7 +11,7 @@ namespace KvStore.Bench.Hostile;
 internal sealed class LargeValues(string name, int clients, Func<KvClient, byte[], CancellationToken, Task> work, bool holdsDisk) : IHostileClient
 {
     private const int Values = 4;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
     private readonly byte[] _value = NewValue();
 
     public string Name => name;
@@ -20,16 +20,16 @@ internal sealed class LargeValues(string name, int clients, Func<KvClient, byte[
 
     /// <summary>Looks for ten keys where there are none.</summary>
     public static Task ScanNothingAsync(KvClient client, byte[] value, CancellationToken stop) =>
-        client.ScanPageAsync(new ScanRequest { Prefix = "nothing/"u8.ToArray(), LimitRecords = 10, KeysOnly = true }, Patience, stop).AsTask();
+        client.ScanPageAsync(new ScanRequest { Prefix = "nothing/"u8.ToArray(), LimitRecords = 10, KeysOnly = true }, Timeout, stop).AsTask();
 
     public static Task PutAsync(KvClient client, byte[] value, CancellationToken stop) =>
-        client.PutAsync("large/0"u8.ToArray(), value, WriteOptions.Strong with { Timeout = Patience }, stop).AsTask();
+        client.PutAsync("large/0"u8.ToArray(), value, WriteOptions.Strong with { Timeout = Timeout }, stop).AsTask();
 
     public async Task PrepareAsync(KvdCluster cluster, CancellationToken cancellation)
     {
         await using KvClient client = await ConnectAsync(cluster, cancellation);
         for (int i = 0; i < Values; i++)
-            await client.PutAsync(System.Text.Encoding.UTF8.GetBytes($"large/{i}"), _value, WriteOptions.Strong with { Timeout = Patience }, cancellation);
+            await client.PutAsync(System.Text.Encoding.UTF8.GetBytes($"large/{i}"), _value, WriteOptions.Strong with { Timeout = Timeout }, cancellation);
     }
 
     public Task RunAsync(KvdCluster cluster, CancellationToken stop) =>
@@ -52,7 +52,7 @@ internal sealed class LargeValues(string name, int clients, Func<KvClient, byte[
     }
 
     private static Task<KvClient> ConnectAsync(KvdCluster cluster, CancellationToken cancellation) =>
-        KvClient.ConnectAsync(new KvClientOptions { Endpoints = cluster.Endpoints, Name = "hostile", Timeout = Patience }, cancellation);
+        KvClient.ConnectAsync(new KvClientOptions { Endpoints = cluster.Endpoints, Name = "hostile", Timeout = Timeout }, cancellation);
 
     /// <summary>Does not compress.</summary>
     private static byte[] NewValue()

@@ -12,7 +12,7 @@ namespace KvStore.Bench.Load;
 internal sealed class ClosedLoop
 {
     /// <summary>How long an operation in flight at the end of a run may take to be answered before the run fails.</summary>
-    private static readonly TimeSpan AnswerPatience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(30);
 
     private readonly ILoadTarget _target;
     private readonly KeySpace _keys;
@@ -54,7 +54,7 @@ internal sealed class ClosedLoop
         double generator = Environment.CpuUsage.TotalTime.TotalSeconds - generatorBefore;
         double servers = serverCpuSeconds() - serversBefore;
         double seconds = Stopwatch.GetElapsedTime(begin).TotalSeconds;
-        await Task.WhenAll(running).WaitAsync(AnswerPatience);
+        await Task.WhenAll(running).WaitAsync(AnswerTimeout);
         return loop.Result(duration, generator / seconds, servers / seconds);
     }
 

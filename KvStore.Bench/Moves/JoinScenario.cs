@@ -9,7 +9,7 @@ namespace KvStore.Bench.Moves;
 /// <summary>A node joins a cluster that holds much data and has nothing else to do: how fast it gets its share, and how much memory that takes.</summary>
 internal sealed class JoinScenario(KvdCluster cluster, string dataParent, TextWriter progress)
 {
-    private const double MostGrowth = 1.25;
+    private const double MaxGrowth = 1.25;
 
     private sealed record Sample(double Seconds, long Bytes, long TargetMemory, long SourceMemory, double CpuSeconds);
 
@@ -59,6 +59,6 @@ internal sealed class JoinScenario(KvdCluster cluster, string dataParent, TextWr
         long half = copying[^1].Bytes / 2;
         double first = copying.Where(sample => sample.Bytes <= half).Max(memory) / 1e6;
         double second = copying.Where(sample => sample.Bytes > half).Max(memory) / 1e6;
-        return new ReportRow($"join: most RSS of the {who}, second half and first", second, null, first, "MB", Goal.AtMost(MostGrowth));
+        return new ReportRow($"join: most RSS of the {who}, second half and first", second, null, first, "MB", Goal.AtMost(MaxGrowth));
     }
 }

@@ -9,7 +9,7 @@ internal sealed class LatencyScenario(KvdCluster cluster, KeySpace keys, TextWri
 {
     private const int CapacityClients = 64;
     private const double Share = 0.4;
-    private const double MostTimesSlower = 2;
+    private const double MaxTimesSlower = 2;
 
     /// <summary>Of the measurement before each move, and of that of the capacity.</summary>
     public required TimeSpan Quiet { get; init; }
@@ -39,7 +39,7 @@ internal sealed class LatencyScenario(KvdCluster cluster, KeySpace keys, TextWri
         }
         return
         [
-            new("moves: p99 of strong puts, during moves and before", Median(during), null, Median(before), "ms", Goal.AtMost(MostTimesSlower))
+            new("moves: p99 of strong puts, during moves and before", Median(during), null, Median(before), "ms", Goal.AtMost(MaxTimesSlower))
             {
                 Details = new Dictionary<string, object> { ["per_second"] = rate },
             },

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using KvStore.Bench.Load;
 using KvStore.Bench.Reports;
 using KvStore.Core.Io;
 

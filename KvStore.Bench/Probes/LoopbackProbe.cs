@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
-using KvStore.Bench.Load;
 
 namespace KvStore.Bench.Probes;
 

@@ -12,7 +12,7 @@ internal abstract class ServerCluster : IAsyncDisposable
 {
     public const int Servers = 3;
 
-    private static readonly TimeSpan StartPatience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(60);
 
     private readonly SortedDictionary<int, ServerProcess> _processes = [];
 
@@ -111,14 +111,14 @@ internal abstract class ServerCluster : IAsyncDisposable
     /// <exception cref="ServerStartException">A process has ended, or the wait took too long.</exception>
     protected async Task WaitUntilAsync(Func<CancellationToken, Task<bool>> isReady, CancellationToken cancellation)
     {
-        using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        patience.CancelAfter(StartPatience);
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        timeout.CancelAfter(StartTimeout);
         while (!await isReady(cancellation))
         {
             if (Processes.FirstOrDefault(static process => process.HasExited) is { } dead)
                 throw new ServerStartException($"{dead.Name} ended while starting:\n{dead.LogTail()}");
-            if (patience.IsCancellationRequested)
-                throw new ServerStartException($"{Name} was not ready within {StartPatience.TotalSeconds} s:\n{Processes.First().LogTail()}");
+            if (timeout.IsCancellationRequested)
+                throw new ServerStartException($"{Name} was not ready within {StartTimeout.TotalSeconds} s:\n{Processes.First().LogTail()}");
             await Task.Delay(10, cancellation);
         }
     }

@@ -73,12 +73,12 @@ internal sealed class ServerProcess : IAsyncDisposable
         await _process.WaitForExitAsync();
     }
 
-    /// <summary>SIGTERM, then waits for the clean end; kill -9 if it takes longer than <paramref name="patience"/>.</summary>
-    public async Task TerminateAsync(TimeSpan patience)
+    /// <summary>SIGTERM, then waits for the clean end; kill -9 if it takes longer than <paramref name="timeout"/>.</summary>
+    public async Task TerminateAsync(TimeSpan timeout)
     {
         if (!_process.HasExited)
             Signals.Terminate(_process.Id);
-        using var deadline = new CancellationTokenSource(patience);
+        using var deadline = new CancellationTokenSource(timeout);
         try
         {
             await _process.WaitForExitAsync(deadline.Token);

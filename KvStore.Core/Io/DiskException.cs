@@ -44,7 +44,7 @@ public sealed class CorruptionException(string path, long offset, string what)
     /// </summary>
     public static CorruptionException? Of(Exception cause) => cause switch
     {
-        CorruptionException damage => damage,
+        CorruptionException corruption => corruption,
         DiskException { IsShortage: false } failure => new CorruptionException(failure.Path, 0, failure.Message),
         _ => null,
     };

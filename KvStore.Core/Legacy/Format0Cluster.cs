@@ -32,7 +32,7 @@ public sealed class Format0Cluster : IDisposable
             foreach (var node in _nodes)
             {
                 node.ReadLogs(AppliedEverywhere);
-                if (node.LogDamage is { } damage) warn($"the log of {node.Member.Name} is read only up to its damage: {damage.Message}");
+                if (node.LogCorruption is { } corruption) warn($"the log of {node.Member.Name} is read only up to its damage: {corruption.Message}");
             }
         }
         catch
@@ -49,7 +49,7 @@ public sealed class Format0Cluster : IDisposable
     public int Partitions => Topology.Replicas.Count;
 
     /// <summary>Whether the whole log of every member was read. Otherwise fast writes that only one node had may be missing.</summary>
-    public bool HasAllLogs => _nodes.Count(node => node.LogDamage is null) == Topology.Members.Count;
+    public bool HasAllLogs => _nodes.Count(node => node.LogCorruption is null) == Topology.Members.Count;
 
     internal IFileSystem Files { get; }
 
@@ -117,9 +117,9 @@ public sealed class Format0Cluster : IDisposable
             if (directory is null) warn($"the directory of {member.Name} is missing");
             else _nodes.Add(new Format0Node(Files, directory, member));
         }
-        catch (IOException failure) when (CorruptionException.Of(failure) is { } damage)
+        catch (IOException failure) when (CorruptionException.Of(failure) is { } corruption)
         {
-            warn($"the directory of {member.Name} is left out: {damage.Message}");
+            warn($"the directory of {member.Name} is left out: {corruption.Message}");
         }
     }
 

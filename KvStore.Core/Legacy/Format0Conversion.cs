@@ -25,7 +25,7 @@ public sealed class Format0Conversion(Format0Cluster cluster, Action<FrameBuffer
     private const int PartBytes = 1 << 20;
     private const long CacheBytes = 16 << 20;
 
-    private readonly HashSet<string> _damagedFiles = [];
+    private readonly HashSet<string> _corruptFiles = [];
     private int _fastWritesLeftOut;
 
     /// <summary>The partitions that may lack committed records. Always 0 unless that is allowed.</summary>
@@ -50,7 +50,7 @@ public sealed class Format0Conversion(Format0Cluster cluster, Action<FrameBuffer
         foreach (var candidate in nodes)
         {
             var log = candidate.LogOf(partition);
-            var isComplete = nodes.Count(voter => voter.LogDamage is null && voter.LogOf(partition).Last.CompareTo(log.Last) <= 0) >= Majority
+            var isComplete = nodes.Count(voter => voter.LogCorruption is null && voter.LogOf(partition).Last.CompareTo(log.Last) <= 0) >= Majority
                 && nodes.TrueForAll(node => AppliedBy(node) <= log.Last.Index);
             if (!isComplete && !allowPartial) break;
 
@@ -89,9 +89,9 @@ public sealed class Format0Conversion(Format0Cluster cluster, Action<FrameBuffer
                 state.Apply(new Version(entry.Term, index), EntryOf(leader, entry));
             return Write(partition, attempt, state);
         }
-        catch (IOException failure) when (CorruptionException.Of(failure) is { } damage)
+        catch (IOException failure) when (CorruptionException.Of(failure) is { } corruption)
         {
-            if (_damagedFiles.Add(damage.Path)) warn(damage.Message);
+            if (_corruptFiles.Add(corruption.Path)) warn(corruption.Message);
             return null;
         }
     }

@@ -30,7 +30,7 @@ internal sealed class Format0Node : IDisposable
     public Format0Wal Wal { get; }
 
     /// <summary>If set, the logs end at this damage, and may lack entries that the node has acknowledged.</summary>
-    public CorruptionException? LogDamage { get; private set; }
+    public CorruptionException? LogCorruption { get; private set; }
 
     /// <summary>The log of a partition of the manifest, after <see cref="ReadLogs"/>.</summary>
     public Format0Log LogOf(PartitionId partition) => _logs[partition];
@@ -43,9 +43,9 @@ internal sealed class Format0Node : IDisposable
         {
             Wal.Replay(OnRecord);
         }
-        catch (IOException failure) when (CorruptionException.Of(failure) is { } damage)
+        catch (IOException failure) when (CorruptionException.Of(failure) is { } corruption)
         {
-            LogDamage = damage;
+            LogCorruption = corruption;
         }
 
         foreach (var (partition, log) in _logs) log.Finish(Manifest.Partitions[partition].Applied);

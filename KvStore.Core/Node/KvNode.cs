@@ -1,13 +1,20 @@
 using KvStore.Core.Io;
+using KvStore.Core.Node.Cluster.FailureDetection;
+using KvStore.Core.Node.Cluster.Health;
+using KvStore.Core.Node.Cluster.Leadership;
+using KvStore.Core.Node.Cluster.Moves;
+using KvStore.Core.Node.Cluster.Rollback;
 using KvStore.Core.Node.DataDirectory;
-using KvStore.Core.Node.Moves;
-using KvStore.Core.Node.Peers;
+using KvStore.Core.Node.Gc;
+using KvStore.Core.Node.Recovery;
 using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Replication;
 using KvStore.Core.Node.Requests;
-using KvStore.Core.Node.Rescue;
+using KvStore.Core.Node.Requests.Admin;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Scrub;
-using KvStore.Core.Node.Shared;
 using KvStore.Core.Node.Snapshots;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Ring;
@@ -32,27 +39,27 @@ public sealed class KvNode : IPeerListener, IDisposable
     /// <summary>Gets that wait for the disk at the same time. A disk serves many at once faster than one after the other.</summary>
     private const int ReadsAtOnce = 8;
 
-    private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(5);
 
     private readonly NodeSeams _seams;
     private readonly NodeContext _context;
     private readonly Shard[] _shards;
-    private readonly Holdings _holdings;
+    private readonly ReplicaMap _replicaMap;
     private readonly ReplicaLifecycle _replicas;
     private readonly Heartbeats _heartbeats;
-    private readonly ClusterWatch _watch;
-    private readonly PeerMarks _marks;
-    private readonly Rosters _rosters;
-    private readonly Mover _mover;
-    private readonly DocumentSpread _documents;
-    private readonly CatchUp _catchUp;
-    private readonly Comparisons _comparisons;
-    private readonly FloorWatch _floors;
-    private readonly PieceReceiver _pieces;
+    private readonly HealthReporter _health;
+    private readonly PeerWatermarks _marks;
+    private readonly GroupConfigSync _groupConfigs;
+    private readonly ReplicaMover _mover;
+    private readonly TopologyGossip _documents;
+    private readonly SnapshotTransfer _snapshotTransfer;
+    private readonly Scrubber _scrubber;
+    private readonly GcHorizonAdvancer _gcHorizons;
+    private readonly FragmentReceiver _fragments;
     private readonly RaftInbox _raftInbox;
     private readonly StorageEngine _storage;
     private readonly WriteAheadLog _wal;
-    private readonly Steward _steward;
+    private readonly TopologyController _controller;
     private readonly Lock _adopting = new();
     private bool _isStopped;
 
@@ -62,38 +69,38 @@ public sealed class KvNode : IPeerListener, IDisposable
         Identity = identity;
         _context = ContextOf(seams, options, identity, self, topology);
         _shards = [.. Enumerable.Range(0, options.Shards).Select(number => new Shard(_context, number))];
-        _holdings = new Holdings(_shards, topology.PartitionCount);
-        var notices = new StorageNotices(_context, _holdings, seams.Fatal);
+        _replicaMap = new ReplicaMap(_shards, topology.PartitionCount);
+        var notices = new StorageEvents(_context, _replicaMap, seams.Fatal);
         var data = NodeData.Open(seams, options, new WalIdentity(topology.ClusterId, self, identity.Incarnation), topology, directory, notices);
         (_storage, _wal, WalReport) = (data.Storage, data.Log, data.Report);
         notices.Wal = _wal;
-        _catchUp = new CatchUp(_context, identity.Starts << 32, _holdings, _wal.SetWanted, IsAlive);
-        _replicas = new ReplicaLifecycle(_context, _holdings, _storage, _wal, _catchUp, seams.Random);
+        _snapshotTransfer = new SnapshotTransfer(_context, identity.Starts << 32, _replicaMap, _wal.SetWanted, IsAlive);
+        _replicas = new ReplicaLifecycle(_context, _replicaMap, _storage, _wal, _snapshotTransfer, seams.Random);
         notices.Replicas = _replicas;
-        foreach (var (partition, writes) in data.Detached.Lists) _holdings.ShardOf(partition).Adopt(partition, writes);
+        foreach (var (partition, writes) in data.Detached.Lists) _replicaMap.ShardOf(partition).Adopt(partition, writes);
         foreach (var (id, replica) in data.Replicas) _replicas.Resume(id, replica, data.Detached);
         foreach (var shard in _shards) shard.Log.Attach(_wal);
-        _marks = PeerMarks.Open(seams.FileSystem, directory, seams.Log);
-        _heartbeats = new Heartbeats(_context, identity.Boot, _holdings, _wal, _marks, seams.Random.Fork());
-        _watch = new ClusterWatch(_context, identity, _holdings, _wal, _heartbeats, _marks, () => DescribeTopology.Now(_context, _heartbeats), () => _mover!.Report);
-        _floors = new FloorWatch(_context, _holdings, _heartbeats);
-        _comparisons = new Comparisons(_context, _holdings, IsAlive, seams.Random.Fork());
-        Coordinator = new Coordinator(_context, identity.Starts, _holdings, _heartbeats, _watch, _comparisons, _floors);
-        _rosters = new Rosters(_context, identity.Incarnation, _holdings, _replicas, _heartbeats, seams.Fatal);
-        _mover = new Mover(_context, _holdings, _heartbeats, _rosters, _catchUp);
-        _documents = new DocumentSpread(_context, _heartbeats, _holdings, _catchUp.Run, seams.Fatal);
-        _steward = new Steward(Coordinator, _watch);
-        _pieces = new PieceReceiver(seams.Transport, OnLargeFrame);
+        _marks = PeerWatermarks.Open(seams.FileSystem, directory, seams.Log);
+        _heartbeats = new Heartbeats(_context, identity.Boot, _replicaMap, _wal, _marks, seams.Random.Fork());
+        _health = new HealthReporter(_context, identity, _replicaMap, _wal, _heartbeats, _marks, () => DescribeTopology.Now(_context, _heartbeats), () => _mover!.Report);
+        _gcHorizons = new GcHorizonAdvancer(_context, _replicaMap, _heartbeats);
+        _scrubber = new Scrubber(_context, _replicaMap, IsAlive, seams.Random.Fork());
+        Coordinator = new Coordinator(_context, identity.Starts, _replicaMap, _heartbeats, _health, _scrubber, _gcHorizons);
+        _groupConfigs = new GroupConfigSync(_context, identity.Incarnation, _replicaMap, _replicas, _heartbeats, seams.Fatal);
+        _mover = new ReplicaMover(_context, _replicaMap, _heartbeats, _groupConfigs, _snapshotTransfer);
+        _documents = new TopologyGossip(_context, _heartbeats, _replicaMap, _snapshotTransfer.Run, seams.Fatal);
+        _controller = new TopologyController(Coordinator, _health);
+        _fragments = new FragmentReceiver(seams.Transport, OnLargeFrame);
         _raftInbox = new RaftInbox(_shards);
         _context.LeaderChanged = OnLeaderChanged;
         _context.Forked = OnForked;
         _context.LeaderOf = _heartbeats.LeaderHint;
         _context.SystemChanged = _documents.LookAtRecord;
-        _context.Pieces.Lost = OnLargeFrameLost;
+        _context.Fragments.Lost = OnLargeFrameLost;
         _heartbeats.Ticked = Tick;
         foreach (var stranger in data.Strangers) _replicas.GiveUpLog(stranger, data.Detached);
         notices.OnOpened(); // From here on the log wakes the shards.
-        foreach (var held in _holdings.All) _wal.SetApplied(held.Id, held.Store.Durable.Index);
+        foreach (var held in _replicaMap.All) _wal.SetApplied(held.Id, held.Store.Durable.Index);
     }
 
     public NodeCounters Counters { get; } = new();
@@ -127,12 +134,12 @@ public sealed class KvNode : IPeerListener, IDisposable
 
     /// <summary>Opens the data directory and every replica in it. An empty one gets the replicas that the first topology gives to this node. Nothing is sent before <see cref="Start"/>.</summary>
     /// <exception cref="DiskException">The directory cannot be read or written.</exception>
-    /// <exception cref="PromisesLostException">It has forgotten promises before, or the log is damaged, or the log or the store is gone.</exception>
+    /// <exception cref="DurableStateLostException">It has forgotten promises before, or the log is damaged, or the log or the store is gone.</exception>
     /// <exception cref="CorruptionException">The store is damaged, which means the same.</exception>
     public static KvNode Open(NodeSeams seams, NodeOptions options, NodeIdentity identity, NodeId self, Topology topology, string directory)
     {
-        if (identity.HasForgotten) throw new PromisesLostException("another node knows of writes or votes that this one has lost");
-        if (DataDirectoryInspection.Missing(seams.FileSystem, directory, identity) is { } missing) throw new PromisesLostException(missing.What);
+        if (identity.HasForgotten) throw new DurableStateLostException("another node knows of writes or votes that this one has lost");
+        if (DataDirectoryInspection.Missing(seams.FileSystem, directory, identity) is { } missing) throw new DurableStateLostException(missing.What);
         StartReserve.Release(seams.FileSystem, directory);
         var node = new KvNode(seams, options, identity, self, topology, directory);
         StartReserve.Renew(seams.FileSystem, directory);
@@ -187,22 +194,22 @@ public sealed class KvNode : IPeerListener, IDisposable
                 _heartbeats.Receive(from, body);
                 break;
             case PeerFrame.Status:
-                _watch.Receive(from, body);
+                _health.Receive(from, body);
                 break;
-            case PeerFrame.DocumentRequest or PeerFrame.Document:
+            case PeerFrame.DocumentRequest or PeerFrame.Topology:
                 _documents.Receive(from, type, body);
                 break;
             case PeerFrame.Raft or PeerFrame.Merge or PeerFrame.Merged:
                 _raftInbox.Take(from, type, body);
                 break;
-            case PeerFrame.Roster or PeerFrame.RosterWanted:
-                _rosters.Receive(from, type, body);
+            case PeerFrame.GroupConfig or PeerFrame.GroupConfigWanted:
+                _groupConfigs.Receive(from, type, body);
                 break;
             case PeerFrame.Digest or PeerFrame.Different:
-                _comparisons.Receive(from, type, body);
+                _scrubber.Receive(from, type, body);
                 break;
             case PeerFrame.SnapshotBegin or PeerFrame.SnapshotPart or PeerFrame.SnapshotAck:
-                _catchUp.Receive(from, type, requestId, body);
+                _snapshotTransfer.Receive(from, type, requestId, body);
                 break;
             case PeerFrame.Forward:
                 Coordinator.OnForwarded(from, requestId, body);
@@ -210,11 +217,11 @@ public sealed class KvNode : IPeerListener, IDisposable
             case PeerFrame.ForwardReply:
                 Coordinator.OnForwardReply(from, requestId, body);
                 break;
-            case PeerFrame.Piece:
-                _pieces.Receive(from, requestId, body);
+            case PeerFrame.Fragment:
+                _fragments.Receive(from, requestId, body);
                 break;
-            case PeerFrame.PieceAck:
-                _context.Pieces.OnAck(from, requestId, body);
+            case PeerFrame.FragmentAck:
+                _context.Fragments.OnAck(from, requestId, body);
                 break;
         }
     }
@@ -224,9 +231,9 @@ public sealed class KvNode : IPeerListener, IDisposable
         if (up) _context.Clock.Meet();
         if (lane == PeerLane.Bulk && !up)
         {
-            _catchUp.OnPeerLost(peer);
-            _pieces.OnPeerLost(peer);
-            _context.Pieces.OnPeerLost(peer);
+            _snapshotTransfer.OnPeerLost(peer);
+            _fragments.OnPeerLost(peer);
+            _context.Fragments.OnPeerLost(peer);
         }
 
         // Until the new lane came, the peer may have sent answers to the old one.
@@ -250,18 +257,18 @@ public sealed class KvNode : IPeerListener, IDisposable
     public NodeId LeaderOf(PartitionId partition) => _heartbeats.LeaderHint(partition);
 
     /// <summary>The state of a partition for other threads. Null if this node does not hold it.</summary>
-    public PartitionStatus? StatusOf(PartitionId partition) => _holdings.Find(partition)?.Status;
+    public ReplicaStatus? StatusOf(PartitionId partition) => _replicaMap.Find(partition)?.Status;
 
     /// <summary>The replicas themselves. They belong to their shards, so only a simulation may use this, while nothing else runs.</summary>
-    internal IEnumerable<Partition> Replicas => _shards.SelectMany(shard => shard.Partitions);
+    internal IEnumerable<Replica> Replicas => _shards.SelectMany(shard => shard.Partitions);
 
-    public PartitionStore? StoreOf(PartitionId partition) => _holdings.Find(partition)?.Store;
+    public PartitionStore? StoreOf(PartitionId partition) => _replicaMap.Find(partition)?.Store;
 
     /// <summary>How many partitions this node is primary of now.</summary>
-    public int PrimaryCount => _holdings.All.Count(held => held.Status.Read().Role == RaftRole.Leader);
+    public int PrimaryCount => _replicaMap.All.Count(held => held.Status.Read().Role == RaftRole.Leader);
 
     /// <summary>How many replicas here stand still: at a damaged record, or because they need a newer release.</summary>
-    public int HaltedCount => _holdings.All.Count(held => held.Status.Halt is not null);
+    public int HaltedCount => _replicaMap.All.Count(held => held.Status.Halt is not null);
 
     /// <summary>When the oldest acknowledged fast write without a majority was acknowledged (ns since boot). 0 = there is none.</summary>
     public long OldestAtRiskNs
@@ -276,19 +283,19 @@ public sealed class KvNode : IPeerListener, IDisposable
     }
 
     /// <summary>What this node has, for an operator who rescues the cluster.</summary>
-    public Survivor WhatIsLeft() => Survivor.Of(Identity.Incarnation, Topology, _holdings, _storage) with
+    public Survivor WhatIsLeft() => Survivor.Of(Identity.Incarnation, Topology, _replicaMap, _storage) with
     {
         Hears = [.. _heartbeats.Peers.Where(peer => peer.Alive).Select(peer => peer.Id.Value)],
     };
 
     /// <summary>Whether the order changes replicas of this node, so that it has to stop for it.</summary>
-    public bool IsConcernedBy(RescueOrder order) => order.Partitions.Any(partition => partition.Node == order.Self || _holdings.Find(partition.Partition) is not null);
+    public bool IsConcernedBy(ForcedRecoveryOrder order) => order.Partitions.Any(partition => partition.Node == order.Self || _replicaMap.Find(partition.Partition) is not null);
 
     /// <summary>This node's report about itself and the others.</summary>
-    public StatusReply Report() => _watch.Report();
+    public StatusReply Report() => _health.Report();
 
     /// <summary>Why the others do not take this node's new address. Empty if it has none. The host knows.</summary>
-    public void ReportAddressObstacle(string reason) => _context.AddressObstacle = reason;
+    public void ReportAddressBlockedReason(string reason) => _context.AddressBlockedReason = reason;
 
     /// <summary>Tells the others whether this node waits for its turn to restart.</summary>
     public void AwaitRestart(bool isWaiting) => _context.AwaitsRestart = isWaiting;
@@ -297,20 +304,20 @@ public sealed class KvNode : IPeerListener, IDisposable
     public int SkewMs => _heartbeats.SkewMs;
 
     /// <summary>The health of the cluster, according to this node and those that it hears. Null within the first second.</summary>
-    public ClusterHealth? Health => _watch.Health;
+    public ClusterHealth? Health => _health.Health;
 
     /// <summary>Whether members can come and go, as far as this node knows: the partition that has the topology must have a majority.</summary>
     public bool CanChangeMembers => Health is not { } health
         || health.KeepsMajority(TopologyRecord.Partition.Value, health.Members.Where(member => member.IsMissing).Select(member => member.Member.Node).ToHashSet());
 
     /// <summary>Whether this node has had everything that it should hold, at least once since its start.</summary>
-    public bool HasCaughtUp => _watch.HasCaughtUp;
+    public bool HasCaughtUp => _health.HasCaughtUp;
 
     /// <summary>It hears so many members that they and it are a majority.</summary>
-    public bool HearsMajority => Topology.Members is var members && members.Count(member => IsAlive(member.Id)) * 2 > members.Length;
+    public bool ReachesMajority => Topology.Members is var members && members.Count(member => IsAlive(member.Id)) * 2 > members.Length;
 
     /// <summary>How far each peer is behind the partitions that this node leads, according to the shards.</summary>
-    public IEnumerable<(NodeId Peer, ReplicationLag Lag)> ReplicationLag() => _heartbeats.Peers.Select(peer => (peer.Id, _holdings.LagOf(peer.Id)));
+    public IEnumerable<(NodeId Peer, ReplicationLag Lag)> ReplicationLag() => _heartbeats.Peers.Select(peer => (peer.Id, _replicaMap.LagOf(peer.Id)));
 
     /// <summary>
     /// Hands over everything that this node leads to live replicas without a lag, and tells the others not to give anything back. Returns whether
@@ -319,7 +326,7 @@ public sealed class KvNode : IPeerListener, IDisposable
     public bool HandOver()
     {
         _context.Leaving = true;
-        return new Departure(_context, _holdings, _heartbeats).HandOver();
+        return new LeaderDrain(_context, _replicaMap, _heartbeats).HandOver();
     }
 
     /// <summary>Ends a replica, although its group has not removed it. For simulations.</summary>
@@ -332,7 +339,7 @@ public sealed class KvNode : IPeerListener, IDisposable
     public bool IsLive(long withinNs) => _shards.All(shard => _seams.Clock.BootTimeNs - shard.LastTurnNs < withinNs);
 
     /// <summary>For how long the log has now waited for the disk. 0 = it does not wait.</summary>
-    public long PendingSyncNs => _watch.PendingSyncNs;
+    public long PendingSyncNs => _health.PendingSyncNs;
 
     /// <summary>Refuses all new requests. Earlier ones still get their answers.</summary>
     public void Leave() => Coordinator.Leave();
@@ -352,7 +359,7 @@ public sealed class KvNode : IPeerListener, IDisposable
             stopped.Add(done.Task);
         }
 
-        if (!Task.WaitAll([.. stopped], StopPatience)) throw new TimeoutException("an event loop did not stop");
+        if (!Task.WaitAll([.. stopped], StopTimeout)) throw new TimeoutException("an event loop did not stop");
         Coordinator.Stop();
     }
 
@@ -362,8 +369,8 @@ public sealed class KvNode : IPeerListener, IDisposable
     public void Dispose()
     {
         Stop();
-        _catchUp.Dispose();
-        _comparisons.Dispose();
+        _snapshotTransfer.Dispose();
+        _scrubber.Dispose();
         _context.ColdReads.Dispose();
         _context.ClientReads.Dispose();
         _context.LargeReads.Dispose();
@@ -398,7 +405,7 @@ public sealed class KvNode : IPeerListener, IDisposable
             Changes = new ColdReads(seams.Scheduler, "changes", lanes: 1),
             LogReads = new ColdReads(seams.Scheduler, "log-reads", lanes: 1),
             Transport = seams.Transport,
-            Pieces = new PieceSender(seams.Transport, seams.Clock, identity.Starts << 32, options.MaxAppendBytes),
+            Fragments = new FragmentSender(seams.Transport, seams.Clock, identity.Starts << 32, options.MaxAppendBytes),
             Counters = Counters,
             Options = options,
             Log = seams.Log,
@@ -409,17 +416,17 @@ public sealed class KvNode : IPeerListener, IDisposable
 
     private void Tick()
     {
-        _context.Pieces.Tick();
+        _context.Fragments.Tick();
         Coordinator.Tick();
-        _catchUp.Tick();
+        _snapshotTransfer.Tick();
         _mover.Tick();
-        _comparisons.Tick();
-        _floors.Tick();
-        _watch.Tick();
-        _rosters.Tick();
+        _scrubber.Tick();
+        _gcHorizons.Tick();
+        _health.Tick();
+        _groupConfigs.Tick();
         _documents.Tick();
-        _steward.Tick();
-        _marks.Tick(_context.NowNs, _catchUp.Run);
+        _controller.Tick();
+        _marks.Tick(_context.NowNs, _snapshotTransfer.Run);
     }
 
     private void FlushAll()
@@ -452,12 +459,12 @@ public sealed class KvNode : IPeerListener, IDisposable
         if (type == PeerFrame.Forward) Coordinator.OnForwardLost(requestId);
     }
 
-    private void OnForked(PartitionId partition, NodeId other) => _seams.Fatal(new ForkedHistoryException(
+    private void OnForked(PartitionId partition, NodeId other) => _seams.Fatal(new DivergedLogException(
         $"this node and {_context.NameOf(other)} have committed different writes in partition {partition.Value}, because a member ran on an old copy of its data. Read 'Diverged logs' in docs/operations.md"));
 
     private void OnLeaderChanged(PartitionId partition)
     {
         Coordinator.OnLeaderChanged(partition);
-        if (_holdings.Find(partition)?.Status.Read().Role == RaftRole.Leader) _heartbeats.Hurry();
+        if (_replicaMap.Find(partition)?.Status.Read().Role == RaftRole.Leader) _heartbeats.Hurry();
     }
 }

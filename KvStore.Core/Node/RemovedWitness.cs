@@ -1,13 +1,14 @@
 using KvStore.Core.Io;
-using KvStore.Core.Node.Peers;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Cluster.Rollback;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node;
 
 /// <summary>
 /// The starts that a removed member has admitted. It gets no peer connection any more, but it may be the only node that can prove a rollback, and
-/// the only one with the writes that the rollback lost (see <see cref="RollbackWatch"/>).
+/// the only one with the writes that the rollback lost (see <see cref="RollbackDetector"/>).
 /// </summary>
 public sealed class RemovedWitness
 {
@@ -17,7 +18,7 @@ public sealed class RemovedWitness
     /// <exception cref="DiskException">A file cannot be read.</exception>
     public RemovedWitness(IFileSystem files, string directory, INodeLog log)
     {
-        var marks = PeerMarks.Open(files, directory, log).All().Select(mark => new AdmittedStart(mark.Peer, "", mark.Boot, mark.Durable, mark.Durable));
+        var marks = PeerWatermarks.Open(files, directory, log).All().Select(mark => new AdmittedStart(mark.Peer, "", mark.Boot, mark.Durable, mark.Durable));
         _history = StartsFile.Read(files, directory, log).History.Merge(marks);
     }
 
@@ -34,6 +35,6 @@ public sealed class RemovedWitness
     public string? ReasonToKeepData(ReadOnlySpan<byte> answer)
     {
         var merged = _history.Merge(StartHistory.Decode(answer).Starts);
-        return _history.IsWitnessOf(merged) ? ForkedHistoryException.OfWitness(merged.RolledBack).Message : null;
+        return _history.IsWitnessOf(merged) ? DivergedLogException.OfWitness(merged.RolledBack).Message : null;
     }
 }

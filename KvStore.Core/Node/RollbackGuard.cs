@@ -1,15 +1,15 @@
-using KvStore.Core.Node.Peers;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Cluster.Rollback;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node;
 
-/// <summary>Stands between the network and a node, so that its <see cref="RollbackWatch"/> sees each connection and each frame first.</summary>
+/// <summary>Stands between the network and a node, so that its <see cref="RollbackDetector"/> sees each connection and each frame first.</summary>
 /// <param name="fatal">Takes the node out, a moment after it has stopped taking frames.</param>
 public sealed class RollbackGuard(KvNode node, Action<Exception> fatal) : IPeerListener
 {
-    private readonly RollbackWatch _rollbacks = node.Coordinator.Watch.Rollbacks;
+    private readonly RollbackDetector _rollbacks = node.Coordinator.Health.Rollbacks;
 
     public Lsn Recovered => node.Recovered;
 
@@ -23,7 +23,7 @@ public sealed class RollbackGuard(KvNode node, Action<Exception> fatal) : IPeerL
 
     public void OnPeerFrame(NodeId from, PeerFrame type, ulong requestId, ReadOnlySpan<byte> body)
     {
-        if (type == PeerFrame.Starts) _rollbacks.Receive(body, node.HearsMajority, Quarantine);
+        if (type == PeerFrame.Starts) _rollbacks.Receive(body, node.ReachesMajority, Quarantine);
         else if (!_rollbacks.IsQuarantined) node.OnPeerFrame(from, type, requestId, body);
     }
 
@@ -33,5 +33,5 @@ public sealed class RollbackGuard(KvNode node, Action<Exception> fatal) : IPeerL
 
     public void OnRefused(KvError reason, string message) => node.OnRefused(reason, message);
 
-    private void Quarantine() => fatal(ForkedHistoryException.OfWitness(_rollbacks.RolledBack));
+    private void Quarantine() => fatal(DivergedLogException.OfWitness(_rollbacks.RolledBack));
 }

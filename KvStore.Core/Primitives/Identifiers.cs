@@ -80,14 +80,14 @@ public readonly record struct ReplicaId(ulong Value) : IComparable<ReplicaId>
 {
     public static readonly ReplicaId None;
 
-    private const ulong Founders = 3;
+    private const ulong InitialMembers = 3;
 
     public bool IsNone => Value == 0;
 
-    public bool IsFounder => Value <= Founders;
+    public bool IsSeed => Value <= InitialMembers;
 
     /// <summary>The replica that is added by the log entry at this index.</summary>
-    public static ReplicaId AddedAt(LogIndex index) => new(index.Value + Founders);
+    public static ReplicaId AddedAt(LogIndex index) => new(index.Value + InitialMembers);
 
     public int CompareTo(ReplicaId other) => Value.CompareTo(other.Value);
 

@@ -4,16 +4,16 @@ namespace KvStore.Core.Raft;
 
 /// <summary>
 /// Elects and recognizes leaders: it keeps the timer, campaigns, answers the campaigns of others (Raft paper, 5.2 and 5.4.1; thesis, 9.6 for
-/// pre-votes), and decides the role in <see cref="Standing"/>.
+/// pre-votes), and decides the role in <see cref="RaftState"/>.
 /// </summary>
 /// <remarks>
 /// Silence never ends a round of a campaign; only a denial does. A vote needs two syncs and a round trip, and nothing bounds their time. A
 /// candidate that began a new term after a timeout would discard each slow vote just before it arrives. So the candidate repeats the same
 /// requests with exponential backoff, and counts a reply however late it comes.
 /// </remarks>
-internal sealed class Election(RaftOptions options, Standing standing, ReplicaLog log, Outbox outbox, Prng random)
+internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog log, Outbox outbox, Prng random)
 {
-    private readonly ElectionTimer _timer = new(options, standing, random);
+    private readonly ElectionTimer _timer = new(options, state, random);
     private readonly VoteTally _tally = new();
     private ulong _preVoteRound;
     private long _patientUntilMs;
@@ -23,15 +23,15 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
     /// <summary>long.MaxValue while no campaign is planned.</summary>
     public long DeadlineMs => IsTimed ? _timer.DeadlineMs : long.MaxValue;
 
-    private bool IsTimed => !standing.IsLed && standing.Role != RaftRole.Learner && standing.MayLead;
+    private bool IsTimed => !state.IsLed && state.Role != RaftRole.Learner && state.MayLead;
 
     /// <summary>If a leader lives, this ends a campaign. Otherwise the next tick starts a full timeout.</summary>
     public void SetLeaderAlive(bool alive)
     {
-        if (standing.LeaderAlive == alive) return;
-        standing.LeaderAlive = alive;
+        if (state.LeaderAlive == alive) return;
+        state.LeaderAlive = alive;
         _timer.Clear();
-        if (alive && standing.Campaigns) standing.Role = standing.RoleAtRest;
+        if (alive && state.Campaigns) state.Role = state.RoleAtRest;
     }
 
     public void CampaignAt(long atMs) => _timer.Set(atMs);
@@ -44,25 +44,25 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
     /// <summary>The node of a voter is reachable again. Requests that were sent to it may be lost.</summary>
     public void OnVoterReturned(long nowMs)
     {
-        if (standing.Campaigns) _timer.EndBackoff(nowMs);
+        if (state.Campaigns) _timer.EndBackoff(nowMs);
     }
 
-    public void Campaign(long nowMs, bool transfer)
+    public void CampaignNow(long nowMs, bool transfer)
     {
-        if (standing.MayLead) Stand(nowMs, transfer);
+        if (state.MayLead) Campaign(nowMs, transfer);
     }
 
     // A pre-vote that is won is never repeated. Each repeat restarts the timer, so a rival that keeps asking would postpone the election for ever.
     private void ContinueCampaign(long nowMs)
     {
-        if (standing.Role == RaftRole.PreCandidate && _tally.IsWon(standing.Configuration)) BecomeCandidate(nowMs, transfer: false);
-        else if (standing.Campaigns && !_tally.HasDenial && !log.HasUnappliedConfiguration) RepeatRound(nowMs);
-        else Stand(nowMs, transfer: false);
+        if (state.Role == RaftRole.PreCandidate && _tally.IsWon(state.Configuration)) BecomeCandidate(nowMs, transfer: false);
+        else if (state.Campaigns && !_tally.HasDenial && !log.HasUnappliedConfiguration) RepeatRound(nowMs);
+        else Campaign(nowMs, transfer: false);
     }
 
-    private void Stand(long nowMs, bool transfer)
+    private void Campaign(long nowMs, bool transfer)
     {
-        if (standing.Leads || !standing.Configuration.IsVoter(standing.Self) || (standing.LeaderAlive && !transfer)) return;
+        if (state.Leads || !state.Configuration.IsVoter(state.Self) || (state.LeaderAlive && !transfer)) return;
         if (log.HasUnappliedConfiguration) _timer.PutOff(nowMs);
         else if (transfer) BecomeCandidate(nowMs, transfer: true);
         else BecomePreCandidate(nowMs);
@@ -71,9 +71,9 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
     /// <summary>A higher term was seen.</summary>
     public void BecomeFollower(Term term, long nowMs)
     {
-        var (campaigned, led) = (standing.Campaigns, standing.IsLed);
+        var (campaigned, led) = (state.Campaigns, state.IsLed);
         EnterTerm(term, ReplicaId.None);
-        standing.Role = standing.RoleAtRest;
+        state.Role = state.RoleAtRest;
         if (campaigned || led) _timer.Clear();
         if (campaigned) _timer.Retry(nowMs, RejectReason.AlreadyVoted);
     }
@@ -86,11 +86,11 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
     /// <param name="isHeard">Whether it says so itself.</param>
     public bool TryFollow(ReplicaId leader, bool isHeard, long nowMs)
     {
-        var isKnown = standing.Leader == leader;
-        if (standing.Leads || (!isKnown && !standing.Leader.IsNone && _isLeaderHeard)) return false;
+        var isKnown = state.Leader == leader;
+        if (state.Leads || (!isKnown && !state.Leader.IsNone && _isLeaderHeard)) return false;
         _isLeaderHeard = isHeard || (isKnown && _isLeaderHeard);
-        standing.Leader = leader;
-        standing.Role = standing.RoleAtRest;
+        state.Leader = leader;
+        state.Role = state.RoleAtRest;
         _hasGivenWay = false;
         _timer.OnLeader();
         _timer.Follow(nowMs);
@@ -99,65 +99,65 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
 
     public void StepDown()
     {
-        if (standing.Leads) standing.Leader = ReplicaId.None;
-        standing.Role = standing.RoleAtRest;
+        if (state.Leads) state.Leader = ReplicaId.None;
+        state.Role = state.RoleAtRest;
         _timer.Clear();
     }
 
     /// <summary>A pre-vote and its grant promise nothing, so neither waits for the disk.</summary>
     public void OnPreVote(in RaftMessage question, long nowMs)
     {
-        if (standing.IsLed) Deny(question, RejectReason.LeaderAlive);
+        if (state.IsLed) Deny(question, RejectReason.LeaderAlive);
         else if (!log.IsCoveredBy(question.Index, question.LogTerm)) DenyAndCampaign(question, nowMs);
-        else if (question.Term <= standing.Term) Deny(question, RejectReason.AlreadyVoted);
-        else if (standing.Role == RaftRole.PreCandidate) AnswerRival(question);
+        else if (question.Term <= state.Term) Deny(question, RejectReason.AlreadyVoted);
+        else if (state.Role == RaftRole.PreCandidate) AnswerRival(question);
         else if (AwaitsVoteOf(question.From)) RepeatRound(nowMs);
         else outbox.Grant(question, afterDurable: false);
     }
 
     // The voter's timer has run out while the request or its vote waited for a disk. A grant would end an election that is about to be won.
-    private bool AwaitsVoteOf(ReplicaId voter) => standing.Role == RaftRole.Candidate && standing.Configuration.IsVoter(voter) && !_tally.HasAnswered(voter);
+    private bool AwaitsVoteOf(ReplicaId voter) => state.Role == RaftRole.Candidate && state.Configuration.IsVoter(voter) && !_tally.HasAnswered(voter);
 
     // On a slow link, the pre-votes of two replicas cross. If both won, both would vote for themselves, and the split vote would cost two more
     // syncs. So only one goes on: the one with the longer log, else the one that has won already, else the one with the lower id.
     private void AnswerRival(in RaftMessage question)
     {
         var isLonger = question.Index != log.Entries.LastIndex || question.LogTerm != log.Entries.LastTerm;
-        if (!isLonger && _tally.IsWon(standing.Configuration))
+        if (!isLonger && _tally.IsWon(state.Configuration))
         {
             Deny(question, RejectReason.AlreadyVoted);
             return;
         }
 
         outbox.Grant(question, afterDurable: false);
-        if (isLonger ? !_hasGivenWay : question.From.Value < standing.Self.Value) GiveWay();
+        if (isLonger ? !_hasGivenWay : question.From.Value < state.Self.Value) GiveWay();
     }
 
     public void OnVote(in RaftMessage question, long nowMs)
     {
-        var isFree = standing.Vote == question.From || (standing.Vote.IsNone && standing.Leader.IsNone);
+        var isFree = state.Vote == question.From || (state.Vote.IsNone && state.Leader.IsNone);
         if (!isFree || !log.IsCoveredBy(question.Index, question.LogTerm))
         {
             Deny(question, isFree ? RejectReason.LogBehind : RejectReason.AlreadyVoted);
             return;
         }
 
-        standing.Vote = question.From;
-        if (standing.Role == RaftRole.PreCandidate) standing.Role = standing.RoleAtRest;
+        state.Vote = question.From;
+        if (state.Role == RaftRole.PreCandidate) state.Role = state.RoleAtRest;
         _timer.Restart(nowMs);
         outbox.Grant(question, afterDurable: true);
     }
 
     public void Deny(in RaftMessage question, RejectReason reason) =>
-        outbox.Deny(question, standing.Term, reason, log.Commit, log.Entries.TermAt(log.Commit), standing.AfterTermDurable);
+        outbox.Deny(question, state.Term, reason, log.Commit, log.Entries.TermAt(log.Commit), state.AfterTermDurable);
 
     /// <summary>Counts an answer to the current campaign, and ignores all others. After a denial the next campaign comes sooner.</summary>
     public void OnReply(in RaftMessage reply, long nowMs)
     {
-        if (reply.Reject != RejectReason.None && !standing.Leads) log.LearnCommit(reply.Commit, reply.LogTerm);
+        if (reply.Reject != RejectReason.None && !state.Leads) log.LearnCommit(reply.Commit, reply.LogTerm);
         var isPreVote = reply.Type == RaftMessageType.PreVoteReply;
-        if (standing.Role != (isPreVote ? RaftRole.PreCandidate : RaftRole.Candidate)) return;
-        if (reply.Context != (isPreVote ? _preVoteRound : standing.Term.Value)) return;
+        if (state.Role != (isPreVote ? RaftRole.PreCandidate : RaftRole.Candidate)) return;
+        if (reply.Context != (isPreVote ? _preVoteRound : state.Term.Value)) return;
         var granted = reply.Reject == RejectReason.None;
         _tally.Record(reply.From, granted);
         if (!granted) _timer.Retry(nowMs, reply.Reject);
@@ -168,8 +168,8 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
     /// <summary>This replica's own vote counts when it is durable.</summary>
     public void OnHardStateDurable(Term term, long nowMs)
     {
-        if (standing.Role != RaftRole.Candidate || term != standing.Term) return;
-        _tally.Record(standing.Self, granted: true);
+        if (state.Role != RaftRole.Candidate || term != state.Term) return;
+        _tally.Record(state.Self, granted: true);
         Decide(nowMs);
     }
 
@@ -180,8 +180,8 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
     private void DenyAndCampaign(in RaftMessage question, long nowMs)
     {
         Deny(question, RejectReason.LogBehind);
-        var hasAskedBefore = standing.Role == RaftRole.PreCandidate && nowMs >= _patientUntilMs;
-        if (standing.Role == RaftRole.Follower || hasAskedBefore || !standing.MayLead) ContinueCampaign(nowMs);
+        var hasAskedBefore = state.Role == RaftRole.PreCandidate && nowMs >= _patientUntilMs;
+        if (state.Role == RaftRole.Follower || hasAskedBefore || !state.MayLead) ContinueCampaign(nowMs);
     }
 
     // A majority can elect a leader without the longest log, and cut entries that an earlier leader acknowledged on its own disk alone. The
@@ -190,18 +190,18 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
     private void GiveWay()
     {
         _hasGivenWay = true;
-        standing.Role = standing.RoleAtRest;
+        state.Role = state.RoleAtRest;
     }
 
     private void Decide(long nowMs)
     {
-        if (_tally.IsLost(standing.Configuration))
+        if (_tally.IsLost(state.Configuration))
         {
-            standing.Role = standing.RoleAtRest;
+            state.Role = state.RoleAtRest;
         }
-        else if (_tally.IsWon(standing.Configuration))
+        else if (_tally.IsWon(state.Configuration))
         {
-            if (standing.Role != RaftRole.PreCandidate) BecomeLeader();
+            if (state.Role != RaftRole.PreCandidate) BecomeLeader();
             else if (MustAwaitOthers(nowMs)) _timer.Set(_patientUntilMs);
             else BecomeCandidate(nowMs, transfer: false);
         }
@@ -209,8 +209,8 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
 
     private bool MustAwaitOthers(long nowMs)
     {
-        if (nowMs >= _patientUntilMs || !standing.MayLead || _hasGivenWay) return false;
-        foreach (var voter in standing.Configuration.Voters)
+        if (nowMs >= _patientUntilMs || !state.MayLead || _hasGivenWay) return false;
+        foreach (var voter in state.Configuration.Voters)
             if (!_tally.HasAnswered(voter.Replica)) return true;
         return false;
     }
@@ -218,32 +218,32 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
     // This replica's own pre-vote counts at once, because a pre-vote promises nothing.
     private void BecomePreCandidate(long nowMs)
     {
-        standing.Role = RaftRole.PreCandidate;
-        standing.Leader = ReplicaId.None;
+        state.Role = RaftRole.PreCandidate;
+        state.Leader = ReplicaId.None;
         _preVoteRound++;
         BeginRound(nowMs, transfer: false);
-        _tally.Record(standing.Self, granted: true);
+        _tally.Record(state.Self, granted: true);
         Decide(nowMs);
     }
 
     private void BecomeCandidate(long nowMs, bool transfer)
     {
-        EnterTerm(standing.Term.Next, standing.Self);
-        standing.Role = RaftRole.Candidate;
+        EnterTerm(state.Term.Next, state.Self);
+        state.Role = RaftRole.Candidate;
         BeginRound(nowMs, transfer);
     }
 
     private void BecomeLeader()
     {
-        standing.Role = RaftRole.Leader;
-        standing.Leader = standing.Self;
+        state.Role = RaftRole.Leader;
+        state.Leader = state.Self;
         _hasGivenWay = false;
         _timer.OnLeader();
     }
 
     private void EnterTerm(Term term, ReplicaId vote)
     {
-        standing.EnterTerm(term, vote);
+        state.EnterTerm(term, vote);
         log.ForgetMatch();
     }
 
@@ -263,18 +263,18 @@ internal sealed class Election(RaftOptions options, Standing standing, ReplicaLo
 
     private void AskSilentVoters(long nowMs, bool transfer)
     {
-        var isPreVote = standing.Role == RaftRole.PreCandidate;
-        if (isPreVote) _patientUntilMs = nowMs + options.PreVotePatienceMs;
+        var isPreVote = state.Role == RaftRole.PreCandidate;
+        if (isPreVote) _patientUntilMs = nowMs + options.PreVoteTimeoutMs;
         var question = isPreVote
-            ? new RaftMessage { Type = RaftMessageType.PreVote, Term = standing.Term.Next, Context = _preVoteRound }
-            : new RaftMessage { Type = RaftMessageType.Vote, Term = standing.Term, Context = standing.Term.Value, Transfer = transfer };
+            ? new RaftMessage { Type = RaftMessageType.PreVote, Term = state.Term.Next, Context = _preVoteRound }
+            : new RaftMessage { Type = RaftMessageType.Vote, Term = state.Term, Context = state.Term.Value, Transfer = transfer };
         question = question with { Index = log.Entries.LastIndex, LogTerm = log.Entries.LastTerm };
-        var configuration = standing.Configuration;
+        var configuration = state.Configuration;
         foreach (var voter in configuration.Voters)
             if (IsSilent(voter)) outbox.Send(voter.Replica, question, afterDurable: !isPreVote);
         foreach (var voter in configuration.VotersOutgoing)
             if (IsSilent(voter) && !configuration.Voters.Contains(voter)) outbox.Send(voter.Replica, question, afterDurable: !isPreVote);
     }
 
-    private bool IsSilent(Member voter) => voter.Replica != standing.Self && !_tally.HasAnswered(voter.Replica);
+    private bool IsSilent(Member voter) => voter.Replica != state.Self && !_tally.HasAnswered(voter.Replica);
 }

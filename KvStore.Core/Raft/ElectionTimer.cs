@@ -3,10 +3,10 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Raft;
 
 /// <summary>Says when a replica campaigns next. All randomness of a group is drawn here.</summary>
-internal sealed class ElectionTimer(RaftOptions options, Standing standing, Prng random)
+internal sealed class ElectionTimer(RaftOptions options, RaftState state, Prng random)
 {
     private const long Unset = long.MinValue;
-    private const int MostWidenings = 2;
+    private const int MaxWidenings = 2;
     private const int MaxBackoffs = 2;
 
     /// <summary>In ms of the driver's clock. 0 while the next tick must set it.</summary>
@@ -16,7 +16,7 @@ internal sealed class ElectionTimer(RaftOptions options, Standing standing, Prng
     /// An election takes two syncs, and meanwhile the other replicas get no message from it. A campaign in that time would begin the next term, and
     /// be overtaken in the same way.
     /// </summary>
-    private int ElectionDelayMs => 2 * standing.SyncDelayMs;
+    private int ElectionDelayMs => 2 * state.SyncDelayMs;
 
     private long _deadlineMs = Unset;
     private int _lostVoteWaitMs;
@@ -46,7 +46,7 @@ internal sealed class ElectionTimer(RaftOptions options, Standing standing, Prng
 
         // The pause is drawn once per campaign. With a draw for each denial the smallest would count, and rivals would meet again. The range grows
         // with each rivalry, because rivals with slow links would meet again and again in a narrow one.
-        if (_hasMetRival) _rivalries = Math.Min(_rivalries + 1, MostWidenings);
+        if (_hasMetRival) _rivalries = Math.Min(_rivalries + 1, MaxWidenings);
         _hasMetRival = false;
         _lostVoteWaitMs = random.Next(options.LostVoteMinMs, options.LostVoteMaxMs << _rivalries);
     }
@@ -72,7 +72,7 @@ internal sealed class ElectionTimer(RaftOptions options, Standing standing, Prng
         _hasMetRival |= reason == RejectReason.AlreadyVoted;
         var wait = reason == RejectReason.LeaderAlive ? options.LeaderAliveRetryMs : _lostVoteWaitMs;
         _deadlineMs = _deadlineMs == Unset ? nowMs + wait : Math.Min(_deadlineMs, nowMs + wait);
-        if (reason == RejectReason.AlreadyVoted || standing.Role == RaftRole.Candidate) _deadlineMs += ElectionDelayMs;
+        if (reason == RejectReason.AlreadyVoted || state.Role == RaftRole.Candidate) _deadlineMs += ElectionDelayMs;
     }
 
     /// <summary>A campaign is not possible now. The timer expires again soon.</summary>

@@ -18,12 +18,12 @@ namespace KvStore.Core.Raft;
 /// </summary>
 public sealed class RaftNode
 {
-    private readonly Standing _standing;
+    private readonly RaftState _state;
     private readonly ReplicaLog _log;
     private readonly Outbox _outbox;
     private readonly Election _election;
-    private readonly Leadership _leadership;
-    private readonly Followership _followership;
+    private readonly LeaderRole _leadership;
+    private readonly FollowerRole _followership;
     private long _nowMs;
 
     private HardState _takenHardState;
@@ -45,25 +45,25 @@ public sealed class RaftNode
         LogIndex durable, Prng random)
     {
         Invariant.Check(!self.IsNone);
-        _standing = new Standing(self, configuration, hardState, log.LastTerm);
+        _state = new RaftState(self, configuration, hardState, log.LastTerm);
         _log = new ReplicaLog(log, hardState.Commit, applied, durable);
         _outbox = new Outbox(self);
-        _election = new Election(options, _standing, _log, _outbox, random);
-        _leadership = new Leadership(options, _standing, _log, _outbox);
-        _followership = new Followership(_standing, _log, _outbox);
+        _election = new Election(options, _state, _log, _outbox, random);
+        _leadership = new LeaderRole(options, _state, _log, _outbox);
+        _followership = new FollowerRole(_state, _log, _outbox);
         _takenRole = Role;
         _takenHardState = new HardState(hardState.Term, hardState.Vote, Commit);
         _takenCommit = applied;
     }
 
-    public ReplicaId Self => _standing.Self;
+    public ReplicaId Self => _state.Self;
 
-    public RaftRole Role => _standing.Role;
+    public RaftRole Role => _state.Role;
 
-    public Term Term => _standing.Term;
+    public Term Term => _state.Term;
 
     /// <summary>The leader of the term. None if it is not known here.</summary>
-    public ReplicaId Leader => _standing.Leader;
+    public ReplicaId Leader => _state.Leader;
 
     public LogIndex Commit => _log.Commit;
 
@@ -74,9 +74,9 @@ public sealed class RaftNode
     public RaftLog Log => _log.Entries;
 
     /// <summary>The configuration applied last.</summary>
-    public RaftConfiguration Configuration => _standing.Configuration;
+    public RaftConfiguration Configuration => _state.Configuration;
 
-    public HardState HardState => new(Term, _standing.Vote, Commit);
+    public HardState HardState => new(Term, _state.Vote, Commit);
 
     /// <summary>This leader has committed an entry of its own term. Only then does it know what is committed (Raft paper, section 8).</summary>
     public bool HasCommittedInTerm => _leadership.HasCommittedInTerm;
@@ -100,21 +100,21 @@ public sealed class RaftNode
     /// </summary>
     public bool LeaderAlive
     {
-        get => _standing.LeaderAlive;
+        get => _state.LeaderAlive;
         set => _election.SetLeaderAlive(value);
     }
 
     /// <summary>Set by the driver: how long a majority needs for a sync. This replica gives the election of another one two such times more.</summary>
-    public int SyncDelayMs { get => _standing.SyncDelayMs; set => _standing.SyncDelayMs = value; }
+    public int SyncDelayMs { get => _state.SyncDelayMs; set => _state.SyncDelayMs = value; }
 
     /// <summary>When <see cref="Tick"/> is due, in the driver's ms; long.MaxValue if nothing is. 0 asks for a tick at once, to set a timer.</summary>
-    public long NextDeadlineMs => !_standing.Leads ? _election.DeadlineMs : MustHandOver ? 0 : _leadership.NextDeadlineMs;
+    public long NextDeadlineMs => !_state.Leads ? _election.DeadlineMs : MustHandOver ? 0 : _leadership.NextDeadlineMs;
 
     /// <summary>
     /// This leader must not go on: it has promised leadership to another replica, or it may not lead, and nobody is about to take over.
     /// </summary>
     private bool MustHandOver =>
-        _leadership.IsPromisedAway || (!_standing.MayLead && TransferTarget.IsNone && !_leadership.IsBeginning);
+        _leadership.IsPromisedAway || (!_state.MayLead && TransferTarget.IsNone && !_leadership.IsBeginning);
 
     /// <summary>Whether <see cref="TakeReady"/> has anything to give.</summary>
     public bool HasReady =>
@@ -128,8 +128,8 @@ public sealed class RaftNode
     /// <param name="message">The message.</param>
     /// <param name="entries">As many as the message says.</param>
     /// <param name="nowMs">The driver's clock.</param>
-    /// <param name="room">How many of the entries the driver can take now; the leader is told to keep the others until <see cref="ReportRoom"/>.</param>
-    public AppendDecision Step(in RaftMessage message, ReadOnlySpan<EntryMeta> entries, long nowMs, int room = int.MaxValue)
+    /// <param name="capacity">How many of the entries the driver can take now; the leader is told to keep the others until <see cref="ReportCapacity"/>.</param>
+    public AppendDecision Step(in RaftMessage message, ReadOnlySpan<EntryMeta> entries, long nowMs, int capacity = int.MaxValue)
     {
         SeeTime(nowMs);
         if (!message.IsWellFormed(Self, entries) || !MayAsk(message))
@@ -142,7 +142,7 @@ public sealed class RaftNode
         if (message.Term > Term) _election.BecomeFollower(message.Term, nowMs);
         AppendDecision decision = default;
         if (message.Term < Term) OnOldTerm(message);
-        else if (message.Type == RaftMessageType.Append) decision = OnAppend(message, entries, room);
+        else if (message.Type == RaftMessageType.Append) decision = OnAppend(message, entries, capacity);
         else OnOwnTerm(message);
         Settle();
         return decision;
@@ -152,14 +152,14 @@ public sealed class RaftNode
     public void Tick(long nowMs)
     {
         SeeTime(nowMs);
-        if (!_standing.Leads)
+        if (!_state.Leads)
         {
             _election.Tick(nowMs);
             return;
         }
 
         _leadership.Tick(nowMs);
-        if (MustHandOver && (_standing.MayLead || !_leadership.TransferToNearest(nowMs))) StepDown();
+        if (MustHandOver && (_state.MayLead || !_leadership.TransferToNearest(nowMs))) StepDown();
     }
 
     /// <summary>
@@ -169,7 +169,7 @@ public sealed class RaftNode
     public void Campaign(long nowMs, bool transfer = false)
     {
         SeeTime(nowMs);
-        _election.Campaign(nowMs, transfer);
+        _election.CampaignNow(nowMs, transfer);
     }
 
     /// <summary>Sets the time of the next campaign. A sign of life from a leader changes it again.</summary>
@@ -202,7 +202,7 @@ public sealed class RaftNode
     public bool TransferLeadership(ReplicaId target, long nowMs, int graceMs = 0)
     {
         SeeTime(nowMs);
-        return _standing.Leads && _leadership.Transfer(target, nowMs, graceMs);
+        return _state.Leads && _leadership.Transfer(target, nowMs, graceMs);
     }
 
     /// <summary>
@@ -213,14 +213,14 @@ public sealed class RaftNode
     public void OnDurable(Term term, LogIndex index)
     {
         Invariant.Check(term <= Term);
-        if (_log.RaiseDurable(term, index) && _standing.Leads) _leadership.CommitByMajority();
+        if (_log.RaiseDurable(term, index) && _state.Leads) _leadership.CommitByMajority();
     }
 
     /// <summary>The hard state of <paramref name="term"/> is durable. Needed for every one taken with MustPersistHardState: a candidate's own vote counts from here.</summary>
     public void OnHardStateDurable(Term term)
     {
         Invariant.Check(term <= Term);
-        if (term > _standing.DurableTerm) _standing.DurableTerm = term;
+        if (term > _state.DurableTerm) _state.DurableTerm = term;
         _election.OnHardStateDurable(term, _nowMs);
         Settle();
     }
@@ -235,17 +235,17 @@ public sealed class RaftNode
     public void ApplyConfiguration(RaftConfiguration configuration)
     {
         if (configuration.Index < Configuration.Index) return;
-        _standing.Configuration = configuration;
-        if (_standing.Leads)
+        _state.Configuration = configuration;
+        if (_state.Leads)
         {
             _leadership.AdoptConfiguration();
             if (configuration.IsVoter(Self)) return;
             _leadership.Send(_nowMs);
             StepDown();
         }
-        else if (!_standing.Campaigns || !configuration.IsVoter(Self))
+        else if (!_state.Campaigns || !configuration.IsVoter(Self))
         {
-            _standing.Role = _standing.RoleAtRest;
+            _state.Role = _state.RoleAtRest;
         }
     }
 
@@ -253,7 +253,7 @@ public sealed class RaftNode
     public void CheckQuorum(ReadOnlySpan<ReplicaId> heardFrom, long nowMs)
     {
         SeeTime(nowMs);
-        if (!_standing.Leads) return;
+        if (!_state.Leads) return;
         if (!Quorum.IsMajority(Configuration, Self, heardFrom)) StepDown();
     }
 
@@ -273,13 +273,13 @@ public sealed class RaftNode
     public void ForbidLeading(long nowMs)
     {
         SeeTime(nowMs);
-        _standing.MayLead = false;
+        _state.MayLead = false;
         _leadership.ForgetFailedTransfers();
-        if (_standing.Leads && (_leadership.IsBeginning || _leadership.TransferToNearest(nowMs))) return;
-        if (_standing.Leads || _standing.Campaigns) StepDown();
+        if (_state.Leads && (_leadership.IsBeginning || _leadership.TransferToNearest(nowMs))) return;
+        if (_state.Leads || _state.Campaigns) StepDown();
     }
 
-    public void AllowLeading() => _standing.MayLead = true;
+    public void AllowLeading() => _state.MayLead = true;
 
     /// <summary>
     /// Takes news about the group from another channel, the heartbeats between nodes: there is a <paramref name="term"/>, and
@@ -301,7 +301,7 @@ public sealed class RaftNode
     /// </summary>
     public bool OnSnapshotInstalled(LogIndex index, Term term, RaftConfiguration configuration)
     {
-        if (_standing.Leads) StepDown();
+        if (_state.Leads) StepDown();
 
         // The leader of an older term may lack what the snapshot holds.
         Observe(term, default, _nowMs);
@@ -322,7 +322,7 @@ public sealed class RaftNode
     public long UncommittedBytes => Role == RaftRole.Leader ? _leadership.UncommittedBytes : 0;
 
     /// <summary>There is room again for entries that <see cref="Step"/> did not accept. This tells the leader, so that it need not ask.</summary>
-    public void ReportRoom()
+    public void ReportCapacity()
     {
         if (!Leader.IsNone && Leader != Self && _log.Matched > LogIndex.Zero) _followership.ConfirmMatch(Leader);
     }
@@ -339,7 +339,7 @@ public sealed class RaftNode
     /// <summary>The node of a replica is heard again. Nothing that was sent to it lately need be lost, but what it did not answer before may be.</summary>
     public void OnReturned(ReplicaId replica, long nowMs)
     {
-        if (_standing.Leads) _leadership.OnReturned(replica);
+        if (_state.Leads) _leadership.OnReturned(replica);
         else _election.OnVoterReturned(nowMs);
     }
 
@@ -355,14 +355,14 @@ public sealed class RaftNode
         SeeTime(nowMs);
         ready.Clear();
         ready.NoOpIndex = _leadership.TakeNoOp();
-        if (_standing.Leads) _leadership.Send(_nowMs);
+        if (_state.Leads) _leadership.Send(_nowMs);
         ready.Messages.AddRange(_outbox.Messages);
         ready.ConfirmedReads.AddRange(_leadership.ConfirmedReads);
         ready.NeedSnapshot.AddRange(_leadership.NeedSnapshot);
         if (HardState != _takenHardState)
         {
             ready.HardState = HardState;
-            ready.MustPersistHardState = Term != _takenHardState.Term || _standing.Vote != _takenHardState.Vote;
+            ready.MustPersistHardState = Term != _takenHardState.Term || _state.Vote != _takenHardState.Vote;
         }
 
         ready.CommitThrough = _log.Applicable;
@@ -384,7 +384,7 @@ public sealed class RaftNode
 
     private ProposeResult Propose(int size, bool isConfiguration, out LogIndex index)
     {
-        if (_standing.Leads) return _leadership.Propose(size, isConfiguration, out index);
+        if (_state.Leads) return _leadership.Propose(size, isConfiguration, out index);
         index = LogIndex.Zero;
         return ProposeResult.NotLeader;
     }
@@ -401,7 +401,7 @@ public sealed class RaftNode
             case RaftMessageType.PreVoteReply when message.Reject == RejectReason.None:
                 _election.OnReply(message, _nowMs);
                 return true;
-            case RaftMessageType.Vote when message.Term > Term && _standing.IsLed && !message.Transfer:
+            case RaftMessageType.Vote when message.Term > Term && _state.IsLed && !message.Transfer:
                 _election.Deny(message, RejectReason.LeaderAlive);
                 return true;
             default:
@@ -419,18 +419,18 @@ public sealed class RaftNode
             case RaftMessageType.PreVoteReply or RaftMessageType.VoteReply:
                 _election.OnReply(message, _nowMs);
                 break;
-            case RaftMessageType.AppendReply when _standing.Leads:
+            case RaftMessageType.AppendReply when _state.Leads:
                 if (message.Commit > Log.LastIndex) HasForked = true;
                 else if (!_leadership.OnAppendReply(message, _nowMs)) IgnoredMessages++;
                 break;
             case RaftMessageType.ReadConfirm when Follow(message.From):
                 _followership.ConfirmRead(message);
                 break;
-            case RaftMessageType.ReadConfirmReply when _standing.Leads:
+            case RaftMessageType.ReadConfirmReply when _state.Leads:
                 _leadership.OnReadConfirmReply(message);
                 break;
             case RaftMessageType.TimeoutNow when Follow(message.From):
-                _election.Campaign(_nowMs, transfer: true);
+                _election.CampaignNow(_nowMs, transfer: true);
                 break;
         }
     }
@@ -453,12 +453,12 @@ public sealed class RaftNode
         }
     }
 
-    private AppendDecision OnAppend(in RaftMessage message, ReadOnlySpan<EntryMeta> entries, int room)
+    private AppendDecision OnAppend(in RaftMessage message, ReadOnlySpan<EntryMeta> entries, int capacity)
     {
         if (!Follow(message.From)) return default;
         HasForked |= _log.IsContradictedBy(message, entries);
         if (HasForked) return default;
-        if (!_followership.TryAppend(message, entries, room, out var decision)) IgnoredMessages++;
+        if (!_followership.TryAppend(message, entries, capacity, out var decision)) IgnoredMessages++;
         return decision;
     }
 
@@ -471,8 +471,8 @@ public sealed class RaftNode
 
     private void Settle()
     {
-        if (_standing.Leads == _leadership.IsActive) return;
-        if (_standing.Leads) _leadership.Begin();
+        if (_state.Leads == _leadership.IsActive) return;
+        if (_state.Leads) _leadership.Begin();
         else _readsLost |= _leadership.End();
     }
 

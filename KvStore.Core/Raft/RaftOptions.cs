@@ -13,7 +13,7 @@ public sealed class RaftOptions
     /// When a majority has granted a pre-vote, the candidate still waits for the other voters, because one of them may have a longer log. This is how
     /// long, counted from the question. 0 = not at all.
     /// </summary>
-    public int PreVotePatienceMs { get; init; }
+    public int PreVoteTimeoutMs { get; init; }
 
     /// <summary>If a candidate was denied because another replica still hears the leader, it asks again after this time.</summary>
     public int LeaderAliveRetryMs => ElectionTimeoutMs / 10;

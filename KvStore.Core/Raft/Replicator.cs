@@ -145,10 +145,10 @@ internal sealed class Replicator(RaftOptions options, ReplicaId self, RaftLog lo
         if (!CanServe(follower, commit)) return;
         while (follower.Next <= log.LastIndex && follower.Inflight.Count < options.MaxInflightMessages)
         {
-            var room = Math.Min(follower.Window, options.MaxInflightBytes) - follower.Inflight.Bytes;
+            var capacity = Math.Min(follower.Window, options.MaxInflightBytes) - follower.Inflight.Bytes;
             var size = log.SizeAt(follower.Next);
-            if (follower.Inflight.Count > 0 && (size > room || size > options.MaxAppendBytes || IsLargeUnderWay(follower))) break;
-            var count = Batch(follower.Next, Math.Min(room, options.MaxAppendBytes), out var bytes);
+            if (follower.Inflight.Count > 0 && (size > capacity || size > options.MaxAppendBytes || IsLargeUnderWay(follower))) break;
+            var count = Batch(follower.Next, Math.Min(capacity, options.MaxAppendBytes), out var bytes);
             SendAppend(follower, count, term, commit);
             follower.Next += (ulong)count;
             follower.Inflight.Add(follower.Next.Previous, bytes);

@@ -14,7 +14,7 @@ internal abstract class BoundedAssignment
     private readonly int _slotsPerItem;
     private readonly int[] _slots;
     private readonly int[] _loads;
-    private readonly int[] _floors;
+    private readonly int[] _gcHorizons;
     private readonly int[] _caps;
     private readonly FairShare[] _shares;
 
@@ -26,7 +26,7 @@ internal abstract class BoundedAssignment
         Array.Fill(_slots, Vacant);
         _loads = new int[shares.Length];
         _shares = shares;
-        _floors = floors;
+        _gcHorizons = floors;
         _caps = caps;
     }
 
@@ -65,7 +65,7 @@ internal abstract class BoundedAssignment
 
         for (var node = 0; node < _loads.Length; node++)
         {
-            while (_loads[node] < _floors[node]) Raise(node);
+            while (_loads[node] < _gcHorizons[node]) Raise(node);
         }
 
         for (var node = 0; node < _loads.Length; node++)
@@ -76,7 +76,7 @@ internal abstract class BoundedAssignment
 
     private void Fill(int item, int slot)
     {
-        var node = FirstFitting(item, _floors);
+        var node = FirstFitting(item, _gcHorizons);
         if (node == Vacant) node = FirstFitting(item, _caps);
         if (node == Vacant) node = MakeRoom(item);
         Put(item, slot, node);
@@ -112,7 +112,7 @@ internal abstract class BoundedAssignment
     /// <summary>Takes one item from the node that can best spare one. Direct gifts come first, because they move only one thing.</summary>
     private void Raise(int node)
     {
-        var donors = Enumerable.Range(0, _loads.Length).Where(donor => _loads[donor] > _floors[donor]).ToArray();
+        var donors = Enumerable.Range(0, _loads.Length).Where(donor => _loads[donor] > _gcHorizons[donor]).ToArray();
         Array.Sort(donors, ByNeedToGive);
         foreach (var longestPath in (ReadOnlySpan<int>)[1, int.MaxValue])
         {

@@ -15,25 +15,25 @@ public static class Change
     private const int SecretBytes = 32;
 
     /// <exception cref="ChangeRefusedException">The cluster cannot be changed like this.</exception>
-    public static ChangeResult Apply(Topology document, ChangeRequest request, ClusterSight sight) => request switch
+    public static ChangeResult Apply(Topology topology, ChangeRequest request, ClusterView sight) => request switch
     {
-        ChangeRequest.Join join => Join(document, join.Node, sight),
-        ChangeRequest.Leave leave when DepartureOf(document, leave.Node) is { } done => new ChangeResult(document, done),
-        ChangeRequest.Leave leave => Leave(document, Named(document, leave.Node), OperationKind.Leave, sight),
-        ChangeRequest.Retire retire => Leave(document, Named(document, retire.Node), OperationKind.Retire, sight),
-        ChangeRequest.Relocate relocate => Relocate(document, Named(document, relocate.Node), relocate.Address),
-        ChangeRequest.Replace { IsPlan: true } replace when DepartureOf(document, replace.Node) is { } done => new ChangeResult(document, done),
-        ChangeRequest.Replace replace => Replace(document, replace, sight),
-        ChangeRequest.Rebalance rebalance => Rebalance(document, rebalance, sight),
-        ChangeRequest.Cancel cancel => Cancel(document, cancel.Operation, sight),
-        ChangeRequest.Forget forget => Forget(document, new NodeId(forget.Node)),
-        ChangeRequest.Admit admit => Admit(document, admit.Token, admit.Before.Span),
-        ChangeRequest.Revoke revoke => Revoke(document, revoke.Token),
-        ChangeRequest.ChangeSecrets change => ChangeSecrets(document, change, sight),
-        ChangeRequest.FinalizeUpgrade => new ChangeResult(Upgrade.Finalize(document, sight), Operation: null),
-        ChangeRequest.CountTrial => new ChangeResult(Upgrade.Count(document, sight), Operation: null),
-        ChangeRequest.Finish => new ChangeResult(Finish(document, sight), Operation: null),
-        _ => Pause(document, request is ChangeRequest.Pause),
+        ChangeRequest.Join join => Join(topology, join.Node, sight),
+        ChangeRequest.Leave leave when DepartureOf(topology, leave.Node) is { } done => new ChangeResult(topology, done),
+        ChangeRequest.Leave leave => Leave(topology, Named(topology, leave.Node), OperationKind.Leave, sight),
+        ChangeRequest.Retire retire => Leave(topology, Named(topology, retire.Node), OperationKind.Retire, sight),
+        ChangeRequest.Relocate relocate => Relocate(topology, Named(topology, relocate.Node), relocate.Address),
+        ChangeRequest.Replace { IsPlan: true } replace when DepartureOf(topology, replace.Node) is { } done => new ChangeResult(topology, done),
+        ChangeRequest.Replace replace => Replace(topology, replace, sight),
+        ChangeRequest.Rebalance rebalance => Rebalance(topology, rebalance, sight),
+        ChangeRequest.Cancel cancel => Cancel(topology, cancel.Operation, sight),
+        ChangeRequest.Forget forget => Forget(topology, new NodeId(forget.Node)),
+        ChangeRequest.Admit admit => Admit(topology, admit.Token, admit.Before.Span),
+        ChangeRequest.Revoke revoke => Revoke(topology, revoke.Token),
+        ChangeRequest.ChangeSecrets change => ChangeSecrets(topology, change, sight),
+        ChangeRequest.FinalizeUpgrade => new ChangeResult(Upgrade.Finalize(topology, sight), Operation: null),
+        ChangeRequest.CountTrial => new ChangeResult(Upgrade.Count(topology, sight), Operation: null),
+        ChangeRequest.Finish => new ChangeResult(Finish(topology, sight), Operation: null),
+        _ => Pause(topology, request is ChangeRequest.Pause),
     };
 
     /// <summary>
@@ -41,48 +41,48 @@ public static class Change
     /// gets time to come back. Ends each operation when its own nodes have what they should have, whatever else is still to be copied. Only a rebalance is
     /// about all nodes. Forgets former members after a while. Returns the given document if there is nothing to end.
     /// </summary>
-    public static Topology Finish(Topology document, ClusterSight sight)
+    public static Topology Finish(Topology topology, ClusterView sight)
     {
-        var members = document.Members.RemoveAll(member =>
-            !member.TakesReplicas && sight.IsReleased(member.Id) && (sight.IsGone(member.Id, OpenOperation(document, member)?.StartedMs ?? sight.NowMs) || sight.Empty.Contains(member.Id)));
+        var members = topology.Members.RemoveAll(member =>
+            !member.TakesReplicas && sight.IsReleased(member.Id) && (sight.IsGone(member.Id, OpenOperation(topology, member)?.StartedMs ?? sight.NowMs) || sight.Empty.Contains(member.Id)));
         bool IsDone(ClusterOperation operation) => operation.Kind == OperationKind.Rebalance
             ? sight.IsSettled
-            : !members.Any(member => member.Id.Value == operation.Node && !member.TakesReplicas) && sight.HasItsShare(document, new NodeId(operation.Brings));
-        var operations = document.Operations.Select(operation => operation.IsOpen && IsDone(operation) ? Ended(operation, OperationResult.Done, sight) : operation);
-        return members.Length == document.Members.Length && operations.SequenceEqual(document.Operations) && !document.Former.Any(sight.IsForgotten)
-            ? document
-            : Next(document, members, document.Wanted, operations, sight);
+            : !members.Any(member => member.Id.Value == operation.Node && !member.TakesReplicas) && sight.HasItsShare(topology, new NodeId(operation.Brings));
+        var operations = topology.Operations.Select(operation => operation.IsOpen && IsDone(operation) ? Ended(operation, OperationResult.Done, sight) : operation);
+        return members.Length == topology.Members.Length && operations.SequenceEqual(topology.Operations) && !topology.Former.Any(sight.IsForgotten)
+            ? topology
+            : Next(topology, members, topology.Wanted, operations, sight);
     }
 
-    private static ChangeResult Join(Topology document, NewMember node, ClusterSight sight)
+    private static ChangeResult Join(Topology topology, NewMember node, ClusterView sight)
     {
-        if (Known(document, node) is { } known) return new ChangeResult(document, OpenOperation(document, known));
-        var joining = MemberOf(node, document, replaced: null);
-        var members = document.Members.Add(joining);
-        return Begin(document, OperationKind.Join, joining, successor: null, members, Placed(document, members, sight), sight);
+        if (Known(topology, node) is { } known) return new ChangeResult(topology, OpenOperation(topology, known));
+        var joining = MemberOf(node, topology, replaced: null);
+        var members = topology.Members.Add(joining);
+        return Begin(topology, OperationKind.Join, joining, successor: null, members, Placed(topology, members, sight), sight);
     }
 
-    private static ChangeResult Leave(Topology document, ClusterMember leaving, OperationKind kind, ClusterSight sight)
+    private static ChangeResult Leave(Topology topology, ClusterMember leaving, OperationKind kind, ClusterView sight)
     {
         if (leaving.State == MemberState.Leaving)
         {
-            var open = OpenOperation(document, leaving);
-            return open is null || sight.IsUp(leaving.Id) || sight.IsGone(leaving.Id, open.StartedMs) ? new ChangeResult(document, open) : TellAgain(document, open, sight);
+            var open = OpenOperation(topology, leaving);
+            return open is null || sight.IsUp(leaving.Id) || sight.IsGone(leaving.Id, open.StartedMs) ? new ChangeResult(topology, open) : TellAgain(topology, open, sight);
         }
 
         // Without the successor, the old node keeps its places.
-        if (document.Operations.FirstOrDefault(operation => operation.IsOpen && operation.Successor == leaving.Id.Value && document.Find(new NodeId(operation.Node)) is not null) is { } replacement)
-            return Cancel(document, replacement.Id, sight);
-        var members = WithoutDataOn(leaving, document);
+        if (topology.Operations.FirstOrDefault(operation => operation.IsOpen && operation.Successor == leaving.Id.Value && topology.Find(new NodeId(operation.Node)) is not null) is { } replacement)
+            return Cancel(topology, replacement.Id, sight);
+        var members = WithoutDataOn(leaving, topology);
         RequireTakers(members, leaving, sight);
-        return Begin(document, kind, leaving, successor: null, members, Placed(document, members, sight), sight);
+        return Begin(topology, kind, leaving, successor: null, members, Placed(topology, members, sight), sight);
     }
 
     /// <summary>The node has fallen silent since it was told to leave. Whoever repeats that knows it, and nobody waits for the node any more.</summary>
-    private static ChangeResult TellAgain(Topology document, ClusterOperation open, ClusterSight sight)
+    private static ChangeResult TellAgain(Topology topology, ClusterOperation open, ClusterView sight)
     {
         var again = open with { StartedMs = sight.NowMs };
-        return new ChangeResult(document.Next(document.Members, operations: document.Operations.Replace(open, again)), again);
+        return new ChangeResult(topology.Next(topology.Members, operations: topology.Operations.Replace(open, again)), again);
     }
 
     /// <summary>
@@ -90,68 +90,68 @@ public static class Change
     /// two members cannot have one address. So is one that is only the place of a lost node. Another host may have the same name: then the old one gets
     /// another name.
     /// </summary>
-    private static ChangeResult Replace(Topology document, ChangeRequest.Replace request, ClusterSight sight)
+    private static ChangeResult Replace(Topology topology, ChangeRequest.Replace request, ClusterView sight)
     {
-        if (Known(document, request.By) is { } known) return new ChangeResult(document, OpenOperation(document, known));
-        var old = Named(document, request.Node);
-        if (document.Operations.FirstOrDefault(operation => operation is { IsOpen: true, Kind: OperationKind.Replace } && operation.Node == old.Id.Value) is { } open)
+        if (Known(topology, request.By) is { } known) return new ChangeResult(topology, OpenOperation(topology, known));
+        var old = Named(topology, request.Node);
+        if (topology.Operations.FirstOrDefault(operation => operation is { IsOpen: true, Kind: OperationKind.Replace } && operation.Node == old.Id.Value) is { } open)
             throw new ChangeRefusedException($"{open.SuccessorName} takes the place of {old.Name} already. To let another node do that, first type 'sudo kvctl op cancel {open.Id}'");
-        var successor = MemberOf(request.By with { Weight = (uint)old.Weight }, document, old);
+        var successor = MemberOf(request.By with { Weight = (uint)old.Weight }, topology, old);
         var isSameHost = successor.Address == old.Address;
-        if (isSameHost) RequireDispensable(document, old, sight);
-        var others = GoesAtOnce(old, successor.Address) ? document.Members.Remove(old) : document.Members.Replace(old, MakingWay(old, successor.Name, document));
-        var held = sight.Held(document);
-        var wanted = document.Wanted.With((partition, nodes) =>
+        if (isSameHost) RequireDispensable(topology, old, sight);
+        var others = GoesAtOnce(old, successor.Address) ? topology.Members.Remove(old) : topology.Members.Replace(old, MakingWay(old, successor.Name, topology));
+        var held = sight.Held(topology);
+        var wanted = topology.Wanted.With((partition, nodes) =>
         {
             // If the old node was leaving already, others were named for its places. The new node takes over from those that have no data yet.
             var holders = held.NodesOf(partition).ToArray();
             var given = nodes.Contains(old.Id) || !holders.Contains(old.Id) ? old.Id : nodes.FirstOrDefault(node => !holders.Contains(node));
             return [.. nodes.Select(node => node == given ? successor.Id : node)];
         });
-        return Begin(document, OperationKind.Replace, old, successor, others.Add(successor), wanted, sight);
+        return Begin(topology, OperationKind.Replace, old, successor, others.Add(successor), wanted, sight);
     }
 
-    private static ChangeResult Rebalance(Topology document, ChangeRequest.Rebalance request, ClusterSight sight)
+    private static ChangeResult Rebalance(Topology topology, ChangeRequest.Rebalance request, ClusterView sight)
     {
-        var members = document.Members;
+        var members = topology.Members;
         foreach (var (name, weight) in request.Weights)
         {
-            var member = Named(document, name);
-            members = members.SetItem(document.Members.IndexOf(member), member with { Weight = Weight(name, weight) });
+            var member = Named(topology, name);
+            members = members.SetItem(topology.Members.IndexOf(member), member with { Weight = Weight(name, weight) });
         }
 
-        var wanted = document.Wanted;
-        var isBalanced = Placement.Place(members, document.PartitionCount, wanted).Nodes.SequenceEqual(wanted.Nodes);
-        return isBalanced && members.SequenceEqual(document.Members)
-            ? new ChangeResult(document, document.Operations.LastOrDefault(operation => operation is { IsOpen: true, Kind: OperationKind.Rebalance }))
-            : Begin(document, OperationKind.Rebalance, about: null, successor: null, members, Placed(document, members, sight), sight);
+        var wanted = topology.Wanted;
+        var isBalanced = Placement.Place(members, topology.PartitionCount, wanted).Nodes.SequenceEqual(wanted.Nodes);
+        return isBalanced && members.SequenceEqual(topology.Members)
+            ? new ChangeResult(topology, topology.Operations.LastOrDefault(operation => operation is { IsOpen: true, Kind: OperationKind.Rebalance }))
+            : Begin(topology, OperationKind.Rebalance, about: null, successor: null, members, Placed(topology, members, sight), sight);
     }
 
-    private static ChangeResult Cancel(Topology document, ulong id, ClusterSight sight)
+    private static ChangeResult Cancel(Topology topology, ulong id, ClusterView sight)
     {
-        var operation = document.Operations.FirstOrDefault(operation => operation.Id == id)
+        var operation = topology.Operations.FirstOrDefault(operation => operation.Id == id)
             ?? throw new ChangeRefusedException($"there is no operation {id}: 'sudo kvctl op list' shows all", KvError.NotFound);
-        if (operation.Result == OperationResult.Cancelled) return new ChangeResult(document, operation);
+        if (operation.Result == OperationResult.Cancelled) return new ChangeResult(topology, operation);
         if (!operation.IsOpen) throw new ChangeRefusedException($"operation {id} ({operation.Title}) has ended already");
-        var node = document.Find(new NodeId(operation.Node));
+        var node = topology.Find(new NodeId(operation.Node));
         if (node is null && operation.Kind != OperationKind.Rebalance)
             throw new ChangeRefusedException($"operation {id} cannot be cancelled, because the old {operation.Name} is no member any more. Wait until it has ended");
-        var members = document.Members;
+        var members = topology.Members;
         switch (operation.Kind)
         {
             case OperationKind.Join:
-                members = WithoutDataOn(node!, document);
-                return Begin(document, OperationKind.Leave, node, successor: null, members, Kept(document, members, sight), sight);
+                members = WithoutDataOn(node!, topology);
+                return Begin(topology, OperationKind.Leave, node, successor: null, members, Kept(topology, members, sight), sight);
             case OperationKind.Replace:
-                if (document.Find(new NodeId(operation.Successor)) is not { TakesReplicas: true } successor)
+                if (topology.Find(new NodeId(operation.Successor)) is not { TakesReplicas: true } successor)
                 {
                     // It has been replaced itself.
                     members = members.Replace(node!, node! with { State = MemberState.Active });
                     break;
                 }
 
-                members = members.Replace(node!, node! with { State = MemberState.Active, Name = operation.Name }).Replace(successor, MakingWay(successor, operation.Name, document));
-                return Begin(document, OperationKind.Leave, successor, successor: null, members, Kept(document, members, sight), sight);
+                members = members.Replace(node!, node! with { State = MemberState.Active, Name = operation.Name }).Replace(successor, MakingWay(successor, operation.Name, topology));
+                return Begin(topology, OperationKind.Leave, successor, successor: null, members, Kept(topology, members, sight), sight);
             case OperationKind.Leave or OperationKind.Retire:
                 members = members.Replace(node!, node! with { State = MemberState.Active });
                 break;
@@ -161,51 +161,51 @@ public static class Change
         }
 
         var ended = Ended(operation, OperationResult.Cancelled, sight);
-        var wanted = Kept(document, members, sight);
-        return new ChangeResult(Next(document, members, wanted, document.Operations.Replace(operation, ended), sight), ended, wanted.MovesFrom(sight.Held(document)));
+        var wanted = Kept(topology, members, sight);
+        return new ChangeResult(Next(topology, members, wanted, topology.Operations.Replace(operation, ended), sight), ended, wanted.MovesFrom(sight.Held(topology)));
     }
 
-    private static ChangeResult Relocate(Topology document, ClusterMember member, string address)
+    private static ChangeResult Relocate(Topology topology, ClusterMember member, string address)
     {
-        if (document.Members.FirstOrDefault(other => other.Address == address) is { } there)
-            return there == member ? new ChangeResult(document, Operation: null) : throw new ChangeRefusedException($"{there.Name} has the address {address} already");
-        return new ChangeResult(document.Next(document.Members.Replace(member, member with { Address = address })), Operation: null);
+        if (topology.Members.FirstOrDefault(other => other.Address == address) is { } there)
+            return there == member ? new ChangeResult(topology, Operation: null) : throw new ChangeRefusedException($"{there.Name} has the address {address} already");
+        return new ChangeResult(topology.Next(topology.Members.Replace(member, member with { Address = address })), Operation: null);
     }
 
-    private static ChangeResult Forget(Topology document, NodeId node)
+    private static ChangeResult Forget(Topology topology, NodeId node)
     {
-        if (document.Find(node) is { } member) throw new ChangeRefusedException($"{member.Name} is a member, and only removed nodes can be forgotten");
-        var others = document.Former.RemoveAll(former => former.Node == node.Value);
-        return new ChangeResult(others.Length == document.Former.Length ? document : document.Next(document.Members, former: others), Operation: null);
+        if (topology.Find(node) is { } member) throw new ChangeRefusedException($"{member.Name} is a member, and only removed nodes can be forgotten");
+        var others = topology.Former.RemoveAll(former => former.Node == node.Value);
+        return new ChangeResult(others.Length == topology.Former.Length ? topology : topology.Next(topology.Members, former: others), Operation: null);
     }
 
     /// <summary>An open cluster becomes a secured one by the token for anybody: who has none goes on as before, until that token is revoked.</summary>
-    private static ChangeResult Admit(Topology document, AccessToken token, ReadOnlySpan<byte> before)
+    private static ChangeResult Admit(Topology topology, AccessToken token, ReadOnlySpan<byte> before)
     {
-        if (document.Tokens is null && token.Name != AccessToken.Anybody)
+        if (topology.Tokens is null && token.Name != AccessToken.Anybody)
             throw new ChangeRefusedException($"this cluster is open: everybody who reaches a node may read and write, so a token would change nothing. To secure it, begin with 'sudo kvctl token create {AccessToken.Anybody}'");
         if (token.Name == AccessToken.Anybody != token.Has(AccessToken.HashOf([]))) throw new ChangeRefusedException($"the token {AccessToken.Anybody}, and no other one, is for callers without a secret");
 
         // While the cluster changes its key, each new line names the new one. So it stays when the old one ends.
-        if (document.Secrets.Length > 1 && !token.IsBeingReplaced && token.Name != AccessToken.Anybody) token = token with { Hash = AccessToken.NoHash, NextHash = token.Hash };
+        if (topology.Secrets.Length > 1 && !token.IsBeingReplaced && token.Name != AccessToken.Anybody) token = token with { Hash = AccessToken.NoHash, NextHash = token.Hash };
 
         // A node whose connection to the primary breaks sends the change again. It may have taken effect already.
-        var known = document.Tokens?.FirstOrDefault(other => other.Name == token.Name)?.Secrets ?? default;
+        var known = topology.Tokens?.FirstOrDefault(other => other.Name == token.Name)?.Secrets ?? default;
         var isRepeated = token.Name != AccessToken.Anybody && token.Secrets.Span.SequenceEqual(known.Span);
         if (!isRepeated && !before.SequenceEqual(known.Span)) throw new ChangeRefusedException($"somebody else has changed the token {token.Name} meanwhile: see 'sudo kvctl token list' before you repeat the command");
-        var others = (document.Tokens ?? []).RemoveAll(other => other.Name == token.Name);
+        var others = (topology.Tokens ?? []).RemoveAll(other => other.Name == token.Name);
         if (others.Length == AccessToken.Most) throw new ChangeRefusedException($"the cluster has {AccessToken.Most} tokens, which is the limit: revoke one first");
         if (token.Name.Length is 0 or > AccessToken.MostNameBytes || !token.Name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-' or '_'))
             throw new ChangeRefusedException($"the name of a token has 1 to {AccessToken.MostNameBytes} letters, digits, dots, hyphens or underscores");
         if (token.Prefixes.Any(prefix => prefix.Length is 0 or > Limits.KeyBytes)) throw new ChangeRefusedException($"a prefix has 1 to {Limits.KeyBytes} bytes: without one, a token allows all keys");
-        return new ChangeResult(document.Next(document.Members, tokens: others.Add(token)), Operation: null);
+        return new ChangeResult(topology.Next(topology.Members, tokens: others.Add(token)), Operation: null);
     }
 
-    private static ChangeResult Revoke(Topology document, string name)
+    private static ChangeResult Revoke(Topology topology, string name)
     {
-        var others = document.Tokens?.RemoveAll(token => token.Name == name);
-        return others is { } left && left.Length < document.Tokens!.Value.Length
-            ? new ChangeResult(document.Next(document.Members, tokens: left), Operation: null)
+        var others = topology.Tokens?.RemoveAll(token => token.Name == name);
+        return others is { } left && left.Length < topology.Tokens!.Value.Length
+            ? new ChangeResult(topology.Next(topology.Members, tokens: left), Operation: null)
             : throw new ChangeRefusedException($"no token is called {name}", KvError.NotFound);
     }
 
@@ -213,46 +213,46 @@ public static class Change
     /// First two secrets count, until all members know the newer one; then the older one only lets clients in; then it ends. A node that missed this would know
     /// nobody any more. So all must be there, and have heard of the last change.
     /// </summary>
-    private static ChangeResult ChangeSecrets(Topology document, ChangeRequest.ChangeSecrets change, ClusterSight sight)
+    private static ChangeResult ChangeSecrets(Topology topology, ChangeRequest.ChangeSecrets change, ClusterView sight)
     {
-        if (!document.IsSecured) throw new ChangeRefusedException("this cluster is open, so it uses no key");
-        var (known, next) = (document.Secrets, change.Secrets);
+        if (!topology.IsSecured) throw new ChangeRefusedException("this cluster is open, so it uses no key");
+        var (known, next) = (topology.Secrets, change.Secrets);
         bool IsKnown(int secret, int at) => known[at].Span.SequenceEqual(next[secret].Span);
 
         // A node whose connection to the primary breaks sends the change again.
-        if (document.IsOldKeyForClients == change.IsOldForClients && known.Length == next.Count && Enumerable.Range(0, next.Count).All(i => IsKnown(i, i))) return new ChangeResult(document, Operation: null);
-        if (sight.Down.Count > 0) throw new ChangeRefusedException($"{Spoken.And(sight.Down.Select(document.NameOf))} would be locked out, because the new key does not reach {(sight.Down.Count == 1 ? "it: start it, or remove it" : "them: start them, or remove them")} from the cluster", KvError.Unavailable);
+        if (topology.IsOldKeyForClients == change.IsOldForClients && known.Length == next.Count && Enumerable.Range(0, next.Count).All(i => IsKnown(i, i))) return new ChangeResult(topology, Operation: null);
+        if (sight.Down.Count > 0) throw new ChangeRefusedException($"{Spoken.And(sight.Down.Select(topology.NameOf))} would be locked out, because the new key does not reach {(sight.Down.Count == 1 ? "it: start it, or remove it" : "them: start them, or remove them")} from the cluster", KvError.Unavailable);
         if (!sight.IsCurrent) throw new ChangeRefusedException("not all members have heard of the last change of the cluster yet: repeat the command in a moment", KvError.Unavailable);
-        if (document.Former.FirstOrDefault() is { } former)
+        if (topology.Former.FirstOrDefault() is { } former)
             throw new ChangeRefusedException($"{former.Name} was removed, and may still have fast writes that nobody else has. Start it once more, and it hands them over. If its data is gone for good: 'sudo kvctl gc forget {former.Node}'");
         var (begins, ends) = (next.Count == 2 && !change.IsOldForClients, next.Count == 1);
         var follows = begins ? known.IsEmpty || (known.Length == 1 && IsKnown(0, 0))
-            : ends ? document.IsOldKeyForClients && IsKnown(0, 1)
+            : ends ? topology.IsOldKeyForClients && IsKnown(0, 1)
             : next.Count == 2 && known.Length == 2 && IsKnown(0, 0) && IsKnown(1, 1);
         if (!follows || next.Any(secret => secret.Length != SecretBytes)) throw new ChangeRefusedException("somebody else has changed the key of the cluster meanwhile: see 'sudo kvctl token list' before you repeat the command");
-        if (begins && document.Tokens!.Value.FirstOrDefault(token => token.IsBeingReplaced) is { } pending)
+        if (begins && topology.Tokens!.Value.FirstOrDefault(token => token.IsBeingReplaced) is { } pending)
             throw new ChangeRefusedException($"{pending.Name} has two lines, and both name the present key. First end the old one: 'sudo kvctl token rotate {pending.Name} --finish'");
         return new ChangeResult(
-            document.Next(document.Members, secrets: [.. next], isOldKeyForClients: change.IsOldForClients, tokens: ends ? WithoutOlderLines(document.Tokens!.Value) : null), Operation: null);
+            topology.Next(topology.Members, secrets: [.. next], isOldKeyForClients: change.IsOldForClients, tokens: ends ? WithoutOlderLines(topology.Tokens!.Value) : null), Operation: null);
     }
 
     /// <summary>The key of the cluster is no secret. So an old line would work again if somebody wrote the new key into it.</summary>
     private static ImmutableArray<AccessToken> WithoutOlderLines(ImmutableArray<AccessToken> tokens) =>
         [.. tokens.Where(token => token.Name == AccessToken.Anybody || token.IsBeingReplaced).Select(token => token.IsBeingReplaced ? token.Replaced() : token)];
 
-    private static ChangeResult Pause(Topology document, bool isPaused) =>
-        new(document.IsPaused == isPaused ? document : document.Next(document.Members, isPaused: isPaused), Operation: null);
+    private static ChangeResult Pause(Topology topology, bool isPaused) =>
+        new(topology.IsPaused == isPaused ? topology : topology.Next(topology.Members, isPaused: isPaused), Operation: null);
 
     /// <summary>
     /// Begins an operation. It cancels older ones about the same node. Those by which other nodes leave go on.
     /// </summary>
     private static ChangeResult Begin(
-        Topology document, OperationKind kind, ClusterMember? about, ClusterMember? successor, ImmutableArray<ClusterMember> members, Placement wanted, ClusterSight sight)
+        Topology topology, OperationKind kind, ClusterMember? about, ClusterMember? successor, ImmutableArray<ClusterMember> members, Placement wanted, ClusterView sight)
     {
-        var replicas = wanted.MovesFrom(sight.Held(document));
+        var replicas = wanted.MovesFrom(sight.Held(topology));
         var begun = new ClusterOperation
         {
-            Id = document.Version + 1,
+            Id = topology.Version + 1,
             Kind = kind,
             StartedMs = sight.NowMs,
             Node = about?.Id.Value ?? 0,
@@ -261,53 +261,53 @@ public static class Change
             SuccessorName = successor?.Name ?? "",
             Replicas = (uint)replicas,
             Bytes = (ulong)(replicas * sight.ReplicaBytes),
-            WeightsBefore = kind == OperationKind.Rebalance ? WeightsBefore(document, members) : [],
+            WeightsBefore = kind == OperationKind.Rebalance ? WeightsBefore(topology, members) : [],
         };
         var othersLeaving = members.Where(member => !member.TakesReplicas && member.Id != about?.Id).Select(member => member.Id.Value).ToHashSet();
-        var operations = document.Operations
+        var operations = topology.Operations
             .Select(older => older.IsOpen && (about is null ? older.Kind == kind : older.IsAbout(begun.Node) && !othersLeaving.Contains(older.Node)) ? Ended(older, OperationResult.Cancelled, sight) : older)
             .Append(begun);
-        return new ChangeResult(Next(document, members, wanted, operations, sight), begun, replicas);
+        return new ChangeResult(Next(topology, members, wanted, operations, sight), begun, replicas);
     }
 
     /// <summary>What members get back if a rebalance is cancelled. It goes on with an older one that is open, and ends that one.</summary>
-    private static NodeWeight[] WeightsBefore(Topology document, ImmutableArray<ClusterMember> members)
+    private static NodeWeight[] WeightsBefore(Topology topology, ImmutableArray<ClusterMember> members)
     {
-        var older = document.Operations.LastOrDefault(operation => operation is { IsOpen: true, Kind: OperationKind.Rebalance });
+        var older = topology.Operations.LastOrDefault(operation => operation is { IsOpen: true, Kind: OperationKind.Rebalance });
         return
         [
-            .. document.Members.Select(member => new NodeWeight(member.Id.Value, older?.WeightBefore(member.Id.Value, (uint)member.Weight) ?? (uint)member.Weight))
+            .. topology.Members.Select(member => new NodeWeight(member.Id.Value, older?.WeightBefore(member.Id.Value, (uint)member.Weight) ?? (uint)member.Weight))
                 .Where(before => members.Any(member => member.Id.Value == before.Node && member.Weight != before.Weight)),
         ];
     }
 
     private static Topology Next(
-        Topology document, ImmutableArray<ClusterMember> members, Placement wanted, IEnumerable<ClusterOperation> operations, ClusterSight sight)
+        Topology topology, ImmutableArray<ClusterMember> members, Placement wanted, IEnumerable<ClusterOperation> operations, ClusterView sight)
     {
         var all = operations.ToImmutableArray();
         var forgotten = all.Where(operation => !operation.IsOpen).SkipLast(Topology.MaxEndedOperations).ToHashSet();
-        var former = document.Former.RemoveAll(sight.IsForgotten).AddRange(document.MembersNotIn(members).Select(sight.Remember).OfType<FormerMember>());
-        return document.Next(members, wanted, all.RemoveAll(forgotten.Contains), former: former);
+        var former = topology.Former.RemoveAll(sight.IsForgotten).AddRange(topology.MembersNotIn(members).Select(sight.Remember).OfType<FormerMember>());
+        return topology.Next(members, wanted, all.RemoveAll(forgotten.Contains), former: former);
     }
 
-    private static ClusterOperation Ended(ClusterOperation operation, OperationResult result, ClusterSight sight) =>
+    private static ClusterOperation Ended(ClusterOperation operation, OperationResult result, ClusterView sight) =>
         operation with { Result = result, EndedMs = sight.NowMs };
 
     /// <summary>Spreads the data over the members. What they have already counts, so that as little as possible is copied.</summary>
-    private static Placement Placed(Topology document, ImmutableArray<ClusterMember> members, ClusterSight sight) =>
-        Placement.Place(members, document.PartitionCount, sight.Held(document));
+    private static Placement Placed(Topology topology, ImmutableArray<ClusterMember> members, ClusterView sight) =>
+        Placement.Place(members, topology.PartitionCount, sight.Held(topology));
 
     /// <summary>The data stays where it is, except on members that leave.</summary>
-    private static Placement Kept(Topology document, ImmutableArray<ClusterMember> members, ClusterSight sight)
+    private static Placement Kept(Topology topology, ImmutableArray<ClusterMember> members, ClusterView sight)
     {
-        var held = sight.Held(document);
+        var held = sight.Held(topology);
         var takers = members.Where(member => member.TakesReplicas).Select(member => member.Id).ToHashSet();
-        return Placed(document, members, sight).With((partition, placed) => held.NodesOf(partition).ToArray() is var holders && holders.All(takers.Contains) ? holders : placed);
+        return Placed(topology, members, sight).With((partition, placed) => held.NodesOf(partition).ToArray() is var holders && holders.All(takers.Contains) ? holders : placed);
     }
 
-    private static ImmutableArray<ClusterMember> WithoutDataOn(ClusterMember leaving, Topology document)
+    private static ImmutableArray<ClusterMember> WithoutDataOn(ClusterMember leaving, Topology topology)
     {
-        var members = leaving.IsVacant ? document.Members.Remove(leaving) : document.Members.Replace(leaving, leaving with { State = MemberState.Leaving });
+        var members = leaving.IsVacant ? topology.Members.Remove(leaving) : topology.Members.Replace(leaving, leaving with { State = MemberState.Leaving });
         return members.Count(member => member.TakesReplicas) >= Topology.MinMembers
             ? members
             : throw new ChangeRefusedException($"{leaving.Name} cannot leave, because every partition needs {Topology.ReplicasPerPartition} nodes. To put another node in its place: 'sudo kvctl cluster replace {leaving.Name}'");
@@ -317,7 +317,7 @@ public static class Change
     /// Dead members take no data. With fewer than three live ones left, the operation would never end, and until then nobody would take the places of a
     /// dead one.
     /// </summary>
-    private static void RequireTakers(ImmutableArray<ClusterMember> members, ClusterMember leaving, ClusterSight sight)
+    private static void RequireTakers(ImmutableArray<ClusterMember> members, ClusterMember leaving, ClusterView sight)
     {
         var takers = members.Where(member => member.TakesReplicas).ToLookup(member => sight.IsUp(member.Id), member => member.Name);
         if (takers[true].Count() >= Topology.MinMembers) return;
@@ -327,33 +327,33 @@ public static class Change
     }
 
     /// <summary>A member that leaves because another one stays, to which a name belongs from now on.</summary>
-    private static ClusterMember MakingWay(ClusterMember leaving, string nameOfOther, Topology document)
+    private static ClusterMember MakingWay(ClusterMember leaving, string nameOfOther, Topology topology)
     {
         var name = leaving.Name;
-        while (name == nameOfOther || document.Members.Any(member => member != leaving && member.Name == name)) name = $"{name}-{leaving.Id.Value}";
+        while (name == nameOfOther || topology.Members.Any(member => member != leaving && member.Name == name)) name = $"{name}-{leaving.Id.Value}";
         return leaving with { State = MemberState.Leaving, Name = name };
     }
 
-    private static ClusterMember? Known(Topology document, NewMember node) => document.Members.FirstOrDefault(member => member.Incarnation == node.Incarnation);
+    private static ClusterMember? Known(Topology topology, NewMember node) => topology.Members.FirstOrDefault(member => member.Incarnation == node.Incarnation);
 
     /// <summary>How a member went, so that the command can be repeated when its answer was lost. Null if nobody of this name is known to have gone.</summary>
-    public static ClusterOperation? DepartureOf(Topology document, string name) => document.Members.Any(member => member.Name == name) ? null
-        : document.Operations.LastOrDefault(operation => operation is { Result: OperationResult.Done, Kind: OperationKind.Leave or OperationKind.Retire or OperationKind.Replace } && operation.Name == name);
+    public static ClusterOperation? DepartureOf(Topology topology, string name) => topology.Members.Any(member => member.Name == name) ? null
+        : topology.Operations.LastOrDefault(operation => operation is { Result: OperationResult.Done, Kind: OperationKind.Leave or OperationKind.Retire or OperationKind.Replace } && operation.Name == name);
 
-    private static ClusterOperation? OpenOperation(Topology document, ClusterMember about) =>
-        document.Operations.LastOrDefault(operation => operation.IsOpen && operation.IsAbout(about.Id.Value));
+    private static ClusterOperation? OpenOperation(Topology topology, ClusterMember about) =>
+        topology.Operations.LastOrDefault(operation => operation.IsOpen && operation.IsAbout(about.Id.Value));
 
-    private static ClusterMember Named(Topology document, string name) => document.Members.FirstOrDefault(member => member.Name == name)
-        ?? throw new ChangeRefusedException($"no member is called {name}. There are {string.Join(", ", document.Members.Select(member => member.Name))}", KvError.NotFound);
+    private static ClusterMember Named(Topology topology, string name) => topology.Members.FirstOrDefault(member => member.Name == name)
+        ?? throw new ChangeRefusedException($"no member is called {name}. There are {string.Join(", ", topology.Members.Select(member => member.Name))}", KvError.NotFound);
 
     /// <summary>Whether a member is removed in the same change in which another one at this address replaces it.</summary>
     private static bool GoesAtOnce(ClusterMember replaced, string address) => replaced.Address == address || replaced.IsVacant;
 
-    private static ClusterMember MemberOf(NewMember node, Topology document, ClusterMember? replaced)
+    private static ClusterMember MemberOf(NewMember node, Topology topology, ClusterMember? replaced)
     {
-        if (document.Members.Length == Topology.MaxMembers && (replaced is null || !GoesAtOnce(replaced, node.Address)))
+        if (topology.Members.Length == Topology.MaxMembers && (replaced is null || !GoesAtOnce(replaced, node.Address)))
             throw new ChangeRefusedException($"the cluster has {Topology.MaxMembers} members, which is the limit");
-        foreach (var member in document.Members)
+        foreach (var member in topology.Members)
         {
             if (member == replaced || (member.Name != node.Name && member.Address != node.Address)) continue;
             var what = member.Name == node.Name ? $"a member is called {node.Name} already" : $"{member.Name} has the address {node.Address} already";
@@ -362,7 +362,7 @@ public static class Change
 
         return new ClusterMember
         {
-            Id = document.NextNodeId,
+            Id = topology.NextNodeId,
             Name = node.Name,
             Address = node.Address,
             Zone = node.Zone,
@@ -376,14 +376,14 @@ public static class Change
         : throw new ChangeRefusedException($"{name} cannot have the weight {weight}: it must be 1 to {ClusterMember.MaxWeight}");
 
     /// <summary>The data on a node may only be given up while the other voters of each of its partitions are a majority.</summary>
-    private static void RequireDispensable(Topology document, ClusterMember old, ClusterSight sight)
+    private static void RequireDispensable(Topology topology, ClusterMember old, ClusterView sight)
     {
         // A host that began anew a moment ago may still be a voter by its old number, but its data is gone.
-        bool HasData(NodeId node) => node != old.Id && document.Find(node) is not null && sight.IsUp(node);
-        var held = sight.Held(document);
+        bool HasData(NodeId node) => node != old.Id && topology.Find(node) is not null && sight.IsUp(node);
+        var held = sight.Held(topology);
         var needed = 0;
         var missing = new HashSet<NodeId>();
-        foreach (var partition in document.Partitions)
+        foreach (var partition in topology.Partitions)
         {
             var sets = sight.Joint.GetValueOrDefault(partition) ?? [held.NodesOf(partition).ToArray()];
             var hasOthers = sets.All(voters => !voters.Contains(old.Id) || voters.Count(HasData) * 2 > voters.Length);
@@ -391,40 +391,40 @@ public static class Change
             // Only a primary knows who the voters are. Without one, they may be others than the wanted nodes.
             if (hasOthers && !sight.WithoutPrimary.Contains(partition)) continue;
             needed++;
-            missing.UnionWith(sets.SelectMany(voters => voters).Where(node => node != old.Id && document.Find(node) is not null && !sight.IsUp(node)));
+            missing.UnionWith(sets.SelectMany(voters => voters).Where(node => node != old.Id && topology.Find(node) is not null && !sight.IsUp(node)));
         }
 
         if (needed == 0) return;
         if (missing.Count == 0)
-            throw new ChangeRefusedException($"the data of {old.Name} may still be needed, because {needed} of {document.PartitionCount} partitions have no primary at the moment, or are being copied to another node");
-        var names = Spoken.And(missing.Select(document.NameOf));
-        throw new ChangeRefusedException($"the data of {old.Name} is still needed: without it, {needed} of {document.PartitionCount} partitions have no majority, because {names} cannot be reached. Start {names} first");
+            throw new ChangeRefusedException($"the data of {old.Name} may still be needed, because {needed} of {topology.PartitionCount} partitions have no primary at the moment, or are being copied to another node");
+        var names = Spoken.And(missing.Select(topology.NameOf));
+        throw new ChangeRefusedException($"the data of {old.Name} is still needed: without it, {needed} of {topology.PartitionCount} partitions have no majority, because {names} cannot be reached. Start {names} first");
     }
 }
 
 /// <summary>What a request leads to.</summary>
-/// <param name="Document">The next document. The given one if everything is already as wanted.</param>
+/// <param name="Topology">The next document. The given one if everything is already as wanted.</param>
 /// <param name="Operation">What it began or ended; or what another request for the same began before.</param>
 /// <param name="Replicas">How many replicas must be copied to other nodes.</param>
-public readonly record struct ChangeResult(Topology Document, ClusterOperation? Operation, int Replicas = 0)
+public readonly record struct ChangeResult(Topology Topology, ClusterOperation? Operation, int Replicas = 0)
 {
     /// <summary>The answer to the request.</summary>
     /// <param name="before">The document that was changed.</param>
     /// <param name="sight">What was known then.</param>
     /// <param name="moveRate">How many bytes a second a node may copy.</param>
-    public ChangeReply Reply(Topology before, ClusterSight sight, long moveRate)
+    public ChangeReply Reply(Topology before, ClusterView sight, long moveRate)
     {
         var begun = Operation;
-        var open = Document.Operations.Where(operation => operation.IsOpen).Select(operation => operation.Id).ToHashSet();
+        var open = Topology.Operations.Where(operation => operation.IsOpen).Select(operation => operation.Id).ToHashSet();
         return new ChangeReply
         {
-            Version = Document.Version,
+            Version = Topology.Version,
             Operation = begun,
             Ended = [.. before.Operations.Where(operation => operation.IsOpen && operation.Id != begun?.Id && !open.Contains(operation.Id))],
             Replicas = (uint)Replicas,
-            AllReplicas = (uint)(Document.PartitionCount * Topology.ReplicasPerPartition),
+            AllReplicas = (uint)(Topology.PartitionCount * Topology.ReplicasPerPartition),
             Bytes = (ulong)(Replicas * sight.ReplicaBytes),
-            Seconds = Replicas == 0 ? 0 : (uint)Math.Ceiling((double)Document.Wanted.MostMovesToOne(sight.Held(before)) * sight.ReplicaBytes / moveRate),
+            Seconds = Replicas == 0 ? 0 : (uint)Math.Ceiling((double)Topology.Wanted.MaxMovesToOne(sight.Held(before)) * sight.ReplicaBytes / moveRate),
             GivenUp = begun is { Kind: OperationKind.Leave or OperationKind.Retire or OperationKind.Replace, IsOpen: true } && !sight.IsUp(new NodeId(begun.Node))
                 ? $"{begun.Name} cannot be reached. Fast writes that only it has are missing until it starts"
                 : "",

@@ -60,7 +60,7 @@ public sealed class Placement
     public int MovesFrom(Placement previous) => Moved(previous).Count();
 
     /// <summary>How many of them go to the node that gets most.</summary>
-    public int MostMovesToOne(Placement previous) => Moved(previous).CountBy(node => node).Select(moves => moves.Value).DefaultIfEmpty(0).Max();
+    public int MaxMovesToOne(Placement previous) => Moved(previous).CountBy(node => node).Select(moves => moves.Value).DefaultIfEmpty(0).Max();
 
     private IEnumerable<NodeId> Moved(Placement previous) =>
         _nodes.Where((node, i) => !previous.NodesOf(new PartitionId((ushort)(i / Topology.ReplicasPerPartition))).Contains(node));

@@ -99,7 +99,7 @@ public sealed class Topology
     internal ReadOnlyMemory<byte> LaterFields { get; init; }
 
     /// <summary>How many secrets can count at a time.</summary>
-    internal const int MostSecrets = 2;
+    internal const int MaxSecrets = 2;
 
     /// <summary>The default number of partitions for a new cluster: 64 for three members.</summary>
     public static int PartitionsFor(int members) =>
@@ -185,7 +185,7 @@ public sealed class Topology
     public byte[] Encode() => TopologyCodec.Encode(this);
 
     /// <exception cref="TopologyException">The document is damaged, has an unknown format, or breaks a rule. The message says which.</exception>
-    public static Topology Decode(ReadOnlySpan<byte> document) => TopologyCodec.Decode(document);
+    public static Topology Decode(ReadOnlySpan<byte> topology) => TopologyCodec.Decode(topology);
 
     private void CheckNumbers()
     {

@@ -87,15 +87,15 @@ internal static class TopologyCodec
 
     public static Topology Decode(ReadOnlySpan<byte> document)
     {
-        if (document.Length < Magic.Length + ChecksumBytes || !document.StartsWith(Magic)) throw Damaged("it does not begin with KVTP");
-        if (new WireReader(document[^ChecksumBytes..]).ReadUInt64() != StableHash.Of(document[..^ChecksumBytes])) throw Damaged("its checksum does not match");
+        if (document.Length < Magic.Length + ChecksumBytes || !document.StartsWith(Magic)) throw Corrupt("it does not begin with KVTP");
+        if (new WireReader(document[^ChecksumBytes..]).ReadUInt64() != StableHash.Of(document[..^ChecksumBytes])) throw Corrupt("its checksum does not match");
         try
         {
             return DecodeFields(document[Magic.Length..^ChecksumBytes]);
         }
         catch (WireException broken)
         {
-            throw Damaged(broken.Message);
+            throw Corrupt(broken.Message);
         }
     }
 
@@ -112,11 +112,11 @@ internal static class TopologyCodec
         var (isPaused, operations) = fields.Read(OperationsTag, static (ref WireReader field) =>
             (field.ReadBool(), field.ReadList(ClusterOperation.Decode, ushort.MaxValue)));
         var (isOldKeyForClients, secrets) = fields.Read(SecretsTag, static (ref WireReader field) =>
-            (field.ReadBool(), field.ReadList(static (ref WireReader element) => (ReadOnlyMemory<byte>)element.ReadBytes16().ToArray(), Topology.MostSecrets)));
+            (field.ReadBool(), field.ReadList(static (ref WireReader element) => (ReadOnlyMemory<byte>)element.ReadBytes16().ToArray(), Topology.MaxSecrets)));
         var tokens = fields.Read(TokensTag, static (ref WireReader field) => field.ReadList(AccessToken.Decode, AccessToken.Most));
         var former = fields.Read(FormerTag, static (ref WireReader field) => field.ReadList(FormerMember.Decode, ushort.MaxValue));
         var later = fields.ReadLater();
-        if (partitions > Topology.MaxPartitions) throw Damaged($"it has {partitions} partitions");
+        if (partitions > Topology.MaxPartitions) throw Corrupt($"it has {partitions} partitions");
         return new Topology(clusterId, version, (int)partitions, next, members, new Placement(wanted))
         {
             Operations = [.. operations ?? []],
@@ -143,7 +143,7 @@ internal static class TopologyCodec
             if (_reader.Remaining == 0 || _document[_reader.Position] != tag) return default;
             var field = Next();
             var content = read(ref field);
-            return field.Remaining == 0 ? content : throw Damaged($"field {tag} is too long");
+            return field.Remaining == 0 ? content : throw Corrupt($"field {tag} is too long");
         }
 
         /// <summary>All fields behind the known ones, as they are.</summary>
@@ -164,7 +164,7 @@ internal static class TopologyCodec
         {
             var tag = _reader.ReadUInt8();
             var field = new WireReader(_reader.ReadBytes32());
-            if (tag <= _last) throw Damaged($"field {tag} comes after field {_last}");
+            if (tag <= _last) throw Corrupt($"field {tag} comes after field {_last}");
             _last = tag;
             return field;
         }
@@ -228,5 +228,5 @@ internal static class TopologyCodec
         writer.Complete();
     }
 
-    private static TopologyException Damaged(string how) => new($"the topology document is damaged: {how}");
+    private static TopologyException Corrupt(string how) => new($"the topology document is damaged: {how}");
 }

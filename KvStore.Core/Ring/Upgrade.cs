@@ -10,32 +10,32 @@ public static class Upgrade
 {
     /// <summary>An operator wants to wait no longer. Returns the given document if the members can do no more than the cluster does already.</summary>
     /// <exception cref="ChangeRefusedException">A member is away, has not restarted yet, or runs an older release than others.</exception>
-    public static Topology Finalize(Topology document, ClusterSight sight)
+    public static Topology Finalize(Topology topology, ClusterView sight)
     {
-        if (document.Members.FirstOrDefault(member => !sight.IsUp(member.Id)) is { } away)
+        if (topology.Members.FirstOrDefault(member => !sight.IsUp(member.Id)) is { } away)
             throw new ChangeRefusedException($"{away.Name} cannot be reached, and may still have the older release. Start it first");
-        if (document.Members.FirstOrDefault(member => sight.AwaitRestart.Contains(member.Id)) is { } old)
+        if (topology.Members.FirstOrDefault(member => sight.AwaitRestart.Contains(member.Id)) is { } old)
             throw new ChangeRefusedException($"{old.Name} still runs the old program. It restarts by itself as soon as all others are well: try again then");
-        var common = sight.LevelOfAll(document);
-        if (common > document.Level.Number) return document.Next(document.Members, level: FeatureLevel.Of(common.Value));
-        if (document.Members.Any(member => sight.Levels[member.Id] > document.Level.Number))
-            throw new ChangeRefusedException($"{document.Members.First(member => sight.Levels[member.Id] == common).Name} runs an older release than other members. Upgrade it first");
-        return document;
+        var common = sight.LevelOfAll(topology);
+        if (common > topology.Level.Number) return topology.Next(topology.Members, level: FeatureLevel.Of(common.Value));
+        if (topology.Members.Any(member => sight.Levels[member.Id] > topology.Level.Number))
+            throw new ChangeRefusedException($"{topology.Members.First(member => sight.Levels[member.Id] == common).Name} runs an older release than other members. Upgrade it first");
+        return topology;
     }
 
     /// <summary>Whether there is something for <see cref="Count"/> to write down.</summary>
     /// <param name="trialMs">For how long all members have run with the level that is on trial.</param>
     /// <param name="hourMs">How long an hour is.</param>
-    public static bool HasNews(Topology document, ClusterSight sight, long trialMs, long hourMs) =>
-        sight.LevelOfAll(document) is { } common && (common != document.Level.Trial || (common > document.Level.Number && trialMs >= hourMs));
+    public static bool HasNews(Topology topology, ClusterView sight, long trialMs, long hourMs) =>
+        sight.LevelOfAll(topology) is { } common && (common != topology.Level.Trial || (common > topology.Level.Number && trialMs >= hourMs));
 
     /// <summary>Another hour of the trial is over, or all members have another level than before: then the trial begins anew.</summary>
-    public static Topology Count(Topology document, ClusterSight sight)
+    public static Topology Count(Topology topology, ClusterView sight)
     {
-        if (sight.LevelOfAll(document) is not { } common) return document;
-        var level = document.Level;
+        if (sight.LevelOfAll(topology) is not { } common) return topology;
+        var level = topology.Level;
         var hours = common == level.Trial && common > level.Number ? level.TrialHours + 1 : 0;
         var next = hours < UpgradeNews.TrialHours ? level with { Trial = common, TrialHours = (ushort)hours } : FeatureLevel.Of(common);
-        return next == level ? document : document.Next(document.Members, level: next);
+        return next == level ? topology : topology.Next(topology.Members, level: next);
     }
 }

@@ -9,7 +9,7 @@ namespace KvStore.Core.Storage;
 public sealed class PartitionExport : IDisposable
 {
     /// <summary>A chunk ends when so many records were passed over, because whoever waits for it takes a long silence for the end of the stream.</summary>
-    internal const int MostPassedOver = 10_000;
+    internal const int MaxPassedOver = 10_000;
 
     private readonly PinnedRecords _records;
     private readonly ArrayBufferWriter<byte> _chunk = new();
@@ -28,7 +28,7 @@ public sealed class PartitionExport : IDisposable
 
     public byte[] Configuration { get; }
 
-    public LogIndex Floor => _records.Floor;
+    public LogIndex GcHorizon => _records.GcHorizon;
 
     /// <summary>
     /// Appends the next chunk, which has about <paramref name="maxBytes"/> at most, or a single larger record. It has none at all if only records that are
@@ -43,7 +43,7 @@ public sealed class PartitionExport : IDisposable
         _chunk.ResetWrittenCount();
         _chunk.GetSpan(SnapshotChunk.HeaderBytes);
         _chunk.Advance(SnapshotChunk.HeaderBytes);
-        for (var passedOver = 0; cursor.IsValid && passedOver < MostPassedOver && HasRoom(cursor.ValueBytes); cursor.Next())
+        for (var passedOver = 0; cursor.IsValid && passedOver < MaxPassedOver && HasCapacity(cursor.ValueBytes); cursor.Next())
         {
             if (_records.IsGone) passedOver++;
             else SnapshotChunk.AppendRecord(_chunk, cursor);
@@ -52,11 +52,11 @@ public sealed class PartitionExport : IDisposable
         _ended = !cursor.IsValid;
         var target = chunk.GetSpan(_chunk.WrittenCount);
         _chunk.WrittenSpan.CopyTo(target);
-        SnapshotChunk.Seal(target[.._chunk.WrittenCount], _number++, _ended, Floor);
+        SnapshotChunk.Seal(target[.._chunk.WrittenCount], _number++, _ended, GcHorizon);
         chunk.Advance(_chunk.WrittenCount);
         return !_ended;
 
-        bool HasRoom(int valueBytes) => _chunk.WrittenCount == SnapshotChunk.HeaderBytes || _chunk.WrittenCount + valueBytes <= maxBytes;
+        bool HasCapacity(int valueBytes) => _chunk.WrittenCount == SnapshotChunk.HeaderBytes || _chunk.WrittenCount + valueBytes <= maxBytes;
     }
 
     public void Dispose() => _records.Dispose();

@@ -19,7 +19,7 @@ public sealed class PartitionIngest
     private readonly TableSequence _tables;
     private readonly byte[] _key = new byte[StorageKey.PrefixBytes + StorageKey.MaxKeyBytes];
     private byte[] _lastKey = [];
-    private LogIndex _floor;
+    private LogIndex _gcHorizon;
     private uint _chunks;
     private bool _isComplete;
     private bool _isOver;
@@ -44,7 +44,7 @@ public sealed class PartitionIngest
     public void Write(ReadOnlySpan<byte> chunk)
     {
         Invariant.Check(!_isComplete && !_isOver);
-        var at = SnapshotChunk.Open(chunk, _chunks++, out _isComplete, out _floor);
+        var at = SnapshotChunk.Open(chunk, _chunks++, out _isComplete, out _gcHorizon);
         try
         {
             while (at < chunk.Length) Add(SnapshotChunk.ReadRecord(chunk, ref at), at);
@@ -64,7 +64,7 @@ public sealed class PartitionIngest
         {
             var tables = _tables.Complete();
             _isOver = true;
-            _engine.Install(_store, new PartitionRecord(_store.Id, _generation, _state, _floor, _configuration), tables);
+            _engine.Install(_store, new PartitionRecord(_store.Id, _generation, _state, _gcHorizon, _configuration), tables);
         }
         catch (Exception e) when (e is OutOfSpaceException or DiskException)
         {

@@ -19,7 +19,7 @@ public sealed class PartitionStore
     private const long OverlayRotationBytes = 64 << 10;
 
     /// <summary>Replaced detached records may take so much memory, beside a quarter of what the others take.</summary>
-    private const long MostWasteBytes = ChunkPool.LargestChunk;
+    private const long MaxWasteBytes = ChunkPool.LargestChunk;
 
     /// <summary>For the dead ranges of all partitions together. That is enough for about 14 million short keys.</summary>
     private const long DeadRangeBytes = 16 << 20;
@@ -31,11 +31,11 @@ public sealed class PartitionStore
     private byte[] _configuration;
     private LogIndex _frozenThrough;
     private ulong _newestPerishable;
-    private ulong _durableFloor;
+    private ulong _durableGcHorizon;
     private bool _inEntry;
     private PartitionMemTable? _nextDetached;
-    private long _mostDetachedBytes;
-    private Io.CorruptionException[] _damage = [];
+    private long _maxDetachedBytes;
+    private Io.CorruptionException[] _corruption = [];
 
     internal PartitionStore(StorageEngine engine, PartitionRecord record, TableVersion tables)
     {
@@ -44,10 +44,10 @@ public sealed class PartitionStore
         _configuration = record.Configuration!;
         _frozenThrough = record.Applied.Index;
         _newestPerishable = record.Applied.Index.Value;
-        _durableFloor = record.Floor.Value;
+        _durableGcHorizon = record.GcHorizon.Value;
         _durable.Set(record.Applied);
         var active = NewMemTable(record.Applied);
-        _view = new View(record.Generation, record.Floor, [], active, [], tables);
+        _view = new View(record.Generation, record.GcHorizon, [], active, [], tables);
         active.Release();
         DeadRanges = new DeadRanges(_gate, () => _view.Active, () => DeadRangeBytes / Math.Max(1, engine.CountBetween(0, StorageEngine.MaxPartitions - 1)));
     }
@@ -64,16 +64,16 @@ public sealed class PartitionStore
     public byte[] Configuration => Volatile.Read(ref _configuration);
 
     /// <summary>What is dead at or below this index counts as if it had never been there. Zero until a log entry has raised it.</summary>
-    public LogIndex Floor => Volatile.Read(ref _view).Floor;
+    public LogIndex GcHorizon => Volatile.Read(ref _view).GcHorizon;
 
     /// <summary>The newest entry that deleted something, or wrote something that expires. After a start, that may be anything that was there. Any thread.</summary>
     public LogIndex NewestPerishable => new(Volatile.Read(ref _newestPerishable));
 
     /// <summary>Whether something was deleted, may expire, or may be dropped that the manifest does not know. Any thread.</summary>
-    internal bool HasPerishableInMemory => NewestPerishable > Durable.Index || Floor.Value > Volatile.Read(ref _durableFloor);
+    internal bool HasPerishableInMemory => NewestPerishable > Durable.Index || GcHorizon.Value > Volatile.Read(ref _durableGcHorizon);
 
     /// <summary>Why some of the applied records cannot be read. Null while nobody has met damage, after it went away, and after the partition was replaced. Any thread.</summary>
-    public Io.CorruptionException? Damage => Volatile.Read(ref _damage) is [var first, ..] ? first : null;
+    public Io.CorruptionException? Corruption => Volatile.Read(ref _corruption) is [var first, ..] ? first : null;
 
     internal StorageEngine Engine => _engine;
 
@@ -107,12 +107,12 @@ public sealed class PartitionStore
     public void Delete(LogIndex index, ReadOnlySpan<byte> key, in RecordInfo info) => Put(index, key, [], info with { IsTombstone = true });
 
     /// <summary>Raises the floor with the entry that is being applied.</summary>
-    public void SetFloor(LogIndex floor)
+    public void SetGcHorizon(LogIndex gcHorizon)
     {
         EnterEntry();
-        Invariant.Check(floor >= _view.Floor);
+        Invariant.Check(gcHorizon >= _view.GcHorizon);
         var view = _view;
-        ReplaceView(new View(view.Generation, floor, view.Overlays, view.Active, view.Frozen, view.Tables, view.Detached));
+        ReplaceView(new View(view.Generation, gcHorizon, view.Overlays, view.Active, view.Frozen, view.Tables, view.Detached));
     }
 
     /// <summary>Replaces the configuration with the entry that is being applied.</summary>
@@ -206,7 +206,7 @@ public sealed class PartitionStore
     {
         var detached = _nextDetached ?? _view.Detached!;
         detached.Published.Set(new AppliedState(detached.Published.Index.Next, default, 0));
-        if (_nextDetached is null && detached.Bytes > _mostDetachedBytes)
+        if (_nextDetached is null && detached.Bytes > _maxDetachedBytes)
         {
             // Most of it was replaced.
             _nextDetached = NewMemTable(detached.Published.Get());
@@ -214,7 +214,7 @@ public sealed class PartitionStore
         }
 
         if (_nextDetached is not { } next) return;
-        _mostDetachedBytes = next.Bytes + (next.Bytes / 4) + MostWasteBytes;
+        _maxDetachedBytes = next.Bytes + (next.Bytes / 4) + MaxWasteBytes;
         lock (_gate) ReplaceView(WithDetached(next));
         next.Release();
         _nextDetached = null;
@@ -267,7 +267,7 @@ public sealed class PartitionStore
     }
 
     /// <summary>Somebody who read pinned records has met damage.</summary>
-    public void Report(Io.CorruptionException damage) => _engine.OnCorruption(damage, Id);
+    public void Report(Io.CorruptionException corruption) => _engine.OnCorruption(corruption, Id);
 
     /// <summary>
     /// About how many bytes the partition takes, in memory and in tables. If a table may hold several partitions of this node, each counts for an equal part
@@ -303,14 +303,14 @@ public sealed class PartitionStore
 
     /// <summary>Records of a generation cannot be read, or can be read again.</summary>
     /// <param name="path">Of the table that has them.</param>
-    /// <param name="damage">Null if all can be read.</param>
-    internal void NoteDamage(Generation generation, string path, Io.CorruptionException? damage)
+    /// <param name="corruption">Null if all can be read.</param>
+    internal void NoteCorruption(Generation generation, string path, Io.CorruptionException? corruption)
     {
         lock (_gate)
         {
             if (_view.Generation != generation) return;
-            var others = Array.FindAll(_damage, other => other.Path != path);
-            Volatile.Write(ref _damage, damage is null ? others : [.. others, damage]);
+            var others = Array.FindAll(_corruption, other => other.Path != path);
+            Volatile.Write(ref _corruption, corruption is null ? others : [.. others, corruption]);
         }
     }
 
@@ -333,7 +333,7 @@ public sealed class PartitionStore
             DropMemTables(_view);
             _nextDetached?.Release();
             _nextDetached = null;
-            ReplaceView(new View(_view.Generation, _view.Floor, [], empty, [], nothing));
+            ReplaceView(new View(_view.Generation, _view.GcHorizon, [], empty, [], nothing));
             empty.Release();
             nothing.Release();
         }
@@ -353,12 +353,12 @@ public sealed class PartitionStore
             var state = view.Active.Published.Get();
             if (state.Index == _frozenThrough) return null;
             _frozenThrough = state.Index;
-            if (view.Active.Bytes == 0) return new FrozenPart(this, view.Generation, null, state, _configuration, view.Floor);
-            var part = new FrozenPart(this, view.Generation, view.Active, state, _configuration, view.Floor);
+            if (view.Active.Bytes == 0) return new FrozenPart(this, view.Generation, null, state, _configuration, view.GcHorizon);
+            var part = new FrozenPart(this, view.Generation, view.Active, state, _configuration, view.GcHorizon);
             view.Active.AddReference();
             _engine.MemTables.OnFrozen(view.Active.Bytes);
             var active = NewMemTable(state);
-            ReplaceView(new View(view.Generation, view.Floor, view.Overlays, active, [view.Active, .. view.Frozen], view.Tables, view.Detached));
+            ReplaceView(new View(view.Generation, view.GcHorizon, view.Overlays, active, [view.Active, .. view.Frozen], view.Tables, view.Detached));
             active.Release();
             return part;
         }
@@ -376,7 +376,7 @@ public sealed class PartitionStore
             if (flushed is not null && flushed.Generation == view.Generation)
             {
                 _durable.Set(flushed.State);
-                Volatile.Write(ref _durableFloor, flushed.Floor.Value);
+                Volatile.Write(ref _durableGcHorizon, flushed.GcHorizon.Value);
                 if (flushed.Table is { } table)
                 {
                     frozen = Array.FindAll(frozen, other => other != table);
@@ -384,7 +384,7 @@ public sealed class PartitionStore
                 }
             }
 
-            ReplaceView(new View(view.Generation, view.Floor, view.Overlays, view.Active, frozen, tables, view.Detached));
+            ReplaceView(new View(view.Generation, view.GcHorizon, view.Overlays, view.Active, frozen, tables, view.Detached));
         }
     }
 
@@ -401,11 +401,11 @@ public sealed class PartitionStore
             _durable.Set(record.Applied);
             _frozenThrough = record.Applied.Index;
             Volatile.Write(ref _newestPerishable, record.Applied.Index.Value);
-            Volatile.Write(ref _durableFloor, record.Floor.Value);
+            Volatile.Write(ref _durableGcHorizon, record.GcHorizon.Value);
             Volatile.Write(ref _configuration, record.Configuration!);
-            if (record.Generation != _view.Generation) Volatile.Write(ref _damage, []);
+            if (record.Generation != _view.Generation) Volatile.Write(ref _corruption, []);
             var active = NewMemTable(record.Applied);
-            ReplaceView(new View(record.Generation, record.Floor, _view.Overlays, active, [], tables));
+            ReplaceView(new View(record.Generation, record.GcHorizon, _view.Overlays, active, [], tables));
             active.Release();
         }
     }
@@ -464,10 +464,10 @@ public sealed class PartitionStore
     }
 
     private View WithOverlays(PartitionMemTable[] overlays) =>
-        new(_view.Generation, _view.Floor, overlays, _view.Active, _view.Frozen, _view.Tables, _view.Detached);
+        new(_view.Generation, _view.GcHorizon, overlays, _view.Active, _view.Frozen, _view.Tables, _view.Detached);
 
     private View WithDetached(PartitionMemTable? detached) =>
-        new(_view.Generation, _view.Floor, _view.Overlays, _view.Active, _view.Frozen, _view.Tables, detached);
+        new(_view.Generation, _view.GcHorizon, _view.Overlays, _view.Active, _view.Frozen, _view.Tables, detached);
 
     /// <summary>Under the gate.</summary>
     private void ReplaceView(View view)

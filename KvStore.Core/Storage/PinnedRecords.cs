@@ -26,10 +26,10 @@ public sealed class PinnedRecords : IDisposable
     /// <summary>The last entry that the records reflect.</summary>
     public AppliedState State { get; }
 
-    internal LogIndex Floor => _view.Floor;
+    internal LogIndex GcHorizon => _view.GcHorizon;
 
     /// <summary>See <see cref="RecordInfo.IsGone"/> and <see cref="StorageKey.HasEnded"/>.</summary>
-    internal bool IsGone => _cursor.Info.IsGone(_cursor.Index, Floor, State.TimeMs) || StorageKey.HasEnded(_cursor.Key, _cursor.Info, State.TimeMs);
+    internal bool IsGone => _cursor.Info.IsGone(_cursor.Index, GcHorizon, State.TimeMs) || StorageKey.HasEnded(_cursor.Key, _cursor.Info, State.TimeMs);
 
     internal RecordCursor Cursor
     {

@@ -65,7 +65,7 @@ public sealed class PinnedState : IDisposable
     {
         var first = StorageKey.Prefix(_partition, view.Generation, StorageKey.UserSpace);
         var tables = view.Tables.Within(first, StorageKey.Prefix(_partition, view.Generation, StorageKey.SpaceCount));
-        var own = new View(view.Generation, view.Floor, [], view.Active, view.Frozen, tables);
+        var own = new View(view.Generation, view.GcHorizon, [], view.Active, view.Frozen, tables);
         tables.Release();
         view.Release();
         return own;

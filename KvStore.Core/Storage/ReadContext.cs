@@ -67,13 +67,13 @@ internal sealed unsafe class ReadContext
         _free = this;
     }
 
-    public Lookup Find(ReadOnlySpan<byte> key, bool includeOverlay, int mostValueBytes, out RecordInfo info, out ReadOnlySpan<byte> value)
+    public Lookup Find(ReadOnlySpan<byte> key, bool includeOverlay, int maxValueBytes, out RecordInfo info, out ReadOnlySpan<byte> value)
     {
         while (true)
         {
             try
             {
-                return Find(key, includeOverlay, BlockAccess.Cached, mostValueBytes, out info, out value);
+                return Find(key, includeOverlay, BlockAccess.Cached, maxValueBytes, out info, out value);
             }
             catch (CorruptionException e)
             {
@@ -84,11 +84,11 @@ internal sealed unsafe class ReadContext
     }
 
     /// <summary>As <see cref="Find(ReadOnlySpan{byte}, bool, int, out RecordInfo, out ReadOnlySpan{byte})"/>, without reading the disk. Damage is left to whoever then reads it.</summary>
-    public Lookup FindInMemory(ReadOnlySpan<byte> key, bool includeOverlay, int mostValueBytes, out RecordInfo info, out ReadOnlySpan<byte> value)
+    public Lookup FindInMemory(ReadOnlySpan<byte> key, bool includeOverlay, int maxValueBytes, out RecordInfo info, out ReadOnlySpan<byte> value)
     {
         try
         {
-            return Find(key, includeOverlay, BlockAccess.InMemory, mostValueBytes, out info, out value);
+            return Find(key, includeOverlay, BlockAccess.InMemory, maxValueBytes, out info, out value);
         }
         catch (CorruptionException)
         {
@@ -190,7 +190,7 @@ internal sealed unsafe class ReadContext
         }
     }
 
-    private Lookup Find(ReadOnlySpan<byte> key, bool includeOverlay, BlockAccess access, int mostValueBytes, out RecordInfo info, out ReadOnlySpan<byte> value)
+    private Lookup Find(ReadOnlySpan<byte> key, bool includeOverlay, BlockAccess access, int maxValueBytes, out RecordInfo info, out ReadOnlySpan<byte> value)
     {
         ReleaseHeld();
         var view = _view!;
@@ -198,16 +198,16 @@ internal sealed unsafe class ReadContext
         if (record == null && includeOverlay) record = FindInOverlays(view.Overlays, key);
         if (record == null) record = view.Active.Find(key, _state.Index, _space);
         if (record == null) record = FindInFrozen(view.Frozen, key);
-        if (record == null) return FindInTables(view, key, access, mostValueBytes, out info, out value);
+        if (record == null) return FindInTables(view, key, access, maxValueBytes, out info, out value);
         info = MemRecord.Info(record);
         value = MemRecord.Value(record);
         if (IsGone(info, new LogIndex(record->Index))) return Lookup.Absent;
-        if (value.Length <= mostValueBytes) return Lookup.Found;
+        if (value.Length <= maxValueBytes) return Lookup.Found;
         value = default;
         return Lookup.ValueTooLarge;
     }
 
-    private Lookup FindInTables(View view, ReadOnlySpan<byte> key, BlockAccess access, int mostValueBytes, out RecordInfo info, out ReadOnlySpan<byte> value)
+    private Lookup FindInTables(View view, ReadOnlySpan<byte> key, BlockAccess access, int maxValueBytes, out RecordInfo info, out ReadOnlySpan<byte> value)
     {
         if (key.Length > StorageKey.MaxKeyBytes)
         {
@@ -218,11 +218,11 @@ internal sealed unsafe class ReadContext
 
         key.CopyTo(_storageKey.AsSpan(StorageKey.PrefixBytes));
         var storageKey = _storageKey.AsSpan(0, StorageKey.PrefixBytes + key.Length);
-        var lookup = view.Tables.Find(storageKey, access, mostValueBytes, out var index, out info, out value, out _held);
+        var lookup = view.Tables.Find(storageKey, access, maxValueBytes, out var index, out info, out value, out _held);
         return lookup is Lookup.Found or Lookup.ValueTooLarge && IsGone(info, index) ? Lookup.Absent : lookup;
     }
 
-    private bool IsGone(in RecordInfo info, LogIndex index) => info.IsGone(index, _view!.Floor, _state.TimeMs);
+    private bool IsGone(in RecordInfo info, LogIndex index) => info.IsGone(index, _view!.GcHorizon, _state.TimeMs);
 
     private void ReleaseHeld()
     {

@@ -40,8 +40,8 @@ public readonly ref struct ReadView : IDisposable
 
     /// <summary>As <see cref="TryGet(ReadOnlySpan{byte}, bool, out RecordInfo, out ReadOnlySpan{byte})"/>, but a value above a size is not read (<see cref="Lookup.ValueTooLarge"/>).</summary>
     /// <exception cref="Io.CorruptionException">A table that might hold the key is damaged.</exception>
-    public Lookup Find(ReadOnlySpan<byte> key, bool includeOverlay, int mostValueBytes, out RecordInfo info, out ReadOnlySpan<byte> value) =>
-        _context.Find(key, includeOverlay, mostValueBytes, out info, out value);
+    public Lookup Find(ReadOnlySpan<byte> key, bool includeOverlay, int maxValueBytes, out RecordInfo info, out ReadOnlySpan<byte> value) =>
+        _context.Find(key, includeOverlay, maxValueBytes, out info, out value);
 
     /// <summary>
     /// As <see cref="TryGet"/>, but without the disk. If a necessary block is not in memory, the result is <see cref="Lookup.NeedsDisk"/>. Allocates

@@ -30,9 +30,9 @@ public readonly record struct RecordInfo(Revision Revision, long ExpiresAtMs, bo
     /// alike.
     /// </summary>
     /// <param name="index">The entry that wrote it.</param>
-    /// <param name="floor">Of the partition.</param>
+    /// <param name="gcHorizon">Of the partition.</param>
     /// <param name="nowMs">Log time, in ms since the Unix epoch.</param>
-    public bool IsGone(LogIndex index, LogIndex floor, long nowMs) => index <= floor && IsDead(nowMs);
+    public bool IsGone(LogIndex index, LogIndex gcHorizon, long nowMs) => index <= gcHorizon && IsDead(nowMs);
 
     /// <summary>The same record, written by a merge.</summary>
     /// <param name="beneath">The <see cref="Base"/> of the record that it replaces; the floor if there was none.</param>

@@ -47,24 +47,24 @@ internal static class SnapshotChunk
     }
 
     /// <summary>Fills in the header that was left free at the start.</summary>
-    public static void Seal(Span<byte> chunk, uint number, bool isLast, LogIndex floor)
+    public static void Seal(Span<byte> chunk, uint number, bool isLast, LogIndex gcHorizon)
     {
         BinaryPrimitives.WriteUInt32LittleEndian(chunk, Magic);
         BinaryPrimitives.WriteUInt32LittleEndian(chunk[8..], number);
         BinaryPrimitives.WriteUInt32LittleEndian(chunk[12..], isLast ? LastFlag : 0);
-        BinaryPrimitives.WriteUInt64LittleEndian(chunk[16..], floor.Value);
+        BinaryPrimitives.WriteUInt64LittleEndian(chunk[16..], gcHorizon.Value);
         BinaryPrimitives.WriteUInt32LittleEndian(chunk[4..], Crc32C.Of(chunk[8..]));
     }
 
     /// <summary>Checks the header; returns the offset of the first record.</summary>
-    public static int Open(ReadOnlySpan<byte> chunk, uint expectedNumber, out bool isLast, out LogIndex floor)
+    public static int Open(ReadOnlySpan<byte> chunk, uint expectedNumber, out bool isLast, out LogIndex gcHorizon)
     {
-        if (chunk.Length < HeaderBytes || BinaryPrimitives.ReadUInt32LittleEndian(chunk) != Magic) throw Damaged(0, "not a snapshot chunk");
-        if (BinaryPrimitives.ReadUInt32LittleEndian(chunk[4..]) != Crc32C.Of(chunk[8..])) throw Damaged(4, "wrong checksum");
+        if (chunk.Length < HeaderBytes || BinaryPrimitives.ReadUInt32LittleEndian(chunk) != Magic) throw Corrupt(0, "not a snapshot chunk");
+        if (BinaryPrimitives.ReadUInt32LittleEndian(chunk[4..]) != Crc32C.Of(chunk[8..])) throw Corrupt(4, "wrong checksum");
         var number = BinaryPrimitives.ReadUInt32LittleEndian(chunk[8..]);
-        if (number != expectedNumber) throw Damaged(8, $"chunk {number} where {expectedNumber} was expected");
+        if (number != expectedNumber) throw Corrupt(8, $"chunk {number} where {expectedNumber} was expected");
         isLast = (BinaryPrimitives.ReadUInt32LittleEndian(chunk[12..]) & LastFlag) != 0;
-        floor = new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(chunk[16..]));
+        gcHorizon = new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(chunk[16..]));
         return HeaderBytes;
     }
 
@@ -74,17 +74,17 @@ internal static class SnapshotChunk
         if (!Varint.TryReadLength(chunk, ref at, StorageKey.MaxKeyBytes + 1, out var keyLength) || keyLength < 2 ||
             !Varint.TryReadLength(chunk, ref at, MaxValueBytes, out var valueLength) || at + keyLength > chunk.Length)
         {
-            throw Damaged(start, "bad lengths");
+            throw Corrupt(start, "bad lengths");
         }
 
         var key = chunk.Slice(at, keyLength);
         at += keyLength;
         if (!RecordHeader.TryRead(chunk, ref at, out var index, out var info) || at + valueLength > chunk.Length)
-            throw Damaged(start, "a record header is broken, or of a newer release");
+            throw Corrupt(start, "a record header is broken, or of a newer release");
         var value = chunk.Slice(at, valueLength);
         at += valueLength;
         return new Record(key, index, info, value);
     }
 
-    private static CorruptionException Damaged(long offset, string what) => new("snapshot chunk", offset, what);
+    private static CorruptionException Corrupt(long offset, string what) => new("snapshot chunk", offset, what);
 }

@@ -23,7 +23,7 @@ public sealed class StorageEngine : IDisposable
     private readonly IStorageListener _listener;
     private readonly BlockCache _cache;
     private readonly TableTree _tree;
-    private readonly DamagedTables _damaged;
+    private readonly CorruptTables _corrupt;
     private readonly FlushWorker _flush;
     private readonly CompactionWorker[] _compactions;
     private readonly FreeSpace _space;
@@ -51,10 +51,10 @@ public sealed class StorageEngine : IDisposable
         // The last call of the disk. If it fails, no thread has begun yet.
         _space = new FreeSpace(fs, directory, options.ReservedSpaceBytes, ballast, scheduler, () => _flush!.AwaitedBytes, OnSpaceLooked, Fail);
         _flush = new FlushWorker(this, _tree, scheduler, options.StepBytes);
-        _damaged = new DamagedTables(_tree, scheduler, Find, WakeCompactions);
+        _corrupt = new CorruptTables(_tree, scheduler, Find, WakeCompactions);
         var picker = new CompactionPicker(options);
         var limiter = new RateLimiter(clock, options.CompactionBytesPerSecond);
-        _compactions = [.. Enumerable.Range(0, options.CompactionLanes).Select(i => new CompactionWorker(this, _tree, picker, _damaged, limiter, scheduler, $"compaction-{i}", options.StepBytes))];
+        _compactions = [.. Enumerable.Range(0, options.CompactionLanes).Select(i => new CompactionWorker(this, _tree, picker, _corrupt, limiter, scheduler, $"compaction-{i}", options.StepBytes))];
         _isOpen = true;
         ReportMissing(missing);
         OnTablesChanged();
@@ -95,7 +95,7 @@ public sealed class StorageEngine : IDisposable
     public long ReservedSpaceBytes => _options.ReservedSpaceBytes;
 
     /// <summary>Whether the disk has room for so much more data, and for what compaction needs besides, above the reserve. Any thread.</summary>
-    public bool HasRoomFor(long bytes) => _space.Bytes - _options.ReservedSpaceBytes >= bytes + (bytes / 5);
+    public bool HasCapacityFor(long bytes) => _space.Bytes - _options.ReservedSpaceBytes >= bytes + (bytes / 5);
 
     internal ChunkPool Chunks { get; }
 
@@ -171,7 +171,7 @@ public sealed class StorageEngine : IDisposable
     public void Restart(PartitionStore store, AppliedState state, ReadOnlySpan<byte> configuration, ReplicaId replica)
     {
         Invariant.Check(store.Applied == store.Durable && state.Index >= store.Applied.Index);
-        var record = new PartitionRecord(store.Id, store.Generation, state, store.Floor, configuration.ToArray());
+        var record = new PartitionRecord(store.Id, store.Generation, state, store.GcHorizon, configuration.ToArray());
         var edit = new VersionEdit { Partitions = { record } };
         if (!replica.IsNone) edit.Replicas.Add((store.Id, replica));
         lock (_tree.Lock) Commit(edit, version => store.Install(record, version));
@@ -213,14 +213,14 @@ public sealed class StorageEngine : IDisposable
         lock (_tree.Lock)
         {
             if (Find(id) is not { } store) return;
-            var (old, wasDamaged) = (_tree.Partitions[id], store.Damage is not null);
+            var (old, wasCorrupt) = (_tree.Partitions[id], store.Corruption is not null);
             Commit(edit, _ =>
             {
                 Volatile.Write(ref _partitions[id.Value], null);
                 store.Close();
                 _tree.NoteDead(id);
             });
-            _damaged.OnReplaced(old, wasDamaged);
+            _corrupt.OnReplaced(old, wasCorrupt);
         }
 
         OnTablesChanged();
@@ -253,7 +253,7 @@ public sealed class StorageEngine : IDisposable
         LevelStatistics[] levels = [.. Enumerable.Range(0, TableVersion.LevelCount).Select(level => new LevelStatistics(version.Level(level).Length, version.LevelBytes(level)))];
         return new StorageStatistics(
             MemTables.Bytes, Chunks.UsedBytes, Chunks.FreeBytes, _cache.UsedBytes, _cache.Hits, _cache.Misses,
-            levels, Counters.Flushes, Counters.FlushedBytes, Counters.Compactions, Counters.CompactedBytes, Counters.Corruptions, _damaged.Count,
+            levels, Counters.Flushes, Counters.FlushedBytes, Counters.Compactions, Counters.CompactedBytes, Counters.Corruptions, _corrupt.Count,
             _space.Bytes, Pressure);
     }
 
@@ -312,14 +312,14 @@ public sealed class StorageEngine : IDisposable
             var level = tables.Count == 0 ? 0 : _tree.DeepestFreeLevel(tables[0].Smallest, tables[^1].Largest);
             foreach (var table in tables) edit.Added.Add((level, table));
             edit.Partitions.Add(record);
-            var (old, wasDamaged) = (_tree.Partitions[record.Id], store.Damage is not null);
+            var (old, wasCorrupt) = (_tree.Partitions[record.Id], store.Corruption is not null);
             Commit(edit, version =>
             {
                 store.Install(record, version);
                 _tree.NoteDead(record.Id);
                 UseTables(version);
             });
-            _damaged.OnReplaced(old, wasDamaged);
+            _corrupt.OnReplaced(old, wasCorrupt);
             _listener.OnFlushed(record.Id, record.Applied);
         }
 
@@ -334,12 +334,12 @@ public sealed class StorageEngine : IDisposable
 
     /// <summary>Somebody has met damage in a table.</summary>
     /// <param name="partition">Whose records he wanted. Null if that is not known.</param>
-    /// <param name="isMerge">See <see cref="DamagedTables.Note"/>.</param>
+    /// <param name="isMerge">See <see cref="CorruptTables.Note"/>.</param>
     internal void OnCorruption(CorruptionException e, PartitionId? partition, bool isMerge = false)
     {
         Interlocked.Increment(ref Counters.Corruptions);
         _listener.OnCorruption(e, partition);
-        _damaged.Note(e, isMerge);
+        _corrupt.Note(e, isMerge);
     }
 
     /// <summary>Nothing can be made durable any more.</summary>

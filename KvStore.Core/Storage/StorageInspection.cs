@@ -21,7 +21,7 @@ public static class StorageInspection
         var tables = state.Tables.Values.OrderBy(entry => entry.Level).ThenBy(entry => entry.Table.FileNumber)
             .Select(entry => Describe(fs, directory, cache, entry.Level, entry.Table, onProblem));
         var partitions = state.Partitions.Values
-            .Select(record => new PartitionReport(record.Id, record.Generation, record.Applied, record.Floor, record.Configuration!.Length));
+            .Select(record => new PartitionReport(record.Id, record.Generation, record.Applied, record.GcHorizon, record.Configuration!.Length));
         return new StorageReport([.. partitions], [.. tables]);
     }
 

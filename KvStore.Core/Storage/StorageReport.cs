@@ -7,7 +7,7 @@ public sealed record StorageReport(IReadOnlyList<PartitionReport> Partitions, IR
 
 /// <summary>What the manifest says about a partition.</summary>
 /// <param name="ConfigurationBytes">Length of its opaque configuration.</param>
-public sealed record PartitionReport(PartitionId Id, Generation Generation, AppliedState Applied, LogIndex Floor, int ConfigurationBytes);
+public sealed record PartitionReport(PartitionId Id, Generation Generation, AppliedState Applied, LogIndex GcHorizon, int ConfigurationBytes);
 
 /// <summary>A table that the manifest names. The figures after <paramref name="Level"/> and the sizes come from the table itself and are zero if it cannot be read.</summary>
 /// <param name="KeyBytes">Keys before compression.</param>

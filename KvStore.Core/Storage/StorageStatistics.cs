@@ -8,11 +8,11 @@ namespace KvStore.Core.Storage;
 /// <param name="Levels">Tables and bytes of each level, from 0.</param>
 /// <param name="FlushedBytes">Written to level 0.</param>
 /// <param name="CompactedBytes">Written by compactions.</param>
-/// <param name="DamagedTables">In which damage was met, and which were not rewritten yet.</param>
+/// <param name="CorruptTables">In which damage was met, and which were not rewritten yet.</param>
 /// <param name="FreeSpaceBytes">On the disk, when it was last looked at.</param>
 public sealed record StorageStatistics(
     long MemTableBytes, long ArenaBytes, long FreeArenaBytes, long CacheBytes, long CacheHits, long CacheMisses,
-    IReadOnlyList<LevelStatistics> Levels, long Flushes, long FlushedBytes, long Compactions, long CompactedBytes, long Corruptions, int DamagedTables,
+    IReadOnlyList<LevelStatistics> Levels, long Flushes, long FlushedBytes, long Compactions, long CompactedBytes, long Corruptions, int CorruptTables,
     long FreeSpaceBytes, WritePressure Pressure)
 {
     /// <summary>Tables and memtables. The log is counted apart.</summary>

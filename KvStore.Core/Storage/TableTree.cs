@@ -153,7 +153,7 @@ internal sealed class TableTree : IDisposable
                 edit.NextGeneration = new Generation(Volatile.Read(ref _nextGeneration));
                 _log.Append(edit);
                 _state.Apply(edit);
-                if (_log.Bytes > Math.Max(SmallestManifestToReplace, 4 * _log.InitialBytes) && HasRoomForManifest()) ReplaceManifest();
+                if (_log.Bytes > Math.Max(SmallestManifestToReplace, 4 * _log.InitialBytes) && HasSpaceForManifest()) ReplaceManifest();
             }
             catch (Exception e)
             {
@@ -219,7 +219,7 @@ internal sealed class TableTree : IDisposable
     }
 
     /// <summary>On a disk that is nearly full, the old manifest keeps growing into its reserved space.</summary>
-    private bool HasRoomForManifest() => _fs.FreeBytes(Directory) > 2 * Math.Max(SmallestManifestToReplace, _log.Bytes);
+    private bool HasSpaceForManifest() => _fs.FreeBytes(Directory) > 2 * Math.Max(SmallestManifestToReplace, _log.Bytes);
 
     private void ReplaceManifest()
     {

@@ -52,10 +52,10 @@ internal sealed class TableVersion
 
     /// <summary>Finds the newest record of a key. Its value is in <paramref name="held"/>, which the caller releases.</summary>
     /// <param name="access">Through the cache, or from it alone.</param>
-    /// <param name="mostValueBytes">A larger value is not read.</param>
+    /// <param name="maxValueBytes">A larger value is not read.</param>
     /// <exception cref="CorruptionException">A table that might hold the key is damaged. The key never counts as absent because of that.</exception>
     public Lookup Find(
-        ReadOnlySpan<byte> storageKey, BlockAccess access, int mostValueBytes, out LogIndex index, out RecordInfo info, out ReadOnlySpan<byte> value,
+        ReadOnlySpan<byte> storageKey, BlockAccess access, int maxValueBytes, out LogIndex index, out RecordInfo info, out ReadOnlySpan<byte> value,
         out BlockRef held)
     {
         var hash = StableHash.Of(storageKey);
@@ -63,7 +63,7 @@ internal sealed class TableVersion
         foreach (var table in _levels[0])
         {
             if (!table.Covers(storageKey)) continue;
-            lookup = FindIn(table, storageKey, hash, access, mostValueBytes, out index, out info, out value, out held);
+            lookup = FindIn(table, storageKey, hash, access, maxValueBytes, out index, out info, out value, out held);
             if (lookup != Lookup.Absent) return lookup;
         }
 
@@ -73,7 +73,7 @@ internal sealed class TableVersion
             if (tables.Length == 0) continue;
             var at = LevelCursor.FirstEndingAtOrAfter(tables, storageKey);
             if (at >= tables.Length || !tables[at].Covers(storageKey)) continue;
-            lookup = FindIn(tables[at], storageKey, hash, access, mostValueBytes, out index, out info, out value, out held);
+            lookup = FindIn(tables[at], storageKey, hash, access, maxValueBytes, out index, out info, out value, out held);
             if (lookup != Lookup.Absent) return lookup;
         }
 
@@ -112,11 +112,11 @@ internal sealed class TableVersion
 
     /// <summary>Opening a table reads the disk.</summary>
     private static Lookup FindIn(
-        TableFile table, ReadOnlySpan<byte> storageKey, ulong hash, BlockAccess access, int mostValueBytes, out LogIndex index, out RecordInfo info,
+        TableFile table, ReadOnlySpan<byte> storageKey, ulong hash, BlockAccess access, int maxValueBytes, out LogIndex index, out RecordInfo info,
         out ReadOnlySpan<byte> value, out BlockRef held)
     {
         var reader = access == BlockAccess.InMemory ? table.ReaderIfOpen : table.Reader;
-        if (reader is not null) return reader.Find(storageKey, hash, access, mostValueBytes, out index, out info, out value, out held);
+        if (reader is not null) return reader.Find(storageKey, hash, access, maxValueBytes, out index, out info, out value, out held);
         index = default;
         info = default;
         value = default;

@@ -13,11 +13,11 @@ internal sealed class View
 
     /// <summary>Takes its own reference to each part.</summary>
     public View(
-        Generation generation, LogIndex floor, PartitionMemTable[] overlays, PartitionMemTable active, PartitionMemTable[] frozen,
+        Generation generation, LogIndex gcHorizon, PartitionMemTable[] overlays, PartitionMemTable active, PartitionMemTable[] frozen,
         TableVersion tables, PartitionMemTable? detached = null)
     {
         Generation = generation;
-        Floor = floor;
+        GcHorizon = gcHorizon;
         Overlays = overlays;
         Active = active;
         Frozen = frozen;
@@ -33,7 +33,7 @@ internal sealed class View
     public Generation Generation { get; }
 
     /// <summary>See <see cref="RecordInfo.IsGone"/>.</summary>
-    public LogIndex Floor { get; }
+    public LogIndex GcHorizon { get; }
 
     /// <summary>Writes that this node has taken without a primary. Null if there are none.</summary>
     public PartitionMemTable? Detached { get; }

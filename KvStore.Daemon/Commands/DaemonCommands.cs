@@ -5,9 +5,9 @@ using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Help;
-using KvStore.Daemon.Founding;
+using KvStore.Daemon.Hosting;
 using KvStore.Daemon.Legacy;
-using KvStore.Daemon.Server;
+using KvStore.Daemon.Membership.Lifecycle;
 
 namespace KvStore.Daemon.Commands;
 
@@ -16,7 +16,7 @@ internal static class DaemonCommands
 {
     private const int ExitUnclassified = 1;
     public const int ExitUsage = 64;
-    public const int ExitDamaged = 70;
+    public const int ExitCorrupt = 70;
     public const int ExitIo = 74;
     public const int ExitReplaced = 75;
 
@@ -28,7 +28,7 @@ internal static class DaemonCommands
             new("0", "stopped as it was asked to, or removed from its cluster"),
             new($"{ExitUnclassified}", "out of memory, or a bug in kvd; systemd tries again"),
             new($"{ExitUsage}", "the command line is wrong"),
-            new($"{ExitDamaged}", "the data directory is of a newer release or of data format 0, or it is another node's, or its small files are damaged"),
+            new($"{ExitCorrupt}", "the data directory is of a newer release or of data format 0, or it is another node's, or its small files are damaged"),
             new($"{ExitIo}", "disk full, I/O error, no file descriptor at the start, or an address that cannot be listened on yet; systemd tries again"),
             new($"{ExitReplaced}", "the program was replaced; systemd starts the new one"),
             new($"{ConfigException.ExitCode}", "the configuration is wrong, or the directory is a copy of another node's"),
@@ -72,7 +72,7 @@ internal static class DaemonCommands
         var root = new ToolCommand("kvd", "a distributed key-value store", "kvd dev") { More = [ExitStatus] };
         root.Options.Add(new HelpOption("--help", "-h") { Description = "show help", Recursive = true });
         OldOptions.AddTo(root);
-        foreach (var verb in (ToolCommand[])[RunVerb(), DevVerb(), CheckConfigVerb(), StorageVerb(), HelpVerb(root), VersionVerb()]) root.Subcommands.Add(verb);
+        foreach (var verb in (ToolCommand[])[DefineRun(), DefineDev(), DefineCheckConfig(), DefineStorage(), DefineHelp(root), DefineVersion()]) root.Subcommands.Add(verb);
         return root;
     }
 
@@ -93,16 +93,16 @@ internal static class DaemonCommands
         Core.Node.RemovedException => 0,
         ProgramReplacedException => ExitReplaced,
         UsageException => ExitUsage,
-        ConfigException or Core.Node.CopiedDirectoryException => ConfigException.ExitCode,
-        KvdStartException or CorruptionException or NewerReleaseException or Core.Storage.Wal.WalRefusedException => ExitDamaged,
+        ConfigException or Core.Node.ClonedDirectoryException => ConfigException.ExitCode,
+        KvdStartException or CorruptionException or NewerReleaseException or Core.Storage.Wal.WalRefusedException => ExitCorrupt,
         AddressException or IOException => ExitIo,
         _ => ExitUnclassified,
     };
 
-    private static ToolCommand RunVerb() =>
+    private static ToolCommand DefineRun() =>
         ConfiguredVerb("run", "run one node, as the service does", "kvd run --data-dir /tmp/n1 --name n1", RunCommand.Run);
 
-    private static ToolCommand CheckConfigVerb() =>
+    private static ToolCommand DefineCheckConfig() =>
         ConfiguredVerb("check-config", "print the settings of the service, and where each comes from", "kvd check-config", sources =>
         {
             // Without --config it is the service that is looked at, and systemd gives it variables that this shell does not have.
@@ -132,7 +132,7 @@ internal static class DaemonCommands
     private static string WordOf(Setting setting) =>
         setting == Settings.DataDirectory ? "DIR" : setting == Settings.NodeName || setting == Settings.Zone ? "NAME" : "H:P";
 
-    private static ToolCommand DevVerb()
+    private static ToolCommand DefineDev()
     {
         var nodes = new Option<int>("--nodes") { Description = "how many nodes, at least 3 (default 3)", HelpName = "N", DefaultValueFactory = _ => 3 };
         var directory = new Option<string>("--data-dir") { Description = "where to keep the data (default: a temporary directory, removed at exit)", HelpName = "DIR" };
@@ -142,7 +142,7 @@ internal static class DaemonCommands
         return verb;
     }
 
-    private static ToolCommand StorageVerb()
+    private static ToolCommand DefineStorage()
     {
         return new ToolCommand("storage", "inspect the data directory of a stopped node, without changing it", "kvd storage verify /var/lib/kvd")
         {
@@ -161,10 +161,10 @@ internal static class DaemonCommands
         }
     }
 
-    private static ToolCommand HelpVerb(ToolCommand root)
+    private static ToolCommand DefineHelp(ToolCommand root)
     {
-        var command = Words.OptionalOperands("COMMAND", HelpRequest.CommandMeaning);
-        var manual = Words.Flag("--man", "everything, as a manual page: kvd help --man | man -l -");
+        var command = Parameters.OptionalOperands("COMMAND", HelpRequest.CommandMeaning);
+        var manual = Parameters.Flag("--man", "everything, as a manual page: kvd help --man | man -l -");
         var verb = new ToolCommand("help", "explain a command", "kvd help run") { command, manual };
         verb.SetAction(result =>
         {
@@ -174,7 +174,7 @@ internal static class DaemonCommands
         return verb;
     }
 
-    private static ToolCommand VersionVerb()
+    private static ToolCommand DefineVersion()
     {
         var verb = new ToolCommand("version", "print the version", "kvd version");
         verb.SetAction(_ =>

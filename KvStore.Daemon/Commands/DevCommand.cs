@@ -1,13 +1,13 @@
 using System.Text;
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Runtime;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Checkup;
+using KvStore.Daemon.Ctl.Doctor;
+using KvStore.Daemon.Hosting;
 using KvStore.Daemon.Legacy;
-using KvStore.Daemon.Server;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;

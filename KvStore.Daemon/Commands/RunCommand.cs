@@ -1,11 +1,11 @@
 using System.Runtime.InteropServices;
 using KvStore.Core.Io;
 using KvStore.Core.Node;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Runtime;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Diagnostics;
+using KvStore.Daemon.Hosting;
 using KvStore.Daemon.Legacy;
-using KvStore.Daemon.Server;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -40,7 +40,7 @@ internal static class RunCommand
 
             notifier.Ready();
             notifier.StartWatchdog(() => node.IsLive);
-            using var program = new ProgramWatch(node.Membership, sources, log);
+            using var program = new UpgradeMonitor(node.Lifecycle, sources, log);
             if (notifier.IsService) _ = program.WatchAsync(failure.Report);
             host.WaitForShutdown();
             notifier.Stopping();
@@ -98,7 +98,7 @@ internal static class RunCommand
 /// </summary>
 internal sealed class FailureLatch(ILogger log, IHostApplicationLifetime lifetime)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(2);
     private Exception? _cause;
 
     public Exception? Cause => Volatile.Read(ref _cause);
@@ -126,7 +126,7 @@ internal sealed class FailureLatch(ILogger log, IHostApplicationLifetime lifetim
     // Not a Timer: one that nothing refers to may be collected, and would then never fire.
     private static async Task EndAsync(Exception cause)
     {
-        await Task.Delay(Patience);
+        await Task.Delay(Timeout);
         Environment.Exit(DaemonCommands.ExitCodeOf(cause));
     }
 }

@@ -36,7 +36,7 @@ internal static class StorageCommand
                 output.Write(System.Text.Encoding.UTF8.GetBytes(StorageDocument.Text(report, problems, everything)));
             }
 
-            return problems.Count == 0 ? 0 : DaemonCommands.ExitDamaged;
+            return problems.Count == 0 ? 0 : DaemonCommands.ExitCorrupt;
         }
         catch (Exception trouble) when (trouble is DiskException or NewerReleaseException or Core.Storage.Wal.WalRefusedException)
         {

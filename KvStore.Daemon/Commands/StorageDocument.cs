@@ -65,7 +65,7 @@ internal static class StorageDocument
         {
             var group = groups.GetValueOrDefault(partition.Id);
             partitions.Add(
-                $"{partition.Id}", $"{partition.Generation.Value}", $"{partition.Applied.Index}", $"{partition.Floor}",
+                $"{partition.Id}", $"{partition.Generation.Value}", $"{partition.Applied.Index}", $"{partition.GcHorizon}",
                 $"{group?.Term}", $"{group?.Vote}", $"{group?.Commit}", group is { First.Value: > 0 } ? $"{group.First} to {group.Last}" : "-");
         }
 
@@ -87,7 +87,7 @@ internal static class StorageDocument
         .Number("generation", partition.Generation.Value)
         .Wide("applied_index", partition.Applied.Index.Value)
         .Wide("applied_term", partition.Applied.Term.Value)
-        .Wide("floor", partition.Floor.Value)
+        .Wide("floor", partition.GcHorizon.Value)
         .Wide("term", group?.Term.Value)
         .Wide("vote", group?.Vote)
         .Wide("commit_index", group?.Commit.Value)

@@ -10,7 +10,7 @@ namespace KvStore.Daemon.Config;
 public sealed record KvdConfig
 {
     /// <summary>A flush makes one table, and its filter has to fit into a block (80 MiB): there is room for all of the smallest records in this.</summary>
-    private const long MostMemTableBytes = 2L << 30;
+    private const long MaxMemTableBytes = 2L << 30;
 
     private const long LongestIntervalMs = 365L * 24 * 3_600_000;
 
@@ -115,7 +115,7 @@ public sealed record KvdConfig
             HttpHosts = ConfigValues.HostNames(reader[Settings.HttpHosts]),
             MaxConnections = ConfigValues.Count(reader[Settings.MaxConnections], 16, 1_000_000),
             Insecure = ConfigValues.Switch(reader[Settings.Insecure]),
-            MemTableBytes = ConfigValues.Bytes(reader[Settings.MemTable], 1 << 20, MostMemTableBytes),
+            MemTableBytes = ConfigValues.Bytes(reader[Settings.MemTable], 1 << 20, MaxMemTableBytes),
             BlockCacheBytes = ConfigValues.Bytes(reader[Settings.BlockCache], 1 << 20, 1L << 40),
             WalRetentionBytes = ConfigValues.Bytes(reader[Settings.WalRetention], 1 << 20, 1L << 44),
             WalSegmentBytes = (int)ConfigValues.Bytes(reader[Settings.WalSegment], 1 << 20, 1 << 30),

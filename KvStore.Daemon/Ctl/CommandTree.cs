@@ -1,8 +1,15 @@
 using System.CommandLine;
 using System.CommandLine.Help;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Commands;
+using KvStore.Daemon.Ctl.Commands.Cluster;
+using KvStore.Daemon.Ctl.Commands.Data;
+using KvStore.Daemon.Ctl.Commands.Diagnose;
+using KvStore.Daemon.Ctl.Commands.Ops;
+using KvStore.Daemon.Ctl.Commands.Snapshots;
+using KvStore.Daemon.Ctl.Commands.Tokens;
+using KvStore.Daemon.Ctl.Commands.Tool;
 using KvStore.Daemon.Ctl.Help;
-using KvStore.Daemon.Ctl.Verbs;
 
 namespace KvStore.Daemon.Ctl;
 
@@ -22,9 +29,9 @@ internal sealed class CommandTree
         Root = new ToolCommand("kvctl", "read and write data, and look after a kvd cluster", "kvctl put greeting hello\nkvctl get greeting") { More = [ExitCode.Help] };
         Root.Options.Add(new HelpOption("--help", "-h") { Description = "show help", Recursive = true });
         Global.AddTo(Root);
-        Add("Data", new PutVerb(), new GetVerb(), new DeleteVerb(), new ScanVerb(), new BatchVerb(), new OutcomeVerb(), new ExportVerb(), new ImportVerb(), Conflicts());
-        Add("Cluster", Cluster(), Operations(), Node(), new RepairVerb(), Collection(), Snapshot(), Tokens(), new ExplainVerb(), new TopVerb(), new DoctorVerb(), new CheckVerb(), new BenchVerb());
-        Add("This tool", new HelpVerb(Root), new VersionVerb(), new SchemaVerb(), new CompletionVerb(Root));
+        Add("Data", new PutCommand(), new GetCommand(), new DeleteCommand(), new ScanCommand(), new BatchCommand(), new OutcomeCommand(), new ExportCommand(), new ImportCommand(), Conflicts());
+        Add("Cluster", Cluster(), Operations(), Node(), new RepairCommand(), Collection(), Snapshot(), Tokens(), new ExplainCommand(), new TopCommand(), new DoctorCommand(), new CheckCommand(), new BenchCommand());
+        Add("This tool", new HelpCommand(Root), new VersionCommand(), new SchemaCommand(), new CompletionCommand(Root));
     }
 
     public ToolCommand Root { get; }
@@ -39,37 +46,37 @@ internal sealed class CommandTree
         foreach (var command in commands)
         {
             command.Heading = heading;
-            if (command is Verb { KnowsTrace: true }) command.Options.Add(Global.Trace);
+            if (command is CtlCommand { KnowsTrace: true }) command.Options.Add(Global.Trace);
             Root.Subcommands.Add(command);
         }
     }
 
     private static ToolCommand Conflicts() => new("conflicts", "see writes that lost against others, and bring them back", "kvctl conflicts list")
     {
-        new ConflictsListVerb(), new ConflictsShowVerb(), new ConflictsRestoreVerb(),
+        new ConflictsListCommand(), new ConflictsShowCommand(), new ConflictsRestoreCommand(),
     };
 
     private static ToolCommand Cluster() => new("cluster", "form the cluster and see how it is", "kvctl cluster status")
     {
-        new ClusterInitVerb(), new ClusterJoinVerb(), new ClusterInviteVerb(), new ClusterReplaceVerb(), new ClusterLeaveVerb(), new ClusterRebalanceVerb(), new ClusterRecoverVerb(), AcceptVerb.Acknowledge(), new ClusterRotateKeyVerb(), new ClusterFinalizeVerb(), new ClusterStatusVerb(), new ClusterRingVerb(), new ClusterMembersVerb(),
+        new ClusterInitCommand(), new ClusterJoinCommand(), new ClusterInviteCommand(), new ClusterReplaceCommand(), new ClusterLeaveCommand(), new ClusterRebalanceCommand(), new ClusterRecoverCommand(), AcceptCommand.Acknowledge(), new ClusterRotateKeyCommand(), new ClusterFinalizeCommand(), new ClusterStatusCommand(), new ClusterRingCommand(), new ClusterMembersCommand(),
     };
 
     private static ToolCommand Node() => new("node", "prepare a node for maintenance", "kvctl node safe-to-stop n3")
     {
-        NodeSafetyVerb.Stop(), NodeSafetyVerb.Wipe(), new NodeDrainVerb(), AcceptVerb.Admit(),
+        NodeSafetyCommand.Stop(), NodeSafetyCommand.Wipe(), new NodeDrainCommand(), AcceptCommand.Admit(),
     };
 
-    private static ToolCommand Collection() => new("gc", "see what keeps the space of deleted records", "kvctl gc why") { new GcWhyVerb(), new GcForgetVerb() };
+    private static ToolCommand Collection() => new("gc", "see what keeps the space of deleted records", "kvctl gc why") { new GcWhyCommand(), new GcForgetCommand() };
 
-    private static ToolCommand Tokens() => new("token", "say who may read and write", "sudo kvctl token list") { new TokenCreateVerb(), new TokenListVerb(), new TokenRotateVerb(), new TokenRevokeVerb() };
+    private static ToolCommand Tokens() => new("token", "say who may read and write", "sudo kvctl token list") { new TokenCreateCommand(), new TokenListCommand(), new TokenRotateCommand(), new TokenRevokeCommand() };
 
     private static ToolCommand Operations() => new("op", "see how changes of the cluster go on, cancel or pause them", "kvctl op list")
     {
-        new OpListVerb(), new OpShowVerb(), new OpWaitVerb(), new OpCancelVerb(), new OpPauseVerb(isPause: true), new OpPauseVerb(isPause: false),
+        new OpListCommand(), new OpShowCommand(), new OpWaitCommand(), new OpCancelCommand(), new OpPauseCommand(isPause: true), new OpPauseCommand(isPause: false),
     };
 
     private static ToolCommand Snapshot() => new("snapshot", "save all data into a file, and bring it back", "kvctl snapshot save before-upgrade.snapshot")
     {
-        new SnapshotSaveVerb(), SnapshotFileVerb.Info(), SnapshotFileVerb.Verify(), new SnapshotRestoreVerb(),
+        new SnapshotSaveCommand(), SnapshotFileCommand.Info(), SnapshotFileCommand.Verify(), new SnapshotRestoreCommand(),
     };
 }

@@ -16,7 +16,7 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
     private static readonly TimeSpan s_namesTimeout = TimeSpan.FromSeconds(1);
 
     private Task<NodeNames>? _askedNames;
-    private Patience? _patience;
+    private BulkRetry? _retry;
     private Credentials? _learned;
 
     public CtlStreams Streams => streams;
@@ -27,7 +27,7 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
     public CancellationToken Interrupted => interrupted;
 
     /// <summary>For commands that take long.</summary>
-    public Patience Patience => _patience ??= new Patience(this, settings.IsTimeoutGiven ? settings.Timeout : Patience.Usual);
+    public BulkRetry Retry => _retry ??= new BulkRetry(this, settings.IsTimeoutGiven ? settings.Timeout : BulkRetry.Usual);
 
     /// <summary>For errors. Their numbers, until a command knows their names.</summary>
     public NodeNames Names { get; set; } = NodeNames.Numbers;

@@ -3,9 +3,9 @@ using System.CommandLine.Help;
 using System.Text;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Commands;
 using KvStore.Daemon.Ctl.Help;
 using KvStore.Daemon.Ctl.Output;
-using KvStore.Daemon.Ctl.Verbs;
 using KvStore.Protocol.Client;
 
 namespace KvStore.Daemon.Ctl;
@@ -41,13 +41,13 @@ internal static class CtlMain
         var tree = new CommandTree();
         var parse = tree.Parse(RawArguments.MarkLiterals(OptionValues.Bind(tree.Root, words, out var misused)));
         if (misused is not null) return Refuse(streams, parse, misused);
-        if (parse is { Action: HelpAction, CommandResult.Command: Verb { WritesArguments: true } writer }
+        if (parse is { Action: HelpAction, CommandResult.Command: CtlCommand { WritesArguments: true } writer }
             && writer.Arguments.Any(a => parse.GetResult(a) is { Tokens.Count: > 0 }))
             return Refuse(streams, parse, "-h and --help ask for help, so nothing was changed; put -- before arguments that begin with -");
-        if (parse.Action is HelpAction || parse is { CommandResult.Command: not Verb, UnmatchedTokens.Count: 0 })
+        if (parse.Action is HelpAction || parse is { CommandResult.Command: not CtlCommand, UnmatchedTokens.Count: 0 })
             return Print(streams, HelpText.Of((ToolCommand)parse.CommandResult.Command));
         if (CommandLine.Complaint(parse) is { } complaint) return Refuse(streams, parse, complaint);
-        var verb = (Verb)parse.CommandResult.Command;
+        var verb = (CtlCommand)parse.CommandResult.Command;
         try
         {
             var settings = tree.Global.Read(parse, streams.Environment, verb.IsForOwnNode(parse));
@@ -75,7 +75,7 @@ internal static class CtlMain
         }
     }
 
-    private static async Task<int> RunAsync(Verb verb, ParseResult parse, CtlContext context)
+    private static async Task<int> RunAsync(CtlCommand verb, ParseResult parse, CtlContext context)
     {
         try
         {
@@ -116,7 +116,7 @@ internal static class CtlMain
     {
         streams.Error.WriteLine($"kvctl: {CommandLine.Printable(message, parse)}");
         streams.Error.WriteLine($"See '{PathOf(parse.CommandResult.Command)} --help'.");
-        return (parse.CommandResult.Command as Verb)?.CodeOfFailure(ExitCode.Usage) ?? ExitCode.Usage;
+        return (parse.CommandResult.Command as CtlCommand)?.CodeOfFailure(ExitCode.Usage) ?? ExitCode.Usage;
     }
 
     private static string PathOf(Command command) =>

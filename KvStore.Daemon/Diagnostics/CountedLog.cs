@@ -15,10 +15,10 @@ internal sealed class CountedLog(ILogger log, IClock clock) : ILogger
     private const long RepeatAfterNs = 60_000_000_000;
 
     /// <summary>So many different texts of one kind are written in a minute.</summary>
-    private const int MostOfOneKind = 20;
+    private const int MaxOfOneKind = 20;
 
-    /// <summary>As <see cref="MostOfOneKind"/>, for <see cref="AnyMessage"/>. Each may name another block of a disk that fails, or the trace of another request.</summary>
-    private const int MostOfAnyKind = 200;
+    /// <summary>As <see cref="MaxOfOneKind"/>, for <see cref="AnyMessage"/>. Each may name another block of a disk that fails, or the trace of another request.</summary>
+    private const int MaxOfAnyKind = 200;
 
     /// <summary>Texts that are remembered; with more different ones than this, the oldest may be told again early.</summary>
     private const int MaxTexts = 256;
@@ -67,7 +67,7 @@ internal sealed class CountedLog(ILogger log, IClock clock) : ILogger
                 if (before > 0) return Written($"and {before} others like this since the last line about one");
             }
 
-            if (alike.Written >= (kind == AnyMessage ? MostOfAnyKind : MostOfOneKind))
+            if (alike.Written >= (kind == AnyMessage ? MaxOfAnyKind : MaxOfOneKind))
             {
                 alike.Unsaid++;
                 return null;

@@ -16,7 +16,7 @@ public sealed class LatencyWindow
     private const int Slices = 6;
     private const int HalfBits = 5;
 
-    private static readonly int s_buckets = LatencyHistogram.IndexOf(LatencyHistogram.MostNs, HalfBits) + 1;
+    private static readonly int s_buckets = LatencyHistogram.IndexOf(LatencyHistogram.LimitNs, HalfBits) + 1;
 
     private readonly long[][] _slices = [.. Enumerable.Range(0, Slices).Select(_ => new long[s_buckets])];
     private long[] _current;
@@ -26,7 +26,7 @@ public sealed class LatencyWindow
 
     /// <summary>Counts one duration. Allocates nothing, takes no lock.</summary>
     public void Observe(long nanoseconds) =>
-        Interlocked.Increment(ref Volatile.Read(ref _current)[LatencyHistogram.IndexOf(Math.Clamp(nanoseconds, 0, LatencyHistogram.MostNs), HalfBits)]);
+        Interlocked.Increment(ref Volatile.Read(ref _current)[LatencyHistogram.IndexOf(Math.Clamp(nanoseconds, 0, LatencyHistogram.LimitNs), HalfBits)]);
 
     /// <summary>
     /// Starts the next slice in place of the oldest. One caller at a time. An observation that is under way meanwhile may still land
@@ -70,6 +70,6 @@ public sealed class LatencyWindow
             if (seen >= rank) return LatencyHistogram.HighestOf(bucket, HalfBits);
         }
 
-        return LatencyHistogram.MostNs;
+        return LatencyHistogram.LimitNs;
     }
 }

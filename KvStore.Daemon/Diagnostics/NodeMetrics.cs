@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Runtime;
 using KvStore.Protocol.Messages;
 using Prometheus;
 
@@ -8,7 +8,7 @@ namespace KvStore.Daemon.Diagnostics;
 
 /// <summary>
 /// The metrics of one node, in a registry of its own (several nodes may live in one process). What happens is observed here as it happens,
-/// from any thread, without allocation; what merely is (<see cref="NodeFigures"/>) is read when somebody asks.
+/// from any thread, without allocation; what merely is (<see cref="NodeSample"/>) is read when somebody asks.
 /// </summary>
 public sealed class NodeMetrics : IDisposable
 {
@@ -22,11 +22,11 @@ public sealed class NodeMetrics : IDisposable
     private readonly LatencyWindow _syncWindow = new();
     private readonly Histogram _syncDurations;
     private readonly Histogram _batchRecords;
-    private readonly FigureFamilies _figures;
+    private readonly NodeFamilies _figures;
     private readonly ProcessFamilies _process;
     private readonly Lock _exporting = new();
     private readonly Timer _advance;
-    private Func<NodeFigures> _readFigures = () => NodeFigures.None;
+    private Func<NodeSample> _readSample = () => NodeSample.None;
     private RequestCounts _counted;
     private Traffic _traffic = Traffic.None;
 
@@ -44,7 +44,7 @@ public sealed class NodeMetrics : IDisposable
         _batchRecords = factory.CreateHistogram(
             "kvd_wal_batch_records", "Records that one fdatasync made durable.",
             new HistogramConfiguration { Buckets = Histogram.ExponentialBuckets(1, 2, 14) });
-        _figures = new FigureFamilies(factory);
+        _figures = new NodeFamilies(factory);
         _process = new ProcessFamilies(factory);
         factory.CreateGauge("kvd_build_info", "1, with the version in a label.", ["version"]).WithLabels(version).Set(1);
         _advance = new Timer(_ => Advance(), null, LatencyWindow.SliceTime, LatencyWindow.SliceTime);
@@ -57,7 +57,7 @@ public sealed class NodeMetrics : IDisposable
     public RequestCounts Counts => _requestDurations.Outcomes();
 
     /// <summary>From now on a scrape reads the node's figures here, on the scraper's thread.</summary>
-    public void ReadFiguresFrom(Func<NodeFigures> read) => Volatile.Write(ref _readFigures, read);
+    public void ReadSamplesFrom(Func<NodeSample> read) => Volatile.Write(ref _readSample, read);
 
     /// <summary>One request was answered, <paramref name="durationNs"/> nanoseconds after it had arrived.</summary>
     public void ObserveRequest(RequestKind op, RequestMode mode, RequestResult result, long durationNs)
@@ -81,7 +81,7 @@ public sealed class NodeMetrics : IDisposable
     public ReadOnlyMemory<byte> ExportText()
     {
         using var text = new MemoryStream();
-        var figures = Volatile.Read(ref _readFigures)();
+        var figures = Volatile.Read(ref _readSample)();
 
         // One scrape at a time: another one would find some series missing, because this one takes old ones away before it sets the new ones.
         lock (_exporting)

@@ -19,7 +19,7 @@ internal sealed class ProcessFamilies
         _residentBytes = factory.CreateGauge("process_resident_memory_bytes", "Memory in use.");
         _virtualBytes = factory.CreateGauge("process_virtual_memory_bytes", "Address space in use.");
         _descriptors = factory.CreateGauge("process_open_fds", "Open file descriptors.");
-        factory.CreateGauge("process_max_fds", "Most file descriptors that may be open.").Set(MostDescriptors());
+        factory.CreateGauge("process_max_fds", "Most file descriptors that may be open.").Set(MaxDescriptors());
         using var self = Process.GetCurrentProcess();
         factory.CreateGauge("process_start_time_seconds", "Start of the process since the epoch.").Set((self.StartTime.ToUniversalTime() - DateTime.UnixEpoch).TotalSeconds);
     }
@@ -37,7 +37,7 @@ internal sealed class ProcessFamilies
 
     private static double Bytes(string pages) => double.Parse(pages, CultureInfo.InvariantCulture) * Environment.SystemPageSize;
 
-    private static double MostDescriptors()
+    private static double MaxDescriptors()
     {
         var limit = InputFile.ReadLines("/proc/self/limits").First(l => l.StartsWith("Max open files", StringComparison.Ordinal)).Split(' ', StringSplitOptions.RemoveEmptyEntries)[3];
         return double.TryParse(limit, CultureInfo.InvariantCulture, out var count) ? count : double.PositiveInfinity;

@@ -21,11 +21,11 @@ internal sealed class StorageFamilies(IMetricFactory factory)
     private readonly Counter _cacheHits = factory.CreateCounter("kvd_block_cache_hits_total", "Blocks found in the cache.");
     private readonly Counter _cacheMisses = factory.CreateCounter("kvd_block_cache_misses_total", "Blocks read from files.");
     private readonly Counter _corruptions = factory.CreateCounter("kvd_corruptions_total", "Damaged blocks and files that were met.");
-    private readonly Gauge _damagedTables = factory.CreateGauge("kvd_damaged_tables", "Table files with damage that were not replaced yet.");
+    private readonly Gauge _corruptTables = factory.CreateGauge("kvd_damaged_tables", "Table files with damage that were not replaced yet.");
     private readonly Gauge _freeBytes = factory.CreateGauge("kvd_free_space_bytes", "Free space of the disk with the data, as of the last second.");
     private readonly Gauge _pressure = factory.CreateGauge("kvd_write_pressure", "0 writes are taken as they come; 1 held up; 2 refused as overloaded; 3 refused as disk_full.");
 
-    private Gauge[] Readings => [_memTableBytes, _writeAmplification, _readAmplification, _spaceAmplification, _cacheBytes, _damagedTables, _freeBytes, _pressure];
+    private Gauge[] Readings => [_memTableBytes, _writeAmplification, _readAmplification, _spaceAmplification, _cacheBytes, _corruptTables, _freeBytes, _pressure];
 
     /// <param name="figures">Null while there is no store. Then there are no readings: 0 would say that the disk is full.</param>
     /// <param name="totals">Of all stores that have been open in this process.</param>
@@ -61,7 +61,7 @@ internal sealed class StorageFamilies(IMetricFactory factory)
         _readAmplification.Set(figures.ReadAmplification);
         _spaceAmplification.Set(figures.SpaceAmplification);
         _cacheBytes.Set(figures.CacheBytes);
-        _damagedTables.Set(figures.DamagedTables);
+        _corruptTables.Set(figures.CorruptTables);
         _freeBytes.Set(figures.FreeSpaceBytes);
         _pressure.Set((int)figures.Pressure);
     }

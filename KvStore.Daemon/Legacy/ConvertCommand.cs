@@ -9,7 +9,7 @@ using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Help;
 using KvStore.Daemon.Ctl.Output;
-using KvStore.Daemon.Founding;
+using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Legacy;
@@ -26,8 +26,8 @@ internal static class ConvertCommand
             Arity = ArgumentArity.OneOrMore,
         };
         var to = new Option<string>("--to") { Description = "the new snapshot, for 'kvctl snapshot restore'", HelpName = "FILE", Required = true };
-        var partial = Words.Flag("--partial", "write what can be read, even if committed records may be missing");
-        var json = Words.Flag("--json", "one JSON document instead of text");
+        var partial = Parameters.Flag("--partial", "write what can be read, even if committed records may be missing");
+        var json = Parameters.Flag("--json", "one JSON document instead of text");
         var verb = new ToolCommand("convert", "write a snapshot of a stopped cluster of data format 0", "kvd storage convert n1 n2 n3 --to old.snapshot")
         {
             directories, to, partial, json,
@@ -66,7 +66,7 @@ internal static class ConvertCommand
         catch (IncompleteDataException incomplete)
         {
             Say($"{incomplete.Message}. No snapshot was written. Name more directories, or add --partial to save what can be read");
-            return DaemonCommands.ExitDamaged;
+            return DaemonCommands.ExitCorrupt;
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {

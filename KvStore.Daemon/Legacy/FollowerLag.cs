@@ -1,6 +1,6 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node;
-using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 

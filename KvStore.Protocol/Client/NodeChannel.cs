@@ -159,9 +159,9 @@ internal sealed class NodeChannel : IDisposable
         try
         {
             var connection = await NodeConnection.OpenAsync(Address, _options, _pass.Credentials, _closing.Token).ConfigureAwait(false);
-            Ack = connection.Greeting;
-            _ids.Observe(connection.Greeting);
-            if (NodeAddress.IsPath(Address)) _pass.Observe(connection.Greeting);
+            Ack = connection.Handshake;
+            _ids.Observe(connection.Handshake);
+            if (NodeAddress.IsPath(Address)) _pass.Observe(connection.Handshake);
             Volatile.Write(ref _connections[place], connection);
             _failures = 0;
             if (_closing.IsCancellationRequested) connection.Dispose();

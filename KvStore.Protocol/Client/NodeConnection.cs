@@ -37,7 +37,7 @@ internal sealed class NodeConnection : IDisposable
         RoundTrip = new RoundTrip(Math.Min(dialMs / 2, LongestGuessMs));
         _connection = connection;
         _options = options;
-        Greeting = ack;
+        Handshake = ack;
         TopologyVersion = ack.TopologyVersion;
         _window = new SemaphoreSlim(Math.Min((int)ack.PendingRequests, PendingTable.Capacity));
         _compress = (ack.Features & Features.AcceptsLz4) != 0;
@@ -45,7 +45,7 @@ internal sealed class NodeConnection : IDisposable
     }
 
     /// <summary>What the node said of itself at the beginning.</summary>
-    public HelloAck Greeting { get; }
+    public HelloAck Handshake { get; }
 
     /// <summary>Of the topology that the node has, as it last said.</summary>
     public ulong TopologyVersion { get; private set; }

@@ -12,8 +12,8 @@ internal sealed class Pass(Credentials? given)
 
     public Credentials? Credentials => Volatile.Read(ref _credentials);
 
-    public void Observe(HelloAck greeting)
+    public void Observe(HelloAck handshake)
     {
-        if (Credentials is null && KeyPin.TryRead(greeting.AuthNonce.Span, out var key)) Volatile.Write(ref _credentials, new Credentials(key, greeting.AuthProof));
+        if (Credentials is null && KeyPin.TryRead(handshake.AuthNonce.Span, out var key)) Volatile.Write(ref _credentials, new Credentials(key, handshake.AuthProof));
     }
 }

@@ -46,11 +46,11 @@ internal sealed class WriteIds(TimeProvider wall)
     }
 
     /// <summary>A node has greeted this client. If it has just started, it may not know the time yet.</summary>
-    public void Observe(HelloAck greeting)
+    public void Observe(HelloAck handshake)
     {
-        if ((greeting.Features & Features.KnowsIds) == 0) return;
+        if ((handshake.Features & Features.KnowsIds) == 0) return;
         _areTaken = true;
-        Observe(greeting.TimeMs);
+        Observe(handshake.TimeMs);
     }
 
     /// <summary>An answer tells of a time that the cluster has reached. It never goes back.</summary>

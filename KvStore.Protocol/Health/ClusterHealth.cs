@@ -59,7 +59,7 @@ public sealed class ClusterHealth
         }
 
         var delayMs = answers.Max(answer => answer.Status?.ExpiryDelayMs) ?? 0;
-        _expiryDelay = delayMs == 0 ? "" : SpokenDuration.Of(TimeSpan.FromMilliseconds(Math.Min(delayMs, MemberHealth.MostAgeMs)));
+        _expiryDelay = delayMs == 0 ? "" : SpokenDuration.Of(TimeSpan.FromMilliseconds(Math.Min(delayMs, MemberHealth.MaxAgeMs)));
 
         // As long as a node runs that was given up, nobody should fill vacant places.
         if (Members.Any(member => member is { IsVacant: true, State: HealthState.CutOff }))
@@ -68,10 +68,10 @@ public sealed class ClusterHealth
         {
             foreach (var member in Members) member.AwaitDecision();
         }
-        else if (IsRescueCutShort)
+        else if (IsForcedRecoveryCutShort)
         {
-            Advice = Remedy.RepeatRescue;
-            foreach (var member in Members) member.AwaitRescue(topology.Version);
+            Advice = Remedy.RepeatForcedRecovery;
+            foreach (var member in Members) member.AwaitForcedRecovery(topology.Version);
         }
         else if (_withoutMajority > 0)
         {
@@ -86,7 +86,7 @@ public sealed class ClusterHealth
             if (Remedy.AloneWithKey(Members) is not null)
                 foreach (var member in Members) member.AwaitDecision();
         }
-        else if (Members.FirstOrDefault(member => member.State == HealthState.CutOff && member.DisagreesAboutRescue(topology.Version)) is { } parted)
+        else if (Members.FirstOrDefault(member => member.State == HealthState.CutOff && member.DisagreesAboutForcedRecovery(topology.Version)) is { } parted)
         {
             parted.Part();
         }
@@ -192,8 +192,8 @@ public sealed class ClusterHealth
     /// Whether some nodes may have had their orders in a rescue, and others not. The latter have the data that counts, and the former only older copies,
     /// which elect nobody.
     /// </summary>
-    private bool IsRescueCutShort => IsMostlyLeaderless && Members.Any(member => member is { IsMissing: true, IsVacant: false })
-        && (Members.Any(member => member.DisagreesAboutRescue(Topology.Version)) || (_withoutMajority == 0 && Topology.Version > TopologyReply.VersionsPerRescue));
+    private bool IsForcedRecoveryCutShort => IsMostlyLeaderless && Members.Any(member => member is { IsMissing: true, IsVacant: false })
+        && (Members.Any(member => member.DisagreesAboutForcedRecovery(Topology.Version)) || (_withoutMajority == 0 && Topology.Version > TopologyReply.VersionsPerRescue));
 
     private bool AreConnected(ushort one, ushort other) => one == other || (_heard.Contains((one, other)) && _heard.Contains((other, one)));
 

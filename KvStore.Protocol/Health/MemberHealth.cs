@@ -12,7 +12,7 @@ public sealed class MemberHealth
     private const ulong UnmergedMs = 1_000;
 
     /// <summary>A hundred years. What another node says may be anything.</summary>
-    internal const ulong MostAgeMs = 100UL * 365 * 24 * 3_600_000;
+    internal const ulong MaxAgeMs = 100UL * 365 * 24 * 3_600_000;
 
     private static readonly Finding s_forgetful = new(
         HealthState.Forgetful, "has forgotten writes that it had acknowledged",
@@ -83,7 +83,7 @@ public sealed class MemberHealth
     }
 
     /// <summary>Whether it has heard of fewer rescues than a topology, or of more.</summary>
-    internal bool DisagreesAboutRescue(ulong version) =>
+    internal bool DisagreesAboutForcedRecovery(ulong version) =>
         !IsVacant && Status is { TopologyVersion: > 0 and var own } && TopologyReply.AreParted(own, version);
 
     /// <summary>It is on the other side after a rescue by mistake.</summary>
@@ -96,10 +96,10 @@ public sealed class MemberHealth
     }
 
     /// <summary>What there is to do for it is to repeat the rescue.</summary>
-    internal void AwaitRescue(ulong version)
+    internal void AwaitForcedRecovery(ulong version)
     {
         if (!IsMissing || IsVacant) return;
-        var what = DisagreesAboutRescue(version) ? "disagrees with the others about the last 'kvctl cluster recover'" : State == HealthState.Down ? "cannot be reached" : Findings[0].What;
+        var what = DisagreesAboutForcedRecovery(version) ? "disagrees with the others about the last 'kvctl cluster recover'" : State == HealthState.Down ? "cannot be reached" : Findings[0].What;
         Findings = [new Finding(State, what), .. Findings.Skip(1)];
     }
 
@@ -145,16 +145,16 @@ public sealed class MemberHealth
                 "Nobody knows which copy is right, so none is replaced. This is a bug in kvd: please report it with the logs of all nodes, and keep the data directories.");
         if (Status is { DetachedWrites: > 0 and var alone, DetachedOldestMs: >= UnmergedMs and var age })
             yield return new Finding(
-                HealthState.Merging, $"has {Count((long)alone, "fast write")} that no other node has, the oldest from {SpokenDuration.Of(TimeSpan.FromMilliseconds(Math.Min(age, MostAgeMs)))} ago",
+                HealthState.Merging, $"has {Count((long)alone, "fast write")} that no other node has, the oldest from {SpokenDuration.Of(TimeSpan.FromMilliseconds(Math.Min(age, MaxAgeMs)))} ago",
                 $"{(isHeard == false ? "They are merged when it reaches the others again" : "They are merged by themselves")}. Do not remove its data before that.");
         if (isHeard == false && Status is { AtRiskWrites: > 0 and var undecided })
             yield return new Finding(
                 HealthState.Merging, $"has {Count((long)undecided, "fast write")} that the others may lack",
                 "They are merged when it reaches the others again. Do not remove its data before that.");
-        if (Status is { AddressObstacle: { Length: > 0 } obstacle })
+        if (Status is { AddressObstacle: { Length: > 0 } blockedReason })
             yield return new Finding(
                 HealthState.WrongAddress, "has a new address that the others do not take",
-                $"{char.ToUpperInvariant(obstacle[0])}{obstacle[1..]}. Correct 'advertise' in its configuration, or open the way to that address. Until then, the others need the old one, {Member.Address}.");
+                $"{char.ToUpperInvariant(blockedReason[0])}{blockedReason[1..]}. Correct 'advertise' in its configuration, or open the way to that address. Until then, the others need the old one, {Member.Address}.");
         if (awaited > 0 && mayLead) yield return Await(awaited, seen.Max(view => (uint?)view.SlownessMs) ?? 0);
     }
 
@@ -232,9 +232,9 @@ public sealed class MemberHealth
     private IEnumerable<Finding> FindInReplicas(IReadOnlyCollection<PeerView> seen)
     {
         if (HasForgotten(seen)) yield return s_forgetful;
-        if (seen.Max(view => (uint?)view.Damaged) is { } damaged and > 0)
+        if (seen.Max(view => (uint?)view.Damaged) is { } corrupt and > 0)
             yield return new Finding(
-                HealthState.Damaged, $"has damaged copies of {Count(damaged, "partition")}, which other nodes replace",
+                HealthState.Damaged, $"has damaged copies of {Count(corrupt, "partition")}, which other nodes replace",
                 "Its log says what is wrong. If it names files, and this happens again, replace the disk.");
         if (seen.Max(view => (uint?)view.Outdated) is { } outdated and > 0)
             yield return new Finding(

@@ -17,7 +17,7 @@ public sealed record OperationProgress(ClusterOperation Operation, double Done, 
         // A member that does not have the topology yet cannot say what is left.
         var left = reports.Exists(report => report.TopologyVersion < operation.Id) ? operation.Replicas : moves.Sum(move => LeftOf(move, cluster.Topology));
         var done = operation.Replicas == 0 ? (moves.Count == 0 ? 1 : 0) : Math.Clamp(1 - (left / operation.Replicas), 0, 1);
-        return new OperationProgress(operation, done, [.. Obstacles(moves, cluster).Concat(Absentees(operation, moves, cluster)).Distinct()]);
+        return new OperationProgress(operation, done, [.. BlockedReasons(moves, cluster).Concat(Absentees(operation, moves, cluster)).Distinct()]);
     }
 
     /// <summary>How many replicas of a partition are still to be copied. A part of one counts as that part.</summary>
@@ -38,14 +38,14 @@ public sealed record OperationProgress(ClusterOperation Operation, double Done, 
     private static bool IsGivenUp(ushort node, ClusterHealth cluster) =>
         cluster.Members.Any(member => member.Member.Node == cluster.PrimaryOf(0) && member.Status?.Peers.Any(view => view.Node == node && view.IsGivenUp) == true);
 
-    private static IEnumerable<string> Obstacles(List<PartitionMove> moves, ClusterHealth cluster)
+    private static IEnumerable<string> BlockedReasons(List<PartitionMove> moves, ClusterHealth cluster)
     {
         if (cluster.Topology.IsPaused) yield return "moves are paused ('sudo kvctl op resume' ends that)";
         if (cluster.WithoutPrimary > 0) yield return $"{cluster.WithoutPrimary} partitions have no primary";
-        foreach (var (obstacle, node) in moves.Select(move => (move.Obstacle, move.WaitsFor)).Distinct())
+        foreach (var (blockedReason, node) in moves.Select(move => (move.Obstacle, move.WaitsFor)).Distinct())
         {
             var name = cluster.Topology.Members.FirstOrDefault(member => member.Node == node)?.Name ?? $"node {node}";
-            var reason = obstacle switch
+            var reason = blockedReason switch
             {
                 MoveObstacle.NodeIsDown => $"{name} is down",
                 MoveObstacle.VoterIsBehind => $"{name} is down or behind, and until it has caught up, no other node may give up its replicas",

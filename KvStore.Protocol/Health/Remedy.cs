@@ -4,7 +4,7 @@ namespace KvStore.Protocol.Health;
 public static class Remedy
 {
     /// <summary>For a rescue that some nodes may not have heard of. Right after a start, or while a primary is elected, the cluster looks the same.</summary>
-    internal const string RepeatRescue = "If this lasts longer than a minute, a 'kvctl cluster recover' was interrupted: start every node, and type 'sudo kvctl cluster recover' on one of them. It goes on.";
+    internal const string RepeatForcedRecovery = "If this lasts longer than a minute, a 'kvctl cluster recover' was interrupted: start every node, and type 'sudo kvctl cluster recover' on one of them. It goes on.";
 
     /// <summary>Somebody runs, because he has told who is in the cluster. But nobody answers where the cluster knows him.</summary>
     private const string NewAddresses = "No node answers at the address by which the cluster knows it, not even the one that has answered here. If the hosts have new addresses, give each its old one back as a second address. Then 'All hosts have new addresses' in docs/operations.md says how the nodes learn the new ones.";

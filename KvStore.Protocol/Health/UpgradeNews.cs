@@ -1,5 +1,3 @@
-using KvStore.Protocol.Messages;
-
 namespace KvStore.Protocol.Health;
 
 /// <summary>What there is to say while some members run a release that can do more than the cluster uses.</summary>

@@ -93,7 +93,7 @@ public static class Dialler
         try
         {
             var hello = call.Credentials?.For(connection.Key) is { } known ? call.Hello with { AuthProof = known.Secret } : call.Hello;
-            return (connection, await call.StepAsync(limit => GreetAsync(connection, hello, limit), cancellation).ConfigureAwait(false));
+            return (connection, await call.StepAsync(limit => HandshakeAsync(connection, hello, limit), cancellation).ConfigureAwait(false));
         }
         catch
         {
@@ -149,7 +149,7 @@ public static class Dialler
         _ => exception.Message,
     };
 
-    private static async Task<HelloAck> GreetAsync(FrameConnection connection, Hello hello, CancellationToken cancellation)
+    private static async Task<HelloAck> HandshakeAsync(FrameConnection connection, Hello hello, CancellationToken cancellation)
     {
         using (var body = new FrameBuffer())
         {

@@ -186,10 +186,10 @@ public sealed class FrameConnection : IDisposable
     /// <summary>Lets what was queued leave, then closes.</summary>
     public async Task CloseAfterSendingAsync()
     {
-        using var patience = new CancellationTokenSource(TimeSpan.FromSeconds(1));
+        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(1));
         try
         {
-            while (PendingBytes > 0 && !IsClosed) await Task.Delay(TimeSpan.FromMilliseconds(5), patience.Token).ConfigureAwait(false);
+            while (PendingBytes > 0 && !IsClosed) await Task.Delay(TimeSpan.FromMilliseconds(5), timeout.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {

@@ -14,14 +14,14 @@ internal sealed class LinkStream(ILink link, Func<Task> takeTurn) : Stream
     private const int Decrypting = 1;
     private const int Closed = 2;
 
-    private bool _isGreeting = true;
+    private bool _isHandshaking = true;
 
     /// <summary>
     /// SslStream locks its OpenSSL object for reads and writes, but not for a shutdown. So the reader marks the times in which it may be inside OpenSSL.
     /// </summary>
     private int _reader;
 
-    public void EndGreeting() => _isGreeting = false;
+    public void EndHandshake() => _isHandshaking = false;
 
     /// <summary>False after <see cref="TryStopReader"/>.</summary>
     public bool TryBeginDecrypting() => Interlocked.CompareExchange(ref _reader, Decrypting, Idle) != Closed;
@@ -62,7 +62,7 @@ internal sealed class LinkStream(ILink link, Func<Task> takeTurn) : Stream
         var bytes = (int)Math.Min(buffer.Length, read.Buffer.Length);
         read.Buffer.Slice(0, bytes).CopyTo(buffer.Span);
         link.Input.AdvanceTo(read.Buffer.GetPosition(bytes));
-        if (_isGreeting && bytes > 0) await takeTurn().WaitAsync(cancellationToken).ConfigureAwait(false);
+        if (_isHandshaking && bytes > 0) await takeTurn().WaitAsync(cancellationToken).ConfigureAwait(false);
         return bytes;
     }
 

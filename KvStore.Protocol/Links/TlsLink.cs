@@ -11,14 +11,14 @@ public sealed class TlsLink : ILink
     /// <summary>After so many bytes, <see cref="BytesSent"/> is brought up to date. Otherwise a slow connection would look like a dead one.</summary>
     private const int PartBytes = 64 << 10;
 
-    private const int LeastBuffer = 4 << 10;
+    private const int MinBuffer = 4 << 10;
 
     /// <summary>So much is decrypted before the reader looks at it. A frame may be larger, because bytes that the reader has examined do not count.</summary>
     private const int PauseBytes = 32 << 10;
 
     private static readonly PipeOptions s_options = new(
         readerScheduler: PipeScheduler.Inline, writerScheduler: PipeScheduler.Inline, pauseWriterThreshold: PauseBytes, resumeWriterThreshold: PauseBytes / 2,
-        minimumSegmentSize: LeastBuffer, useSynchronizationContext: false);
+        minimumSegmentSize: MinBuffer, useSynchronizationContext: false);
 
     private readonly ILink _below;
     private readonly LinkStream _stream;
@@ -56,7 +56,7 @@ public sealed class TlsLink : ILink
     public static Task<TlsLink> AnswerAsync(ILink below, IReadOnlyList<TlsKey> keys, CancellationToken cancellation, Func<Task>? takeTurn = null)
     {
         var shown = keys[^1];
-        return GreetAsync(
+        return HandshakeAsync(
             below,
             tls => tls.AuthenticateAsServerAsync(
                 (_, hello, _, _) =>
@@ -80,7 +80,7 @@ public sealed class TlsLink : ILink
         options.RemoteCertificateValidationCallback = (sender, certificate, chain, errors) => !(hasOtherKey = !isPinned(sender, certificate, chain, errors));
         try
         {
-            return await GreetAsync(
+            return await HandshakeAsync(
                 below, tls => tls.AuthenticateAsClientAsync(options, cancellation), tls => KeyPin.Of((X509Certificate2)tls.RemoteCertificate!)).ConfigureAwait(false);
         }
         catch (AuthenticationException failure) when (hasOtherKey)
@@ -143,7 +143,7 @@ public sealed class TlsLink : ILink
         }
     }
 
-    private static async Task<TlsLink> GreetAsync(ILink below, Func<SslStream, Task> greet, Func<SslStream, KeyPin> keyOf, Func<Task>? takeTurn = null)
+    private static async Task<TlsLink> HandshakeAsync(ILink below, Func<SslStream, Task> greet, Func<SslStream, KeyPin> keyOf, Func<Task>? takeTurn = null)
     {
         var stream = new LinkStream(below, takeTurn ?? SwitchToPoolAsync);
         var tls = new SslStream(stream, leaveInnerStreamOpen: true);
@@ -153,13 +153,13 @@ public sealed class TlsLink : ILink
         }
         catch (Exception failure)
         {
-            stream.EndGreeting();
+            stream.EndHandshake();
             await tls.DisposeAsync().ConfigureAwait(false);
             if (failure is NotSupportedException) throw new AuthenticationException("that was no greeting", failure);
             throw;
         }
 
-        stream.EndGreeting();
+        stream.EndHandshake();
 
         // Others wait for the thread that has computed the greeting, and a caller that sends without a pause would keep it.
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
@@ -180,7 +180,7 @@ public sealed class TlsLink : ILink
             {
                 // This waits without a buffer, because most connections are idle.
                 await _tls.ReadAsync(Memory<byte>.Empty).ConfigureAwait(false);
-                var received = await _tls.ReadAsync(_pipe.Writer.GetMemory(LeastBuffer)).ConfigureAwait(false);
+                var received = await _tls.ReadAsync(_pipe.Writer.GetMemory(MinBuffer)).ConfigureAwait(false);
                 _stream.EndDecrypting();
                 if (received == 0) break;
                 _pipe.Writer.Advance(received);

@@ -40,13 +40,13 @@ public sealed record FloorsReply(IReadOnlyList<HeldFloor> Floors)
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
-        writer.List(Floors, static (ref WireWriter element, HeldFloor floor) =>
+        writer.List(Floors, static (ref WireWriter element, HeldFloor gcHorizon) =>
         {
-            element.UInt16(floor.Partition);
-            element.UInt8((byte)floor.Obstacle);
-            element.UInt16(floor.Node);
-            element.UInt64(floor.AwayMs);
-            element.UInt64(floor.LeftMs);
+            element.UInt16(gcHorizon.Partition);
+            element.UInt8((byte)gcHorizon.Obstacle);
+            element.UInt16(gcHorizon.Node);
+            element.UInt64(gcHorizon.AwayMs);
+            element.UInt64(gcHorizon.LeftMs);
         });
         writer.Complete();
     }

@@ -30,7 +30,7 @@ public readonly ref partial struct WriteOperationView
     internal const int HeadBytes = 10;
 
     /// <summary>This limit ensures that the current time plus the longest time to live fits into a timestamp.</summary>
-    private const ulong MostTtlMs = (ulong)long.MaxValue >> 16;
+    private const ulong MaxTtlMs = (ulong)long.MaxValue >> 16;
 
     private WriteOperationView(ReadOnlySpan<byte> encoded) => Encoded = encoded;
 
@@ -96,7 +96,7 @@ public readonly ref partial struct WriteOperationView
             var expiry = operations[HeadBytes..];
             var isPointInTime = ((OperationFlags)operations[2] & OperationFlags.PointInTime) != 0;
             operations[2] = (byte)OperationFlags.Expiry;
-            BinaryPrimitives.WriteUInt64LittleEndian(expiry, Math.Min(BinaryPrimitives.ReadUInt64LittleEndian(expiry), MostTtlMs) + (isPointInTime ? 0 : (ulong)nowMs));
+            BinaryPrimitives.WriteUInt64LittleEndian(expiry, Math.Min(BinaryPrimitives.ReadUInt64LittleEndian(expiry), MaxTtlMs) + (isPointInTime ? 0 : (ulong)nowMs));
         }
     }
 

@@ -24,7 +24,7 @@ internal static class SnapshotBlock
     public const int HeadBytes = 8 + 4 + 1;
 
     /// <summary>More than the largest record and the description of all partitions need.</summary>
-    public const int MostBodyBytes = 18 << 20;
+    public const int MaxBodyBytes = 18 << 20;
 
     public static ReadOnlySpan<byte> Magic => "KVDSNAP1"u8;
 

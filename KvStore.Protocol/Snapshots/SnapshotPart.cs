@@ -35,7 +35,7 @@ public static class SnapshotPart
         var size = BinaryPrimitives.ReadUInt32LittleEndian(body[8..]);
         var packed = body[HeadBytes..];
         if (size == packed.Length) return packed;
-        if (size > SnapshotBlock.MostBodyBytes) throw new SnapshotException($"a part has {size} bytes of records");
+        if (size > SnapshotBlock.MaxBodyBytes) throw new SnapshotException($"a part has {size} bytes of records");
         if (buffer.Length < size) buffer = GC.AllocateUninitializedArray<byte>((int)size);
         return Lz4Block.TryDecode(packed, buffer.AsSpan(0, (int)size))
             ? buffer.AsSpan(0, (int)size)

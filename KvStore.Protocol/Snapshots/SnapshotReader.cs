@@ -19,7 +19,7 @@ public sealed class SnapshotReader
         var magic = new byte[SnapshotBlock.Magic.Length];
         if (!TryFill(magic) || !SnapshotBlock.Magic.SequenceEqual(magic)) throw new SnapshotException("this is not a snapshot of kvd");
         Position = magic.Length;
-        if (ReadBlock(mayPass: false) != SnapshotBlockKind.Head) throw Damaged("the head is missing");
+        if (ReadBlock(mayPass: false) != SnapshotBlockKind.Head) throw Corrupt("the head is missing");
         Head = Decode(SnapshotHead.Decode);
     }
 
@@ -72,10 +72,10 @@ public sealed class SnapshotReader
                     return true;
                 case SnapshotBlockKind.End:
                     End = Decode(SnapshotEnd.Decode);
-                    if (_input.ReadByte() >= 0) throw Damaged("something follows the end");
+                    if (_input.ReadByte() >= 0) throw Corrupt("something follows the end");
                     break;
                 case var kind:
-                    throw Damaged($"there is a block of kind {(byte)kind}, which this release does not know");
+                    throw Corrupt($"there is a block of kind {(byte)kind}, which this release does not know");
             }
         }
 
@@ -90,7 +90,7 @@ public sealed class SnapshotReader
         var checksum = BinaryPrimitives.ReadUInt64LittleEndian(head);
         var length = BinaryPrimitives.ReadUInt32LittleEndian(head[8..]);
         var kind = (SnapshotBlockKind)head[12];
-        if (length > SnapshotBlock.MostBodyBytes) throw Damaged($"a block has {length} bytes");
+        if (length > SnapshotBlock.MaxBodyBytes) throw Corrupt($"a block has {length} bytes");
         _bodyBytes = (int)length;
         var isPassed = mayPass && kind == SnapshotBlockKind.Records;
         if (isPassed) Pass(length);
@@ -105,13 +105,13 @@ public sealed class SnapshotReader
         var bytes = SnapshotBlock.HeadBytes + _bodyBytes;
         if (_block.Length < bytes)
         {
-            var larger = GC.AllocateUninitializedArray<byte>(Math.Max(bytes, Math.Min(2 * _block.Length, SnapshotBlock.MostBodyBytes)));
+            var larger = GC.AllocateUninitializedArray<byte>(Math.Max(bytes, Math.Min(2 * _block.Length, SnapshotBlock.MaxBodyBytes)));
             _block.AsSpan(0, SnapshotBlock.HeadBytes).CopyTo(larger);
             _block = larger;
         }
 
         if (!TryFill(_block.AsSpan(SnapshotBlock.HeadBytes, _bodyBytes))) throw Incomplete();
-        if (SnapshotBlock.ChecksumOf(_block.AsSpan(0, bytes), _checksum) != checksum) throw Damaged("a checksum is wrong");
+        if (SnapshotBlock.ChecksumOf(_block.AsSpan(0, bytes), _checksum) != checksum) throw Corrupt("a checksum is wrong");
     }
 
     private void Pass(uint bytes)
@@ -129,11 +129,11 @@ public sealed class SnapshotReader
         }
         catch (Wire.WireException malformed)
         {
-            throw Damaged(malformed.Message);
+            throw Corrupt(malformed.Message);
         }
     }
 
-    private SnapshotException Damaged(string what) => new($"the snapshot is damaged at byte {Position}: {what}");
+    private SnapshotException Corrupt(string what) => new($"the snapshot is damaged at byte {Position}: {what}");
 
     private SnapshotException Incomplete() => new($"the snapshot is incomplete: it ends after byte {Position}");
 }

@@ -18,7 +18,7 @@ public static class FrameMemory
     /// </summary>
     internal const int ChunkBytes = 256 << 10;
 
-    private const int MostReturned = 8;
+    private const int MaxReturned = 8;
 
     private static readonly Lock s_gate = new();
     private static readonly List<WeakReference<byte[]>> s_returned = [];
@@ -47,7 +47,7 @@ public static class FrameMemory
 
         lock (s_gate)
         {
-            if (s_returned.Count == MostReturned) s_returned.RemoveAt(0);
+            if (s_returned.Count == MaxReturned) s_returned.RemoveAt(0);
             s_returned.Add(new WeakReference<byte[]>(array));
         }
     }

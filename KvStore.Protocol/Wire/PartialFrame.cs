@@ -33,7 +33,7 @@ public sealed class PartialFrame : IDisposable
     public SequencePosition Add(in ReadOnlySequence<byte> bytes)
     {
         var mine = bytes.Slice(0, Math.Min(bytes.Length, _size - _received));
-        foreach (var piece in mine) Add(piece.Span);
+        foreach (var fragment in mine) Add(fragment.Span);
         return mine.End;
     }
 
@@ -67,14 +67,14 @@ public sealed class PartialFrame : IDisposable
         _kept = null;
     }
 
-    private void Add(ReadOnlySpan<byte> piece)
+    private void Add(ReadOnlySpan<byte> fragment)
     {
-        if (_received < _head.Length) piece[..Math.Min(piece.Length, _head.Length - _received)].CopyTo(_head.AsSpan(_received));
-        if (_kept is { } kept) piece.CopyTo(kept.AsSpan(_received));
-        else CheckDropped(piece, _received);
-        _received += piece.Length;
+        if (_received < _head.Length) fragment[..Math.Min(fragment.Length, _head.Length - _received)].CopyTo(_head.AsSpan(_received));
+        if (_kept is { } kept) fragment.CopyTo(kept.AsSpan(_received));
+        else CheckDropped(fragment, _received);
+        _received += fragment.Length;
     }
 
-    private void CheckDropped(ReadOnlySpan<byte> piece, int at) =>
-        _droppedChecksum = Crc32C.Append(_droppedChecksum, piece[Math.Clamp(Frame.TypeAt - at, 0, piece.Length)..]);
+    private void CheckDropped(ReadOnlySpan<byte> fragment, int at) =>
+        _droppedChecksum = Crc32C.Append(_droppedChecksum, fragment[Math.Clamp(Frame.TypeAt - at, 0, fragment.Length)..]);
 }

@@ -31,7 +31,7 @@ internal sealed class ChaosTests
     /// <param name="faults">Must have come.</param>
     private static void Check(string options, string[] faults)
     {
-        if (ChaosSandbox.Obstacle() is { } obstacle) Assert.Ignore(obstacle);
+        if (ChaosSandbox.BlockedReason() is { } blockedReason) Assert.Ignore(blockedReason);
         var seed = Environment.GetEnvironmentVariable(SeedVariable) is { Length: > 0 } given ? given : "1";
         var arguments = $"{options} --seed {seed}";
         var (status, output) = Run(["chaos", .. arguments.Split(' ')]);

@@ -1,9 +1,8 @@
 using System.Text;
 using System.Text.RegularExpressions;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Storage;
 using KvStore.Daemon.Diagnostics;
-using KvStore.Protocol.Messages;
 using KvStore.Tests.Daemon.Ctl.Documents;
 using Shouldly;
 
@@ -43,7 +42,7 @@ internal static partial class MetricsPage
                 foreach (var result in Enum.GetValues<RequestResult>())
                     metrics.ObserveRequest(kind, mode, result, 1);
 
-        metrics.ReadFiguresFrom(() => new NodeFigures
+        metrics.ReadSamplesFrom(() => new NodeSample
         {
             Peers = [new PeerLag("n2", 0, 0, 0, IsUp: true)],
             Cluster = HealthSamples.Electing,

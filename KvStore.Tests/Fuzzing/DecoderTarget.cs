@@ -29,7 +29,7 @@ internal sealed record DecoderTarget : IDecoderTarget
 
     public delegate void RepairChecksums(Span<byte> input);
 
-    public long MostAllocated(int inputBytes) => FixedBytes + StatedBytes + ((long)inputBytes * BytesPerByte);
+    public long MaxAllocated(int inputBytes) => FixedBytes + StatedBytes + ((long)inputBytes * BytesPerByte);
 
     public byte[] Make(Random random) => Valid(random);
 

@@ -20,7 +20,7 @@ internal sealed record FuzzReport(long Inputs, int Features, int CorpusInputs, F
 internal sealed class FuzzRun(IDecoderTarget target, int seed)
 {
     private const int ValidInputs = 24;
-    private const int MostInputs = 1024;
+    private const int MaxInputs = 1024;
 
     // Longer than any decoding takes on a busy machine.
     private static readonly TimeSpan HangsAfter = TimeSpan.FromSeconds(30);
@@ -84,7 +84,7 @@ internal sealed class FuzzRun(IDecoderTarget target, int seed)
         Interlocked.Increment(ref _inputs);
         var verdict = Trial.Run(target, input);
         if (verdict.Problem is not null) return new Finding(target.Name, seed, _inputs, new Minimizer(target).Shorten(input), verdict.Problem);
-        if (isValid || (_corpus.Count < MostInputs && !_features.Contains(verdict.Feature))) _corpus.Add(input);
+        if (isValid || (_corpus.Count < MaxInputs && !_features.Contains(verdict.Feature))) _corpus.Add(input);
         _features.Add(verdict.Feature);
         return null;
     }

@@ -12,7 +12,7 @@ internal interface IDecoderTarget
     bool RoundTrips { get; }
 
     /// <summary>Managed bytes that one decoding may take, for an input of so many bytes.</summary>
-    long MostAllocated(int inputBytes);
+    long MaxAllocated(int inputBytes);
 
     /// <summary>A valid input, made by the real encoder.</summary>
     byte[] Make(Random random);

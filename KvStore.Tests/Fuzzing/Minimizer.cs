@@ -5,7 +5,7 @@ namespace KvStore.Tests.Fuzzing;
 /// <summary>Makes an input that breaks a promise shorter and plainer while it still does (Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input", 2002, without its recombination).</summary>
 internal sealed class Minimizer(IDecoderTarget target)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
     private readonly Stopwatch _watch = Stopwatch.StartNew();
 
     public byte[] Shorten(byte[] input)
@@ -13,7 +13,7 @@ internal sealed class Minimizer(IDecoderTarget target)
         var best = input;
         for (var piece = Math.Max(1, input.Length / 2); piece > 0; piece /= 2)
         {
-            for (var at = 0; at + piece <= best.Length && _watch.Elapsed < Patience;)
+            for (var at = 0; at + piece <= best.Length && _watch.Elapsed < Timeout;)
             {
                 byte[] shorter = [.. best.AsSpan(0, at), .. best.AsSpan(at + piece)];
                 if (Still(ref shorter)) best = shorter;
@@ -21,7 +21,7 @@ internal sealed class Minimizer(IDecoderTarget target)
             }
         }
 
-        for (var at = 0; at < best.Length && _watch.Elapsed < Patience; at++)
+        for (var at = 0; at < best.Length && _watch.Elapsed < Timeout; at++)
         {
             if (best[at] == 0) continue;
             var plainer = best.ToArray();

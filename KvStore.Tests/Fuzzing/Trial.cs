@@ -22,7 +22,7 @@ internal static partial class Trial
     public static Verdict Run(IDecoderTarget target, byte[] input)
     {
         var first = Attempt(target, input, 0x00);
-        if (first.Problem is null && first.Took < LongestTime && first.Allocated <= target.MostAllocated(input.Length) && first.Meaning is null)
+        if (first.Problem is null && first.Took < LongestTime && first.Allocated <= target.MaxAllocated(input.Length) && first.Meaning is null)
             return new Verdict(first.Feature, null);
         var second = Attempt(target, input, 0xFF);
         return new Verdict(first.Feature, first.Problem ?? second.Problem ?? Compare(target, input, first, second));
@@ -32,7 +32,7 @@ internal static partial class Trial
     {
         if (first.Feature != second.Feature || !Same(first.Meaning, second.Meaning))
             return $"it reads outside its input: {first.Feature} in zeros, {second.Feature} in ones";
-        var most = target.MostAllocated(input.Length);
+        var most = target.MaxAllocated(input.Length);
         var allocated = Math.Min(first.Allocated, second.Allocated);
         if (allocated > most) return $"it allocates {allocated} bytes for an input of {input.Length}; {most} are allowed";
         var took = first.Took < second.Took ? first.Took : second.Took;

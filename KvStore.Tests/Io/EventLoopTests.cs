@@ -7,7 +7,7 @@ namespace KvStore.Tests.Io;
 
 public sealed class EventLoopTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
 
     [Test]
     public async Task What_others_post_runs_in_order_on_the_loop()
@@ -25,7 +25,7 @@ public sealed class EventLoopTests
             }));
         }
 
-        await last.Task.WaitAsync(Patience);
+        await last.Task.WaitAsync(Timeout);
         done.ShouldBe(Enumerable.Range(0, 3_000).Select(i => (i, (string?)"test")));
     }
 
@@ -43,7 +43,7 @@ public sealed class EventLoopTests
         loop.Post(again);
         var ran = new TaskCompletionSource();
         loop.Post(new WorkItem(ran.SetResult));
-        await ran.Task.WaitAsync(Patience);
+        await ran.Task.WaitAsync(Timeout);
         Volatile.Write(ref isEnough, true);
     }
 
@@ -58,7 +58,7 @@ public sealed class EventLoopTests
         {
             loop.Post(item);
             if (i % 3 == 0) Thread.SpinWait(i % 200);
-            ran.Wait(Patience).ShouldBeTrue($"item {i} runs");
+            ran.Wait(Timeout).ShouldBeTrue($"item {i} runs");
         }
     }
 
@@ -70,7 +70,7 @@ public sealed class EventLoopTests
         using var loop = new EventLoop("test", e => reported = e);
         loop.Post(new WorkItem(() => throw new InvalidOperationException("planted")));
         loop.Post(new WorkItem(ran.Set));
-        ran.Wait(Patience).ShouldBeTrue();
+        ran.Wait(Timeout).ShouldBeTrue();
         reported.ShouldBeOfType<InvalidOperationException>();
     }
 

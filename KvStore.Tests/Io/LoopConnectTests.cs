@@ -8,7 +8,7 @@ namespace KvStore.Tests.Io;
 
 public sealed class LoopConnectTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
 
     private readonly EventLoops _loops = new(1, e => throw e);
 
@@ -28,7 +28,7 @@ public sealed class LoopConnectTests
         var buffer = new byte[2];
         (await accepted.ReceiveAsync(buffer)).ShouldBe(2);
         accepted.Send([3]);
-        (await link.Input.ReadAsync().AsTask().WaitAsync(Patience)).Buffer.FirstSpan.ToArray().ShouldBe([3]);
+        (await link.Input.ReadAsync().AsTask().WaitAsync(Timeout)).Buffer.FirstSpan.ToArray().ShouldBe([3]);
         link.Dispose();
     }
 
@@ -49,11 +49,11 @@ public sealed class LoopConnectTests
         using var listener = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         listener.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         listener.Listen(0);
-        using var patience = new CancellationTokenSource(TimeSpan.FromSeconds(1));
+        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(1));
         var open = new List<IDisposable>();
         await Should.ThrowAsync<OperationCanceledException>(async () =>
         {
-            while (true) open.Add((await _loops.ConnectAsync(listener.LocalEndPoint!, patience.Token)).Link);
+            while (true) open.Add((await _loops.ConnectAsync(listener.LocalEndPoint!, timeout.Token)).Link);
         });
         open.ForEach(link => link.Dispose());
     }

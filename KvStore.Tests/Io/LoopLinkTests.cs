@@ -3,7 +3,6 @@ using System.Net;
 using System.Net.Sockets;
 using KvStore.Core.Io;
 using KvStore.Core.Io.Loops;
-using KvStore.Protocol.Links;
 using NUnit.Framework;
 using Shouldly;
 
@@ -14,7 +13,7 @@ namespace KvStore.Tests.Io;
 [TestFixture(false)]
 public sealed class LoopLinkTests(bool isLocal)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
 
     private EventLoops _loops = null!;
     private Socket _other = null!;
@@ -61,7 +60,7 @@ public sealed class LoopLinkTests(bool isLocal)
         var received = 0L;
         while (true)
         {
-            var read = await _link.Input.ReadAsync().AsTask().WaitAsync(Patience);
+            var read = await _link.Input.ReadAsync().AsTask().WaitAsync(Timeout);
             foreach (var part in read.Buffer)
                 foreach (var value in part.Span)
                     if (value != received++ % 251) Assert.Fail($"byte {received - 1} is {value}");
@@ -80,8 +79,8 @@ public sealed class LoopLinkTests(bool isLocal)
         new Random(2).NextBytes(bytes);
         var sending = _link.SendAsync(bytes).AsTask();
         var received = new byte[bytes.Length];
-        for (var at = 0; at < received.Length;) at += await _other.ReceiveAsync(received.AsMemory(at)).AsTask().WaitAsync(Patience);
-        (await sending.WaitAsync(Patience)).ShouldBeTrue();
+        for (var at = 0; at < received.Length;) at += await _other.ReceiveAsync(received.AsMemory(at)).AsTask().WaitAsync(Timeout);
+        (await sending.WaitAsync(Timeout)).ShouldBeTrue();
         received.AsSpan().SequenceEqual(bytes).ShouldBeTrue();
         _link.BytesSent.ShouldBe(bytes.Length);
     }
@@ -100,13 +99,13 @@ public sealed class LoopLinkTests(bool isLocal)
         var buffer = new byte[7_919];
         for (var received = 0L; received < (long)rounds * bytes.Length;)
         {
-            var part = await _other.ReceiveAsync(buffer).WaitAsync(Patience);
+            var part = await _other.ReceiveAsync(buffer).WaitAsync(Timeout);
             part.ShouldBeGreaterThan(0);
             for (var i = 0; i < part; i += 97) buffer[i].ShouldBe(bytes[(int)((received + i) % bytes.Length)]);
             received += part;
         }
 
-        await sending.WaitAsync(Patience);
+        await sending.WaitAsync(Timeout);
     }
 
     [Test]
@@ -127,7 +126,7 @@ public sealed class LoopLinkTests(bool isLocal)
         _link.Input.AdvanceTo(read.Buffer.End);
         while (received < sent)
         {
-            read = await _link.Input.ReadAsync().AsTask().WaitAsync(Patience);
+            read = await _link.Input.ReadAsync().AsTask().WaitAsync(Timeout);
             received += read.Buffer.Length;
             _link.Input.AdvanceTo(read.Buffer.End);
         }
@@ -165,7 +164,7 @@ public sealed class LoopLinkTests(bool isLocal)
             }
         });
         _loops[0].Post(turn);
-        await isDone.Task.WaitAsync(Patience);
+        await isDone.Task.WaitAsync(Timeout);
         await Task.WhenAll(sending, reading);
         perTurn.Zip(perTurn.Skip(1), (before, after) => after - before).Max().ShouldBeLessThan(256 << 10);
     }
@@ -176,7 +175,7 @@ public sealed class LoopLinkTests(bool isLocal)
         var sending = _link.SendAsync(new byte[64 << 20]).AsTask();
         sending.IsCompleted.ShouldBeFalse();
         _link.Dispose();
-        (await sending.WaitAsync(Patience)).ShouldBeFalse();
+        (await sending.WaitAsync(Timeout)).ShouldBeFalse();
         (await _link.SendAsync(new byte[1])).ShouldBeFalse();
     }
 
@@ -185,7 +184,7 @@ public sealed class LoopLinkTests(bool isLocal)
     {
         var reading = _link.Input.ReadAsync().AsTask();
         _link.Dispose();
-        (await reading.WaitAsync(Patience)).IsCompleted.ShouldBeTrue();
+        (await reading.WaitAsync(Timeout)).IsCompleted.ShouldBeTrue();
     }
 
     [Test]
@@ -196,7 +195,7 @@ public sealed class LoopLinkTests(bool isLocal)
         ReadOnlySequence<byte> last;
         while (true)
         {
-            var read = await _link.Input.ReadAsync().AsTask().WaitAsync(Patience);
+            var read = await _link.Input.ReadAsync().AsTask().WaitAsync(Timeout);
             last = read.Buffer;
             if (read.IsCompleted) break;
             _link.Input.AdvanceTo(last.Start, last.End);

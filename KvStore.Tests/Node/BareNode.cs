@@ -1,5 +1,5 @@
 using KvStore.Core.Io;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 
 namespace KvStore.Tests.Node;
@@ -22,7 +22,7 @@ internal static class BareNode
         Changes = null!,
         LogReads = null!,
         Transport = null!,
-        Pieces = null!,
+        Fragments = null!,
         Counters = new NodeCounters(),
         Options = NodeOptions.Default,
         Log = null!,

@@ -1,5 +1,5 @@
 using KvStore.Core.Io;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Runtime;
 using KvStore.Tests.Simulation;
 using NUnit.Framework;
 using Shouldly;

@@ -1,5 +1,5 @@
 using KvStore.Core.Io;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using NUnit.Framework;
 using Shouldly;
@@ -182,9 +182,9 @@ public sealed class ClusterTimeTests
         _host.AheadMs = ahead;
         _time.Hear(new NodeId(2), _host.RightMs, isContradicted);
         Later();
-        (_time.LifeBeginsMs(0) - _host.RightMs).ShouldBe(Math.Max(0, ahead));
+        (_time.TtlBeginsMs(0) - _host.RightMs).ShouldBe(Math.Max(0, ahead));
         Hear(0, 0);
-        _time.LifeBeginsMs(0).ShouldBe(_host.RightMs);
+        _time.TtlBeginsMs(0).ShouldBe(_host.RightMs);
     }
 
     [Test]

@@ -1,4 +1,4 @@
-using KvStore.Core.Node.Entries;
+using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
@@ -10,10 +10,10 @@ namespace KvStore.Tests.Node;
 /// <summary>Version, then timestamp: who keeps a key when a node brings home a write of its own.</summary>
 public sealed class ConflictRuleTests
 {
-    private static readonly LogIndex Floor = new(5);
+    private static readonly LogIndex GcHorizon = new(5);
 
     /// <summary>Node 3 wrote at time 100, and knew the log up to entry 20.</summary>
-    private static ConflictReason Judge(RecordInfo? record) => ConflictRule.Judge(record, new HybridTimestamp(100, new NodeId(3)), new LogIndex(20), Floor);
+    private static ConflictReason Judge(RecordInfo? record) => ConflictRule.Judge(record, new HybridTimestamp(100, new NodeId(3)), new LogIndex(20), GcHorizon);
 
     [TestCase(20ul, 1, false, ConflictReason.None, Description = "known")]
     [TestCase(21ul, 1, false, ConflictReason.Superseded, Description = "a primary's write that it had not seen")]
@@ -41,7 +41,7 @@ public sealed class ConflictRuleTests
     [TestCase(5ul, ConflictReason.None)]
     [TestCase(4ul, ConflictReason.BelowFloor)]
     public void Without_a_record_the_floor_decides(ulong seen, ConflictReason expected) =>
-        ConflictRule.Judge(null, new HybridTimestamp(100, new NodeId(3)), new LogIndex(seen), Floor).ShouldBe(expected);
+        ConflictRule.Judge(null, new HybridTimestamp(100, new NodeId(3)), new LogIndex(seen), GcHorizon).ShouldBe(expected);
 
     private static RecordInfo Record(ulong index, int node, ulong time) =>
         new(new Revision(new Core.Primitives.Version(new Term(2), new LogIndex(index)), new HybridTimestamp(time, new NodeId((ushort)node))), 0, false);

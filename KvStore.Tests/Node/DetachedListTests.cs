@@ -1,4 +1,3 @@
-using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Detached;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage.Wal;

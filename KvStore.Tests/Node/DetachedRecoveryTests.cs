@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
-using KvStore.Core.Node.Entries;
-using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Log;
+using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage.Wal;
 using NUnit.Framework;

@@ -1,5 +1,5 @@
 using System.Text;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Snapshots;

@@ -1,6 +1,7 @@
-using KvStore.Core.Node.Peers;
+using KvStore.Core.Node.Cluster.FailureDetection;
+using KvStore.Core.Node.Cluster.Leadership;
 using KvStore.Core.Node.Replicas;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using NUnit.Framework;
@@ -20,10 +21,10 @@ public sealed class HeartbeatTests
         var decoded = Heartbeat.TryDecode(Bytes())!;
         decoded.SenderBoot.ShouldBe(1ul);
         decoded.EchoHeldNs.ShouldBe(12_000);
-        decoded.Fitness.ShouldBe(new Fitness(NodeCondition.SlowDisk | NodeCondition.Leaving, RoundTripNs: 350_000_000, SyncNs: 4_000_000_000));
+        decoded.Fitness.ShouldBe(new LeaderFitness(NodeCondition.SlowDisk | NodeCondition.Leaving, RoundTripNs: 350_000_000, SyncNs: 4_000_000_000));
         decoded.Changes.ShouldBe([new LeaderClaim(new PartitionId(3), new Term(4), new LogIndex(5), new LogIndex(6))]);
         decoded.Exceptions.ShouldBe([new ClaimException(new PartitionId(7), new Term(8))]);
-        decoded.Holds.ShouldBe([new PartitionHold(new PartitionId(13), new LogIndex(14))]);
+        decoded.Holds.ShouldBe([new ReplicaGcHold(new PartitionId(13), new LogIndex(14))]);
         decoded.Halted.ShouldBe([new HaltedReplica(new PartitionId(9), new LogIndex(10)), new HaltedReplica(new PartitionId(11), new LogIndex(12))]);
     }
 
@@ -57,12 +58,12 @@ public sealed class HeartbeatTests
 
     private static byte[] Bytes()
     {
-        var heartbeat = new Heartbeat { SenderBoot = 1, EchoHeldNs = 12_345, Fitness = new Fitness(NodeCondition.SlowDisk | NodeCondition.Leaving, 350_000_000, 4_000_000_000) };
+        var heartbeat = new Heartbeat { SenderBoot = 1, EchoHeldNs = 12_345, Fitness = new LeaderFitness(NodeCondition.SlowDisk | NodeCondition.Leaving, 350_000_000, 4_000_000_000) };
         heartbeat.Changes.Add(new LeaderClaim(new PartitionId(3), new Term(4), new LogIndex(5), new LogIndex(6)));
         heartbeat.Exceptions.Add(new ClaimException(new PartitionId(7), new Term(8)));
         heartbeat.Halted.Add(new HaltedReplica(new PartitionId(9), new LogIndex(10)));
         heartbeat.Halted.Add(new HaltedReplica(new PartitionId(11), new LogIndex(12)));
-        heartbeat.Holds = [new PartitionHold(new PartitionId(13), new LogIndex(14))];
+        heartbeat.Holds = [new ReplicaGcHold(new PartitionId(13), new LogIndex(14))];
         var buffer = new ByteBuffer();
         heartbeat.Encode(buffer);
         return buffer.Written.ToArray();

@@ -1,4 +1,4 @@
-using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Replication;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using NUnit.Framework;

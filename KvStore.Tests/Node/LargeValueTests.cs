@@ -1,5 +1,6 @@
-using KvStore.Core.Node.Replicas;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Replicas.Replication;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Storage.Wal;
@@ -329,7 +330,7 @@ internal sealed class LargeValueTests
         GetRequest.Encode(body, ReadConsistency.Local, [new GetKey(Records.Key("{large}1")), new GetKey(Records.Key("{large}2"))]);
         var primary = cluster.LeaderOf("{large}1");
         var get = cluster.Send(primary, FrameType.Get, body.Written.ToArray());
-        get.RoomBytes = 3 * MiB / 2;
+        get.CapacityBytes = 3 * MiB / 2;
         var answers = GetReply.Decode(cluster.Await(get).Body);
         answers.Select(answer => (answer.Error, answer.Retryable)).ShouldBe([(KvError.None, false), (KvError.Overloaded, true)]);
         cluster[primary].Counters.OverloadRejections.ShouldBe(1);
@@ -343,7 +344,7 @@ internal sealed class LargeValueTests
         cluster.Await(Put(cluster, 1, "middle", 100_000)).Type.ShouldBe(FrameType.WriteReply);
         var primary = cluster.LeaderOf("middle");
         var elsewhere = 1 + (primary % 3);
-        cluster.Network.IsLost = (_, _, type) => type == PeerFrame.Piece;
+        cluster.Network.IsLost = (_, _, type) => type == PeerFrame.Fragment;
         var get = cluster.Get(elsewhere, "middle");
         cluster.World.RunFor(100_000_000);
         get.IsDone.ShouldBeFalse();

@@ -1,4 +1,4 @@
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Runtime;
 
 namespace KvStore.Tests.Node;
 

@@ -1,8 +1,8 @@
-using KvStore.Core.Node.Replicas;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Replicas.Replication;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
-using KvStore.Core.Storage.Wal;
 using NUnit.Framework;
 using Shouldly;
 

@@ -1,5 +1,5 @@
-using KvStore.Core.Node.Requests;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Requests.Routing;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using NUnit.Framework;
 using Shouldly;

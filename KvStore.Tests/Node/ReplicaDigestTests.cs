@@ -71,7 +71,7 @@ public sealed class ReplicaDigestTests
         DigestOf(a).ShouldNotBe(DigestOf(b));
         foreach (var store in (PartitionStore[])[a, b])
         {
-            store.SetFloor(new LogIndex(101));
+            store.SetGcHorizon(new LogIndex(101));
             store.Publish(Records.State(102));
         }
 
@@ -93,7 +93,7 @@ public sealed class ReplicaDigestTests
         for (var i = 0; i < digests.Length; i++)
             if (digests[i] != '-') known.Add(new NodeId((ushort)(i + 1)), digests[i]);
 
-        var comparison = Comparison.Of(digests.Length, known);
+        var comparison = DigestComparison.Of(digests.Length, known);
         comparison.Agreement.ShouldBe((Agreement)agreement);
         string.Concat(comparison.Different.Select(node => node.Value)).ShouldBe(different);
     }
@@ -109,7 +109,7 @@ public sealed class ReplicaDigestTests
     {
         using var state = store.PinState();
         using var records = state.Open();
-        var digest = new ReplicaDigest(state, store.Floor);
+        var digest = new ReplicaDigest(state, store.GcHorizon);
         for (; !records.IsAtEnd; records.Next()) digest.Add(records);
         return digest.Value;
     }

@@ -1,6 +1,7 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.Replicas;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Replicas.Reads;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using NUnit.Framework;
 using Shouldly;

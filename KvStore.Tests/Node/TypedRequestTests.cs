@@ -1,6 +1,7 @@
 using System.Text;
 using KvStore.Core.Node.Requests;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Requests.Data;
+using KvStore.Core.Node.Transport;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Simulation;

@@ -1,4 +1,4 @@
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -16,7 +16,7 @@ internal sealed class WritePacingTests
     private const int Writers = 16;
 
     // SimCluster's memtables may grow to a mebibyte before they are flushed, and to two before writes are refused.
-    private const long MostMemTableBytes = 2 << 20;
+    private const long MaxMemTableBytes = 2 << 20;
 
     // Entries that were under way when a node was found to be full.
     private const long UnderWayBytes = 4 << 20;
@@ -30,7 +30,7 @@ internal sealed class WritePacingTests
     {
         using var cluster = new SimCluster((ulong)seed).Led();
         for (var node = 1; node <= 3; node++) cluster.SchedulerOf(node).LaneDelays["flush"] = 100 * NsPerMs;
-        var (writes, longestMs) = Write(cluster, 8_000, node => node.Storage.ReadStatistics().MemTableBytes.ShouldBeLessThan(MostMemTableBytes + UnderWayBytes));
+        var (writes, longestMs) = Write(cluster, 8_000, node => node.Storage.ReadStatistics().MemTableBytes.ShouldBeLessThan(MaxMemTableBytes + UnderWayBytes));
         writes.ShouldBeGreaterThan(100);
         longestMs.ShouldBeLessThan(1_500);
         cluster.Running.Sum(node => node.Counters.WriteStallNs).ShouldBeGreaterThan(0);
@@ -42,8 +42,8 @@ internal sealed class WritePacingTests
     {
         using var cluster = new SimCluster((ulong)seed).Led();
         cluster.SchedulerOf(3).LaneDelays["flush"] = 60_000 * NsPerMs;
-        var (writes, _) = Write(cluster, 200, node => node.Storage.ReadStatistics().MemTableBytes.ShouldBeLessThan(MostMemTableBytes + UnderWayBytes), notLedBy: 3);
-        (writes * (long)Value.Length).ShouldBeGreaterThan(4 * MostMemTableBytes);
+        var (writes, _) = Write(cluster, 200, node => node.Storage.ReadStatistics().MemTableBytes.ShouldBeLessThan(MaxMemTableBytes + UnderWayBytes), notLedBy: 3);
+        (writes * (long)Value.Length).ShouldBeGreaterThan(4 * MaxMemTableBytes);
         cluster.SchedulerOf(3).LaneDelays.Clear();
         cluster.World.RunUntil(() => IsLevel(cluster), 120_000 * NsPerMs).ShouldBeTrue(cluster.Told);
     }

@@ -17,7 +17,7 @@ namespace KvStore.Tests.Processes;
 [NonParallelizable]
 internal sealed class ChangedFrameTests : ClusterUnderLoad
 {
-    private const long MostGrowthBytes = 512L << 20;
+    private const long MaxGrowthBytes = 512L << 20;
 
     private static readonly TimeSpan Duration =
         TimeSpan.FromSeconds(double.TryParse(Environment.GetEnvironmentVariable("KVD_FUZZ_LIVE_SECONDS"), CultureInfo.InvariantCulture, out var seconds) ? seconds : 5);
@@ -29,23 +29,23 @@ internal sealed class ChangedFrameTests : ClusterUnderLoad
     [Test]
     public Task Changed_requests() => AttackAsync(
         random => Frame(random, (FrameType)(random.Next(8) == 0 ? random.Next(256) : random.Next(0x10, 0x28)), new Mutator(random).Change(Body(random), Body(random))),
-        node => RawConnection.GreetAsync(node));
+        node => RawConnection.HandshakeAsync(node));
 
     /// <summary>Frames changed as they are, checksum and all, in the middle of a stream.</summary>
     [Test]
     public Task Changed_frames() => AttackAsync(
         random => new Mutator(random).Change(Frame(random, FrameType.Get, Body(random)), Frame(random, FrameType.Write, Body(random))),
-        node => RawConnection.GreetAsync(node));
+        node => RawConnection.HandshakeAsync(node));
 
     /// <summary>Handshakes of clients and of peers that cannot prove anything, and peer frames on a connection that is not a peer's.</summary>
     [Test]
     public Task Changed_handshakes() => AttackAsync(
-        random => Frame(random, random.Next(4) == 0 ? (FrameType)random.Next(0x40, 0x50) : FrameType.Hello, new Mutator(random).Change(Greeting(random), Greeting(random))),
+        random => Frame(random, random.Next(4) == 0 ? (FrameType)random.Next(0x40, 0x50) : FrameType.Hello, new Mutator(random).Change(Handshake(random), Handshake(random))),
         node => RawConnection.OpenAsync(node));
 
     private static byte[] Body(Random random) => RandomMessages.All[random.Next(RandomMessages.All.Length)].Make(random);
 
-    private static byte[] Greeting(Random random) => RandomMessages.Bytes(new Hello
+    private static byte[] Handshake(Random random) => RandomMessages.Bytes(new Hello
     {
         Role = (ConnectionRole)random.Next(1, 3),
         Lane = (byte)random.Next(4),
@@ -69,7 +69,7 @@ internal sealed class ChangedFrameTests : ClusterUnderLoad
         var grown = Victim.ResidentBytes - before;
         await TestContext.Out.WriteLineAsync($"seed {Seed}: {sent.Sum()} inputs; {grown >> 20} MiB more");
         Cluster.Nodes.ShouldAllBe(n => n.IsRunning, $"seed {Seed}");
-        grown.ShouldBeLessThan(MostGrowthBytes, $"seed {Seed}");
+        grown.ShouldBeLessThan(MaxGrowthBytes, $"seed {Seed}");
         Victim.Log.ShouldNotContain("ended by a bug", Case.Sensitive, $"seed {Seed}");
         Load.ShouldHaveNoErrors();
     }

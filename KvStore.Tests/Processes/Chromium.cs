@@ -11,7 +11,7 @@ internal static partial class Chromium
     // Scripts believe that so much time passes. The browser does not wait for it.
     private const int BelievedMs = 9_000;
 
-    private static readonly TimeSpan s_patience = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan s_timeout = TimeSpan.FromMinutes(2);
 
     /// <summary>The page as it is after a few seconds, scripts included, as HTML. Leaves out the test if there is no browser.</summary>
     public static string Read(string address)
@@ -26,9 +26,9 @@ internal static partial class Chromium
             { RedirectStandardOutput = true, RedirectStandardError = true })!;
             var errors = browser.StandardError.ReadToEndAsync();
             var page = browser.StandardOutput.ReadToEndAsync();
-            if (page.Wait(s_patience)) return page.Result;
+            if (page.Wait(s_timeout)) return page.Result;
             browser.Kill(entireProcessTree: true);
-            throw new TimeoutException($"the browser has not read {address} within {s_patience.TotalMinutes} min: {errors.Result}");
+            throw new TimeoutException($"the browser has not read {address} within {s_timeout.TotalMinutes} min: {errors.Result}");
         }
         finally
         {

@@ -3,8 +3,8 @@ using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using System.Text;
 using KvStore.Core.Io;
-using KvStore.Core.Node.Shared;
-using KvStore.Daemon.Server;
+using KvStore.Core.Node.Runtime;
+using KvStore.Daemon.Hosting;
 using KvStore.Protocol.Client;
 using Microsoft.Extensions.Logging.Abstractions;
 using NUnit.Framework;
@@ -19,7 +19,7 @@ internal sealed class FewDescriptorsTests
     private const int OpenFiles = 7;
     private const int Left = 40;
     private const int Writes = 12;
-    private const int MostAttempts = 20;
+    private const int MaxAttempts = 20;
 
     private static readonly Dictionary<string, string> SmallLog = new()
     {
@@ -84,7 +84,7 @@ internal sealed class FewDescriptorsTests
                 await client.PutAsync(Encoding.UTF8.GetBytes($"key{number}"), value, WriteOptions.Strong);
                 return;
             }
-            catch (KvException failure) when (attempt < MostAttempts && cluster.Nodes.All(each => each.IsRunning))
+            catch (KvException failure) when (attempt < MaxAttempts && cluster.Nodes.All(each => each.IsRunning))
             {
                 await TestContext.Out.WriteLineAsync($"write {number}: {failure.Message}");
             }
@@ -97,7 +97,7 @@ internal sealed class FewDescriptorsTests
         var crowd = new List<RawConnection>();
         try
         {
-            while (true) crowd.Add(await RawConnection.GreetAsync(node).WaitAsync(TimeSpan.FromSeconds(5)));
+            while (true) crowd.Add(await RawConnection.HandshakeAsync(node).WaitAsync(TimeSpan.FromSeconds(5)));
         }
         catch (Exception e) when (e is SocketException or InvalidOperationException or TimeoutException)
         {

@@ -2,7 +2,7 @@ using System.Buffers;
 using System.Collections.Concurrent;
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
-using KvStore.Daemon.Founding;
+using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -90,8 +90,8 @@ internal sealed class ForwardedPortTests
 
     private void Form(params string[] options)
     {
-        var founded = KvdCluster.Order(() => _nodes[0].LocalSocket, ["cluster", "init", "--partitions", "16", "--json", "--address", _routers[0].Address, .. options]);
+        var bootstrapped = KvdCluster.Order(() => _nodes[0].LocalSocket, ["cluster", "init", "--partitions", "16", "--json", "--address", _routers[0].Address, .. options]);
         foreach (var i in (int[])[1, 2])
-            KvdCluster.Order(() => _nodes[i].LocalSocket, "cluster", "join", founded.Json.GetProperty("invitation").GetString()!, "--address", _routers[i].Address);
+            KvdCluster.Order(() => _nodes[i].LocalSocket, "cluster", "join", bootstrapped.Json.GetProperty("invitation").GetString()!, "--address", _routers[i].Address);
     }
 }

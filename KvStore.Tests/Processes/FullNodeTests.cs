@@ -11,25 +11,25 @@ namespace KvStore.Tests.Processes;
 [NonParallelizable]
 internal sealed class FullNodeTests
 {
-    private const int MostClients = 16;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private const int MaxClients = 16;
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     [Test]
     public async Task Other_nodes_still_get_in_and_clients_are_told()
     {
-        using var cluster = new KvdCluster(new Dictionary<string, string> { ["KVD_NETWORK__MAX_CONNECTIONS"] = $"{MostClients}" }, 16);
+        using var cluster = new KvdCluster(new Dictionary<string, string> { ["KVD_NETWORK__MAX_CONNECTIONS"] = $"{MaxClients}" }, 16);
         var full = cluster["n3"];
         var idle = new List<RawConnection>();
-        for (var i = 0; i < MostClients; i++) idle.Add(await RawConnection.GreetAsync(full));
+        for (var i = 0; i < MaxClients; i++) idle.Add(await RawConnection.HandshakeAsync(full));
         var refused = await Should.ThrowAsync<KvException>(() => KvClient.ConnectAsync(new KvClientOptions { Endpoints = [full.Endpoint] }));
-        (refused.Code, refused.Message).ShouldBe((KvError.Overloaded, $"this node has {MostClients} clients, its limit (network.max_connections)"));
+        (refused.Code, refused.Message).ShouldBe((KvError.Overloaded, $"this node has {MaxClients} clients, its limit (network.max_connections)"));
         (await full.MetricAsync("kvd_overload_rejections_total")).ShouldBeGreaterThan(0);
 
         // What n1 and n2 held together is gone: n2 needs a new connection to n3 for a majority.
         cluster["n1"].Kill();
         cluster["n2"].Kill();
         cluster["n2"].Start(cluster.Options);
-        await Eventually.HoldsAsync(() => PutsAsync(cluster["n2"]), Patience);
+        await Eventually.HoldsAsync(() => PutsAsync(cluster["n2"]), Timeout);
         idle.ForEach(connection => connection.Dispose());
     }
 
@@ -37,19 +37,19 @@ internal sealed class FullNodeTests
     public async Task A_host_with_fewer_connections_gets_one_from_the_host_with_the_most()
     {
         var directory = Directory.CreateTempSubdirectory("kvd-test-");
-        using var node = new KvdProcess("n1", directory.FullName, new Dictionary<string, string> { ["KVD_NETWORK__MAX_CONNECTIONS"] = $"{MostClients}" });
+        using var node = new KvdProcess("n1", directory.FullName, new Dictionary<string, string> { ["KVD_NETWORK__MAX_CONNECTIONS"] = $"{MaxClients}" });
         node.Start();
         await Eventually.HoldsAsync(async () =>
         {
-            using var first = await RawConnection.TryGreetAsync(node);
+            using var first = await RawConnection.TryHandshakeAsync(node);
             return first is not null;
-        }, Patience);
+        }, Timeout);
         var idle = new List<RawConnection>();
-        while (await RawConnection.TryGreetAsync(node) is { } next) idle.Add(next);
+        while (await RawConnection.TryHandshakeAsync(node) is { } next) idle.Add(next);
         var goodbye = Task.WhenAny(idle.Select(connection => connection.NextAsync()));
-        using var other = await RawConnection.TryGreetAsync(node, "127.0.0.2");
+        using var other = await RawConnection.TryHandshakeAsync(node, "127.0.0.2");
         other.ShouldNotBeNull();
-        (await await goodbye.WaitAsync(Patience)).ShouldBe(FrameType.Goodbye);
+        (await await goodbye.WaitAsync(Timeout)).ShouldBe(FrameType.Goodbye);
         (await other.AskAsync(FrameType.Status, _ => { })).ShouldNotBeEmpty();
         idle.ForEach(connection => connection.Dispose());
         directory.Delete(recursive: true);

@@ -1,5 +1,5 @@
 using System.Buffers.Binary;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Transport;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -13,7 +13,7 @@ namespace KvStore.Tests.Processes;
 [NonParallelizable]
 internal sealed class HostileClientTests : ClusterUnderLoad
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
 
     [TestCase(false)]
     [TestCase(true)]
@@ -23,10 +23,10 @@ internal sealed class HostileClientTests : ClusterUnderLoad
         var random = new Random(20261122);
         for (var i = 0; i < connections; i++)
         {
-            using var connection = greeted ? await RawConnection.GreetAsync(Victim) : await RawConnection.OpenAsync(Victim);
+            using var connection = greeted ? await RawConnection.HandshakeAsync(Victim) : await RawConnection.OpenAsync(Victim);
             var garbage = HostileClients.Garbage(random);
             await connection.TrySendAsync(garbage);
-            (await connection.IsClosedWithinAsync(Patience)).ShouldBeTrue($"connection {i}, {garbage.Length} bytes");
+            (await connection.IsClosedWithinAsync(Timeout)).ShouldBeTrue($"connection {i}, {garbage.Length} bytes");
         }
     }
 
@@ -34,11 +34,11 @@ internal sealed class HostileClientTests : ClusterUnderLoad
     public async Task Lengths_beyond_the_limit_are_refused_before_anything_is_awaited(
         [Values(false, true)] bool greeted, [Values(Limits.FrameBytes + 1u, 1u << 31, uint.MaxValue, 0u)] uint length)
     {
-        using var connection = greeted ? await RawConnection.GreetAsync(Victim) : await RawConnection.OpenAsync(Victim);
+        using var connection = greeted ? await RawConnection.HandshakeAsync(Victim) : await RawConnection.OpenAsync(Victim);
         var head = new byte[Frame.HeaderSize];
         BinaryPrimitives.WriteUInt32LittleEndian(head, length);
         await connection.TrySendAsync(head);
-        (await connection.IsClosedWithinAsync(Patience)).ShouldBeTrue();
+        (await connection.IsClosedWithinAsync(Timeout)).ShouldBeTrue();
     }
 
     [Test]
@@ -51,7 +51,7 @@ internal sealed class HostileClientTests : ClusterUnderLoad
         BinaryPrimitives.WriteUInt32LittleEndian(head, Limits.FrameBytes);
         for (var i = 0; i < connections; i++)
         {
-            opened.Add(await RawConnection.GreetAsync(Victim));
+            opened.Add(await RawConnection.HandshakeAsync(Victim));
             await opened[^1].TrySendAsync(head);
         }
 
@@ -66,7 +66,7 @@ internal sealed class HostileClientTests : ClusterUnderLoad
     public async Task A_hello_that_comes_one_byte_a_second_is_not_waited_for()
     {
         using var connection = await RawConnection.OpenAsync(Victim);
-        var closed = connection.IsClosedWithinAsync(Patience);
+        var closed = connection.IsClosedWithinAsync(Timeout);
         await HostileClients.SendOneByteASecondAsync(connection, RawConnection.HelloFrame(), CancellationToken.None);
         (await closed).ShouldBeTrue();
     }
@@ -74,7 +74,7 @@ internal sealed class HostileClientTests : ClusterUnderLoad
     [Test]
     public async Task A_request_that_comes_one_byte_a_second_disturbs_nobody()
     {
-        using var connection = await RawConnection.GreetAsync(Victim);
+        using var connection = await RawConnection.HandshakeAsync(Victim);
         var get = RawConnection.FrameOf(FrameType.Get, 1, output => GetRequest.Encode(output, ReadConsistency.Quorum, "load1"u8));
         using var second = new PeriodicTimer(TimeSpan.FromSeconds(1));
         for (var i = 0; i < 5; i++)
@@ -103,7 +103,7 @@ internal sealed class HostileClientTests : ClusterUnderLoad
         var senders = new List<Task<int>>();
         for (var i = 0; i < clients; i++)
         {
-            deaf.Add(await RawConnection.GreetAsync(Victim, 4096));
+            deaf.Add(await RawConnection.HandshakeAsync(Victim, 4096));
             senders.Add(HostileClients.AskAndNeverReadAsync(deaf[^1], "large"u8.ToArray(), enough.Token));
         }
 
@@ -128,7 +128,7 @@ internal sealed class HostileClientTests : ClusterUnderLoad
     [TestCase(FrameType.Get, true, 256)]
     [TestCase((FrameType)PeerFrame.Survey, true, 256)]
     [TestCase((FrameType)PeerFrame.Former, true, 384)]
-    public async Task Frames_of_17_MB_are_taken_in_bounded_memory(FrameType type, bool compressed, int mostMiB)
+    public async Task Frames_of_17_MB_are_taken_in_bounded_memory(FrameType type, bool compressed, int maxMiB)
     {
         const int connections = 20;
         var before = Victim.ResidentBytes;
@@ -145,7 +145,7 @@ internal sealed class HostileClientTests : ClusterUnderLoad
         var sent = await Task.WhenAll(senders);
         await TestContext.Out.WriteLineAsync($"{connections} connections sent {sent.Sum()} frames: at most {most >> 20} MiB more");
         sent.Sum().ShouldBeGreaterThan(0);
-        most.ShouldBeLessThan((long)mostMiB << 20);
+        most.ShouldBeLessThan((long)maxMiB << 20);
     }
 
     [Test]
@@ -154,7 +154,7 @@ internal sealed class HostileClientTests : ClusterUnderLoad
         const int connections = 2_000;
         var before = Victim.ResidentBytes;
         var idle = new List<RawConnection>();
-        for (var i = 0; i < connections; i++) idle.Add(await RawConnection.GreetAsync(Victim));
+        for (var i = 0; i < connections; i++) idle.Add(await RawConnection.HandshakeAsync(Victim));
         Load.Advance(2_000);
         var grown = Victim.ResidentBytes - before;
         idle.ForEach(c => c.Dispose());
@@ -168,10 +168,10 @@ internal sealed class HostileClientTests : ClusterUnderLoad
         const int connections = 1_000;
         var silent = new List<RawConnection>();
         for (var i = 0; i < connections; i++) silent.Add(await RawConnection.OpenAsync(Victim, from: "127.0.0.9"));
-        for (var i = 0; i < 20; i++) (await RawConnection.GreetAsync(Victim)).Dispose();
+        for (var i = 0; i < 20; i++) (await RawConnection.HandshakeAsync(Victim)).Dispose();
 
         // That host itself has to wait for a second.
-        KvdCluster.Within(10, () => RawConnection.TryGreetAsync(Victim, from: "127.0.0.9").GetAwaiter().GetResult(), connection => connection is not null)!.Dispose();
+        KvdCluster.Within(10, () => RawConnection.TryHandshakeAsync(Victim, from: "127.0.0.9").GetAwaiter().GetResult(), connection => connection is not null)!.Dispose();
         silent.ForEach(c => c.Dispose());
     }
 }

@@ -43,7 +43,7 @@ internal static class HostileClients
     public static async Task<long> SendForeverAsync(KvdProcess node, byte[] frame, CancellationToken enough)
     {
         var sent = 0L;
-        using var connection = await RawConnection.GreetAsync(node);
+        using var connection = await RawConnection.HandshakeAsync(node);
         try
         {
             while (await connection.TrySendAsync(frame, enough)) sent++;
@@ -88,7 +88,7 @@ internal static class HostileClients
         {
             while (await pace.WaitForNextTickAsync(enough))
             {
-                using var connection = await RawConnection.GreetAsync(node);
+                using var connection = await RawConnection.HandshakeAsync(node);
                 await connection.TrySendAsync(Garbage(random), enough);
                 await connection.IsClosedWithinAsync(TimeSpan.FromSeconds(10));
             }

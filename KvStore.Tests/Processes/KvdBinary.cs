@@ -11,8 +11,8 @@ namespace KvStore.Tests.Processes;
 internal static class KvdBinary
 {
     // Below those of /proc/sys/net/ipv4/ip_local_port_range, which begin at 32768.
-    private const int LeastPort = 20_000;
-    private const int MostPort = 32_000;
+    private const int MinPort = 20_000;
+    private const int MaxPort = 32_000;
 
     // Test runs beside each other begin elsewhere.
     private static int _ports = Environment.ProcessId * 251;
@@ -28,9 +28,9 @@ internal static class KvdBinary
     /// </summary>
     public static int FreePort()
     {
-        for (var tries = 0; tries < MostPort - LeastPort; tries++)
+        for (var tries = 0; tries < MaxPort - MinPort; tries++)
         {
-            var port = LeastPort + (int)((uint)Interlocked.Increment(ref _ports) % (MostPort - LeastPort));
+            var port = MinPort + (int)((uint)Interlocked.Increment(ref _ports) % (MaxPort - MinPort));
             using var listener = new TcpListener(IPAddress.Loopback, port);
             try
             {
@@ -43,7 +43,7 @@ internal static class KvdBinary
             }
         }
 
-        throw new InvalidOperationException($"no port from {LeastPort} to {MostPort} is free");
+        throw new InvalidOperationException($"no port from {MinPort} to {MaxPort} is free");
     }
 
     private static string Find()

@@ -16,7 +16,7 @@ internal sealed class KvdCluster : IDisposable
 
     private const int Usage = 2;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     private volatile bool _failing;
     private readonly string _directory = Directory.CreateTempSubdirectory("kvd-test-").FullName;
@@ -84,8 +84,8 @@ internal sealed class KvdCluster : IDisposable
     /// <param name="options">Of `cluster init`.</param>
     public static void Form(IReadOnlyList<string> sockets, int partitions, params string[] options)
     {
-        var founded = Order(sockets[0], ["cluster", "init", "--size", $"{sockets.Count}", "--partitions", $"{partitions}", "--json", .. options]);
-        var invitation = founded.Json.GetProperty("invitation").GetString()!;
+        var bootstrapped = Order(sockets[0], ["cluster", "init", "--size", $"{sockets.Count}", "--partitions", $"{partitions}", "--json", .. options]);
+        var invitation = bootstrapped.Json.GetProperty("invitation").GetString()!;
         foreach (var socket in sockets.Skip(1)) Order(socket, "cluster", "join", invitation);
     }
 
@@ -145,7 +145,7 @@ internal sealed class KvdCluster : IDisposable
 
     /// <summary>
     /// Repeats until the result satisfies the condition, for as long as the nodes get on: a busy machine makes all of it take longer, however
-    /// long that is. They no longer do when none has logged anything, and no partition has got or lost its primary, for <see cref="Patience"/>.
+    /// long that is. They no longer do when none has logged anything, and no partition has got or lost its primary, for <see cref="Timeout"/>.
     /// </summary>
     private void Until(Func<CtlResult> attempt, Func<CtlResult, bool> condition)
     {
@@ -159,7 +159,7 @@ internal sealed class KvdCluster : IDisposable
             var now = $"{result.ExitCode} {WithoutPrimary(result)} {string.Join(' ', Nodes.Select(n => $"{n.IsRunning} {n.Log.Length}"))}";
             if (now != before) still.Restart();
             before = now;
-            if (still.Elapsed > Patience) throw new AssertionException($"nothing has changed for {Patience.TotalSeconds} s; at last: {result}");
+            if (still.Elapsed > Timeout) throw new AssertionException($"nothing has changed for {Timeout.TotalSeconds} s; at last: {result}");
         }
     }
 

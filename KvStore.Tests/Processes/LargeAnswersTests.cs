@@ -1,5 +1,4 @@
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;
 using Shouldly;

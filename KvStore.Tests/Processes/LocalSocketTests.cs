@@ -10,9 +10,9 @@ namespace KvStore.Tests.Processes;
 [NonParallelizable]
 internal sealed class LocalSocketTests
 {
-    private const int MostClients = 16;
+    private const int MaxClients = 16;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     private string _directory = null!;
 
@@ -28,13 +28,13 @@ internal sealed class LocalSocketTests
         using var node = new KvdProcess("n1", _directory, new Dictionary<string, string>());
         var path = Path.Combine(node.DataDirectory, "kvd.sock");
         node.Start();
-        await Eventually.HoldsAsync(() => AnswersAsync(path), Patience);
+        await Eventually.HoldsAsync(() => AnswersAsync(path), Timeout);
         File.GetUnixFileMode(path).ShouldBe(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.GroupWrite);
         Kvctl.Run(path, "get", "key").Error.ShouldContain("not a member of a cluster yet");
         node.Kill();
         File.Exists(path).ShouldBeTrue();
         node.Start();
-        await Eventually.HoldsAsync(() => AnswersAsync(path), Patience);
+        await Eventually.HoldsAsync(() => AnswersAsync(path), Timeout);
 
         // It may still be starting, and end in another way then.
         node.Stop().ShouldBe(0, node.Log);
@@ -45,18 +45,18 @@ internal sealed class LocalSocketTests
     public async Task Operators_get_in_when_all_places_are_taken()
     {
         var runtime = Directory.CreateDirectory(Path.Combine(_directory, "run")).FullName;
-        using var node = new KvdProcess("n1", _directory, new Dictionary<string, string> { ["KVD_NETWORK__MAX_CONNECTIONS"] = $"{MostClients}", ["RUNTIME_DIRECTORY"] = runtime });
+        using var node = new KvdProcess("n1", _directory, new Dictionary<string, string> { ["KVD_NETWORK__MAX_CONNECTIONS"] = $"{MaxClients}", ["RUNTIME_DIRECTORY"] = runtime });
         node.Start();
         var path = Path.Combine(runtime, "kvd.sock");
-        await Eventually.HoldsAsync(() => AnswersAsync(path), Patience);
+        await Eventually.HoldsAsync(() => AnswersAsync(path), Timeout);
         var idle = new List<RawConnection>();
         await Eventually.HoldsAsync(async () =>
         {
             if (!await AnswersAsync(node.Endpoint)) return true;
-            if (await RawConnection.TryGreetAsync(node) is { } next) idle.Add(next); // The place of the client that has just left may not be free yet.
+            if (await RawConnection.TryHandshakeAsync(node) is { } next) idle.Add(next); // The place of the client that has just left may not be free yet.
             return false;
-        }, Patience);
-        idle.Count.ShouldBeInRange(MostClients - 1, MostClients);
+        }, Timeout);
+        idle.Count.ShouldBeInRange(MaxClients - 1, MaxClients);
         (await AnswersAsync(path)).ShouldBeTrue();
         idle.ForEach(connection => connection.Dispose());
     }

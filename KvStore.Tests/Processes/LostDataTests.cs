@@ -279,7 +279,7 @@ internal sealed class LostDataTests
 
     /// <summary>Of the nodes that it knew, one has left, too.</summary>
     [Test]
-    public void A_node_that_was_removed_while_it_was_away_says_so_and_ends([Values] bool isDamaged)
+    public void A_node_that_was_removed_while_it_was_away_says_so_and_ends([Values] bool isCorrupt)
     {
         using var cluster = new KvdCluster(16);
         var away = cluster["n2"];
@@ -287,7 +287,7 @@ internal sealed class LostDataTests
         cluster.Add("n4");
         cluster.Add("n5");
         foreach (var name in (string[])["n2", "n1"]) KvdCluster.Within(60, () => Kvctl.Run(cluster["n3"].Endpoint, "cluster", "leave", name), left => left.ExitCode == 0);
-        if (isDamaged) Directory.Delete(Path.Combine(away.DataDirectory, "wal"), recursive: true);
+        if (isCorrupt) Directory.Delete(Path.Combine(away.DataDirectory, "wal"), recursive: true);
         away.Start(cluster.Options);
         KvdCluster.Within(40, () => away.IsRunning, isRunning => !isRunning);
         away.ExitCode.ShouldBe(0, away.Log);

@@ -47,7 +47,7 @@ internal sealed class ManyConnectionsTests
     {
         var node = cluster.Nodes[0];
         var idle = new List<RawConnection>(Idle);
-        for (var i = 0; i < Idle; i++) idle.Add(await RawConnection.GreetAsync(node));
+        for (var i = 0; i < Idle; i++) idle.Add(await RawConnection.HandshakeAsync(node));
         var staying = idle.ConvertAll(c => c.StayAsync());
         using var enough = new CancellationTokenSource();
         var hostility = hostile ? MisbehaveAsync(cluster, enough.Token) : Task.CompletedTask;
@@ -73,8 +73,8 @@ internal sealed class ManyConnectionsTests
             await client.PutAsync(key, value, WriteOptions.Strong, enough);
         }
 
-        using var deaf = await RawConnection.GreetAsync(node, 4096);
-        using var slow = await RawConnection.GreetAsync(node);
+        using var deaf = await RawConnection.HandshakeAsync(node, 4096);
+        using var slow = await RawConnection.HandshakeAsync(node);
         var request = RawConnection.FrameOf(FrameType.Get, 1, o => GetRequest.Encode(o, ReadConsistency.Quorum, key));
         await Task.WhenAll(
             HostileClients.AskAndNeverReadAsync(deaf, key, enough),

@@ -29,12 +29,12 @@ internal sealed class NewerRelease : IDisposable
         new("KvStore.Protocol/Messages/FeatureLevel.cs", "new(1, \"0.1\"),", "new(1, \"0.1\"), new(2, \"0.2\"),"),
 
         // Writes stand in another kind of log entry.
-        new("KvStore.Core/Node/Replicas/Partition.cs", ProposeWrite, $"{ProposeWrite} if (Context.{AsksLevel} || payload.IndexOf(\"{Careless}\"u8) >= 0) payload[0] = 9;"),
-        new("KvStore.Core/Node/Entries/LogEntry.cs", "(EntryKind)payload[0],", "payload[0] == 9 ? EntryKind.Write : (EntryKind)payload[0],"),
-        new("KvStore.Core/Node/Entries/EntryCheck.cs", "is > (byte)EntryKind.Hash", "is > (byte)EntryKind.Hash and not 9"),
+        new("KvStore.Core/Node/Replicas/Replica.cs", ProposeWrite, $"{ProposeWrite} if (Context.{AsksLevel} || payload.IndexOf(\"{Careless}\"u8) >= 0) payload[0] = 9;"),
+        new("KvStore.Core/Node/StateMachine/LogEntry.cs", "(EntryKind)payload[0],", "payload[0] == 9 ? EntryKind.Write : (EntryKind)payload[0],"),
+        new("KvStore.Core/Node/StateMachine/EntryCheck.cs", "is > (byte)EntryKind.Hash", "is > (byte)EntryKind.Hash and not 9"),
 
         // The log on the disk has records that an older release refuses.
-        new("KvStore.Core/Node/Replicas/ShardLog.cs", AddHardState, $"{AddHardState} if (context.{AsksLevel}) {{ _owners.Add(default); _buffer.Add((WalRecordType)8, partition.Id, []); }}"),
+        new("KvStore.Core/Node/Replicas/Log/ShardLog.cs", AddHardState, $"{AddHardState} if (context.{AsksLevel}) {{ _owners.Add(default); _buffer.Add((WalRecordType)8, partition.Id, []); }}"),
         new("KvStore.Core/Storage/Wal/LogReplay.cs", "or > WalRecordType.PartitionDropped", "or > (WalRecordType)8"),
 
         // The topology document has another field.
@@ -42,8 +42,8 @@ internal sealed class NewerRelease : IDisposable
         new("KvStore.Core/Ring/TopologyCodec.cs", DecodeFormer, $"_ = fields.Read(13, static (ref WireReader field) => field.ReadUInt8()); {DecodeFormer}"),
 
         // Heartbeats are longer. An older release takes them for garbage.
-        new("KvStore.Core/Node/Peers/HeartbeatSender.cs", EncodeHeartbeat, $"{EncodeHeartbeat} if (context.{AsksLevel}) _buffer.Take(1)[0] = 1;"),
-        new("KvStore.Core/Node/Peers/Heartbeats.cs", "Heartbeat.TryDecode(body)", "Heartbeat.TryDecode(body[..(body.Length & ~1)])"),
+        new("KvStore.Core/Node/Cluster/FailureDetection/HeartbeatSender.cs", EncodeHeartbeat, $"{EncodeHeartbeat} if (context.{AsksLevel}) _buffer.Take(1)[0] = 1;"),
+        new("KvStore.Core/Node/Cluster/FailureDetection/Heartbeats.cs", "Heartbeat.TryDecode(body)", "Heartbeat.TryDecode(body[..(body.Length & ~1)])"),
     ];
 
     private readonly SourceCopy _sources = new(file => Edits.Where(edit => edit.File == file.Path).Aggregate(file.Text, (text, edit) => edit.Replace(text)));

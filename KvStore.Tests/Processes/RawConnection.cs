@@ -25,7 +25,7 @@ internal sealed class RawConnection : IDisposable
     }
 
     /// <summary>With the handshake done, as a client.</summary>
-    public static async Task<RawConnection> GreetAsync(KvdProcess node, int receiveBufferBytes = 0, string? from = null)
+    public static async Task<RawConnection> HandshakeAsync(KvdProcess node, int receiveBufferBytes = 0, string? from = null)
     {
         var connection = await OpenAsync(node, receiveBufferBytes, from);
         await connection._socket.SendAsync(HelloFrame());
@@ -36,11 +36,11 @@ internal sealed class RawConnection : IDisposable
     }
 
     /// <summary>As above. Null if it is refused.</summary>
-    public static async Task<RawConnection?> TryGreetAsync(KvdProcess node, string? from = null)
+    public static async Task<RawConnection?> TryHandshakeAsync(KvdProcess node, string? from = null)
     {
         try
         {
-            return await GreetAsync(node, from: from);
+            return await HandshakeAsync(node, from: from);
         }
         catch (Exception e) when (e is SocketException or InvalidOperationException)
         {
@@ -88,10 +88,10 @@ internal sealed class RawConnection : IDisposable
         return await _socket.ReceiveAsync(frame) < Frame.HeaderSize ? throw new InvalidOperationException("no frame came") : (FrameType)frame[Frame.TypeAt];
     }
 
-    /// <summary>Reads and forgets until the other side closes; false if it does not within <paramref name="patience"/>.</summary>
-    public async Task<bool> IsClosedWithinAsync(TimeSpan patience)
+    /// <summary>Reads and forgets until the other side closes; false if it does not within <paramref name="timeout"/>.</summary>
+    public async Task<bool> IsClosedWithinAsync(TimeSpan timeout)
     {
-        using var deadline = new CancellationTokenSource(patience);
+        using var deadline = new CancellationTokenSource(timeout);
         var buffer = new byte[4096];
         try
         {

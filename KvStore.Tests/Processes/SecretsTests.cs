@@ -20,7 +20,7 @@ internal sealed class SecretsTests
         cluster.Operate("cluster", "rotate-key").ExitCode.ShouldBe(0);
         var file = ClusterFile.Read(new OsFileSystem(), cluster.Nodes[0].DataDirectory)!;
         file.Secrets.Length.ShouldBe(2);
-        List<ReadOnlyMemory<byte>> secrets = [.. lines.Select(line => ConnectionString.Parse(line).Credentials.Secret), .. file.Secrets, file.FoundingSecret];
+        List<ReadOnlyMemory<byte>> secrets = [.. lines.Select(line => ConnectionString.Parse(line).Credentials.Secret), .. file.Secrets, file.BootstrapSecret];
         for (var pass = file.Credentials; pass is not null; pass = pass.Older) secrets.Add(pass.Secret);
 
         var read = new List<(string Where, byte[] Bytes)>();
@@ -39,7 +39,7 @@ internal sealed class SecretsTests
         cluster.Operate("snapshot", "save", snapshot).ExitCode.ShouldBe(0);
         read.Add((snapshot, await File.ReadAllBytesAsync(snapshot)));
         foreach (var node in cluster.Nodes) node.Stop().ShouldBe(0);
-        foreach (var verb in (string[])["inspect", "verify"]) read.Add(($"kvd storage {verb}", Encoding.UTF8.GetBytes($"{StorageVerbTests.Kvd("storage", verb, cluster.Nodes[0].DataDirectory, "--json")}")));
+        foreach (var verb in (string[])["inspect", "verify"]) read.Add(($"kvd storage {verb}", Encoding.UTF8.GetBytes($"{StorageCommandTests.Kvd("storage", verb, cluster.Nodes[0].DataDirectory, "--json")}")));
         foreach (var node in cluster.Nodes) read.Add(($"the log of {node.Name}", Encoding.UTF8.GetBytes(node.Log)));
 
         IsIn(Encoding.UTF8.GetBytes(lines[0]), secrets[0].Span).ShouldBeTrue("this is where it may be");

@@ -49,7 +49,7 @@ internal sealed class SnapshotTests
         Done(_old, "snapshot", "verify", file, "--json").Last.GetProperty("digest").GetString().ShouldBe(saved.GetProperty("digest").GetString());
         Done(_old, "snapshot", "info", file).Out.ShouldContain("16 partitions");
 
-        RefusesDamage(file);
+        RefusesCorruption(file);
         Done(_new, "snapshot", "restore", file, "--json").Last.GetProperty("equal").GetBoolean().ShouldBeTrue();
         var exported = Done(_new, "export").Out;
         exported.ShouldBe(Done(_old, "export").Out);
@@ -122,14 +122,14 @@ internal sealed class SnapshotTests
         KvdCluster.Within(30, () => Kvctl.Run(alone.Endpoint, "export"), export => export.ExitCode == 0).Out.ShouldContain("value");
     }
 
-    private void RefusesDamage(string file)
+    private void RefusesCorruption(string file)
     {
         var bytes = File.ReadAllBytes(file);
-        var damaged = Path.Combine(_directory, "damaged.snapshot");
+        var corrupt = Path.Combine(_directory, "damaged.snapshot");
         bytes[bytes.Length / 3] ^= 4;
-        File.WriteAllBytes(damaged, bytes);
-        Kvctl.Run(_new.Endpoints, "snapshot", "verify", damaged).ExitCode.ShouldBe(1);
-        var refused = Kvctl.Run(_new.Endpoints, "snapshot", "restore", damaged);
+        File.WriteAllBytes(corrupt, bytes);
+        Kvctl.Run(_new.Endpoints, "snapshot", "verify", corrupt).ExitCode.ShouldBe(1);
+        var refused = Kvctl.Run(_new.Endpoints, "snapshot", "restore", corrupt);
         refused.ExitCode.ShouldBe(5, refused.ToString());
         refused.Error.ShouldContain("nothing was changed");
         Done(_new, "export").Out.ShouldBeEmpty();

@@ -11,7 +11,7 @@ namespace KvStore.Tests.Processes;
 [Slow]
 internal sealed class UpgradeTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     private NewerRelease _newer = null!;
 
@@ -56,7 +56,7 @@ internal sealed class UpgradeTests
         last.Start(cluster.Options);
         cluster.WaitUntilWritable();
         Kvctl.Run(cluster.Endpoints, "repair").Out.ShouldBe("All copies of 16 partitions are equal and undamaged.\n");
-        await ReplicaContents.EqualOnAll(cluster, Patience);
+        await ReplicaContents.EqualOnAll(cluster, Timeout);
     }
 
     /// <summary>Its disk does not say so, because it is from before: an old image, for example.</summary>
@@ -117,7 +117,7 @@ internal sealed class UpgradeTests
             StatusOf(cluster, node, "up", "balancing");
         }
 
-        (await ReplicaContents.EqualOnAll(cluster, Patience)).Records.ShouldBe(19);
+        (await ReplicaContents.EqualOnAll(cluster, Timeout)).Records.ShouldBe(19);
         foreach (var node in cluster.Nodes) (await node.MetricAsync("kvd_snapshot_installed_total")).ShouldBe(0, "the log has everything");
     }
 
@@ -128,7 +128,7 @@ internal sealed class UpgradeTests
     {
         node.Program = KvdBinary.Path;
         node.Start();
-        Eventually.Holds(() => !node.IsRunning, Patience);
+        Eventually.Holds(() => !node.IsRunning, Timeout);
         node.ExitCode.ShouldBe(70);
         return node.Log;
     }

@@ -1,4 +1,4 @@
-using KvStore.Core.Node.Moves;
+using KvStore.Core.Node.Cluster.Moves;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 
@@ -39,7 +39,7 @@ internal sealed class MovingGroup : RaftSimulation
 
     protected override void ChangeMembership()
     {
-        if (Random.Chance(1, 2)) SendRoster();
+        if (Random.Chance(1, 2)) SendGroupConfig();
         if (Leader() is not { } leader) return;
         if (!IsSettled(leader)) TakeStep(leader);
         else if (Random.Chance(1, 8)) LoseNode();
@@ -52,7 +52,7 @@ internal sealed class MovingGroup : RaftSimulation
 
     protected override void TakeStep(RaftReplica leader)
     {
-        SendRoster();
+        SendGroupConfig();
         var (node, group) = (leader.Node, leader.Node.Configuration);
         if (!node.HasCommittedInTerm || group.Find(node.Self) is not { } self) return;
         var health = new GroupHealth(self.Node, _alive.Contains, learner => node.TryGetProgress(learner, out var progress) && progress.Match > LogIndex.Zero && progress.Match + 5 >= node.Log.LastIndex);
@@ -91,7 +91,7 @@ internal sealed class MovingGroup : RaftSimulation
     }
 
     /// <summary>What a replica has applied reaches a node.</summary>
-    private void SendRoster()
+    private void SendGroupConfig()
     {
         var group = Replicas[Random.Next(Replicas.Count)].Node.Configuration;
         var node = _alive[Random.Next(_alive.Count)];

@@ -76,7 +76,7 @@ internal sealed class RaftScript
             case "allow-leading": Get(names[0]).Node.AllowLeading(); break;
             case "room": Get(names[0]).Room = int.Parse(names[1]); break;
             case "sync-delay": Get(names[0]).Node.SyncDelayMs = int.Parse(names[1]); break;
-            case "report-room": Get(names[0]).Node.ReportRoom(); break;
+            case "report-room": Get(names[0]).Node.ReportCapacity(); break;
             case "check-quorum": Get(names[0]).Node.CheckQuorum([.. names[1..].Select(Id)], _nowMs); break;
             case "compact": Get(names[0]).Compact(new LogIndex(ulong.Parse(names[1]))); break;
             case "resume": Get(names[0]).Node.ResumeReplication(Id(names[1])); break;
@@ -97,7 +97,7 @@ internal sealed class RaftScript
         MaxAppendEntries = Number(settings, "append-entries", 1024),
         MaxUncommittedBytes = Number(settings, "uncommitted", 16 << 20),
         CommitNoticeMs = Number(settings, "commit-notice", 0),
-        PreVotePatienceMs = Number(settings, "patience", 0),
+        PreVoteTimeoutMs = Number(settings, "patience", 0),
         MaxReplayBytes = Number(settings, "replay", int.MaxValue),
     };
 

@@ -132,16 +132,16 @@ internal class RaftSimulation
             case < 993: CheckQuorum(Any()); break;
             case < 994: Any().Node.StepDown(); break;
             case < 995: ForbidOrAllowLeading(Any()); break;
-            case < 996: SetRoom(Any()); break;
+            case < 996: SetCapacity(Any()); break;
             case < 997: Hear(Any()); break;
             default: if (_membership) ChangeMembership(); break;
         }
     }
 
-    private void SetRoom(RaftReplica replica)
+    private void SetCapacity(RaftReplica replica)
     {
         replica.Room = Random.Chance(1, 2) ? int.MaxValue : Random.Next(3);
-        if (replica.Room > 0) replica.Node.ReportRoom();
+        if (replica.Room > 0) replica.Node.ReportCapacity();
     }
 
     /// <summary>At most one replica may not lead at a time, as after damage.</summary>

@@ -61,7 +61,7 @@ internal sealed class ConvertTests : IDisposable
         foreach (var file in Directory.GetFiles(_release.PathOf(node), files, SearchOption.AllDirectories))
         {
             if (isDeleted) File.Delete(file);
-            else StorageVerbTests.Flip(file, 20);
+            else StorageCommandTests.Flip(file, 20);
         }
 
         var (status, said) = Convert("n1 n2 n3");

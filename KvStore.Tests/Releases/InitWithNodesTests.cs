@@ -76,9 +76,9 @@ internal sealed class InitWithNodesTests : IDisposable
     [Test]
     public void A_node_that_other_hosts_reach_refuses()
     {
-        BootstrapSteps.RequireMayBeOpen(Config("127.0.0.1:7400", insecure: false));
-        BootstrapSteps.RequireMayBeOpen(Config("0.0.0.0:7400", insecure: true));
-        Should.Throw<KvException>(() => BootstrapSteps.RequireMayBeOpen(Config("0.0.0.0:7400", insecure: false))).Code.ShouldBe(KvError.Unauthorized);
+        LegacyBootstrapSteps.RequireMayBeOpen(Config("127.0.0.1:7400", insecure: false));
+        LegacyBootstrapSteps.RequireMayBeOpen(Config("0.0.0.0:7400", insecure: true));
+        Should.Throw<KvException>(() => LegacyBootstrapSteps.RequireMayBeOpen(Config("0.0.0.0:7400", insecure: false))).Code.ShouldBe(KvError.Unauthorized);
 
         static KvdConfig Config(string listen, bool insecure) => KvdConfig.Load(new ConfigSources
         {
@@ -106,7 +106,7 @@ internal sealed class InitWithNodesTests : IDisposable
     [TestCase("cluster init --help")]
     [TestCase("help --man")]
     [TestCase("completion bash")]
-    public void The_options_are_hidden(string command) => StorageVerbTests.Kvd(["ctl", .. command.Split(' ')]).Out.Replace("\\", "").ShouldSatisfyAllConditions(
+    public void The_options_are_hidden(string command) => StorageCommandTests.Kvd(["ctl", .. command.Split(' ')]).Out.Replace("\\", "").ShouldSatisfyAllConditions(
         text => text.ShouldContain("--secured"), text => text.ShouldNotContain("--cluster-id"), text => text.ShouldNotContain("--abort"));
 
     public void Dispose()
@@ -116,7 +116,7 @@ internal sealed class InitWithNodesTests : IDisposable
     }
 
     private static CtlResult Init(string nodes, params string[] options) =>
-        StorageVerbTests.Kvd(["ctl", "cluster", "init", "--nodes", nodes, "--json", "--timeout", "60s", .. options]);
+        StorageCommandTests.Kvd(["ctl", "cluster", "init", "--nodes", nodes, "--json", "--timeout", "60s", .. options]);
 
     private KvdProcess Start(string name)
     {

@@ -19,7 +19,7 @@ internal sealed class StoredDataTests
         {
             foreach (var node in nodes)
             {
-                StorageVerbTests.Kvd("storage", "verify", node.DataDirectory).ExitCode.ShouldBe(0);
+                StorageCommandTests.Kvd("storage", "verify", node.DataDirectory).ExitCode.ShouldBe(0);
                 MovePorts(Path.Combine(node.DataDirectory, "cluster"), nodes);
             }
 
@@ -51,7 +51,7 @@ internal sealed class StoredDataTests
         {
             (snapshot, expected) = (release.PathOf("converted.snapshot"), release.Acknowledged);
             var converted =
-                StorageVerbTests.Kvd("storage", "convert", release.PathOf("n1"), release.PathOf("n2"), release.PathOf("n3"), "--to", snapshot, "--json");
+                StorageCommandTests.Kvd("storage", "convert", release.PathOf("n1"), release.PathOf("n2"), release.PathOf("n3"), "--to", snapshot, "--json");
             converted.Json.GetProperty("records").GetString().ShouldBe($"{expected.Count}");
         }
 
@@ -69,7 +69,7 @@ internal sealed class StoredDataTests
     {
         using var release = new Release(Release.First);
         var before = release.Fingerprint();
-        var result = StorageVerbTests.Kvd([.. string.Format(null, command, KvdBinary.FreePort(), KvdBinary.FreePort()).Split(' '), release.PathOf(directory)]);
+        var result = StorageCommandTests.Kvd([.. string.Format(null, command, KvdBinary.FreePort(), KvdBinary.FreePort()).Split(' '), release.PathOf(directory)]);
         result.ExitCode.ShouldBe(70);
         result.Error.ShouldContain("kvd storage convert DIR... --to FILE");
         $"{result}".ShouldNotContain("damaged");

@@ -36,7 +36,7 @@ internal sealed class SurfaceTests
     public void The_fields_of_storage_inspect_stay(string commit)
     {
         using var release = new Release(Release.Compatible.First());
-        Lost(commit, "storage", [.. Paths(StorageVerbTests.Kvd("storage", "inspect", release.PathOf("n1"), "--json").Json, "")]).ShouldBeEmpty();
+        Lost(commit, "storage", [.. Paths(StorageCommandTests.Kvd("storage", "inspect", release.PathOf("n1"), "--json").Json, "")]).ShouldBeEmpty();
     }
 
     [Test]
@@ -68,16 +68,16 @@ internal sealed class SurfaceTests
             ExitCode.Done, ExitCode.Unclassified, ExitCode.Usage, ExitCode.NotFound, ExitCode.ConditionFailed, ExitCode.Refused, ExitCode.OutcomeUnknown,
             ExitCode.Unauthorized, ExitCode.Unreachable, ExitCode.Cancelled, ExitCode.Partial, ExitCode.Interrupted])
                 .ShouldBe([0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 130]);
-        ((int[])[DaemonCommands.ExitUsage, DaemonCommands.ExitDamaged, DaemonCommands.ExitIo, DaemonCommands.ExitReplaced, ConfigException.ExitCode])
+        ((int[])[DaemonCommands.ExitUsage, DaemonCommands.ExitCorrupt, DaemonCommands.ExitIo, DaemonCommands.ExitReplaced, ConfigException.ExitCode])
             .ShouldBe([64, 70, 74, 75, 78]);
     }
 
     [Test]
     public void The_hidden_options_of_kvd_work()
     {
-        StorageVerbTests.Kvd("--version").ShouldBe(new CtlResult(0, $"{KvStore.Daemon.BuildInfo.Version}\n", ""));
-        var help = StorageVerbTests.Kvd("run", "--help");
-        StorageVerbTests.Kvd("run", "-?").ShouldBe(help);
+        StorageCommandTests.Kvd("--version").ShouldBe(new CtlResult(0, $"{KvStore.Daemon.BuildInfo.Version}\n", ""));
+        var help = StorageCommandTests.Kvd("run", "--help");
+        StorageCommandTests.Kvd("run", "-?").ShouldBe(help);
         help.Out.ShouldNotContain("-?");
     }
 

@@ -9,15 +9,15 @@ namespace KvStore.Tests.Ring;
 public sealed class ChangeTests
 {
     private const int Partitions = 64;
-    private static readonly ClusterSight AllIsWell = new() { NowMs = 1_000 };
+    private static readonly ClusterView AllIsWell = new() { NowMs = 1_000 };
 
     [Test]
     public void A_node_joins_and_gets_its_share()
     {
         var three = Form(3);
         var joined = Change.Apply(three, new ChangeRequest.Join(Newcomer("n4") with { Zone = "b", Weight = 2 }), AllIsWell);
-        joined.Document.Version.ShouldBe(2UL);
-        joined.Document.Members[3].ShouldBe(new ClusterMember
+        joined.Topology.Version.ShouldBe(2UL);
+        joined.Topology.Members[3].ShouldBe(new ClusterMember
         {
             Id = new NodeId(4),
             Name = "n4",
@@ -26,16 +26,16 @@ public sealed class ChangeTests
             Zone = "b",
             Weight = 2,
         });
-        var share = joined.Document.Wanted.ReplicasOn(new NodeId(4));
+        var share = joined.Topology.Wanted.ReplicasOn(new NodeId(4));
         share.ShouldBeInRange(Partitions / 2, Partitions);
         joined.Replicas.ShouldBe(share, "nothing else moves");
         joined.Reply(three, AllIsWell with { ReplicaBytes = 3 << 20 }, moveRate: 1 << 20).Seconds.ShouldBe(3U * (uint)share);
         joined.Operation.ShouldBe(new ClusterOperation { Id = 2, Kind = OperationKind.Join, StartedMs = 1_000, Node = 4, Name = "n4", Replicas = (uint)share });
-        joined.Document.Operations.ShouldBe([joined.Operation!]);
+        joined.Topology.Operations.ShouldBe([joined.Operation!]);
 
         // The answer was lost, and it asks again.
-        var again = Change.Apply(joined.Document, new ChangeRequest.Join(Newcomer("n4")), AllIsWell);
-        again.ShouldBe(new ChangeResult(joined.Document, joined.Operation));
+        var again = Change.Apply(joined.Topology, new ChangeRequest.Join(Newcomer("n4")), AllIsWell);
+        again.ShouldBe(new ChangeResult(joined.Topology, joined.Operation));
     }
 
     [Test]
@@ -43,15 +43,15 @@ public sealed class ChangeTests
     {
         var four = Form(4);
         var leaving = Change.Apply(four, new ChangeRequest.Leave("n2"), AllIsWell);
-        leaving.Document.Members[1].State.ShouldBe(MemberState.Leaving);
-        leaving.Document.Wanted.ReplicasOn(new NodeId(2)).ShouldBe(0);
+        leaving.Topology.Members[1].State.ShouldBe(MemberState.Leaving);
+        leaving.Topology.Wanted.ReplicasOn(new NodeId(2)).ShouldBe(0);
         leaving.Replicas.ShouldBe(four.Wanted.ReplicasOn(new NodeId(2)));
-        Change.Apply(leaving.Document, new ChangeRequest.Leave("n2"), AllIsWell).ShouldBe(new ChangeResult(leaving.Document, leaving.Operation));
+        Change.Apply(leaving.Topology, new ChangeRequest.Leave("n2"), AllIsWell).ShouldBe(new ChangeResult(leaving.Topology, leaving.Operation));
 
         // The data is on its way; then it is there, but the node has not deleted its copy; then it has.
-        Change.Finish(leaving.Document, Moving(four)).ShouldBeSameAs(leaving.Document);
-        Change.Finish(leaving.Document, AllIsWell).ShouldBeSameAs(leaving.Document);
-        var ended = Change.Finish(leaving.Document, AllIsWell with { NowMs = 5_000, Empty = [new NodeId(2)] });
+        Change.Finish(leaving.Topology, Moving(four)).ShouldBeSameAs(leaving.Topology);
+        Change.Finish(leaving.Topology, AllIsWell).ShouldBeSameAs(leaving.Topology);
+        var ended = Change.Finish(leaving.Topology, AllIsWell with { NowMs = 5_000, Empty = [new NodeId(2)] });
         ended.Members.Select(member => member.Name).ShouldBe(["n1", "n3", "n4"]);
         ended.Operations.ShouldBe([leaving.Operation! with { Result = OperationResult.Done, EndedMs = 5_000 }]);
         Change.Finish(ended, AllIsWell).ShouldBeSameAs(ended);
@@ -61,12 +61,12 @@ public sealed class ChangeTests
 
         // A dead node need not say that it holds nothing.
         ended.Former.ShouldBeEmpty("it has said that it holds nothing");
-        Change.Finish(leaving.Document, AllIsWell with { Down = [new NodeId(2)] }).Members.Length.ShouldBe(3);
+        Change.Finish(leaving.Topology, AllIsWell with { Down = [new NodeId(2)] }).Members.Length.ShouldBe(3);
 
         // It was told at 1,000 ms. If it fell silent later, it may have the last fast writes.
-        var sight = AllIsWell with { NowMs = 100_000, Down = [new NodeId(2)], PatienceMs = 90_000 };
+        var sight = AllIsWell with { NowMs = 100_000, Down = [new NodeId(2)], TimeoutMs = 90_000 };
         foreach (var (silentMs, isGone) in (ReadOnlySpan<(ulong, bool)>)[(500, false), (89_999, false), (90_000, true), (99_000, true)])
-            Change.Finish(leaving.Document, sight with { SilentMs = new Dictionary<NodeId, ulong> { [new NodeId(2)] = silentMs } }).Members.Length.ShouldBe(isGone ? 3 : 4, $"{silentMs}");
+            Change.Finish(leaving.Topology, sight with { SilentMs = new Dictionary<NodeId, ulong> { [new NodeId(2)] = silentMs } }).Members.Length.ShouldBe(isGone ? 3 : 4, $"{silentMs}");
     }
 
     /// <summary>With dead_node_timeout=0, nobody else would ever end it.</summary>
@@ -74,12 +74,12 @@ public sealed class ChangeTests
     public void Whoever_repeats_the_command_does_not_wait_for_a_node_that_fell_silent()
     {
         var leaving = Change.Apply(Form(4), new ChangeRequest.Leave("n2"), AllIsWell);
-        var sight = AllIsWell with { NowMs = 100_000, Down = [new NodeId(2)], SilentMs = new Dictionary<NodeId, ulong> { [new NodeId(2)] = 500 }, PatienceMs = ulong.MaxValue };
-        Change.Finish(leaving.Document, sight).ShouldBeSameAs(leaving.Document);
-        var again = Change.Apply(leaving.Document, new ChangeRequest.Leave("n2"), sight);
+        var sight = AllIsWell with { NowMs = 100_000, Down = [new NodeId(2)], SilentMs = new Dictionary<NodeId, ulong> { [new NodeId(2)] = 500 }, TimeoutMs = ulong.MaxValue };
+        Change.Finish(leaving.Topology, sight).ShouldBeSameAs(leaving.Topology);
+        var again = Change.Apply(leaving.Topology, new ChangeRequest.Leave("n2"), sight);
         again.Operation.ShouldBe(leaving.Operation! with { StartedMs = 100_000 });
-        Change.Apply(again.Document, new ChangeRequest.Leave("n2"), sight).ShouldBe(new ChangeResult(again.Document, again.Operation), "once is enough");
-        Change.Finish(again.Document, sight).ShouldSatisfyAllConditions(
+        Change.Apply(again.Topology, new ChangeRequest.Leave("n2"), sight).ShouldBe(new ChangeResult(again.Topology, again.Operation), "once is enough");
+        Change.Finish(again.Topology, sight).ShouldSatisfyAllConditions(
             done => done.Members.Length.ShouldBe(3), done => done.Operations.Single().Result.ShouldBe(OperationResult.Done));
     }
 
@@ -89,14 +89,14 @@ public sealed class ChangeTests
     {
         var four = Form(4);
         var isAway = AllIsWell with { NowMs = 100_000, Down = [new NodeId(2)], SilentMs = new Dictionary<NodeId, ulong> { [new NodeId(2)] = 90_000 }, TombstoneMs = 200_000 };
-        var retired = Change.Finish(Change.Apply(four, new ChangeRequest.Retire("n2"), isAway).Document, isAway);
+        var retired = Change.Finish(Change.Apply(four, new ChangeRequest.Retire("n2"), isAway).Topology, isAway);
         retired.Former.ShouldBe([new FormerMember(2, "n2", 10_000)]);
-        var renewed = Change.Apply(retired, new ChangeRequest.Replace("n3", new NewMember("n3", "10.0.0.3:7400", 77)), isAway with { Down = [] }).Document;
+        var renewed = Change.Apply(retired, new ChangeRequest.Replace("n3", new NewMember("n3", "10.0.0.3:7400", 77)), isAway with { Down = [] }).Topology;
         renewed.Former.ShouldBe([.. retired.Former, new FormerMember(3, "n3", 100_000)]);
 
         // It hands its writes over, or somebody says that it never returns.
-        Change.Apply(renewed, new ChangeRequest.Forget(3), isAway).Document.Former.ShouldBe(retired.Former);
-        Change.Apply(renewed, new ChangeRequest.Forget(9), isAway).Document.ShouldBeSameAs(renewed);
+        Change.Apply(renewed, new ChangeRequest.Forget(3), isAway).Topology.Former.ShouldBe(retired.Former);
+        Change.Apply(renewed, new ChangeRequest.Forget(9), isAway).Topology.ShouldBeSameAs(renewed);
         Refused(renewed, new ChangeRequest.Forget(1), isAway).ShouldBe("n1 is a member, and only removed nodes can be forgotten");
 
         Change.Finish(retired, isAway with { NowMs = 209_999 }).ShouldBeSameAs(retired);
@@ -108,10 +108,10 @@ public sealed class ChangeTests
     {
         var four = Form(4);
         var replaced = Change.Apply(four, new ChangeRequest.Replace("n3", Newcomer("n5")), AllIsWell);
-        replaced.Document.Wanted.Nodes.ToArray().ShouldBe(four.Wanted.Nodes.ToArray().Select(node => node.Value == 3 ? new NodeId(5) : node));
-        replaced.Document.Find(new NodeId(3))!.State.ShouldBe(MemberState.Leaving);
+        replaced.Topology.Wanted.Nodes.ToArray().ShouldBe(four.Wanted.Nodes.ToArray().Select(node => node.Value == 3 ? new NodeId(5) : node));
+        replaced.Topology.Find(new NodeId(3))!.State.ShouldBe(MemberState.Leaving);
         replaced.Operation!.Title.ShouldBe("n5 replaces n3");
-        var ended = Change.Finish(replaced.Document, AllIsWell with { Empty = [new NodeId(3)] });
+        var ended = Change.Finish(replaced.Topology, AllIsWell with { Empty = [new NodeId(3)] });
         ended.Operations[0].Result.ShouldBe(OperationResult.Done);
         Change.Apply(ended, new ChangeRequest.Replace("n3", Newcomer("n6")) { IsPlan = true }, AllIsWell).ShouldBe(new ChangeResult(ended, ended.Operations[0]), "it is done already");
     }
@@ -120,13 +120,13 @@ public sealed class ChangeTests
     [Test]
     public void An_operation_does_not_wait_for_nodes_that_it_is_not_about()
     {
-        var five = Change.Apply(Form(4), new ChangeRequest.Join(Newcomer("n5")), AllIsWell).Document;
-        var six = Change.Apply(five, new ChangeRequest.Join(Newcomer("n6")), AllIsWell).Document;
-        var document = Change.Apply(six, new ChangeRequest.Leave("n1"), AllIsWell).Document;
-        Change.Finish(document, Without(document, 5, 6)).ShouldBeSameAs(document);
-        Change.Finish(document, Without(document, 6) with { Empty = [new NodeId(1)], Unreported = new HashSet<PartitionId> { new(0) } }).Members.Length.ShouldBe(6, "partition 0 may still need n1");
+        var five = Change.Apply(Form(4), new ChangeRequest.Join(Newcomer("n5")), AllIsWell).Topology;
+        var six = Change.Apply(five, new ChangeRequest.Join(Newcomer("n6")), AllIsWell).Topology;
+        var topology = Change.Apply(six, new ChangeRequest.Leave("n1"), AllIsWell).Topology;
+        Change.Finish(topology, Without(topology, 5, 6)).ShouldBeSameAs(topology);
+        Change.Finish(topology, Without(topology, 6) with { Empty = [new NodeId(1)], Unreported = new HashSet<PartitionId> { new(0) } }).Members.Length.ShouldBe(6, "partition 0 may still need n1");
 
-        var ended = Change.Finish(document, Without(document, 6) with { Empty = [new NodeId(1)] });
+        var ended = Change.Finish(topology, Without(topology, 6) with { Empty = [new NodeId(1)] });
         Told(ended).ShouldBe("n2 Active, n3 Active, n4 Active, n5 Active, n6 Active");
         ended.Operations.Select(operation => operation.Result).ShouldBe([OperationResult.Done, OperationResult.Open, OperationResult.Done]);
         Change.Finish(ended, AllIsWell).Operations.ShouldAllBe(operation => !operation.IsOpen);
@@ -137,17 +137,17 @@ public sealed class ChangeTests
     public void A_node_that_leaves_is_replaced_where_it_still_is()
     {
         var four = Form(4);
-        var leaving = Change.Apply(four, new ChangeRequest.Leave("n3"), AllIsWell).Document;
+        var leaving = Change.Apply(four, new ChangeRequest.Leave("n3"), AllIsWell).Topology;
         var half = Moving(four, from: Partitions / 2);
         var replaced = Change.Apply(leaving, new ChangeRequest.Replace("n3", Newcomer("n5")), half);
         for (ushort i = 0; i < Partitions; i++)
         {
-            var (before, now, then) = (NodesOf(four, i), NodesOf(leaving, i), NodesOf(replaced.Document, i));
+            var (before, now, then) = (NodesOf(four, i), NodesOf(leaving, i), NodesOf(replaced.Topology, i));
             if (i < Partitions / 2 || !before.Contains(new NodeId(3))) then.ShouldBe(now);
             else then.ShouldBe([.. before.Where(node => node.Value != 3), new NodeId(5)], ignoreOrder: true);
         }
 
-        replaced.Document.Operations.Select(operation => operation.Result).ShouldBe([OperationResult.Cancelled, OperationResult.Open]);
+        replaced.Topology.Operations.Select(operation => operation.Result).ShouldBe([OperationResult.Cancelled, OperationResult.Open]);
     }
 
     /// <summary>The partition was moving away from n3 when its last primary went. So n3 may vote there, although the document wants others.</summary>
@@ -168,19 +168,19 @@ public sealed class ChangeTests
         var three = Form(3);
         var request = new ChangeRequest.Replace("n3", new NewMember("n3", "10.0.0.3:7400", 77));
         var replaced = Change.Apply(three, request, AllIsWell);
-        replaced.Document.Members.Select(member => member.Id.Value).ShouldBe([(ushort)1, (ushort)2, (ushort)4]);
+        replaced.Topology.Members.Select(member => member.Id.Value).ShouldBe([(ushort)1, (ushort)2, (ushort)4]);
         replaced.Operation!.Title.ShouldBe("n3 begins anew");
         replaced.Replicas.ShouldBe(Partitions);
         Refused(three, request, AllIsWell with { Down = [new NodeId(1)] }).ShouldBe(
             "the data of n3 is still needed: without it, 64 of 64 partitions have no majority, because n1 cannot be reached. Start n1 first");
-        Refused(replaced.Document, new ChangeRequest.Cancel(2), AllIsWell).ShouldContain("no member any more");
+        Refused(replaced.Topology, new ChangeRequest.Cancel(2), AllIsWell).ShouldContain("no member any more");
     }
 
     [Test]
     public void A_host_replaces_itself_also_in_the_largest_cluster()
     {
         var largest = Form(Topology.MaxMembers);
-        var replaced = Change.Apply(largest, new ChangeRequest.Replace("n7", new NewMember("n7", "10.0.0.7:7400", 77)), AllIsWell).Document;
+        var replaced = Change.Apply(largest, new ChangeRequest.Replace("n7", new NewMember("n7", "10.0.0.7:7400", 77)), AllIsWell).Topology;
         replaced.Members.Length.ShouldBe(Topology.MaxMembers);
         Reread(replaced).ShouldBe(replaced.Encode());
         Refused(largest, new ChangeRequest.Replace("n7", Newcomer("n101")), AllIsWell).ShouldContain("100 members", Case.Sensitive, "the old one stays until its data is copied");
@@ -190,18 +190,18 @@ public sealed class ChangeTests
     [Test]
     public void The_successor_may_have_the_name_of_a_node_that_still_runs()
     {
-        var replaced = Change.Apply(Form(3), new ChangeRequest.Replace("n3", new NewMember("n3", "10.0.0.9:7400", 77)), AllIsWell).Document;
+        var replaced = Change.Apply(Form(3), new ChangeRequest.Replace("n3", new NewMember("n3", "10.0.0.9:7400", 77)), AllIsWell).Topology;
         Told(replaced).ShouldBe("n1 Active, n2 Active, n3-3 Leaving, n3 Active");
-        Told(Change.Apply(replaced, new ChangeRequest.Cancel(2), AllIsWell).Document).ShouldBe("n1 Active, n2 Active, n3 Active, n3-4 Leaving");
+        Told(Change.Apply(replaced, new ChangeRequest.Cancel(2), AllIsWell).Topology).ShouldBe("n1 Active, n2 Active, n3 Active, n3-4 Leaving");
     }
 
     [Test]
     public void A_node_has_one_successor_at_a_time()
     {
         var four = Form(4);
-        var replaced = Change.Apply(four, new ChangeRequest.Replace("n3", Newcomer("n5")), AllIsWell).Document;
+        var replaced = Change.Apply(four, new ChangeRequest.Replace("n3", Newcomer("n5")), AllIsWell).Topology;
         Refused(replaced, new ChangeRequest.Replace("n3", Newcomer("n6")), AllIsWell).ShouldBe("n5 takes the place of n3 already. To let another node do that, first type 'sudo kvctl op cancel 2'");
-        var cancelled = Change.Apply(replaced, new ChangeRequest.Cancel(2), Moving(four)).Document;
+        var cancelled = Change.Apply(replaced, new ChangeRequest.Cancel(2), Moving(four)).Topology;
         Change.Apply(cancelled, new ChangeRequest.Replace("n3", Newcomer("n6")), Moving(four)).Operation!.Title.ShouldBe("n6 replaces n3");
     }
 
@@ -209,9 +209,9 @@ public sealed class ChangeTests
     public void If_the_successor_leaves_the_old_node_stays()
     {
         var four = Form(4);
-        var replaced = Change.Apply(four, new ChangeRequest.Replace("n3", Newcomer("n5")), AllIsWell).Document;
+        var replaced = Change.Apply(four, new ChangeRequest.Replace("n3", Newcomer("n5")), AllIsWell).Topology;
         var left = Change.Apply(replaced, new ChangeRequest.Leave("n5"), Moving(four));
-        Told(left.Document).ShouldBe("n1 Active, n2 Active, n3 Active, n4 Active, n5 Leaving");
+        Told(left.Topology).ShouldBe("n1 Active, n2 Active, n3 Active, n4 Active, n5 Leaving");
         left.Replicas.ShouldBe(0);
     }
 
@@ -219,7 +219,7 @@ public sealed class ChangeTests
     public void A_successor_has_the_weight_of_the_old_node()
     {
         var heavy = Topology.Form(1, Partitions, [.. Clusters.Of(3), Clusters.Member(4, weight: 4)]);
-        Change.Apply(heavy, new ChangeRequest.Replace("n4", Newcomer("n5")), AllIsWell).Document.Members[^1].Weight.ShouldBe(4);
+        Change.Apply(heavy, new ChangeRequest.Replace("n4", Newcomer("n5")), AllIsWell).Topology.Members[^1].Weight.ShouldBe(4);
     }
 
     /// <summary>The old voters are not heard any more, and those that take their places have nothing yet.</summary>
@@ -227,7 +227,7 @@ public sealed class ChangeTests
     public void A_second_host_begins_anew_only_when_the_first_has_its_data()
     {
         var three = Form(3);
-        var replaced = Change.Apply(three, new ChangeRequest.Replace("n3", new NewMember("n3", "10.0.0.3:7400", 77)), AllIsWell).Document;
+        var replaced = Change.Apply(three, new ChangeRequest.Replace("n3", new NewMember("n3", "10.0.0.3:7400", 77)), AllIsWell).Topology;
         var next = new ChangeRequest.Replace("n2", new NewMember("n2", "10.0.0.2:7400", 78));
         Refused(replaced, next, Moving(three)).ShouldBe(
             "the data of n2 may still be needed, because 64 of 64 partitions have no primary at the moment, or are being copied to another node");
@@ -238,17 +238,17 @@ public sealed class ChangeTests
     [Test]
     public void A_node_keeps_its_data_while_the_old_voters_of_a_partition_need_it()
     {
-        var replaced = Change.Apply(Form(3), new ChangeRequest.Replace("n1", new NewMember("n1", "10.0.0.1:7400", 77)), AllIsWell).Document;
+        var replaced = Change.Apply(Form(3), new ChangeRequest.Replace("n1", new NewMember("n1", "10.0.0.1:7400", 77)), AllIsWell).Topology;
         var next = new ChangeRequest.Replace("n3", new NewMember("n3", "10.0.0.3:7400", 78));
         var joint = new PartitionMove { Partition = 5, Voters = [2, 3, 4], VotersOutgoing = [1, 2, 3] };
-        Refused(replaced, next, ClusterSight.Of(replaced, [Leading(replaced, 2) with { Moves = [joint] }, Following(replaced, 4)], nowMs: 0))
+        Refused(replaced, next, ClusterView.Of(replaced, [Leading(replaced, 2) with { Moves = [joint] }, Following(replaced, 4)], nowMs: 0))
             .ShouldStartWith("the data of n3 may still be needed, because 1 of 64 partitions");
-        Change.Apply(replaced, next, ClusterSight.Of(replaced, [Leading(replaced, 2), Following(replaced, 4)], nowMs: 0)).Operation.ShouldNotBeNull();
+        Change.Apply(replaced, next, ClusterView.Of(replaced, [Leading(replaced, 2), Following(replaced, 4)], nowMs: 0)).Operation.ShouldNotBeNull();
     }
 
-    private static StatusReply Following(Topology document, ushort node) => new() { Node = node, State = NodeState.Up, TopologyVersion = document.Version };
+    private static StatusReply Following(Topology topology, ushort node) => new() { Node = node, State = NodeState.Up, TopologyVersion = topology.Version };
 
-    private static StatusReply Leading(Topology document, ushort node) => Following(document, node) with { Leaders = [.. Enumerable.Repeat(node, Partitions)] };
+    private static StatusReply Leading(Topology topology, ushort node) => Following(topology, node) with { Leaders = [.. Enumerable.Repeat(node, Partitions)] };
 
     [Test]
     public void A_heavier_member_gets_more()
@@ -256,12 +256,12 @@ public sealed class ChangeTests
         var four = Form(4);
         Change.Apply(four, new ChangeRequest.Rebalance([]), AllIsWell).ShouldBe(new ChangeResult(four, null));
         var heavier = Change.Apply(four, new ChangeRequest.Rebalance([("n4", 3)]), AllIsWell);
-        heavier.Document.Members[3].Weight.ShouldBe(3);
-        Change.Apply(heavier.Document, new ChangeRequest.Replace("n4", Newcomer("n5")), AllIsWell).Document.Members[^1].Weight.ShouldBe(3);
-        heavier.Document.Wanted.ReplicasOn(new NodeId(4)).ShouldBeGreaterThan(four.Wanted.ReplicasOn(new NodeId(4)) + 5);
-        Change.Apply(heavier.Document, new ChangeRequest.Rebalance([]), Moving(four)).ShouldBe(new ChangeResult(heavier.Document, heavier.Operation));
-        var stopped = Change.Apply(heavier.Document, new ChangeRequest.Cancel(2), Moving(four));
-        for (ushort i = 0; i < Partitions; i++) NodesOf(stopped.Document, i).ShouldBe(NodesOf(four, i), ignoreOrder: true);
+        heavier.Topology.Members[3].Weight.ShouldBe(3);
+        Change.Apply(heavier.Topology, new ChangeRequest.Replace("n4", Newcomer("n5")), AllIsWell).Topology.Members[^1].Weight.ShouldBe(3);
+        heavier.Topology.Wanted.ReplicasOn(new NodeId(4)).ShouldBeGreaterThan(four.Wanted.ReplicasOn(new NodeId(4)) + 5);
+        Change.Apply(heavier.Topology, new ChangeRequest.Rebalance([]), Moving(four)).ShouldBe(new ChangeResult(heavier.Topology, heavier.Operation));
+        var stopped = Change.Apply(heavier.Topology, new ChangeRequest.Cancel(2), Moving(four));
+        for (ushort i = 0; i < Partitions; i++) NodesOf(stopped.Topology, i).ShouldBe(NodesOf(four, i), ignoreOrder: true);
     }
 
     /// <summary>Otherwise a typing error would move the data after all, when the next node joins.</summary>
@@ -269,13 +269,13 @@ public sealed class ChangeTests
     public void A_cancelled_rebalance_gives_the_weights_back()
     {
         var four = Form(4);
-        var typo = Topology.Decode(Change.Apply(four, new ChangeRequest.Rebalance([("n4", 20)]), AllIsWell).Document.Encode());
-        Weights(Change.Apply(typo, new ChangeRequest.Cancel(2), Moving(four)).Document).ShouldBe([1, 1, 1, 1]);
+        var typo = Topology.Decode(Change.Apply(four, new ChangeRequest.Rebalance([("n4", 20)]), AllIsWell).Topology.Encode());
+        Weights(Change.Apply(typo, new ChangeRequest.Cancel(2), Moving(four)).Topology).ShouldBe([1, 1, 1, 1]);
 
         // The next one goes on from there, and ends the first.
-        var more = Change.Apply(typo, new ChangeRequest.Rebalance([("n2", 3), ("n4", 2)]), Moving(four)).Document;
+        var more = Change.Apply(typo, new ChangeRequest.Rebalance([("n2", 3), ("n4", 2)]), Moving(four)).Topology;
         Weights(more).ShouldBe([1, 3, 1, 2]);
-        Weights(Change.Apply(more, new ChangeRequest.Cancel(3), Moving(four)).Document).ShouldBe([1, 1, 1, 1]);
+        Weights(Change.Apply(more, new ChangeRequest.Cancel(3), Moving(four)).Topology).ShouldBe([1, 1, 1, 1]);
     }
 
     /// <summary>Nobody would take the data, and the operation would keep the others from taking that of the dead node.</summary>
@@ -293,11 +293,11 @@ public sealed class ChangeTests
     public void Work_on_the_cluster_pauses_the_moves()
     {
         var three = Form(3);
-        var paused = Change.Apply(three, new ChangeRequest.Pause(), AllIsWell).Document;
+        var paused = Change.Apply(three, new ChangeRequest.Pause(), AllIsWell).Topology;
         paused.IsPaused.ShouldBeTrue();
-        Change.Apply(paused, new ChangeRequest.Pause(), AllIsWell).Document.ShouldBeSameAs(paused);
-        Change.Apply(paused, new ChangeRequest.Join(Newcomer("n4")), AllIsWell).Document.IsPaused.ShouldBeTrue();
-        Change.Apply(paused, new ChangeRequest.Resume(), AllIsWell).Document.IsPaused.ShouldBeFalse();
+        Change.Apply(paused, new ChangeRequest.Pause(), AllIsWell).Topology.ShouldBeSameAs(paused);
+        Change.Apply(paused, new ChangeRequest.Join(Newcomer("n4")), AllIsWell).Topology.IsPaused.ShouldBeTrue();
+        Change.Apply(paused, new ChangeRequest.Resume(), AllIsWell).Topology.IsPaused.ShouldBeFalse();
     }
 
     [Test]
@@ -320,37 +320,37 @@ public sealed class ChangeTests
     public void Any_change_can_be_cancelled([Range(1, 20)] int seed)
     {
         var random = new Prng((ulong)seed);
-        var document = Form(random.Next(3, 7));
+        var topology = Form(random.Next(3, 7));
         for (var step = 0; step < 40; step++)
         {
             ChangeResult changed;
             try
             {
-                changed = Change.Apply(document, AnyRequest(random, document, step), AllIsWell);
+                changed = Change.Apply(topology, AnyRequest(random, topology, step), AllIsWell);
             }
             catch (ChangeRefusedException)
             {
                 continue;
             }
 
-            Reread(changed.Document).ShouldBe(changed.Document.Encode());
-            changed.Document.Wanted.Nodes.ToArray().ShouldAllBe(node => changed.Document.Find(node)!.TakesReplicas);
-            if (changed.Operation is { IsOpen: true } begun && random.Chance(1, 2) && changed.Document.Find(new NodeId(begun.Node)) is not null)
+            Reread(changed.Topology).ShouldBe(changed.Topology.Encode());
+            changed.Topology.Wanted.Nodes.ToArray().ShouldAllBe(node => changed.Topology.Find(node)!.TakesReplicas);
+            if (changed.Operation is { IsOpen: true } begun && random.Chance(1, 2) && changed.Topology.Find(new NodeId(begun.Node)) is not null)
             {
-                var cancelled = Change.Apply(changed.Document, new ChangeRequest.Cancel(begun.Id), Moving(document));
+                var cancelled = Change.Apply(changed.Topology, new ChangeRequest.Cancel(begun.Id), Moving(topology));
                 cancelled.Replicas.ShouldBe(0, $"step {step}: {begun.Title}");
-                cancelled.Document.Operations.ShouldContain(operation => operation.Id == begun.Id && operation.Result == OperationResult.Cancelled);
+                cancelled.Topology.Operations.ShouldContain(operation => operation.Id == begun.Id && operation.Result == OperationResult.Cancelled);
                 changed = cancelled;
             }
 
-            var gone = changed.Document.Members.Where(member => !member.TakesReplicas).Select(member => member.Id).ToList();
-            document = Change.Finish(changed.Document, AllIsWell with { Empty = gone });
-            document.Operations.ShouldAllBe(operation => !operation.IsOpen);
-            document.Members.ShouldAllBe(member => member.TakesReplicas);
-            document.Operations.Length.ShouldBeLessThanOrEqualTo(Topology.MaxEndedOperations);
+            var gone = changed.Topology.Members.Where(member => !member.TakesReplicas).Select(member => member.Id).ToList();
+            topology = Change.Finish(changed.Topology, AllIsWell with { Empty = gone });
+            topology.Operations.ShouldAllBe(operation => !operation.IsOpen);
+            topology.Members.ShouldAllBe(member => member.TakesReplicas);
+            topology.Operations.Length.ShouldBeLessThanOrEqualTo(Topology.MaxEndedOperations);
         }
 
-        document.Version.ShouldBeGreaterThan(20UL);
+        topology.Version.ShouldBeGreaterThan(20UL);
     }
 
     /// <summary>While the data is on its way, operators begin other operations, and cancel old ones.</summary>
@@ -358,39 +358,39 @@ public sealed class ChangeTests
     public void Operations_overlap([Range(1, 50)] int seed)
     {
         var random = new Prng((ulong)seed);
-        var document = Form(random.Next(3, 7));
+        var topology = Form(random.Next(3, 7));
         for (var step = 0; step < 100; step++)
         {
-            var open = document.Operations.Where(operation => operation.IsOpen).ToList();
-            var request = open.Count > 0 && random.Chance(1, 3) ? new ChangeRequest.Cancel(open[random.Next(open.Count)].Id) : AnyRequest(random, document, step);
+            var open = topology.Operations.Where(operation => operation.IsOpen).ToList();
+            var request = open.Count > 0 && random.Chance(1, 3) ? new ChangeRequest.Cancel(open[random.Next(open.Count)].Id) : AnyRequest(random, topology, step);
             try
             {
-                document = Change.Apply(document, request, AllIsWell).Document;
+                topology = Change.Apply(topology, request, AllIsWell).Topology;
             }
             catch (ChangeRefusedException)
             {
                 // With a reason. Any other exception would be a mistake.
             }
 
-            document.Wanted.Nodes.ToArray().ShouldAllBe(node => document.Find(node)!.TakesReplicas);
+            topology.Wanted.Nodes.ToArray().ShouldAllBe(node => topology.Find(node)!.TakesReplicas);
 
             // Whoever leaves can still be kept.
-            foreach (var leaving in document.Members.Where(member => !member.TakesReplicas))
-                document.Operations.ShouldContain(operation => operation.IsOpen && operation.Node == leaving.Id.Value, $"step {step}, {request}: {leaving.Name}");
-            if (random.Chance(1, 4)) document = Change.Finish(document, AllIsWell with { Empty = [.. document.Members.Select(member => member.Id).Where(_ => random.Chance(1, 2))] });
+            foreach (var leaving in topology.Members.Where(member => !member.TakesReplicas))
+                topology.Operations.ShouldContain(operation => operation.IsOpen && operation.Node == leaving.Id.Value, $"step {step}, {request}: {leaving.Name}");
+            if (random.Chance(1, 4)) topology = Change.Finish(topology, AllIsWell with { Empty = [.. topology.Members.Select(member => member.Id).Where(_ => random.Chance(1, 2))] });
         }
     }
 
-    private static ChangeRequest AnyRequest(Prng random, Topology document, int step)
+    private static ChangeRequest AnyRequest(Prng random, Topology topology, int step)
     {
-        var member = document.Members[random.Next(document.Members.Length)].Name;
+        var member = topology.Members[random.Next(topology.Members.Length)].Name;
         return random.Next(7) switch
         {
             0 or 1 => new ChangeRequest.Join(Newcomer($"x{step}") with { Weight = (uint)random.Next(1, 4) }),
             2 => new ChangeRequest.Leave(member),
             3 => new ChangeRequest.Replace(member, Newcomer($"x{step}")),
             4 => new ChangeRequest.Replace(member, Newcomer($"x{step}") with { Name = member }),
-            5 => new ChangeRequest.Replace(member, Newcomer($"x{step}") with { Address = document.Members.Single(old => old.Name == member).Address }),
+            5 => new ChangeRequest.Replace(member, Newcomer($"x{step}") with { Address = topology.Members.Single(old => old.Name == member).Address }),
             _ => new ChangeRequest.Rebalance([(member, (uint)random.Next(1, 4))]),
         };
     }
@@ -400,29 +400,29 @@ public sealed class ChangeTests
     private static NewMember Newcomer(string name) => new(name, $"{name}:7400", ulong.Parse(name[1..]) * 1_000);
 
     /// <summary>The partitions from one on are still where a document wanted them.</summary>
-    private static ClusterSight Moving(Topology there, int from = 0) => new()
+    private static ClusterView Moving(Topology there, int from = 0) => new()
     {
         NowMs = 2_000,
         Unsettled = Enumerable.Range(from, Partitions - from).ToDictionary(i => new PartitionId((ushort)i), i => NodesOf(there, (ushort)i)),
     };
 
     /// <summary>All data is where it should be, except that some nodes have none yet. Node 7 still stands in for them.</summary>
-    private static ClusterSight Without(Topology document, params ushort[] missing) => new()
+    private static ClusterView Without(Topology topology, params ushort[] missing) => new()
     {
         NowMs = 2_000,
-        Unsettled = Enumerable.Range(0, Partitions).Select(i => (Partition: new PartitionId((ushort)i), Wanted: NodesOf(document, (ushort)i)))
+        Unsettled = Enumerable.Range(0, Partitions).Select(i => (Partition: new PartitionId((ushort)i), Wanted: NodesOf(topology, (ushort)i)))
             .Where(each => each.Wanted.Any(node => missing.Contains(node.Value)))
             .ToDictionary(each => each.Partition, each => Array.ConvertAll(each.Wanted, node => missing.Contains(node.Value) ? new NodeId(7) : node)),
     };
 
-    private static NodeId[] NodesOf(Topology document, ushort partition) => document.Wanted.NodesOf(new PartitionId(partition)).ToArray();
+    private static NodeId[] NodesOf(Topology topology, ushort partition) => topology.Wanted.NodesOf(new PartitionId(partition)).ToArray();
 
-    private static string Refused(Topology document, ChangeRequest request, ClusterSight sight) =>
-        Should.Throw<ChangeRefusedException>(() => Change.Apply(document, request, sight)).Message;
+    private static string Refused(Topology topology, ChangeRequest request, ClusterView sight) =>
+        Should.Throw<ChangeRefusedException>(() => Change.Apply(topology, request, sight)).Message;
 
-    private static IEnumerable<int> Weights(Topology document) => document.Members.Select(member => member.Weight);
+    private static IEnumerable<int> Weights(Topology topology) => topology.Members.Select(member => member.Weight);
 
-    private static string Told(Topology document) => string.Join(", ", document.Members.Select(member => $"{member.Name} {member.State}"));
+    private static string Told(Topology topology) => string.Join(", ", topology.Members.Select(member => $"{member.Name} {member.State}"));
 
-    private static byte[] Reread(Topology document) => Topology.Decode(document.Encode()).Encode();
+    private static byte[] Reread(Topology topology) => Topology.Decode(topology.Encode()).Encode();
 }

@@ -79,9 +79,9 @@ public sealed class TopologyTests
         var bytes = Topology.Form(ClusterId, 16, Clusters.Of(3)).Encode();
         for (var bit = 0; bit < bytes.Length * 8; bit++)
         {
-            var damaged = bytes.ToArray();
-            damaged[bit / 8] ^= (byte)(1 << (bit % 8));
-            Should.Throw<TopologyException>(() => Topology.Decode(damaged));
+            var corrupt = bytes.ToArray();
+            corrupt[bit / 8] ^= (byte)(1 << (bit % 8));
+            Should.Throw<TopologyException>(() => Topology.Decode(corrupt));
         }
     }
 

@@ -30,41 +30,41 @@ public sealed class UpgradeTests
     [Test]
     public void The_way_back_ends_by_itself_after_a_week_of_full_hours()
     {
-        var document = s_old;
-        HasNews(document, 1, 1, 0).ShouldBeFalse("one is older");
-        HasNews(document, 1, 1, 1).ShouldBeTrue("the trial begins");
-        document = Upgrade.Count(document, Sight(1, 1, 1));
-        (document.Level.Number, document.Level.Trial, document.Level.TrialHours).ShouldBe(((byte)0, (byte)1, (ushort)0));
+        var topology = s_old;
+        HasNews(topology, 1, 1, 0).ShouldBeFalse("one is older");
+        HasNews(topology, 1, 1, 1).ShouldBeTrue("the trial begins");
+        topology = Upgrade.Count(topology, Sight(1, 1, 1));
+        (topology.Level.Number, topology.Level.Trial, topology.Level.TrialHours).ShouldBe(((byte)0, (byte)1, (ushort)0));
         for (var hour = 1; hour < UpgradeNews.TrialHours; hour++)
         {
-            HasNews(document, 1, 1, 1).ShouldBeFalse("the hour is not over");
-            Upgrade.HasNews(document, Sight(1, 1, 1), HourMs, HourMs).ShouldBeTrue();
-            document = Upgrade.Count(document, Sight(1, 1, 1));
-            document.Level.TrialHours.ShouldBe((ushort)hour);
-            Upgrade.Count(document, Sight(1, 1, 1) with { Down = [new NodeId(2)] }).ShouldBeSameAs(document, "a member is away");
+            HasNews(topology, 1, 1, 1).ShouldBeFalse("the hour is not over");
+            Upgrade.HasNews(topology, Sight(1, 1, 1), HourMs, HourMs).ShouldBeTrue();
+            topology = Upgrade.Count(topology, Sight(1, 1, 1));
+            topology.Level.TrialHours.ShouldBe((ushort)hour);
+            Upgrade.Count(topology, Sight(1, 1, 1) with { Down = [new NodeId(2)] }).ShouldBeSameAs(topology, "a member is away");
         }
 
-        Upgrade.Count(document, Sight(1, 1, 1)).Level.ShouldBe(FeatureLevel.Newest);
+        Upgrade.Count(topology, Sight(1, 1, 1)).Level.ShouldBe(FeatureLevel.Newest);
 
         // Somebody installs the older release again.
-        HasNews(document, 0, 1, 1).ShouldBeTrue();
-        Upgrade.Count(document, Sight(0, 1, 1)).Level.ShouldBe(s_old.Level);
+        HasNews(topology, 0, 1, 1).ShouldBeTrue();
+        Upgrade.Count(topology, Sight(0, 1, 1)).Level.ShouldBe(s_old.Level);
     }
 
     /// <summary>A second upgrade within the week has a week of its own.</summary>
     [Test]
     public void Each_release_has_its_own_trial()
     {
-        var document = s_old.Next(s_old.Members, level: s_old.Level with { Trial = 1, TrialHours = 160 });
-        var next = Upgrade.Count(document, Sight(2, 3, 2)).Level;
+        var topology = s_old.Next(s_old.Members, level: s_old.Level with { Trial = 1, TrialHours = 160 });
+        var next = Upgrade.Count(topology, Sight(2, 3, 2)).Level;
         (next.Number, next.Trial, next.TrialHours).ShouldBe(((byte)0, (byte)2, (ushort)0));
     }
 
-    private static bool HasNews(Topology document, params byte[] levels) => Upgrade.HasNews(document, Sight(levels), HourMs - 1, HourMs);
+    private static bool HasNews(Topology topology, params byte[] levels) => Upgrade.HasNews(topology, Sight(levels), HourMs - 1, HourMs);
 
-    private static string Refused(ClusterSight sight) => Should.Throw<ChangeRefusedException>(() => Change.Apply(s_old, new ChangeRequest.FinalizeUpgrade(), sight)).Message;
+    private static string Refused(ClusterView sight) => Should.Throw<ChangeRefusedException>(() => Change.Apply(s_old, new ChangeRequest.FinalizeUpgrade(), sight)).Message;
 
-    private static ClusterSight Sight(params byte[] levels) => new()
+    private static ClusterView Sight(params byte[] levels) => new()
     {
         NowMs = 1_000,
         Levels = levels.Select((level, i) => (Node: new NodeId((ushort)(i + 1)), level)).ToDictionary(member => member.Node, member => member.level),

@@ -1,5 +1,4 @@
 using System.Text;
-using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -34,12 +33,12 @@ internal sealed class ClosedReplicaTests
         cluster.World.RunFor(Second / 10);
         context.Counters.AtRiskWrites.ShouldBe(1);
         context.Counters.AtRiskBytes.ShouldBeGreaterThan(0);
-        context.StandingBytes.ShouldBeGreaterThan(0);
+        context.StalledBytes.ShouldBeGreaterThan(0);
         context.UncommittedBytes.ShouldBeGreaterThan(0);
 
         cluster[primary].CloseReplica(partition);
         cluster.World.RunFor(Second / 10);
-        (context.Counters.AtRiskWrites, context.Counters.AtRiskBytes, context.StandingBytes, context.UncommittedBytes).ShouldBe((0, 0, 0, 0));
+        (context.Counters.AtRiskWrites, context.Counters.AtRiskBytes, context.StalledBytes, context.UncommittedBytes).ShouldBe((0, 0, 0, 0));
         foreach (var write in (SimReply[])[standing, undecided]) write.Error.ShouldNotBeNull(write.ToString()).Outcome.ShouldBe(Outcome.Unknown);
     }
 

@@ -48,7 +48,7 @@ internal sealed class ConditionalWritesTests
                 for (var client = 0; client < Clients; client++) Turn(client);
                 if (_random.Chance(1, 12)) Flush();
                 if (_random.Chance(1, 40)) HoldADisk();
-                if (_sent > Operations / 4 && _random.Chance(1, 150)) Damage(victim);
+                if (_sent > Operations / 4 && _random.Chance(1, 150)) Corruption(victim);
                 _cluster.World.RunFor(_random.Next(1, 10) * Millisecond);
             }
 
@@ -184,7 +184,7 @@ internal sealed class ConditionalWritesTests
         }
 
         /// <summary>In the first block of each table, where the few keys are.</summary>
-        private void Damage(int node)
+        private void Corruption(int node)
         {
             var disk = _cluster.DiskOf(node);
             foreach (var name in disk.List("/data/store").Where(name => name.EndsWith(".sst", StringComparison.Ordinal)))
@@ -204,9 +204,9 @@ internal sealed class ConditionalWritesTests
                     {
                         states.Add(store.Dump());
                     }
-                    catch (CorruptionException damage)
+                    catch (CorruptionException corruption)
                     {
-                        store.Report(damage);
+                        store.Report(corruption);
                         areWhole = false;
                     }
                 }

@@ -228,7 +228,7 @@ internal sealed class DetachedWritesTests
         PutDetached(cluster, 3, Key, Value);
         PutDetached(cluster, 3, $"{{{Key}}}next", "kept");
         cluster.World.RunFor(Second);
-        Damage(cluster.DiskOf(3), Value, isUnreadable);
+        Corruption(cluster.DiskOf(3), Value, isUnreadable);
         Overwrite(cluster, 3, "other").ShouldBeLessThan(2 * SimCluster.SmallOptions.WalRetentionBytes);
         cluster.Network.Heal();
         AwaitMerged(cluster);
@@ -253,7 +253,7 @@ internal sealed class DetachedWritesTests
     }
 
     /// <summary>Damages the log where a value stands.</summary>
-    private static void Damage(SimDisk disk, string value, bool isUnreadable)
+    private static void Corruption(SimDisk disk, string value, bool isUnreadable)
     {
         var found = 0;
         foreach (var path in disk.List("/data/wal").Select(name => $"/data/wal/{name}"))

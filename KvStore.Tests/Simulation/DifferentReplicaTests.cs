@@ -1,6 +1,6 @@
 using System.Text;
 using KvStore.Core.Io;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
@@ -69,7 +69,7 @@ internal sealed class DifferentReplicaTests
         int[] others = [.. Enumerable.Range(1, 3).Where(node => node != different)];
         foreach (var node in others) cluster.Crash(node);
         cluster.World.RunFor(3 * Second);
-        cluster.Rescue(others);
+        cluster.ForceRecovery(others);
         cluster.World.RunUntil(cluster.EveryPartitionIsLed, 20 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
         cluster[different].HaltedCount.ShouldBe(0);
         cluster.Await(cluster.Get(different, Key)).Value.ShouldBe("wrong");
@@ -110,15 +110,15 @@ internal sealed class DifferentReplicaTests
     public void Damage_that_nobody_reads_is_found_and_goes_away([Range(8, 11)] int seed)
     {
         using var cluster = Started((ulong)seed);
-        var damaged = 1 + (seed % 3);
+        var corrupt = 1 + (seed % 3);
         Fill(cluster);
-        var disk = cluster.DiskOf(damaged);
-        foreach (var path in Stored(cluster, damaged)) disk.FlipBit(path, disk.Content(path).Length * (seed - 7) / 6, 3);
-        cluster.World.RunUntil(() => cluster[damaged].Counters.SnapshotsInstalled > 0 && IsWhole(cluster, damaged), 30 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
-        EventsOf(cluster, damaged).Select(seen => seen.Kind).Distinct().ShouldBe([RepairEventKind.CorruptFile, RepairEventKind.ReplacedCorrupt]);
-        EventsOf(cluster, damaged)[0].File.ShouldEndWith(".sst");
-        EventsOf(cluster, 1 + (damaged % 3)).ShouldBeEmpty();
-        Verify(cluster, damaged);
+        var disk = cluster.DiskOf(corrupt);
+        foreach (var path in Stored(cluster, corrupt)) disk.FlipBit(path, disk.Content(path).Length * (seed - 7) / 6, 3);
+        cluster.World.RunUntil(() => cluster[corrupt].Counters.SnapshotsInstalled > 0 && IsWhole(cluster, corrupt), 30 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
+        EventsOf(cluster, corrupt).Select(seen => seen.Kind).Distinct().ShouldBe([RepairEventKind.CorruptFile, RepairEventKind.ReplacedCorrupt]);
+        EventsOf(cluster, corrupt)[0].File.ShouldEndWith(".sst");
+        EventsOf(cluster, 1 + (corrupt % 3)).ShouldBeEmpty();
+        Verify(cluster, corrupt);
         cluster.Running.Sum(node => node.Counters.DifferentReplicas).ShouldBe(0, "damage is no difference");
         Contents(cluster).Distinct().Count().ShouldBe(1);
         Rebuilds.WithoutReason(cluster.Timeline).ShouldBeEmpty();
@@ -131,7 +131,7 @@ internal sealed class DifferentReplicaTests
         using var cluster = new SimCluster(16).Led();
         cluster.World.RunUntil(() => StatesOf(cluster).All(state => state == RepairState.Equal), 15 * Second).ShouldBeTrue();
         cluster.World.RunFor(Second / 10);
-        foreach (var node in cluster.Running) node.Coordinator.Comparisons.Hurry(0, default);
+        foreach (var node in cluster.Running) node.Coordinator.Scrubber.Hurry(0, default);
         StatesOf(cluster).ShouldNotContain(RepairState.Equal);
         cluster.World.RunUntil(() => StatesOf(cluster).All(state => state == RepairState.Equal), 5 * Second).ShouldBeTrue();
     }
@@ -156,13 +156,13 @@ internal sealed class DifferentReplicaTests
     public void Damage_goes_away_before_the_sound_replicas_are_read()
     {
         using var cluster = Large(15);
-        var damaged = 1 + (cluster.LeaderOf(Key) % 3);
-        Stored(cluster, damaged);
+        var corrupt = 1 + (cluster.LeaderOf(Key) % 3);
+        Stored(cluster, corrupt);
         cluster.World.RunFor(5 * Second); // for merges
-        foreach (var path in Stored(cluster, damaged)) cluster.DiskOf(damaged).FlipBit(path, 100, 3);
+        foreach (var path in Stored(cluster, corrupt)) cluster.DiskOf(corrupt).FlipBit(path, 100, 3);
         cluster.World.RunUntil(() => LargeState(cluster) == RepairState.Reading, 60 * Second).ShouldBeTrue();
-        cluster[damaged].Counters.SnapshotsInstalled.ShouldBe(0);
-        cluster.World.RunUntil(() => cluster[damaged].Counters.SnapshotsInstalled > 0, 10 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
+        cluster[corrupt].Counters.SnapshotsInstalled.ShouldBe(0);
+        cluster.World.RunUntil(() => cluster[corrupt].Counters.SnapshotsInstalled > 0, 10 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
         cluster.World.RunUntil(() => LargeState(cluster) == RepairState.Equal, 42 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
     }
 
@@ -181,14 +181,14 @@ internal sealed class DifferentReplicaTests
             {
                 store.Dump();
             }
-            catch (CorruptionException damage)
+            catch (CorruptionException corruption)
             {
-                store.Report(damage);
+                store.Report(corruption);
             }
         }
 
         cluster.World.RunFor(10 * Second);
-        cluster[2].Storage.Partitions.ShouldContain(store => store.Damage != null);
+        cluster[2].Storage.Partitions.ShouldContain(store => store.Corruption != null);
         cluster[2].Counters.SnapshotsInstalled.ShouldBe(0);
         for (var i = 0; i < 50; i++) cluster.Await(cluster.Put(1, $"more{i}", "x")).Type.ShouldBe(FrameType.WriteReply);
 
@@ -238,7 +238,7 @@ internal sealed class DifferentReplicaTests
         return cluster;
     }
 
-    private static RepairState LargeState(SimCluster cluster) => cluster[cluster.LeaderOf(Key)].Coordinator.Comparisons.Hurry(600 * Second, default)
+    private static RepairState LargeState(SimCluster cluster) => cluster[cluster.LeaderOf(Key)].Coordinator.Scrubber.Hurry(600 * Second, default)
         .Single(repair => repair.Partition == cluster.PartitionOf(Key).Value).State;
 
     /// <summary>The next put of "right" reaches so many followers as another value, as if they applied it wrongly.</summary>
@@ -261,12 +261,12 @@ internal sealed class DifferentReplicaTests
 
     private static List<string> Contents(SimCluster cluster) => [.. cluster.Running.Select(node => node.StoreOf(cluster.PartitionOf(Key))!.Dump())];
 
-    private static IReadOnlyList<RepairEvent> EventsOf(SimCluster cluster, int node) => cluster[node].Coordinator.Comparisons.Events(600 * Second);
+    private static IReadOnlyList<RepairEvent> EventsOf(SimCluster cluster, int node) => cluster[node].Coordinator.Scrubber.Events(600 * Second);
 
     private static int Told(SimCluster cluster, string what) => cluster.Timeline.Count(line => line.Contains(what, StringComparison.Ordinal));
 
     private static IEnumerable<RepairState> StatesOf(SimCluster cluster) =>
-        cluster.Running.SelectMany(node => node.Coordinator.Comparisons.Hurry(20 * Second, default)).Select(partition => partition.State);
+        cluster.Running.SelectMany(node => node.Coordinator.Scrubber.Hurry(20 * Second, default)).Select(partition => partition.State);
 
     /// <summary>Writes everything to tables. Returns their paths.</summary>
     private static List<string> Stored(SimCluster cluster, int node)
@@ -277,7 +277,7 @@ internal sealed class DifferentReplicaTests
     }
 
     private static bool IsWhole(SimCluster cluster, int node) =>
-        cluster[node].Storage.ReadStatistics().DamagedTables == 0 && cluster[node].Storage.Partitions.All(store => store.Damage is null);
+        cluster[node].Storage.ReadStatistics().CorruptTables == 0 && cluster[node].Storage.Partitions.All(store => store.Corruption is null);
 
     private static void Verify(SimCluster cluster, int node)
     {

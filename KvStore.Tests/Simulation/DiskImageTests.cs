@@ -21,7 +21,7 @@ public sealed class DiskImageTests
         using var cluster = new SimCluster(1).Led(Second);
         var (peer, boot) = (cluster[1].Self, cluster[1].Identity.Boot + ((ulong)laterStarts << 32) + 1);
         var known = new Core.Primitives.Lsn(cluster[2].Report().Peers.Single(view => view.Node == 1).DurableLsn);
-        (cluster[2].Coordinator.Watch.Rollbacks.RefusalOf(peer, boot, known) is not null).ShouldBe(isRefused);
+        (cluster[2].Coordinator.Health.Rollbacks.RefusalOf(peer, boot, known) is not null).ShouldBe(isRefused);
     }
 
     [Test]
@@ -36,7 +36,7 @@ public sealed class DiskImageTests
         if (isRestartedAgain) Restart(cluster, 1);
         cluster.Restart(2);
         cluster.World.RunFor(3 * Second);
-        failures.ShouldContain(failure => failure.Node == 2 && failure.Cause is ForkedHistoryException, cluster.Told);
+        failures.ShouldContain(failure => failure.Node == 2 && failure.Cause is DivergedLogException, cluster.Told);
         failures.ShouldNotContain(failure => failure.Node == 3, cluster.Told);
         cluster[3].Report().RolledBack.ShouldBe(["sim1"]);
     }

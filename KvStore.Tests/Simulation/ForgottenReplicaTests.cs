@@ -1,5 +1,6 @@
 using KvStore.Core.Node;
-using KvStore.Core.Node.Peers;
+using KvStore.Core.Node.Cluster.Rollback;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using NUnit.Framework;
 using Shouldly;
@@ -31,7 +32,7 @@ public sealed class ForgottenReplicaTests
         for (var node = 1; node <= 4; node++)
         {
             cluster.Crash(node);
-            var marks = ((string[])[PeerMarks.FileName, StartsFile.FileName]).Select(name => $"{SimCluster.Directory}/{name}");
+            var marks = ((string[])[PeerWatermarks.FileName, StartsFile.FileName]).Select(name => $"{SimCluster.Directory}/{name}");
             foreach (var path in marks.Where(cluster.DiskOf(node).FileExists)) cluster.DiskOf(node).Delete(path);
         }
 
@@ -40,6 +41,6 @@ public sealed class ForgottenReplicaTests
         cluster.World.RunUntil(() => failures.Count > 0, 20 * Second).ShouldBeTrue(cluster.Told);
         var (who, why) = failures.ShouldHaveSingleItem();
         who.ShouldBe(4);
-        why.ShouldBeOfType<PromisesLostException>().Message.ShouldContain($"partition {partition.Value},");
+        why.ShouldBeOfType<DurableStateLostException>().Message.ShouldContain($"partition {partition.Value},");
     }
 }

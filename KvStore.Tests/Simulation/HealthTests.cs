@@ -1,6 +1,6 @@
 using KvStore.Core.Node;
-using KvStore.Core.Node.Requests;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Requests.Admin;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;

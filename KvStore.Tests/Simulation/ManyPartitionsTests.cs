@@ -1,5 +1,4 @@
-using KvStore.Core.Io;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using NUnit.Framework;
 using Shouldly;

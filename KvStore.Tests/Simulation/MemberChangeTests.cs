@@ -1,4 +1,4 @@
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Protocol.Health;
@@ -30,10 +30,10 @@ internal sealed class MemberChangeTests
         cluster.Kill(4);
         cluster.Kill(3);
         cluster.World.RunUntil(() => !cluster[1].IsAlive(new NodeId(3)) && !cluster[1].IsAlive(new NodeId(4)), 5 * Second).ShouldBeTrue(cluster.Told);
-        cluster[1].HearsMajority.ShouldBeFalse();
+        cluster[1].ReachesMajority.ShouldBeFalse();
         var three = WithMembers(four, 1, 2, 3);
         cluster.Adopt(1, three);
-        cluster[1].HearsMajority.ShouldBeTrue();
+        cluster[1].ReachesMajority.ShouldBeTrue();
         cluster.Restart(3);
         cluster.World.RunUntil(() => IsHealthy(cluster), 60 * Second).ShouldBeTrue(cluster.Told);
         cluster.Running.ShouldAllBe(node => node.Health!.Members.Count == 3 && node.Report().Peers.Count == 2);
@@ -83,7 +83,7 @@ internal sealed class MemberChangeTests
         cluster.Network.IsLost = (from, _, type) => from == node && type == PeerFrame.Status;
         cluster.Restart(3);
         cluster.World.RunUntil(() => cluster[1].IsAlive(node), 5 * Second).ShouldBeTrue(cluster.Told);
-        var sight = cluster[1].Coordinator.Watch.Sight(cluster.Topology);
+        var sight = cluster[1].Coordinator.Health.Sight(cluster.Topology);
         sight.IsUp(node).ShouldBeFalse("it has not reported yet");
         sight.IsGone(node, toldMs: 0).ShouldBeFalse();
     }

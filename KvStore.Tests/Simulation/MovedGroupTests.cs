@@ -1,7 +1,6 @@
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Wire;
 using NUnit.Framework;
 using Shouldly;
 

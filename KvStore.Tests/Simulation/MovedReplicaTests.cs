@@ -1,4 +1,4 @@
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Protocol.Messages;
@@ -44,8 +44,8 @@ internal sealed class MovedReplicaTests
             // Nor does it come back when a primary that was cut off still names it, as the voter or the learner that it was.
             var member = group.Find(replica)!.Value;
             var earlierGroup = new RaftConfiguration(group.Voters.Remove(member), [], [member], group.Index);
-            foreach (var roster in (RaftConfiguration[])[group, earlierGroup])
-                cluster[fourth].OnPeerFrame(new NodeId((ushort)three[0]), PeerFrame.Roster, 0, Roster(partition, roster));
+            foreach (var groupConfig in (RaftConfiguration[])[group, earlierGroup])
+                cluster[fourth].OnPeerFrame(new NodeId((ushort)three[0]), PeerFrame.GroupConfig, 0, GroupConfig(partition, groupConfig));
             cluster.World.RunFor(Second);
             cluster[fourth].StatusOf(partition).ShouldBeNull();
         }
@@ -61,7 +61,7 @@ internal sealed class MovedReplicaTests
         var before = cluster[three[0]].StatusOf(partition)!.Configuration;
         cluster.Want(partition, three[0], three[1], fourth);
         AwaitSettled(cluster, partition);
-        cluster[fourth].OnPeerFrame(new NodeId((ushort)three[0]), PeerFrame.Roster, 0, Roster(partition, before));
+        cluster[fourth].OnPeerFrame(new NodeId((ushort)three[0]), PeerFrame.GroupConfig, 0, GroupConfig(partition, before));
         cluster.World.RunFor(Second);
         cluster[fourth].StatusOf(partition).ShouldNotBeNull();
     }
@@ -119,7 +119,7 @@ internal sealed class MovedReplicaTests
     private static void AwaitSettled(SimCluster cluster, PartitionId partition) =>
         cluster.World.RunUntil(() => cluster.IsSettled(partition), 30 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline.TakeLast(20)));
 
-    private static byte[] Roster(PartitionId partition, RaftConfiguration group) => [.. BitConverter.GetBytes(partition.Value), .. group.Encode()];
+    private static byte[] GroupConfig(PartitionId partition, RaftConfiguration group) => [.. BitConverter.GetBytes(partition.Value), .. group.Encode()];
 
     /// <summary>More than the log keeps, so that a new replica needs a snapshot.</summary>
     private static void Write(SimCluster cluster, string what)

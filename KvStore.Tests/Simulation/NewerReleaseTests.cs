@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using System.Globalization;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Protocol.Messages;
@@ -85,7 +85,7 @@ internal sealed class NewerReleaseTests
     {
         using var cluster = new SimCluster(1).Led(12 * Second);
         var newer = (int)cluster[1].LeaderOf(new PartitionId(0)).Value;
-        cluster.Network.IsLost = (_, _, type) => type == PeerFrame.Document;
+        cluster.Network.IsLost = (_, _, type) => type == PeerFrame.Topology;
         cluster.Network.Sent = (from, type, bytes) =>
         {
             if (type == PeerFrame.Raft && from.Value == newer && bytes.AsSpan().IndexOf("KVTP"u8) is > 0 and var start) RenumberLastField(bytes.AsSpan(start));

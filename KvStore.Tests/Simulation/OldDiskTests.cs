@@ -1,5 +1,6 @@
 using KvStore.Core.Node;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;
 using Shouldly;
@@ -87,7 +88,7 @@ public sealed class OldDiskTests
         var reasons = new List<string>();
         cluster.Failed = (node, cause) =>
         {
-            if (node != 3) reasons.Add(cause.ShouldBeOfType<ForkedHistoryException>().Message);
+            if (node != 3) reasons.Add(cause.ShouldBeOfType<DivergedLogException>().Message);
             cluster.Kill(node);
         };
         cluster.Kill(2);
@@ -122,7 +123,7 @@ public sealed class OldDiskTests
         var disk = cluster.DiskOf(3);
         foreach (var name in disk.List(Store)) disk.Delete($"{Store}/{name}");
         foreach (var name in old.List(Store)) disk.SetContent($"{Store}/{name}", old.Content($"{Store}/{name}"));
-        Should.Throw<PromisesLostException>(() => cluster.Restart(3)).Message.ShouldContain($"{Store} is older than the log");
+        Should.Throw<DurableStateLostException>(() => cluster.Restart(3)).Message.ShouldContain($"{Store} is older than the log");
     }
 
     private static SimCluster Led(ulong seed)

@@ -1,5 +1,4 @@
 using KvStore.Core.Primitives;
-using KvStore.Core.Raft;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;

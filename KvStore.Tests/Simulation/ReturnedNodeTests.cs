@@ -1,6 +1,5 @@
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
-using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;
 using Shouldly;

@@ -3,11 +3,11 @@ using System.Text.RegularExpressions;
 using KvStore.Core.Io;
 using KvStore.Core.Node;
 using KvStore.Core.Node.DataDirectory;
-using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Recovery;
 using KvStore.Core.Node.Replicas.Detached;
 using KvStore.Core.Node.Requests;
-using KvStore.Core.Node.Rescue;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Protocol.Messages;
@@ -138,7 +138,7 @@ internal sealed class SimCluster : IDisposable
     private void Tell(NodeId id, Topology document)
     {
         if (_nodes[id] is not { Node: { } node, Scheduler: { } scheduler }) return;
-        scheduler.Deliver(() => node.OnPeerFrame(document.Members.First(member => member.Id != id).Id, PeerFrame.Document, 0, document.Encode()));
+        scheduler.Deliver(() => node.OnPeerFrame(document.Members.First(member => member.Id != id).Id, PeerFrame.Topology, 0, document.Encode()));
     }
 
     public void Want(PartitionId partition, params int[] nodes) => Want(partition, 0, nodes);
@@ -248,35 +248,35 @@ internal sealed class SimCluster : IDisposable
     /// node has another id then.
     /// </summary>
     /// <param name="lost">Their disks are gone.</param>
-    public RescuePlan Rescue(params int[] lost)
+    public ForcedRecoveryPlan ForceRecovery(params int[] lost)
     {
         var survivors = _nodes.Where(node => Topology.Find(node.Key) is not null && !lost.Contains(node.Key.Value)).ToDictionary(node => node.Value, node => node.Value.Node is { } running
             ? running.WhatIsLeft()
             : WhatIsLeftOn(node.Value));
-        var plan = RescuePlan.Make([.. survivors.Values], [.. lost.Select(id => Topology.NameOf(new NodeId((ushort)id)))], () => World.Random.NextUInt64() | 1, (ulong)World.NowNs / 1_000_000);
+        var plan = ForcedRecoveryPlan.Make([.. survivors.Values], [.. lost.Select(id => Topology.NameOf(new NodeId((ushort)id)))], () => World.Random.NextUInt64() | 1, (ulong)World.NowNs / 1_000_000);
         if (plan.Partitions.IsEmpty) return plan;
         var old = Topology;
-        Topology = plan.Document;
+        Topology = plan.Topology;
         foreach (var (state, survivor) in survivors)
         {
             var before = old.Members.First(member => member.Incarnation == survivor.Incarnation);
-            var after = plan.Document.Members.First(member => member.Name == before.Name);
+            var after = plan.Topology.Members.First(member => member.Name == before.Name);
             var order = plan.OrderFor(survivor, new byte[ClusterFile.SecretBytes]);
             if (state.Node is null && after.Id == before.Id) continue;
             if (state.Node?.IsConcernedBy(order) == false)
             {
-                Adopt(before.Id.Value, plan.Document);
+                Adopt(before.Id.Value, plan.Topology);
                 continue;
             }
 
             if (state.Node is not null) Kill(before.Id.Value);
             order.Write(state.Disk, Directory);
             new NodeIdentity(state.Incarnation, state.Boot, state.HasData).Successor(state.Disk, Directory, state.Incarnation);
-            RescueOrder.Finish(state.Disk, Directory, () => Dormant(state));
+            ForcedRecoveryOrder.Finish(state.Disk, Directory, () => Dormant(state));
             _nodes.Remove(before.Id);
             _nodes.Add(after.Id, new SimNode(state.Disk, after.Incarnation) { Boot = state.Boot, HasData = after.Id == before.Id, Clock = state.Clock });
             Start(after.Id);
-            foreach (var prefix in NextLife.FormerLogs(state.Disk, Directory)) HandOver(state.Disk, prefix);
+            foreach (var prefix in DataReset.FormerLogs(state.Disk, Directory)) HandOver(state.Disk, prefix);
         }
 
         return plan;
@@ -293,7 +293,7 @@ internal sealed class SimCluster : IDisposable
         {
             try
             {
-                Continue(FormerWrites.Read(disk, $"{Directory}/{DataDirectoryInspection.LogName}", prefix));
+                Continue(OldWalWrites.Read(disk, $"{Directory}/{DataDirectoryInspection.LogName}", prefix));
             }
             catch (DiskException) when (!disk.IsOff)
             {
@@ -301,7 +301,7 @@ internal sealed class SimCluster : IDisposable
             }
         }
 
-        void Continue(FormerWrites writes)
+        void Continue(OldWalWrites writes)
         {
             foreach (var partition in writes.Partitions)
             {
@@ -317,7 +317,7 @@ internal sealed class SimCluster : IDisposable
             }
 
             HandingOver--;
-            if (writes.Count == 0 && writes.Damage is null) HandedOver.Add(writes.Node.Value);
+            if (writes.Count == 0 && writes.Corruption is null) HandedOver.Add(writes.Node.Value);
             if (writes.Count == 0) EndWaiting(writes.Node.Value);
         }
     }
@@ -335,9 +335,9 @@ internal sealed class SimCluster : IDisposable
     }
 
     private Survivor WhatIsLeftOn(SimNode state) =>
-        new(state.Incarnation, ClusterFile.Read(state.Disk, Directory)?.Topology ?? _first, StandsStill: true, DormantReplicas.LookAt(state.Disk, Directory));
+        new(state.Incarnation, ClusterFile.Read(state.Disk, Directory)?.Topology ?? _first, IsQuarantined: true, OfflineReplicas.LookAt(state.Disk, Directory));
 
-    private DormantReplicas Dormant(SimNode state) => new(state.Disk, Directory, Options, new NodeScheduler(World), state.Clock!);
+    private OfflineReplicas Dormant(SimNode state) => new(state.Disk, Directory, Options, new NodeScheduler(World), state.Clock!);
 
     private void End(int id, Func<SimDisk, SimDisk> disk)
     {

@@ -1,5 +1,5 @@
 using KvStore.Core.Node;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Protocol.Messages;
@@ -35,7 +35,7 @@ internal sealed class SimNetwork(SimWorld world)
     public ulong Delivered { get; private set; }
 
     /// <summary>Pieces of large frames that arrived.</summary>
-    public long Pieces { get; private set; }
+    public long Fragments { get; private set; }
 
     public long MinDelayNs { get; set; } = 20_000;
 
@@ -99,7 +99,7 @@ internal sealed class SimNetwork(SimWorld world)
 
     private void Connect(NodeId a, NodeId b)
     {
-        if (IsCut(a, b) || IsCut(b, a) || !Greet(a, b) || !Greet(b, a)) return;
+        if (IsCut(a, b) || IsCut(b, a) || !Handshake(a, b) || !Handshake(b, a)) return;
         foreach (var (self, peer) in ((NodeId, NodeId)[])[(a, b), (b, a)])
         {
             if (!_nodes.ContainsKey(self) || !_nodes.ContainsKey(peer)) continue;
@@ -108,7 +108,7 @@ internal sealed class SimNetwork(SimWorld world)
     }
 
     /// <summary>The handshake: false if the caller is refused. Its process ends then, and with it all its connections.</summary>
-    private bool Greet(NodeId caller, NodeId asked)
+    private bool Handshake(NodeId caller, NodeId asked)
     {
         if (!_nodes.TryGetValue(caller, out var node) || !_nodes.TryGetValue(asked, out var judge)) return true;
         var wasRemoved = WasRemoved(caller, judge.Topology);
@@ -150,7 +150,7 @@ internal sealed class SimNetwork(SimWorld world)
             if (_epochs.GetValueOrDefault((from, to)) != epoch || !_nodes.ContainsKey(to)) return;
             var guard = _guards[to];
             Delivered++;
-            if (type == PeerFrame.Piece) Pieces++;
+            if (type == PeerFrame.Fragment) Fragments++;
             _schedulers[to].Deliver(() => guard.OnPeerFrame(from, type, requestId, bytes));
         });
     }

@@ -25,7 +25,7 @@ internal sealed class SimReply : IReplySink
     /// <summary>From now on the node may keep no more for it.</summary>
     public bool IsFull { get; set; }
 
-    public int RoomBytes { get; set; } = int.MaxValue;
+    public int CapacityBytes { get; set; } = int.MaxValue;
 
     public bool TryKeep(int bytes)
     {

@@ -1,4 +1,4 @@
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;

@@ -1,6 +1,5 @@
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
-using KvStore.Core.Ring;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;
@@ -112,7 +111,7 @@ internal sealed class TopologyChangeTests
         var full = cluster.Running.Single(node => node.StatusOf(new PartitionId(0)) is null).Self.Value;
         cluster.DiskOf(full).CapacityBytes = cluster.DiskOf(full).UsedBytes;
         cluster.World.RunUntil(() => cluster[full].PrimaryCount == 0, 20 * Second).ShouldBeTrue(cluster.Told);
-        cluster.Network.IsLost = (_, to, type) => to.Value == full && type == PeerFrame.Document;
+        cluster.Network.IsLost = (_, to, type) => to.Value == full && type == PeerFrame.Topology;
         var asked = (full % 4) + 1;
         Change(cluster, asked, new ChangeRequest.Cancel(Change(cluster, asked, Join(5)).Operation!.Id));
         cluster.World.RunUntil(() => cluster[asked].Topology.Members.Length == 4, 20 * Second).ShouldBeTrue(cluster.Told);

@@ -21,7 +21,7 @@ internal sealed class UnknownLeaderTests
         var first = cluster.LeaderOf(Key);
         var others = cluster.WantedOf(partition).Select(node => (int)node.Value).Where(node => node != first).ToList();
         var added = cluster.Running.Single(node => node.StatusOf(partition) is null).Self.Value;
-        StandStill(cluster, partition, others[0]);
+        Quarantine(cluster, partition, others[0]);
 
         cluster.Want(partition, added, first, others[0]);
         cluster.World.RunUntil(() => cluster[added].StatusOf(partition)?.Read().Role == RaftRole.Leader, 60 * Second).ShouldBeTrue(cluster.Told);
@@ -38,7 +38,7 @@ internal sealed class UnknownLeaderTests
     }
 
     /// <summary>It has to look at a record on its disk, which does not answer.</summary>
-    private static void StandStill(SimCluster cluster, PartitionId partition, int node)
+    private static void Quarantine(SimCluster cluster, PartitionId partition, int node)
     {
         var revision = cluster.Await(cluster.Put(1, Key, "old")).Written.Revision;
         cluster.World.RunFor(Second);

@@ -1,4 +1,4 @@
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Runtime;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using NUnit.Framework;

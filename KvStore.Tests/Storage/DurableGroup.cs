@@ -1,3 +1,4 @@
+using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Storage.Wal;
@@ -9,7 +10,7 @@ namespace KvStore.Tests.Storage;
 internal sealed class DurableGroup
 {
     public static readonly ReplicaId Self = new(1);
-    private const int EntryHeaderBytes = Core.Node.Entries.EntryHeader.Size;
+    private const int EntryHeaderBytes = EntryHeader.Size;
     private readonly List<Lsn> _lsns = [];
     private readonly List<WalAddress> _addresses = [];
     private readonly List<byte[]> _payloads = [];

@@ -1,11 +1,11 @@
-using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage.Wal;
 
 namespace KvStore.Tests.Storage;
 
 /// <summary>Hands the records of a WAL to the recoveries of the partitions, as a node does.</summary>
-internal sealed class DurableReplay(IReadOnlyDictionary<PartitionId, PartitionRecovery> partitions) : IWalReplay
+internal sealed class DurableReplay(IReadOnlyDictionary<PartitionId, ReplicaRecovery> partitions) : IWalReplay
 {
     public void OnRecycled(PartitionId partition, LogIndex through) => partitions[partition].OnRecycled(through);
 

@@ -1,5 +1,5 @@
 using System.Buffers;
-using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Storage;
@@ -256,9 +256,9 @@ internal sealed class DurableStory(ulong seed) : IDisposable
         _scheduler = new SimScheduler(_random.NextUInt64());
         _listener = new DurableListener();
         _engine = _listener.Engine = StorageEngine.Open(_disk, SimEngine.Directory, SimEngine.SmallOptions, _scheduler, _scheduler, _listener);
-        var recoveries = _groups.ToDictionary(group => group.Model.Id, group => new PartitionRecovery((Store(group) ?? Create(group)).Durable));
+        var recoveries = _groups.ToDictionary(group => group.Model.Id, group => new ReplicaRecovery((Store(group) ?? Create(group)).Durable));
         var recovery = WriteAheadLog.Open(_disk, WalDirectory, WalOptions, WalHarness.Identity, _random.Fork(), _scheduler, _scheduler, _listener, new DurableReplay(recoveries));
-        _log = _listener.Log = recovery.Log ?? throw new ShouldAssertException($"taken for damaged: {recovery.Report.Damage}");
+        _log = _listener.Log = recovery.Log ?? throw new ShouldAssertException($"taken for damaged: {recovery.Report.Corruption}");
         var last = recovery.Report.LastLsn;
         last.ShouldBeInRange(_promised, new Lsn((ulong)_history.Count));
         Tally.RecordsLost += _history.Count - (int)last.Value;
@@ -279,7 +279,7 @@ internal sealed class DurableStory(ulong seed) : IDisposable
     }
 
     /// <summary>What the node takes for the group's log must be what is known to be, and must hold every committed entry.</summary>
-    private void Recover(DurableGroup group, PartitionRecovery recovery, GroupModel truth)
+    private void Recover(DurableGroup group, ReplicaRecovery recovery, GroupModel truth)
     {
         recovery.IsStoreOlder.ShouldBeFalse($"{group.Model.Id}");
         var store = Store(group)!;
@@ -311,7 +311,7 @@ internal sealed class DurableStory(ulong seed) : IDisposable
         SubmitSnapshot(group.Model.Id, applied);
     }
 
-    private static void CheckEntry(DurableGroup group, PartitionRecovery recovery, RaftNode raft, LogIndex index)
+    private static void CheckEntry(DurableGroup group, ReplicaRecovery recovery, RaftNode raft, LogIndex index)
     {
         raft.Log.TermAt(index).ShouldBe(group.Model.AppliedAt(index.Value).Term);
         recovery.Log.TryGet(index, out var payload).ShouldBeTrue();

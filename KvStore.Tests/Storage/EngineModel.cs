@@ -27,13 +27,13 @@ internal sealed class EngineModel(PartitionId id, Func<ulong, byte[]>? configura
     public AppliedState AppliedAt(ulong index) => index == 0 ? default : Records.State(index, _entries[(int)index - 1].Term);
 
     /// <summary>What is dead of entries up to it counts as absent.</summary>
-    public ulong FloorAt(ulong index) => index == 0 ? 0 : _entries[(int)index - 1].Floor;
+    public ulong GcHorizonAt(ulong index) => index == 0 ? 0 : _entries[(int)index - 1].GcHorizon;
 
     /// <summary>Adds an entry without applying it.</summary>
-    public ModelEntry Append(Prng random, ulong term = 1, bool raisesFloor = true)
+    public ModelEntry Append(Prng random, ulong term = 1, bool raisesGcHorizon = true)
     {
-        var floor = FloorAt(Last);
-        var entry = ModelEntry.Draw(random, term, floor, raisesFloor ? Last : floor);
+        var gcHorizon = GcHorizonAt(Last);
+        var entry = ModelEntry.Draw(random, term, gcHorizon, raisesGcHorizon ? Last : gcHorizon);
         Add(entry);
         return entry;
     }
@@ -52,7 +52,7 @@ internal sealed class EngineModel(PartitionId id, Func<ulong, byte[]>? configura
     /// <summary>Draws an entry that local reads may see before it is applied.</summary>
     public void AppendToOverlay(PartitionStore store, Prng random)
     {
-        var entry = Append(random, raisesFloor: false);
+        var entry = Append(random, raisesGcHorizon: false);
         foreach (var operation in entry.Operations)
         {
             var info = Records.Info(Last, operation.ExpiresAtMs, entry.Term);
@@ -74,7 +74,7 @@ internal sealed class EngineModel(PartitionId id, Func<ulong, byte[]>? configura
             else store.Delete(new LogIndex(index), Records.Key(operation.Key), info);
         }
 
-        if (entry.Floor > FloorAt(index - 1)) store.SetFloor(new LogIndex(entry.Floor));
+        if (entry.GcHorizon > GcHorizonAt(index - 1)) store.SetGcHorizon(new LogIndex(entry.GcHorizon));
         if (!ConfigurationAt(index).AsSpan().SequenceEqual(ConfigurationAt(index - 1))) store.SetConfiguration(ConfigurationAt(index));
         store.Publish(AppliedAt(index));
     }
@@ -103,9 +103,9 @@ internal sealed class EngineModel(PartitionId id, Func<ulong, byte[]>? configura
         if (index < _stateAt) ForgetState();
         for (; _stateAt < index; _stateAt++)
             foreach (var operation in _entries[(int)_stateAt].Operations) _state[operation.Key] = (_stateAt + 1, operation);
-        var floor = FloorAt(index);
-        if (floor == 0) return _state;
-        return new(_state.Where(record => record.Value.Index > floor || !IsDead(record.Value.Operation)).ToDictionary(), StringComparer.Ordinal);
+        var gcHorizon = GcHorizonAt(index);
+        if (gcHorizon == 0) return _state;
+        return new(_state.Where(record => record.Value.Index > gcHorizon || !IsDead(record.Value.Operation)).ToDictionary(), StringComparer.Ordinal);
 
         bool IsDead(ModelOperation operation) => operation.Value is null || (operation.ExpiresAtMs != 0 && (ulong)operation.ExpiresAtMs <= logTime >> 16);
     }
@@ -123,7 +123,7 @@ internal sealed class EngineModel(PartitionId id, Func<ulong, byte[]>? configura
     {
         var index = store.Applied.Index.Value;
         store.Applied.ShouldBe(AppliedAt(index));
-        store.Floor.Value.ShouldBe(FloorAt(index));
+        store.GcHorizon.Value.ShouldBe(GcHorizonAt(index));
         store.Configuration.ShouldBe(ConfigurationAt(index));
         using var view = store.Pin();
         view.ReadIndex.Value.ShouldBe(index);

@@ -1,4 +1,3 @@
-using KvStore.Core.Primitives;
 using NUnit.Framework;
 using Shouldly;
 

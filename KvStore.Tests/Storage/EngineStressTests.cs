@@ -13,7 +13,7 @@ namespace KvStore.Tests.Storage;
 public sealed class EngineStressTests
 {
     private const int Keys = 400;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
     private static readonly long DurationMs = long.TryParse(Environment.GetEnvironmentVariable("KVD_STRESS_MS"), out var ms) ? ms : 3_000;
 
     private string _directory = "";
@@ -67,7 +67,7 @@ public sealed class EngineStressTests
         foreach (var thread in threads) thread.Start();
         var until = Environment.TickCount64 + DurationMs;
         // On a busy machine the time may pass before much has happened, and then nothing was tested.
-        Eventually.Holds(() => (Environment.TickCount64 >= until && HasWorked(engine.ReadStatistics())) || fatal.Count > 0, TimeSpan.FromMilliseconds(DurationMs) + Patience);
+        Eventually.Holds(() => (Environment.TickCount64 >= until && HasWorked(engine.ReadStatistics())) || fatal.Count > 0, TimeSpan.FromMilliseconds(DurationMs) + Timeout);
         stop.Cancel();
         foreach (var thread in threads) thread.Join();
         fatal.ShouldBeEmpty();

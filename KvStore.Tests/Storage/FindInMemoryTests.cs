@@ -104,7 +104,7 @@ public sealed class FindInMemoryTests
         using var whole = new SimEngine(1, new SimDisk(1) { HoldsPages = holdsPages });
         Flushed(whole);
         var path = whole.Disk.List(SimEngine.Directory).Select(name => $"{SimEngine.Directory}/{name}").Single(name => name.EndsWith(".sst", StringComparison.Ordinal));
-        var damaged = 0;
+        var corrupt = 0;
         for (var at = 0; at < whole.Disk.Content(path).Length; at++)
         {
             var disk = whole.Disk.Clone();
@@ -118,13 +118,13 @@ public sealed class FindInMemoryTests
             }
             catch (CorruptionException e)
             {
-                damaged++;
+                corrupt++;
                 e.Path.ShouldBe(path);
                 Find(store, "a").ShouldBe(Lookup.NeedsDisk, $"byte {at}");
             }
         }
 
-        damaged.ShouldBeGreaterThan(100);
+        corrupt.ShouldBeGreaterThan(100);
     }
 
     [Test]

@@ -6,18 +6,18 @@ namespace KvStore.Tests.Storage;
 internal sealed record ModelOperation(string Key, byte[]? Value, long ExpiresAtMs);
 
 /// <summary>One entry of a partition's log, drawn at random.</summary>
-/// <param name="Floor">The partition's floor from this entry on.</param>
-internal sealed record ModelEntry(ulong Term, IReadOnlyList<ModelOperation> Operations, ulong Floor)
+/// <param name="GcHorizon">The partition's floor from this entry on.</param>
+internal sealed record ModelEntry(ulong Term, IReadOnlyList<ModelOperation> Operations, ulong GcHorizon)
 {
     public const int Keys = 60;
 
-    /// <summary>Up to four operations; now and then the floor is raised, to <paramref name="highestFloor"/> at most.</summary>
-    public static ModelEntry Draw(Prng random, ulong term, ulong floor, ulong highestFloor)
+    /// <summary>Up to four operations; now and then the floor is raised, to <paramref name="highestGcHorizon"/> at most.</summary>
+    public static ModelEntry Draw(Prng random, ulong term, ulong gcHorizon, ulong highestGcHorizon)
     {
         var operations = new List<ModelOperation>();
         for (var count = random.Next(5); count > 0; count--) operations.Add(DrawOperation(random));
-        if (highestFloor > floor && random.Chance(1, 30)) floor += 1 + (random.NextUInt64() % (highestFloor - floor));
-        return new ModelEntry(term, operations, floor);
+        if (highestGcHorizon > gcHorizon && random.Chance(1, 30)) gcHorizon += 1 + (random.NextUInt64() % (highestGcHorizon - gcHorizon));
+        return new ModelEntry(term, operations, gcHorizon);
     }
 
     private static ModelOperation DrawOperation(Prng random)

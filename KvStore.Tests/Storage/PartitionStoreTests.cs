@@ -117,9 +117,9 @@ public sealed class PartitionStoreTests
         _store.Delete(2, "a");
         _store.Put(new LogIndex(3), "b"u8, "expired"u8, Records.Info(3, expiresAtMs: 5));
         _store.Publish(Records.State(3));
-        _store.SetFloor(new LogIndex(3));
+        _store.SetGcHorizon(new LogIndex(3));
         _store.Publish(Records.State(4));
-        _store.Floor.ShouldBe(new LogIndex(3));
+        _store.GcHorizon.ShouldBe(new LogIndex(3));
         for (var flushed = 0; flushed < 2; flushed++)
         {
             using var view = _store.Pin();

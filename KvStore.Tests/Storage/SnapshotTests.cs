@@ -82,9 +82,9 @@ public sealed class SnapshotTests
         var source = sim.Engine.CreatePartition(new PartitionId(1), "c1"u8);
         var target = sim.Engine.CreatePartition(new PartitionId(2), "c2"u8);
         var index = 0ul;
-        while (index < 3 * PartitionExport.MostPassedOver) source.Delete(++index, $"key{index:D6}");
+        while (index < 3 * PartitionExport.MaxPassedOver) source.Delete(++index, $"key{index:D6}");
         source.Put(++index, "last", "v");
-        source.SetFloor(new LogIndex(index));
+        source.SetGcHorizon(new LogIndex(index));
         source.Publish(Records.State(++index));
         Transfer(source, target, 1000).ShouldBe(4);
         target.Dump().ShouldBe("last=v");

@@ -15,62 +15,54 @@ public sealed partial class LayeringTests
         ["KvStore.Daemon"] = ["KvStore.Core", "KvStore.Protocol"],
     };
 
-    private static readonly string[] NodeSees =
+    /// <summary>
+    /// Each layer, and the layers that it may name beside itself. A layer is a namespace below KvStore; the longest prefix that fits counts.
+    /// A layer may name only those that are listed before it, so there is no cycle.
+    /// </summary>
+    private static readonly (string Name, string[] Sees)[] Layers =
     [
-        "KvStore.Core.Primitives", "KvStore.Core.Io", "KvStore.Core.Storage", "KvStore.Core.Ring", "KvStore.Core.Raft", "KvStore.Protocol",
+        ("Protocol.Checksums", []),
+        ("Protocol", ["Protocol.Checksums"]),
+        ("Core.Primitives", []),
+        ("Core.Io", ["Protocol"]),
+        ("Core.Storage", ["Core.Primitives", "Core.Io", "Protocol.Checksums"]),
+        ("Core.Ring", ["Core.Primitives", "Protocol"]),
+        ("Core.Raft", ["Core.Primitives"]),
+        ("Core.Node.Runtime", NodeLayers()),
+        ("Core.Node.DataDirectory", NodeLayers("Runtime")),
+        ("Core.Node.StateMachine", NodeLayers("Runtime")),
+        ("Core.Node.Replicas", NodeLayers("Runtime", "StateMachine")),
+        ("Core.Node.Snapshots", NodeLayers("Runtime", "StateMachine", "Replicas")),
+        ("Core.Node.Scrub", NodeLayers("Runtime", "StateMachine", "Replicas")),
+        ("Core.Node.Recovery", NodeLayers("Runtime", "DataDirectory", "StateMachine", "Replicas")),
+        ("Core.Node.Cluster", NodeLayers("Runtime", "DataDirectory", "Replicas", "Snapshots")),
+        ("Core.Node.Gc", NodeLayers("Runtime", "Replicas", "Cluster")),
+        ("Core.Node.Requests", NodeLayers("Runtime", "StateMachine", "Replicas", "Cluster", "Gc", "Scrub")),
+        ("Core.Node", AllNodeLayers),
+        ("Core.Legacy", NodeLayers("DataDirectory")),
+        ("Daemon.Notation", []),
+        ("Daemon.Config", ["Protocol", "Daemon.Notation"]),
+        ("Daemon.Ctl", ["Protocol", "Daemon.Notation", "Daemon.Config"]),
+        ("Daemon", ServerLayers("Ctl")),
     ];
 
-    /// <summary>Below `KvNode`, which puts them together.</summary>
-    private static readonly string[] Rooms =
-    [
-        "KvStore.Core.Node.Shared", "KvStore.Core.Node.DataDirectory", "KvStore.Core.Node.Entries", "KvStore.Core.Node.Replicas",
-        "KvStore.Core.Node.Snapshots", "KvStore.Core.Node.Peers", "KvStore.Core.Node.Requests", "KvStore.Core.Node.Moves",
-        "KvStore.Core.Node.Rescue", "KvStore.Core.Node.Scrub",
-    ];
+    /// <summary>The node's context holds the transport, and the transport uses the context's fair queues. So the two folders are one layer.</summary>
+    private static readonly Dictionary<string, string> SameLayer = new() { ["Core.Node.Transport"] = "Core.Node.Runtime" };
 
-    /// <summary>For each layer (a namespace prefix, the longest that fits counts) the layers it may name beside itself.</summary>
-    private static readonly Dictionary<string, string[]> LayersSeen = new()
-    {
-        ["KvStore.Protocol.Checksums"] = [],
-        ["KvStore.Protocol"] = ["KvStore.Protocol.Checksums"],
-        ["KvStore.Core.Primitives"] = [],
-        ["KvStore.Core.Io"] = ["KvStore.Protocol"],
-        ["KvStore.Core.Storage"] = ["KvStore.Core.Primitives", "KvStore.Core.Io", "KvStore.Protocol.Checksums"],
-        ["KvStore.Core.Ring"] = ["KvStore.Core.Primitives", "KvStore.Protocol"],
-        ["KvStore.Core.Raft"] = ["KvStore.Core.Primitives"],
-        ["KvStore.Core.Node.Shared"] = [.. NodeSees],
-        ["KvStore.Core.Node.DataDirectory"] = [.. NodeSees, "KvStore.Core.Node.Shared"],
-        ["KvStore.Core.Node.Entries"] = [.. NodeSees, "KvStore.Core.Node.Shared"],
-        ["KvStore.Core.Node.Replicas"] = [.. NodeSees, "KvStore.Core.Node.Shared", "KvStore.Core.Node.Entries"],
-        ["KvStore.Core.Node.Snapshots"] = [.. NodeSees, "KvStore.Core.Node.Shared", "KvStore.Core.Node.Entries", "KvStore.Core.Node.Replicas"],
-        ["KvStore.Core.Node.Peers"] = [.. NodeSees, "KvStore.Core.Node.Shared", "KvStore.Core.Node.Replicas", "KvStore.Core.Node.DataDirectory"],
-        ["KvStore.Core.Node.Requests"] =
-        [
-            .. NodeSees, "KvStore.Core.Node.Shared", "KvStore.Core.Node.Entries", "KvStore.Core.Node.Replicas", "KvStore.Core.Node.Peers",
-            "KvStore.Core.Node.Scrub",
-        ],
-        ["KvStore.Core.Node.Scrub"] = [.. NodeSees, "KvStore.Core.Node.Shared", "KvStore.Core.Node.Entries", "KvStore.Core.Node.Replicas"],
-        ["KvStore.Core.Node.Moves"] =
-        [
-            .. NodeSees, "KvStore.Core.Node.Shared", "KvStore.Core.Node.Replicas", "KvStore.Core.Node.Snapshots", "KvStore.Core.Node.Peers",
-        ],
-        ["KvStore.Core.Node.Rescue"] =
-        [
-            .. NodeSees, "KvStore.Core.Node.Shared", "KvStore.Core.Node.DataDirectory", "KvStore.Core.Node.Entries", "KvStore.Core.Node.Replicas",
-        ],
-        ["KvStore.Core.Node"] = [.. NodeSees, .. Rooms],
-        ["KvStore.Core.Legacy"] = [.. NodeSees, "KvStore.Core.Node.DataDirectory"],
-        ["KvStore.Daemon.Notation"] = [],
-        ["KvStore.Daemon.Config"] = ["KvStore.Protocol", "KvStore.Daemon.Notation"],
-        ["KvStore.Daemon.Ctl"] = ["KvStore.Protocol", "KvStore.Daemon.Notation", "KvStore.Daemon.Config"],
-        ["KvStore.Daemon"] =
-        [
-            "KvStore.Protocol", "KvStore.Core.Primitives", "KvStore.Core.Io", "KvStore.Core.Storage", "KvStore.Core.Ring",
-            "KvStore.Core.Raft", "KvStore.Core.Node", .. Rooms, "KvStore.Core.Legacy", "KvStore.Daemon.Ctl", "KvStore.Daemon.Notation", "KvStore.Daemon.Config",
-        ],
-    };
+    /// <summary>The top-level types of each namespace.</summary>
+    private static readonly ILookup<string, string> TypesIn = SourceFiles.With(".cs")
+        .SelectMany(file => TypeDeclaration().Matches(file.Text).Select(match => (Namespace: NamespaceOf(file) ?? "", Type: match.Groups[1].Value)))
+        .ToLookup(found => found.Namespace, found => found.Type);
 
     private static readonly string[] WithoutAsync = ["KvStore.Core/Raft/", "KvStore.Core/Ring/", "KvStore.Core/Storage/"];
+
+    private static string[] AllNodeLayers =>
+        NodeLayers("Runtime", "DataDirectory", "StateMachine", "Replicas", "Snapshots", "Scrub", "Recovery", "Cluster", "Gc", "Requests");
+
+    [Test]
+    public void The_layers_form_no_cycle() =>
+        Layers.SelectMany((layer, at) => layer.Sees.Except(Layers[..at].Select(below => below.Name)).Select(seen => $"{layer.Name} sees {seen}"))
+            .ShouldBeEmpty();
 
     [Test]
     public void Projects_refer_downwards_only()
@@ -104,13 +96,16 @@ public sealed partial class LayeringTests
     [TestCase("KvStore.Core/Storage/X.cs", "namespace KvStore.Core.Storage;", "using static KvStore.Protocol.Wire.Limits;")]
     [TestCase("KvStore.Protocol/Wire/X.cs", "namespace KvStore.Protocol.Wire;", "using KvStore.Core.Primitives;")]
     [TestCase("KvStore.Daemon/Ctl/X.cs", "namespace KvStore.Daemon.Ctl;", "using KvStore.Core.Ring;")]
-    [TestCase("KvStore.Daemon/Ctl/X.cs", "namespace KvStore.Daemon.Ctl;", "using KvStore.Daemon.Server;")]
+    [TestCase("KvStore.Daemon/Ctl/X.cs", "namespace KvStore.Daemon.Ctl;", "using KvStore.Daemon.Hosting;")]
+    [TestCase("KvStore.Core/Node/Replicas/X.cs", "namespace KvStore.Core.Node.Replicas;", "KvNode node = null;")]
     public void A_name_from_above_is_found(string path, string first, string second) =>
         Violations(new SourceFile(path, $"{first}\n{second}\n")).ShouldHaveSingleItem();
 
     [Test]
     public void Comments_and_own_names_are_no_violation() =>
-        Violations(new SourceFile("KvStore.Core/Raft/X.cs", "namespace KvStore.Core.Raft;\n// see KvStore.Core.Storage\nusing KvStore.Core.Primitives;\nRaft.Log log = Node.Value;\n")).ShouldBeEmpty();
+        Violations(new SourceFile(
+            "KvStore.Core/Raft/X.cs",
+            "namespace KvStore.Core.Raft;\n// see KvStore.Core.Storage\nusing KvStore.Core.Primitives;\nRaft.Log log = Node.Value;\n")).ShouldBeEmpty();
 
     [Test]
     public void Consensus_ring_and_storage_know_no_tasks()
@@ -129,15 +124,27 @@ public sealed partial class LayeringTests
     [TestCase("int tasks = 3; // await nothing", false)]
     public void Asynchrony_is_recognised(string line, bool found) => Asynchrony().IsMatch(Code(line)).ShouldBe(found);
 
+    private static string[] NodeLayers(params string[] folders) =>
+        ["Protocol", "Core.Primitives", "Core.Io", "Core.Storage", "Core.Ring", "Core.Raft", .. folders.Select(folder => $"Core.Node.{folder}")];
+
+    private static string[] ServerLayers(params string[] folders) =>
+        [.. AllNodeLayers, "Core.Node", "Core.Legacy", "Daemon.Notation", "Daemon.Config", .. folders.Select(folder => $"Daemon.{folder}")];
+
     private static IEnumerable<string> Violations(SourceFile file)
     {
         if (NamespaceOf(file) is not { } name || LayerOf(name) is not { } layer) yield break;
+        var allowed = Layers.Single(known => known.Name == layer).Sees;
+
+        // C# finds the types of enclosing namespaces without a using directive.
+        var inherited = TypesIn.Where(parent => name.StartsWith(parent.Key + ".", StringComparison.Ordinal))
+            .SelectMany(parent => parent, (parent, type) => (parent.Key, Type: type)).ToLookup(found => found.Type, found => found.Key);
         foreach (var (number, text) in file.Lines)
         {
-            foreach (var seen in NamesIn(Code(text)))
+            var code = Code(text);
+            foreach (var seen in NamesIn(code).Concat(SimpleName().Matches(code).SelectMany(match => inherited[match.Value])))
             {
                 var other = LayerOf(seen);
-                if (other is not null && other != layer && !LayersSeen[layer].Contains(other))
+                if (other is not null && other != layer && !allowed.Contains(other))
                     yield return $"{file.Path}:{number}: {layer} must not see {other}: {text.Trim()}";
             }
         }
@@ -151,11 +158,12 @@ public sealed partial class LayeringTests
         FullName().Matches(code).Select(m => m.Value).Concat(PartialName().Matches(code).Select(m => "KvStore.Core." + m.Groups[1].Value));
 
     /// <summary>A folder named Legacy may hold former members of its parent's namespace, because released programs use them by that name.</summary>
-    private static string[] NamespacesFor(string folder) => folder.EndsWith(".Legacy", StringComparison.Ordinal) ? [folder, folder[..^".Legacy".Length]] : [folder];
+    private static string[] NamespacesFor(string folder) =>
+        folder.EndsWith(".Legacy", StringComparison.Ordinal) ? [folder, folder[..^".Legacy".Length]] : [folder];
 
-    private static string? LayerOf(string name) => LayersSeen.Keys
-        .Where(layer => name == layer || name.StartsWith(layer + ".", StringComparison.Ordinal))
-        .MaxBy(layer => layer.Length);
+    private static string? LayerOf(string name) => Layers.Select(layer => layer.Name).Concat(SameLayer.Keys)
+        .Where(layer => $"{name}.".StartsWith($"KvStore.{layer}.", StringComparison.Ordinal))
+        .MaxBy(layer => layer.Length) is { } found ? SameLayer.GetValueOrDefault(found, found) : null;
 
     private static string? NamespaceOf(SourceFile file) => Namespace().Match(file.Text) is { Success: true } match ? match.Groups[1].Value : null;
 
@@ -163,6 +171,12 @@ public sealed partial class LayeringTests
 
     [GeneratedRegex(@"^namespace ([\w.]+);", RegexOptions.Multiline)]
     private static partial Regex Namespace();
+
+    [GeneratedRegex(@"^(?:public|internal)[\w ]*? (?:class|struct|interface|enum|record) ([A-Z]\w+)", RegexOptions.Multiline)]
+    private static partial Regex TypeDeclaration();
+
+    [GeneratedRegex(@"(?<![\w.""])[A-Z]\w+")]
+    private static partial Regex SimpleName();
 
     [GeneratedRegex(@"\bKvStore(\.\w+)+")]
     private static partial Regex FullName();

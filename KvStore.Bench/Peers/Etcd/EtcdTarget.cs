@@ -2,7 +2,6 @@ using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
 using KvStore.Bench.Load;
-using KvStore.Bench.Peers.Etcd.Wire;
 
 namespace KvStore.Bench.Peers.Etcd;
 

@@ -73,7 +73,7 @@ public sealed class EventLoop : IDisposable
     /// <summary>Watches a socket. Any thread.</summary>
     /// <returns>For <see cref="Forget"/>.</returns>
     /// <exception cref="IOException">The system watches no more sockets for this user.</exception>
-    internal ulong Watch(SafeHandle socket, LoopLink source)
+    internal ulong Register(SafeHandle socket, LoopLink source)
     {
         var number = Interlocked.Increment(ref _lastNumber);
         _sources[number] = source;

@@ -15,14 +15,14 @@ public sealed class LoopLink : ILink, IWorkItem
     /// <summary>After so many bytes, the loop serves others first.</summary>
     private const int BytesInARow = 32 << 10;
 
-    private const int LeastBuffer = 4 << 10;
+    private const int MinBuffer = 4 << 10;
 
     /// <summary>So much is received before the reader looks at it. A frame may be larger, because bytes that the reader has examined do not count.</summary>
     private const int PauseBytes = 16 << 10;
 
     private static readonly PipeOptions s_options = new(
         readerScheduler: PipeScheduler.Inline, writerScheduler: PipeScheduler.Inline, pauseWriterThreshold: PauseBytes, resumeWriterThreshold: PauseBytes / 2,
-        minimumSegmentSize: LeastBuffer, useSynchronizationContext: false);
+        minimumSegmentSize: MinBuffer, useSynchronizationContext: false);
 
     private readonly EventLoop _loop;
     private readonly Socket _socket;
@@ -36,7 +36,7 @@ public sealed class LoopLink : ILink, IWorkItem
 
     /// <summary>There is more, and others come first. Who had a place in the queue for each event would get more and more of the loop's time.</summary>
     private bool _isDue;
-    private int _bufferBytes = LeastBuffer;
+    private int _bufferBytes = MinBuffer;
 
     /// <summary>Much is here already.</summary>
     private volatile bool _isPaused;
@@ -50,7 +50,7 @@ public sealed class LoopLink : ILink, IWorkItem
     internal LoopLink(EventLoop loop, Socket socket)
     {
         (_loop, _socket, _sender) = (loop, socket, new LoopSender(socket));
-        _number = loop.Watch(socket.SafeHandle, this);
+        _number = loop.Register(socket.SafeHandle, this);
     }
 
     public PipeReader Input => _pipe.Reader;
@@ -97,7 +97,7 @@ public sealed class LoopLink : ILink, IWorkItem
         _socket.Dispose();
 
         // Whoever waits for room hears that the socket is closed. The receiving half belongs to the loop.
-        _sender.OnRoom();
+        _sender.OnWritable();
         _loop.Post(this);
     }
 
@@ -107,7 +107,7 @@ public sealed class LoopLink : ILink, IWorkItem
     {
         _isEnding |= isEnding;
         if (!_isDue) Receive();
-        _sender.OnRoom();
+        _sender.OnWritable();
     }
 
     /// <summary>The reader has made room, there was more than others could wait for, or the link was closed.</summary>
@@ -155,7 +155,7 @@ public sealed class LoopLink : ILink, IWorkItem
             // The next bytes are a new event. The end is none, if it came with these.
             if (received < buffer.Length && !_isEnding)
             {
-                _bufferBytes = LeastBuffer;
+                _bufferBytes = MinBuffer;
                 return;
             }
 

@@ -16,7 +16,7 @@ internal sealed unsafe class LoopSender(Socket socket)
     private const int Waiting = 1;
 
     /// <summary>There is room, and nobody waited for it.</summary>
-    private const int HasRoom = 2;
+    private const int HasCapacity = 2;
 
     private int _state;
     private ReadOnlyMemory<byte> _rest;
@@ -43,9 +43,9 @@ internal sealed unsafe class LoopSender(Socket socket)
     }
 
     /// <summary>There may be room, or the socket is closed.</summary>
-    public void OnRoom()
+    public void OnWritable()
     {
-        if (Interlocked.Exchange(ref _state, HasRoom) == Waiting && Continue()) _taken!.SetResult(Error == 0);
+        if (Interlocked.Exchange(ref _state, HasCapacity) == Waiting && Continue()) _taken!.SetResult(Error == 0);
     }
 
     /// <summary>Sends the rest. False if the loop will go on.</summary>

@@ -15,8 +15,8 @@ namespace KvStore.Core.Node.DataDirectory;
 /// File <c>cluster</c>, little-endian: 8 bytes "KVDCLSTR", u32 format 1, u32 n, 32 bytes secret, n bytes topology document, u64 XXH3-64 of all before.
 /// </remarks>
 /// <param name="Topology">The newest document that the node has seen.</param>
-/// <param name="FoundingSecret">Counts until the cluster changes its key for the first time. From then on, the document has the secrets.</param>
-public sealed record ClusterFile(Topology Topology, ReadOnlyMemory<byte> FoundingSecret)
+/// <param name="BootstrapSecret">Counts until the cluster changes its key for the first time. From then on, the document has the secrets.</param>
+public sealed record ClusterFile(Topology Topology, ReadOnlyMemory<byte> BootstrapSecret)
 {
     public const int SecretBytes = 32;
 
@@ -25,7 +25,7 @@ public sealed record ClusterFile(Topology Topology, ReadOnlyMemory<byte> Foundin
     private KeyRing? _keys;
 
     /// <summary>Of those that know each other by them. The last one is the newest; while the cluster changes its key, the one before counts, too.</summary>
-    public ImmutableArray<ReadOnlyMemory<byte>> Secrets => Topology.Secrets.IsEmpty ? [FoundingSecret] : Topology.Secrets;
+    public ImmutableArray<ReadOnlyMemory<byte>> Secrets => Topology.Secrets.IsEmpty ? [BootstrapSecret] : Topology.Secrets;
 
     public ReadOnlyMemory<byte> Secret => Secrets[^1];
 
@@ -47,7 +47,7 @@ public sealed record ClusterFile(Topology Topology, ReadOnlyMemory<byte> Foundin
     public Credentials Pass => CredentialsWith(secret => HMACSHA256.HashData(secret.Span, "kvd members"u8))!;
 
     /// <summary>The same for who only asks which node runs somewhere: the key tells whether it is one of the cluster.</summary>
-    public Credentials? Greeting => Topology.IsSecured ? Introduction : null;
+    public Credentials? Handshake => Topology.IsSecured ? Introduction : null;
 
     /// <summary>The same, whether the cluster is secured or not: it may be by now, and this node has not heard of it.</summary>
     public Credentials Introduction => CredentialsWith(_ => default)!;
@@ -111,13 +111,13 @@ public sealed record ClusterFile(Topology Topology, ReadOnlyMemory<byte> Foundin
 
     public byte[] Encode()
     {
-        var document = Topology.Encode();
-        var bytes = new byte[HeadSize + SecretBytes + document.Length + 8];
+        var topology = Topology.Encode();
+        var bytes = new byte[HeadSize + SecretBytes + topology.Length + 8];
         "KVDCLSTR"u8.CopyTo(bytes);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(8), 1);
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(12), (uint)document.Length);
-        FoundingSecret.Span.CopyTo(bytes.AsSpan(HeadSize));
-        document.CopyTo(bytes.AsSpan(HeadSize + SecretBytes));
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(12), (uint)topology.Length);
+        BootstrapSecret.Span.CopyTo(bytes.AsSpan(HeadSize));
+        topology.CopyTo(bytes.AsSpan(HeadSize + SecretBytes));
         return SmallFile.Seal(bytes);
     }
 

@@ -1,5 +1,4 @@
 using KvStore.Core.Io;
-using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Core.Storage;
 using KvStore.Core.Storage.Manifest;

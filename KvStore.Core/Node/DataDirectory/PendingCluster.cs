@@ -1,5 +1,5 @@
 using KvStore.Core.Io;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Wire;
@@ -31,7 +31,7 @@ public sealed record PendingCluster
     public required IReadOnlyList<string> Hosts { get; init; }
 
     /// <summary>Null if this node is not the founder.</summary>
-    public FoundingPlan? Plan { get; init; }
+    public BootstrapPlan? Plan { get; init; }
 
     public byte[] Encode()
     {
@@ -64,7 +64,7 @@ public sealed record PendingCluster
             var isSecured = KeyPin.TryRead(reader.ReadBytes16(), out var key);
             var hosts = new string[reader.ReadCount(sizeof(ushort))];
             for (var i = 0; i < hosts.Length; i++) hosts[i] = reader.ReadString();
-            var plan = new FoundingPlan(reader.ReadUInt128(), reader.ReadInt32(), reader.ReadUInt16(), reader.ReadBool(), reader.ReadBytes16().ToArray());
+            var plan = new BootstrapPlan(reader.ReadUInt128(), reader.ReadInt32(), reader.ReadUInt16(), reader.ReadBool(), reader.ReadBytes16().ToArray());
             reader.End();
             return new PendingCluster { Address = address, Invitation = invitation, Key = isSecured ? key : null, Hosts = hosts, Plan = plan.ClusterId == 0 ? null : plan };
         }
@@ -100,4 +100,4 @@ public sealed record PendingCluster
 /// <param name="Size">The cluster begins when so many nodes have come, the founder included.</param>
 /// <param name="IsSecured">Connections are encrypted, and clients need tokens.</param>
 /// <param name="Secret">The cluster's: its key, which also signs the invitations.</param>
-public sealed record FoundingPlan(UInt128 ClusterId, int Partitions, int Size, bool IsSecured, ReadOnlyMemory<byte> Secret);
+public sealed record BootstrapPlan(UInt128 ClusterId, int Partitions, int Size, bool IsSecured, ReadOnlyMemory<byte> Secret);

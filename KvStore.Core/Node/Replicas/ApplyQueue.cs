@@ -1,6 +1,8 @@
 using KvStore.Core.Io;
-using KvStore.Core.Node.Entries;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Replicas.Log;
+using KvStore.Core.Node.Replicas.Writes;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Storage;
@@ -14,7 +16,7 @@ namespace KvStore.Core.Node.Replicas;
 /// or until the record can be read again. It also halts at an entry that this release does not know, until a newer release runs here.
 /// </summary>
 internal sealed class ApplyQueue(
-    Shard shard, RaftNode raft, PayloadLog log, PartitionStore store, PartitionStatus status, PartitionWrites writes)
+    Shard shard, RaftNode raft, PayloadLog log, PartitionStore store, ReplicaStatus status, ReplicaWrites writes)
 {
     /// <summary>
     /// Payloads that a slow follower still needs stay in memory up to this size, per partition. Beyond it, they are read from the WAL.
@@ -39,25 +41,25 @@ internal sealed class ApplyQueue(
     /// <summary>The records that the first entry needs. They may still be being read.</summary>
     private EntryRecords? _head;
 
-    private long _standingReported;
+    private long _stalledReported;
     private long _readAgainAtMs;
 
     /// <summary>Since when committed entries wait. 0 = they do not.</summary>
-    private long _standsSinceNs;
+    private long _stalledSinceNs;
 
     public bool IsHalted => status.Halt is not null;
 
     /// <summary>The queue waits until the storage engine has flushed its memory, or until others have had their turn.</summary>
-    public bool WaitsForRoom { get; private set; }
+    public bool WaitsForCapacity { get; private set; }
 
     /// <summary>
     /// Whether the queue waits, and the log behind it, or behind all waiting queues, has reached its bound in memory. Then no more entries are
     /// accepted.
     /// </summary>
-    public bool IsFull => StandsStill && (log.MemoryBytes > Context.Options.MaxGroupUncommittedBytes
-        || Volatile.Read(ref Context.StandingBytes) > Context.Options.MaxNodeUncommittedBytes);
+    public bool IsFull => IsStalled && (log.MemoryBytes > Context.Options.MaxGroupUncommittedBytes
+        || Volatile.Read(ref Context.StalledBytes) > Context.Options.MaxNodeUncommittedBytes);
 
-    public bool StandsStill => IsHalted || _head is not null || WaitsForRoom;
+    public bool IsStalled => IsHalted || _head is not null || WaitsForCapacity;
 
     /// <summary>Told of each detached write that is merged while this replica leads.</summary>
     public Action<MergeHead>? Merged { get; set; }
@@ -70,7 +72,7 @@ internal sealed class ApplyQueue(
     /// <param name="isAwaited">Whether its strong caller waits here.</param>
     public void Prefetch(LogIndex index, ReadOnlySpan<byte> payload, bool isAwaited)
     {
-        if (!IsHalted && EntryCheck.UnknownOf(payload) is null && StateMachine.NeedsRecords(payload, isAwaited) && !EntryRecords.AreInMemory(store, payload, isAwaited))
+        if (!IsHalted && EntryCheck.UnknownOf(payload) is null && PartitionStateMachine.NeedsRecords(payload, isAwaited) && !EntryRecords.AreInMemory(store, payload, isAwaited))
             ReadAhead(new EntryRecords(index, payload, isAwaited), payload.Length);
     }
 
@@ -78,21 +80,21 @@ internal sealed class ApplyQueue(
     /// <param name="through">Committed, and durable here.</param>
     public void Run(LogIndex through)
     {
-        if (IsHalted && _head is { IsRead: true, Damage: null, MustReadAgain: false })
+        if (IsHalted && _head is { IsRead: true, Corruption: null, MustReadAgain: false })
         {
             Context.Log.Info($"partition {store.Id.Value}: continues after index {raft.Applied}, because the records it needs can be read again");
             Resume();
         }
 
         if (!IsHalted && _head is not { IsRead: false }) Apply(through);
-        if (!StandsStill) _standsSinceNs = 0;
-        else if (_standsSinceNs == 0) _standsSinceNs = shard.NowNs;
+        if (!IsStalled) _stalledSinceNs = 0;
+        else if (_stalledSinceNs == 0) _stalledSinceNs = shard.NowNs;
         ReleasePayloads();
-        ReportStanding(StandsStill ? log.MemoryBytes : 0);
+        ReportStalled(IsStalled ? log.MemoryBytes : 0);
     }
 
     /// <summary>Nothing more is applied here, and the log is about to be freed.</summary>
-    public void OnStopped() => ReportStanding(0);
+    public void OnStopped() => ReportStalled(0);
 
     /// <summary>
     /// Reads the first entry's records again, if that failed: soon after a lack of descriptors or memory, and rarely after damage. Called now and
@@ -119,18 +121,18 @@ internal sealed class ApplyQueue(
     {
         if (IsHalted || _hashed != (index, store.Generation)) return;
         _head = null;
-        Halt(PartitionHalt.Difference());
+        Halt(ReplicaHalt.Difference());
 
         // A restart must not forget it, because it may be long until somebody can replace the replica.
         var generation = store.Generation;
         Context.ColdReads.Post(store.Id, () => Context.Storage().NoteDifferent(store, generation));
     }
 
-    private void ReportStanding(long bytes)
+    private void ReportStalled(long bytes)
     {
-        if (bytes == _standingReported) return;
-        Interlocked.Add(ref Context.StandingBytes, bytes - _standingReported);
-        _standingReported = bytes;
+        if (bytes == _stalledReported) return;
+        Interlocked.Add(ref Context.StalledBytes, bytes - _stalledReported);
+        _stalledReported = bytes;
     }
 
     private void Resume()
@@ -141,23 +143,23 @@ internal sealed class ApplyQueue(
 
     private void Apply(LogIndex through)
     {
-        WaitsForRoom = false;
+        WaitsForCapacity = false;
         var left = 0;
         for (var index = raft.Applied.Next; index <= through; index = index.Next)
         {
             if (left-- == 0)
             {
                 left = Portion;
-                WaitsForRoom = Context.Storage().IsFull || !shard.MayApply;
-                if (WaitsForRoom) return;
+                WaitsForCapacity = Context.Storage().IsFull || !shard.MayApply;
+                if (WaitsForCapacity) return;
             }
 
             var records = _head;
             Invariant.Check(records is null || records.Index == index);
             if (records is { MustReadAgain: true }) return; // with the next tick
-            if (records?.Damage is { } damage)
+            if (records?.Corruption is { } corruption)
             {
-                Halt(damage);
+                Halt(corruption);
                 return;
             }
 
@@ -170,7 +172,7 @@ internal sealed class ApplyQueue(
             }
 
             var isAwaited = writes.IsAwaited(index, term);
-            if (!StateMachine.TryApply(store, term, index, payload, isAwaited, records, log.LargeArrayOf(index), out var outcome))
+            if (!PartitionStateMachine.TryApply(store, term, index, payload, isAwaited, records, log.LargeArrayOf(index), out var outcome))
             {
                 Park(new EntryRecords(index, payload, isAwaited));
                 return;
@@ -182,7 +184,7 @@ internal sealed class ApplyQueue(
             shard.OnApplied();
             if (outcome.Merge != MergeResult.None) OnMerge(MergeHead.Read(payload), outcome.Merge);
             if (EntryHeader.Read(payload).IsSystem) Context.SystemChanged?.Invoke();
-            writes.OnApplied(index, term, outcome, isAwaited ? HoldersOf(index) : default, _standsSinceNs == 0 ? shard.NowNs : _standsSinceNs);
+            writes.OnApplied(index, term, outcome, isAwaited ? HoldersOf(index) : default, _stalledSinceNs == 0 ? shard.NowNs : _stalledSinceNs);
             if ((EntryKind)payload[0] == EntryKind.Hash) Hash(index, EntryHeader.Read(payload));
         }
     }
@@ -231,7 +233,7 @@ internal sealed class ApplyQueue(
     /// </summary>
     private void Halt(IOException cause)
     {
-        var halt = new PartitionHalt(store.Id, raft.Applied, cause);
+        var halt = new ReplicaHalt(store.Id, raft.Applied, cause);
         status.Halt = halt;
         _readAgainAtMs = shard.NowMs + ReadAgainMs;
         Interlocked.Increment(ref Context.Counters.PartitionHalts);

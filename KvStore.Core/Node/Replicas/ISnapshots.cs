@@ -1,5 +1,4 @@
 using KvStore.Core.Primitives;
-using KvStore.Core.Raft;
 using KvStore.Core.Storage;
 
 namespace KvStore.Core.Node.Replicas;

@@ -1,6 +1,8 @@
-using KvStore.Core.Node.Entries;
 using KvStore.Core.Node.Replicas.Detached;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Replicas.Log;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Storage;
@@ -14,7 +16,7 @@ namespace KvStore.Core.Node.Replicas;
 /// first. So a crash never leaves a replica without its votes, and no replica uses the entries of an earlier one.
 /// </remarks>
 internal sealed class ReplicaLifecycle(
-    NodeContext context, Holdings holdings, StorageEngine storage, WriteAheadLog wal, ISnapshots snapshots, Prng random)
+    NodeContext context, ReplicaMap replicaMap, StorageEngine storage, WriteAheadLog wal, ISnapshots snapshots, Prng random)
 {
     /// <summary>
     /// If a partition is quiet, its followers learn about a commit after this time, or at most after twice as long. On a busy node the next write
@@ -23,7 +25,7 @@ internal sealed class ReplicaLifecycle(
     private const int CommitNoticeMs = 20;
 
     /// <summary>Less than the time between the campaigns of two replicas when their primary has died.</summary>
-    private const int PreVotePatienceMs = 30;
+    private const int PreVoteTimeoutMs = 30;
 
     /// <summary>So much log takes no longer than a snapshot, for which nobody has to wait his turn.</summary>
     private const int MaxReplayBytes = 256 << 10;
@@ -36,11 +38,11 @@ internal sealed class ReplicaLifecycle(
     /// <param name="id">The partition.</param>
     /// <param name="recovery">What the log says of it.</param>
     /// <param name="detached">The writes of this node that are to be merged. The shards have them already.</param>
-    public void Resume(PartitionId id, PartitionRecovery recovery, DetachedRecovery detached)
+    public void Resume(PartitionId id, ReplicaRecovery recovery, DetachedRecovery detached)
     {
         var (held, partition) = Create(storage.Find(id)!, recovery, storage.NewestReplicaOf(id));
         held.Shard.Add(partition);
-        holdings.Add(held);
+        replicaMap.Add(held);
         held.Shard.FindDetached(id)?.OnMerged(MergeMark.Of(held.Store, context.Self));
         if (!recovery.MustRestartLog) return;
         detached.OnLogGone(id);
@@ -53,19 +55,19 @@ internal sealed class ReplicaLifecycle(
     /// </summary>
     /// <param name="partition">Which.</param>
     /// <param name="replica">Its id.</param>
-    /// <param name="roster">The group's configuration; it names the replica.</param>
-    public void Open(PartitionId partition, ReplicaId replica, RaftConfiguration roster) => snapshots.Run(() =>
+    /// <param name="groupConfig">The group's configuration; it names the replica.</param>
+    public void Open(PartitionId partition, ReplicaId replica, RaftConfiguration groupConfig) => snapshots.Run(() =>
     {
-        if (IsNew(partition, replica)) VoidLog(partition, () => Begin(partition, replica, roster));
+        if (IsNew(partition, replica)) VoidLog(partition, () => Begin(partition, replica, groupConfig));
     });
 
     /// <summary>Ends a replica and removes its data. Nothing happens if the partition is not here.</summary>
     public void Close(PartitionId partition)
     {
-        if (holdings.TakeOut(partition) is not { } held) return;
-        Action<Partition> closed = replica =>
+        if (replicaMap.TakeOut(partition) is not { } held) return;
+        Action<Replica> closed = replica =>
         {
-            holdings.OnClosed();
+            replicaMap.OnClosed();
             snapshots.Forget(partition);
             snapshots.Run(() =>
             {
@@ -77,7 +79,7 @@ internal sealed class ReplicaLifecycle(
     }
 
     /// <summary>Whether a spare copy of a partition is here.</summary>
-    public bool HasSpare(PartitionId partition) => holdings.Find(partition) is null && storage.Find(partition) is { } store && SpareCopy.Is(store);
+    public bool HasSpare(PartitionId partition) => replicaMap.Find(partition) is null && storage.Find(partition) is { } store && OrphanedReplica.Is(store);
 
     /// <summary>Removes a spare copy, if there is one: its partition has others.</summary>
     /// <param name="group">The group's configuration. One from before the copy says nothing.</param>
@@ -110,7 +112,7 @@ internal sealed class ReplicaLifecycle(
     /// <param name="recovered">What the log has.</param>
     public void GiveUpLog(PartitionId partition, DetachedRecovery recovered)
     {
-        var shard = holdings.ShardOf(partition);
+        var shard = replicaMap.ShardOf(partition);
         var (decided, left) = recovered.LeftOf(partition, context.Self);
         recovered.OnLogGone(partition);
         foreach (var entry in left)
@@ -139,23 +141,23 @@ internal sealed class ReplicaLifecycle(
         OnDurable(wal.Durable);
     }
 
-    private void Begin(PartitionId id, ReplicaId replica, RaftConfiguration roster)
+    private void Begin(PartitionId id, ReplicaId replica, RaftConfiguration groupConfig)
     {
         if (!IsNew(id, replica)) return; // it was asked for twice
-        var configuration = roster.Encode();
+        var configuration = groupConfig.Encode();
         if (storage.Find(id) is { } spare) storage.Restart(spare, spare.Durable, configuration, replica);
         else storage.CreatePartition(id, configuration, replica);
         var store = storage.Find(id)!;
-        var (held, partition) = Create(store, new PartitionRecovery(store.Durable), replica);
+        var (held, partition) = Create(store, new ReplicaRecovery(store.Durable), replica);
 
         // The shard drops events for a replica that it does not know. So it hears of this one before anybody else can see it.
         held.Shard.Post(ShardEvent.Opened(partition));
-        holdings.Add(held);
+        replicaMap.Add(held);
     }
 
     private bool IsNew(PartitionId id, ReplicaId replica) => (storage.Find(id) is null || HasSpare(id)) && HasNeverHad(id, replica);
 
-    private (LocalReplica Replica, Partition Partition) Create(PartitionStore store, PartitionRecovery recovery, ReplicaId replica)
+    private (LocalReplica Replica, Replica Partition) Create(PartitionStore store, ReplicaRecovery recovery, ReplicaId replica)
     {
         var options = new RaftOptions
         {
@@ -164,18 +166,18 @@ internal sealed class ReplicaLifecycle(
             MaxAppendBytes = context.Options.MaxAppendBytes,
             CommitNoticeMs = CommitNoticeMs,
             MaxReplayBytes = MaxReplayBytes,
-            PreVotePatienceMs = PreVotePatienceMs,
+            PreVoteTimeoutMs = PreVoteTimeoutMs,
         };
         var raft = recovery.Finish(options, replica, RaftConfiguration.Decode(store.Configuration), random.Fork());
-        var held = new LocalReplica(replica, holdings.ShardOf(store.Id), store, new PartitionStatus(store.Id));
+        var held = new LocalReplica(replica, replicaMap.ShardOf(store.Id), store, new ReplicaStatus(store.Id));
         if (storage.IsDifferent(store.Id))
         {
-            held.Status.Halt = new PartitionHalt(store.Id, raft.Applied, PartitionHalt.Difference());
+            held.Status.Halt = new ReplicaHalt(store.Id, raft.Applied, ReplicaHalt.Difference());
             raft.ForbidLeading(0);
         }
 
         var lastTicks = Math.Max(recovery.LastTicks, MergeMark.Of(store, context.Self));
-        var partition = new Partition(held.Shard, store.Id, raft, recovery.Log, store, held.Status, wal, snapshots, lastTicks);
+        var partition = new Replica(held.Shard, store.Id, raft, recovery.Log, store, held.Status, wal, snapshots, lastTicks);
         recovery.RestoreFastWrites(partition);
         return (held, partition);
     }

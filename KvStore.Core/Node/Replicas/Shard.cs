@@ -1,10 +1,14 @@
 using System.Collections.Concurrent;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Replicas.Detached;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Replicas.Log;
+using KvStore.Core.Node.Replicas.Reads;
+using KvStore.Core.Node.Replicas.Replication;
+using KvStore.Core.Node.Replicas.Writes;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
-using KvStore.Core.Storage;
 using KvStore.Core.Storage.Wal;
 
 namespace KvStore.Core.Node.Replicas;
@@ -29,11 +33,11 @@ public sealed class Shard : IWorkItem
     private const long MaxQueuedRaftBytes = 256L << 20;
 
     private readonly ConcurrentQueue<ShardEvent> _queue = new();
-    private readonly Dictionary<PartitionId, Partition> _partitions = [];
-    private readonly List<Partition> _dirty = [];
-    private readonly AwakePartitions _awake = new();
+    private readonly Dictionary<PartitionId, Replica> _partitions = [];
+    private readonly List<Replica> _dirty = [];
+    private readonly ActiveReplicas _awake = new();
     private readonly Dictionary<PartitionId, MergeQueue> _detached = [];
-    private readonly Action<Partition> _markDirty;
+    private readonly Action<Replica> _markDirty;
     private readonly int _number;
     private int _scheduled;
     private int _appliesLeft;
@@ -43,9 +47,9 @@ public sealed class Shard : IWorkItem
     private long _lastTurnNs;
     private long _oldestAtRiskNs;
     private ulong _oldestDetached;
-    private PartitionHold[]? _leftBehind;
+    private ReplicaGcHold[]? _leftBehind;
     private readonly WorkItem _tick;
-    private readonly SlowedWrites _slowed = new();
+    private readonly ThrottledWrites _slowed = new();
     private IDisposable? _timer;
     private long _timerDueMs = long.MaxValue;
     private long _nextDeadlineMs = long.MaxValue;
@@ -95,9 +99,9 @@ public sealed class Shard : IWorkItem
     /// For partitions without a replica here, up to where their floors may rise for the detached writes that are left of them. Null until the shard has looked. Any
     /// thread.
     /// </summary>
-    internal IReadOnlyList<PartitionHold>? LeftBehind => Volatile.Read(ref _leftBehind);
+    internal IReadOnlyList<ReplicaGcHold>? LeftBehind => Volatile.Read(ref _leftBehind);
 
-    internal IEnumerable<Partition> Partitions => _partitions.Values;
+    internal IEnumerable<Replica> Partitions => _partitions.Values;
 
     /// <summary>How far a peer is behind the partitions that this shard leads, as of the last tick. Any thread.</summary>
     public ReplicationLag LagOf(NodeId peer) => Volatile.Read(ref _lags).GetValueOrDefault(peer);
@@ -105,7 +109,7 @@ public sealed class Shard : IWorkItem
     /// <summary>The number of the shard that owns a partition, on a node with this many shards.</summary>
     internal static int NumberOf(PartitionId partition, int shards) => partition.Value % shards;
 
-    internal void Add(Partition partition)
+    internal void Add(Replica partition)
     {
         _partitions.Add(partition.Id, partition);
         _awake.Wake(partition);
@@ -203,7 +207,7 @@ public sealed class Shard : IWorkItem
 
     internal void OnApplied() => _appliesLeft--;
 
-    internal void MarkDirty(Partition partition)
+    internal void MarkDirty(Replica partition)
     {
         if (partition.IsDirty) return;
         partition.IsDirty = true;
@@ -272,10 +276,10 @@ public sealed class Shard : IWorkItem
                 WakeAll();
                 break;
             case ShardEventKind.Opened:
-                Add((Partition)item.Object!);
+                Add((Replica)item.Object!);
                 break;
             case ShardEventKind.Closed:
-                Close(item.Partition, (Action<Partition>)item.Object!);
+                Close(item.Partition, (Action<Replica>)item.Object!);
                 break;
             case ShardEventKind.Merged:
                 if (FindDetached(item.Partition) is not { } queue) break;
@@ -286,8 +290,8 @@ public sealed class Shard : IWorkItem
                 FindDetached(item.Partition)?.Pinned.OnRead((List<(DetachedWrite, ByteBuffer)>)item.Object!);
                 break;
             case ShardEventKind.DetachedLost:
-                var (lost, damage) = ((DetachedWrite, CorruptionException))item.Object!;
-                FindDetached(item.Partition)?.OnLost(lost, damage);
+                var (lost, corruption) = ((DetachedWrite, CorruptionException))item.Object!;
+                FindDetached(item.Partition)?.OnLost(lost, corruption);
                 break;
             case ShardEventKind.LogTimesWanted:
                 var (asked, index) = (_partitions.GetValueOrDefault(item.Partition), new LogIndex(item.Number));
@@ -310,7 +314,7 @@ public sealed class Shard : IWorkItem
     /// <summary>
     /// Refuses requests that wait at the partition, and drops notices of the log for it. Its data may go when the writes that only it had are safe.
     /// </summary>
-    private void Close(PartitionId id, Action<Partition> closed)
+    private void Close(PartitionId id, Action<Replica> closed)
     {
         if (!_partitions.Remove(id, out var partition)) return;
         partition.Detached.SalvageAll();
@@ -357,7 +361,7 @@ public sealed class Shard : IWorkItem
         Interlocked.Add(ref _queuedRequestBytes, -write.EntryLength);
     }
 
-    private Partition? Find(PartitionId id)
+    private Replica? Find(PartitionId id)
     {
         if (!_partitions.TryGetValue(id, out var partition)) return null;
         MarkDirty(partition);
@@ -450,7 +454,7 @@ public sealed class Shard : IWorkItem
 
     private void LookAtLeftBehind() => Volatile.Write(
         ref _leftBehind,
-        [.. _detached.Where(each => !each.Value.Writes.IsEmpty && !_partitions.ContainsKey(each.Key)).Select(each => new PartitionHold(each.Key, each.Value.Writes.LeastSeen))]);
+        [.. _detached.Where(each => !each.Value.Writes.IsEmpty && !_partitions.ContainsKey(each.Key)).Select(each => new ReplicaGcHold(each.Key, each.Value.Writes.LeastSeen))]);
 
     private void EndSlice()
     {

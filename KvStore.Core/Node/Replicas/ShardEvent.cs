@@ -1,7 +1,9 @@
 using KvStore.Core.Io;
-using KvStore.Core.Node.Entries;
 using KvStore.Core.Node.Replicas.Detached;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Replicas.Reads;
+using KvStore.Core.Node.Replicas.Writes;
+using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Storage.Wal;
@@ -82,8 +84,8 @@ public readonly record struct ShardEvent
         new(ShardEventKind.LeaderClaimed, partition: partition, node: leader, number: term.Value);
 
     /// <summary>Nobody leads, so the replica may stand for election after a while.</summary>
-    public static ShardEvent LeaderLost(PartitionId partition, long standAfterNs) =>
-        new(ShardEventKind.LeaderLost, partition: partition, number: (ulong)standAfterNs);
+    public static ShardEvent LeaderLost(PartitionId partition, long campaignAfterNs) =>
+        new(ShardEventKind.LeaderLost, partition: partition, number: (ulong)campaignAfterNs);
 
     /// <summary>No majority seems to follow any more.</summary>
     /// <param name="partition">The partition, which is led here.</param>
@@ -140,18 +142,18 @@ public readonly record struct ShardEvent
     }
 
     /// <summary>The partition's floor may rise, if it is led here.</summary>
-    public static ShardEvent FloorMayRise(PartitionId partition, LogIndex floor) => new(ShardEventKind.EntryNeeded, FloorEntry.Of(floor), partition);
+    public static ShardEvent GcHorizonMayRise(PartitionId partition, LogIndex gcHorizon) => new(ShardEventKind.EntryNeeded, GcHorizonEntry.Of(gcHorizon), partition);
 
     /// <summary>The partition's replica here was read as of an entry, and does not hold what most others do.</summary>
     public static ShardEvent IsDifferent(PartitionId partition, LogIndex index) => new(ShardEventKind.IsDifferent, partition: partition, number: index.Value);
 
     /// <summary>A replica begins to take part.</summary>
-    internal static ShardEvent Opened(Partition replica) => new(ShardEventKind.Opened, replica, replica.Id);
+    internal static ShardEvent Opened(Replica replica) => new(ShardEventKind.Opened, replica, replica.Id);
 
     /// <summary>A replica ends.</summary>
     /// <param name="partition">Whose.</param>
     /// <param name="closed">Called with it when the shard has forgotten it.</param>
-    internal static ShardEvent Closed(PartitionId partition, Action<Partition> closed) => new(ShardEventKind.Closed, closed, partition);
+    internal static ShardEvent Closed(PartitionId partition, Action<Replica> closed) => new(ShardEventKind.Closed, closed, partition);
 
     /// <summary>The group should change its members, if it is led here.</summary>
     /// <param name="current">The index of the configuration for which this was decided. Ignored if another one is applied by now.</param>
@@ -173,8 +175,8 @@ public readonly record struct ShardEvent
         new(ShardEventKind.DetachedAgain, read, partition);
 
     /// <summary>The disk has lost a detached write.</summary>
-    internal static ShardEvent DetachedLost(PartitionId partition, DetachedWrite write, CorruptionException damage) =>
-        new(ShardEventKind.DetachedLost, (write, damage), partition);
+    internal static ShardEvent DetachedLost(PartitionId partition, DetachedWrite write, CorruptionException corruption) =>
+        new(ShardEventKind.DetachedLost, (write, corruption), partition);
 
     /// <summary>Somebody asks when an entry became durable here.</summary>
     /// <param name="tell">Called with the answer, on the shard's thread. Null: it is not durable, or was so long ago.</param>

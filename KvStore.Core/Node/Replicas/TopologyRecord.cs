@@ -18,7 +18,7 @@ internal static class TopologyRecord
     /// <summary>The document, and the revision of its record. Null if there is no record. May wait for the disk.</summary>
     /// <exception cref="Io.CorruptionException">It is damaged on this node.</exception>
     /// <exception cref="TopologyException">A newer release wrote it.</exception>
-    public static (Topology Document, Revision Revision)? Read(PartitionStore store)
+    public static (Topology Topology, Revision Revision)? Read(PartitionStore store)
     {
         using var records = store.PinSystem();
         return records.TryGet(Key, includeOverlay: false, out var info, out var value) ? (Topology.Decode(value), info.Revision) : null;

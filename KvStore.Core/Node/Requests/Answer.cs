@@ -1,5 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Transport;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 

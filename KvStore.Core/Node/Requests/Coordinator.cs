@@ -1,15 +1,22 @@
 using System.Buffers;
 using System.Collections.Concurrent;
 using KvStore.Core.Io;
-using KvStore.Core.Node.Entries;
-using KvStore.Core.Node.Peers;
+using KvStore.Core.Node.Cluster.FailureDetection;
+using KvStore.Core.Node.Cluster.Health;
+using KvStore.Core.Node.Cluster.Leadership;
+using KvStore.Core.Node.Cluster.Rollback;
+using KvStore.Core.Node.Gc;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Detached;
+using KvStore.Core.Node.Requests.Admin;
+using KvStore.Core.Node.Requests.Data;
+using KvStore.Core.Node.Requests.Routing;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Scrub;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
-using KvStore.Core.Ring;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -23,7 +30,7 @@ namespace KvStore.Core.Node.Requests;
 public sealed class Coordinator
 {
     /// <summary>A read that any replica may answer waits this long for the next primary. Most elections take less, even on a busy machine.</summary>
-    private const long PatienceNs = 1_000_000_000;
+    private const long TimeoutNs = 1_000_000_000;
 
     /// <summary>Counts from when a node counts as down, which takes a heartbeat timeout.</summary>
     private const long CutOffAfterNs = 2_000_000_000;
@@ -31,7 +38,7 @@ public sealed class Coordinator
     /// <summary>Bits of a forwarded request's number below the number of the start: enough for four months at 100,000 a second.</summary>
     private const int ForwardsPerStartBits = 40;
 
-    private readonly Holdings _holdings;
+    private readonly ReplicaMap _replicaMap;
     private readonly ConcurrentDictionary<ulong, (RoutedRequest Request, NodeId To)> _forwarded = new();
     private readonly ParkedRequests _parked = new();
     private ulong _nextForward;
@@ -39,18 +46,18 @@ public sealed class Coordinator
     private volatile bool _stopped;
 
     /// <param name="starts">How often the node has started. Replies to requests of an earlier process may still arrive, and must not match a request of this one.</param>
-    internal Coordinator(NodeContext node, ulong starts, Holdings holdings, Heartbeats heartbeats, ClusterWatch watch, Comparisons comparisons, FloorWatch floors)
+    internal Coordinator(NodeContext node, ulong starts, ReplicaMap replicaMap, Heartbeats heartbeats, HealthReporter health, Scrubber scrubber, GcHorizonAdvancer gcHorizons)
     {
         _nextForward = starts << ForwardsPerStartBits;
         ThisNode = node;
-        _holdings = holdings;
+        _replicaMap = replicaMap;
         Heartbeats = heartbeats;
-        Watch = watch;
-        Comparisons = comparisons;
-        Floors = floors;
-        Reads = new LocalReads(node, holdings, heartbeats);
-        Explanation = new Explanation(node, Reads, heartbeats, watch);
-        Exports = new Exports(node, starts, holdings);
+        Health = health;
+        Scrubber = scrubber;
+        GcHorizons = gcHorizons;
+        Reads = new LocalReads(node, replicaMap, heartbeats);
+        Explanation = new Explanation(node, Reads, heartbeats, health);
+        Exports = new Exports(node, starts, replicaMap);
         SlowRequests = new SlowRequests(this);
     }
 
@@ -58,20 +65,20 @@ public sealed class Coordinator
 
     internal Heartbeats Heartbeats { get; }
 
-    internal ClusterWatch Watch { get; }
+    internal HealthReporter Health { get; }
 
-    internal Comparisons Comparisons { get; }
+    internal Scrubber Scrubber { get; }
 
-    internal FloorWatch Floors { get; }
+    internal GcHorizonAdvancer GcHorizons { get; }
 
     /// <summary>Reports what this node waits for before it may take part on its cloned directory. Empty ends that. The host keeps the peers away.</summary>
-    public void AwaitAdmission(string reason) => Watch.AdmissionObstacle = reason;
+    public void AwaitAdmission(string reason) => Health.AdmissionBlockedReason = reason;
 
-    /// <inheritdoc cref="RollbackWatch.Acknowledge"/>
-    public IReadOnlyList<string> AcknowledgeRollbacks() => Watch.Rollbacks.Acknowledge();
+    /// <inheritdoc cref="RollbackDetector.Acknowledge"/>
+    public IReadOnlyList<string> AcknowledgeRollbacks() => Health.Rollbacks.Acknowledge();
 
-    /// <summary>Answers a <see cref="RemovedWitness"/>. Blocks on the disk, and throws as <see cref="RollbackWatch.Compare"/>.</summary>
-    public Action<IBufferWriter<byte>> CompareStarts(ReadOnlySpan<byte> body) => Watch.Rollbacks.Compare(body).Encode;
+    /// <summary>Answers a <see cref="RemovedWitness"/>. Blocks on the disk, and throws as <see cref="RollbackDetector.Compare"/>.</summary>
+    public Action<IBufferWriter<byte>> CompareStarts(ReadOnlySpan<byte> body) => Health.Rollbacks.Compare(body).Encode;
 
     internal LocalReads Reads { get; }
 
@@ -85,7 +92,7 @@ public sealed class Coordinator
     /// The cluster's time for idempotency ids, in milliseconds since the Unix epoch: that of the log here which is furthest ahead, or of the clock. If clocks
     /// were ahead, logs stay there until the clocks have caught up.
     /// </summary>
-    public ulong TimeMs => Math.Max(ThisNode.TimeMs, _holdings.NewestMs);
+    public ulong TimeMs => Math.Max(ThisNode.TimeMs, _replicaMap.NewestMs);
 
     /// <summary>Most members have a key that this node does not know. It takes no fast writes alone, because they could never be merged.</summary>
     public bool IsLockedOut { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
@@ -100,10 +107,10 @@ public sealed class Coordinator
     /// Whether a read that began then (ns since boot) has waited long enough for a primary: any replica may answer it now. A node that has just
     /// started waits longer, because it knows of no primary yet.
     /// </summary>
-    internal bool HasWaitedLong(long startedNs) => Heartbeats.KnowsWhoIsDown && ThisNode.NowNs - startedNs > PatienceNs;
+    internal bool HasWaitedLong(long startedNs) => Heartbeats.KnowsWhoIsDown && ThisNode.NowNs - startedNs > TimeoutNs;
 
     /// <summary>When a read that begins now stops waiting for a primary (ns since boot).</summary>
-    internal long PatienceEndsNs => ThisNode.NowNs + PatienceNs;
+    internal long TimeoutEndsNs => ThisNode.NowNs + TimeoutNs;
 
     /// <summary>Takes a request; every request gets exactly one reply, from any thread. Never blocks.</summary>
     public void Submit<TRequest>(in TRequest request, in RequestContext context)
@@ -155,11 +162,11 @@ public sealed class Coordinator
 
     /// <summary>Merges fast writes that somebody hands over for a former member, if this node leads their partition.</summary>
     /// <param name="author">Acknowledged them. It is no member any more.</param>
-    /// <param name="message">See <see cref="FormerWrites.Next"/>.</param>
+    /// <param name="message">See <see cref="OldWalWrites.Next"/>.</param>
     /// <returns>Says up to which time the partition has merged that node's writes. May wait for the disk.</returns>
     public Func<ulong> MergeFormer(NodeId author, ReadOnlySpan<byte> message)
     {
-        if (MergeMessage.PartitionOf(message, out _) is not { } partition || _holdings.Find(partition) is not { } held) return () => 0;
+        if (MergeMessage.PartitionOf(message, out _) is not { } partition || _replicaMap.Find(partition) is not { } held) return () => 0;
         held.Shard.Post(ShardEvent.Merge(partition, author, message.ToArray()));
         return () => MergeMark.Of(held.Store, author);
     }
@@ -226,7 +233,7 @@ public sealed class Coordinator
     /// </summary>
     internal void OnLargeFrame(NodeId from, PeerFrame type, ulong requestId, PooledBytes frame)
     {
-        if (frame.Length <= NodeContext.MostBytesNow) Take();
+        if (frame.Length <= NodeContext.MaxBytesNow) Take();
         else if (!ThisNode.LongWork.TryPost(ClientOf(type, requestId, frame.Span), frame.Length, Take)) ThisNode.Scheduler.Post(new WorkItem(Take));
 
         void Take()
@@ -432,7 +439,7 @@ public sealed class Coordinator
     {
         var id = Interlocked.Increment(ref _nextForward);
         _forwarded[id] = (request, next);
-        if (request.TryForward(ThisNode.Pieces, to, next, id, ThisNode.NowNs)) return true;
+        if (request.TryForward(ThisNode.Fragments, to, next, id, ThisNode.NowNs)) return true;
         return !_forwarded.TryRemove(id, out _);
     }
 
@@ -440,12 +447,12 @@ public sealed class Coordinator
     internal DrainReply Drain(bool isUndo)
     {
         ThisNode.Drained = !isUndo;
-        if (!isUndo) new Departure(ThisNode, _holdings, Heartbeats).HandOver();
-        var led = _holdings.All.Count(held => held.Status.Read().Role == RaftRole.Leader);
+        if (!isUndo) new LeaderDrain(ThisNode, _replicaMap, Heartbeats).HandOver();
+        var led = _replicaMap.All.Count(held => held.Status.Read().Role == RaftRole.Leader);
 
         // A write at risk may become a detached one meanwhile. Read in this order, at least one of the two figures has it.
         return new DrainReply((uint)led, (ulong)(ThisNode.Counters.AtRiskWrites + ThisNode.Counters.DetachedWrites));
     }
 
-    internal Shard ShardOf(PartitionId partition) => _holdings.ShardOf(partition);
+    internal Shard ShardOf(PartitionId partition) => _replicaMap.ShardOf(partition);
 }

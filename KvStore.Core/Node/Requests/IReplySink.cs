@@ -12,10 +12,10 @@ public interface IReplySink
     bool IsOpen => true;
 
     /// <summary>How large the answer to a read may be now. A larger one would be refused, so its value need not be read.</summary>
-    int RoomBytes => int.MaxValue;
+    int CapacityBytes => int.MaxValue;
 
     /// <summary>Whether there will be more room if the request waits. Not if the request itself keeps what takes the room.</summary>
-    bool MakesRoom => true;
+    bool FreesCapacity => true;
 
     /// <summary>The answer to a request will have at least this size. The sink may take no further ones until it is there.</summary>
     void Announce(int bytes)

@@ -1,5 +1,6 @@
 using System.Buffers;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 

@@ -1,3 +1,5 @@
+using KvStore.Core.Node.Requests.Admin;
+using KvStore.Core.Node.Requests.Data;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -22,12 +24,12 @@ public readonly ref struct RequestFrame
             case FrameType.Scan: Submit<ScanKeys>(coordinator); break;
             case FrameType.Export: Submit<ExportPartition>(coordinator); break;
             case FrameType.Conflicts: Submit<ListConflicts>(coordinator); break;
-            case FrameType.EndConflict: Submit<EndConflict>(coordinator); break;
+            case FrameType.EndConflict: Submit<DeleteConflict>(coordinator); break;
             case FrameType.Topology: SubmitApart<DescribeTopology>(coordinator); break;
             case FrameType.Explain: Submit<ExplainKey>(coordinator); break;
             case FrameType.Repair: SubmitApart<RepairPartitions>(coordinator); break;
-            case FrameType.Floors: SubmitApart<ExplainFloors>(coordinator); break;
-            case FrameType.Times: Submit<TellTimes>(coordinator); break;
+            case FrameType.Floors: SubmitApart<ExplainGcHorizons>(coordinator); break;
+            case FrameType.Times: Submit<TraceRequest>(coordinator); break;
             case FrameType.Drain: SubmitApart<DrainNode>(coordinator); break;
             case FrameType.ChangeTopology: Submit<ChangeTopology>(coordinator); break;
             default: Context.Reply(ErrorReply.Refusal(KvError.InvalidRequest, $"this node answers no frame of type {(byte)Type}", isWrite: false)); break;

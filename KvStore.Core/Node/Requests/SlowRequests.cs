@@ -1,4 +1,6 @@
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Requests.Admin;
+using KvStore.Core.Node.Requests.Routing;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Tracing;
@@ -11,11 +13,11 @@ namespace KvStore.Core.Node.Requests;
 /// </summary>
 internal sealed class SlowRequests(Coordinator coordinator)
 {
-    private const int MostPerSecond = 10;
+    private const int MaxPerSecond = 10;
     private const long SecondNs = 1_000_000_000;
 
     /// <summary>For the other nodes to say what they know.</summary>
-    private const long PatienceNs = SecondNs;
+    private const long TimeoutNs = SecondNs;
 
     private readonly long _slowNs = coordinator.ThisNode.Options.SlowRequestMs is > 0 and var ms ? ms * 1_000_000L : long.MaxValue;
     private readonly Lock _gate = new();
@@ -29,7 +31,7 @@ internal sealed class SlowRequests(Coordinator coordinator)
         if (times.AnsweredNs - times.ArrivedNs <= _slowNs || !MayTell(times.AnsweredNs, out var untold)) return;
         var line = new Line(coordinator.ThisNode, request.Kind, request.NeedsMajority, request.Partition, times, error, untold);
         if (times.Id.Number == 0) line.Write([]);
-        else coordinator.Submit(new TellTimes(times.Id), new RequestContext { Sink = line, Id = 1, DeadlineNs = times.AnsweredNs + PatienceNs });
+        else coordinator.Submit(new TraceRequest(times.Id), new RequestContext { Sink = line, Id = 1, DeadlineNs = times.AnsweredNs + TimeoutNs });
     }
 
     /// <param name="untold">How many were left out since the last line.</param>
@@ -39,7 +41,7 @@ internal sealed class SlowRequests(Coordinator coordinator)
         {
             if (nowNs >= _secondEndsNs) (_secondEndsNs, _told) = (nowNs + SecondNs, 0);
             untold = _untold;
-            if (_told == MostPerSecond)
+            if (_told == MaxPerSecond)
             {
                 _untold++;
                 return false;

@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using System.IO.Hashing;
-using KvStore.Core.Node.Entries;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 
@@ -20,11 +19,11 @@ internal sealed class ReplicaDigest
     private readonly byte[] _head = new byte[1 + StorageKey.MaxKeyBytes + RecordHeader.MaxBytes];
 
     /// <summary>Begins with what is not a record.</summary>
-    public ReplicaDigest(PinnedState state, LogIndex floor)
+    public ReplicaDigest(PinnedState state, LogIndex gcHorizon)
     {
         var rest = new ByteBuffer();
         BinaryPrimitives.WriteUInt64LittleEndian(rest.Take(8), state.State.LogTime);
-        BinaryPrimitives.WriteUInt64LittleEndian(rest.Take(8), floor.Value);
+        BinaryPrimitives.WriteUInt64LittleEndian(rest.Take(8), gcHorizon.Value);
         rest.Append(state.Configuration);
         Value = XxHash128.HashToUInt128(rest.Written);
     }

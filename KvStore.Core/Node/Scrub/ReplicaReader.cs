@@ -1,5 +1,5 @@
 using KvStore.Core.Io;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 
@@ -22,10 +22,10 @@ internal sealed class ReplicaReader(NodeContext context, Func<PartitionStore, bo
     public const long TellEveryNs = 5_000_000_000;
 
     /// <summary>Each pins old tables and memory. A primary whose request is dropped tries again.</summary>
-    private const int MostReadings = 16;
+    private const int MaxReadings = 16;
 
     private readonly ILane _lane = context.Scheduler.CreateLane("scrub", inBackground: true);
-    private readonly BackgroundPace _pace = new(context, context.Options.ScrubRate);
+    private readonly BackgroundThrottle _pace = new(context, context.Options.ScrubRate);
     private readonly Lock _gate = new();
     private readonly HashSet<Reading> _readings = [];
     private bool _isStopped;
@@ -54,7 +54,7 @@ internal sealed class ReplicaReader(NodeContext context, Func<PartitionStore, bo
         public long Step()
         {
             _records ??= state.OpenFromDisk();
-            _digest ??= new ReplicaDigest(state, _records.Floor);
+            _digest ??= new ReplicaDigest(state, _records.GcHorizon);
             var bytes = 0L;
             for (; !_records.IsAtEnd && bytes < StepBytes; _records.Next()) bytes += _digest.Add(_records);
             if (bytes > 0) return bytes;
@@ -62,10 +62,10 @@ internal sealed class ReplicaReader(NodeContext context, Func<PartitionStore, bo
             {
                 return _records.CheckTable();
             }
-            catch (CorruptionException damage)
+            catch (CorruptionException corruption)
             {
                 // All records could be read. So the table is written again, and nothing is lost.
-                store.Report(damage);
+                store.Report(corruption);
                 return TableBytes;
             }
         }
@@ -84,7 +84,7 @@ internal sealed class ReplicaReader(NodeContext context, Func<PartitionStore, bo
         {
             if (_isStopped) return;
             foreach (var older in _readings) older.IsOld |= older.Store == store;
-            if (_readings.Count(other => !other.IsOld) >= MostReadings) return;
+            if (_readings.Count(other => !other.IsOld) >= MaxReadings) return;
             var reading = new Reading(store, store.PinState(), asker) { ToldNs = context.NowNs };
             _readings.Add(reading);
             _lane.Post(new WorkItem(() => Step(reading)));
@@ -109,7 +109,7 @@ internal sealed class ReplicaReader(NodeContext context, Func<PartitionStore, bo
         }
         catch (IOException cause) when (cause is CorruptionException or DiskException)
         {
-            if (CorruptionException.Of(cause) is { } damage) reading.Store.Report(damage);
+            if (CorruptionException.Of(cause) is { } corruption) reading.Store.Report(corruption);
             End(reading, reading.Report(hasEnded: true));
         }
     }

@@ -1,5 +1,5 @@
 using System.Buffers.Binary;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 
 namespace KvStore.Core.Node.Scrub;

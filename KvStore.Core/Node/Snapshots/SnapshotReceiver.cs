@@ -1,8 +1,9 @@
 using System.Buffers.Binary;
 using KvStore.Core.Io;
-using KvStore.Core.Node.Entries;
 using KvStore.Core.Node.Replicas;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Storage;
@@ -12,13 +13,13 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Snapshots;
 
 /// <summary>
-/// Receives snapshots, one at a time for each partition, and only a few together. Runs on the thread of <see cref="CatchUp"/>.
+/// Receives snapshots, one at a time for each partition, and only a few together. Runs on the thread of <see cref="SnapshotTransfer"/>.
 /// </summary>
 /// <param name="run">Runs something on that thread.</param>
 /// <param name="runAfter">The same, after some ns.</param>
 /// <param name="isUp">Whether a node is heard.</param>
 internal sealed class SnapshotReceiver(
-    NodeContext context, Holdings holdings, Action<Action> run, Action<long, Action> runAfter, Func<NodeId, bool> isUp) : IDisposable
+    NodeContext context, ReplicaMap replicaMap, Action<Action> run, Action<long, Action> runAfter, Func<NodeId, bool> isUp) : IDisposable
 {
     /// <summary>How many copies may arrive at a time ...</summary>
     private const int MaxReceiving = 2;
@@ -27,9 +28,9 @@ internal sealed class SnapshotReceiver(
     private const int MaxUrgent = 4;
 
     /// <summary>More than any partition has. Sums of what others say stay in range.</summary>
-    private const long MostBytes = 1L << 50;
+    private const long MaxBytes = 1L << 50;
 
-    private readonly BackgroundPace _pace = new(context, context.Options.MoveRate);
+    private readonly BackgroundThrottle _pace = new(context, context.Options.MoveRate);
     private readonly Dictionary<(NodeId From, ulong Stream), Incoming> _incoming = [];
 
     private sealed class Incoming
@@ -61,7 +62,7 @@ internal sealed class SnapshotReceiver(
     public void Tick()
     {
         var now = context.Clock.BootTimeNs;
-        foreach (var (key, incoming) in _incoming.Where(i => now - i.Value.LastNs > CatchUp.SilenceNs).ToList()) Abandon(key, incoming);
+        foreach (var (key, incoming) in _incoming.Where(i => now - i.Value.LastNs > SnapshotTransfer.SilenceNs).ToList()) Abandon(key, incoming);
     }
 
     public void Dispose()
@@ -72,17 +73,17 @@ internal sealed class SnapshotReceiver(
     /// <summary>Somebody asks whether a copy may come.</summary>
     public void OnBegin(NodeId from, ulong stream, ReadOnlySpan<byte> body)
     {
-        if (body.Length < CatchUp.BeginBytes || _incoming.ContainsKey((from, stream))) return;
+        if (body.Length < SnapshotTransfer.BeginBytes || _incoming.ContainsKey((from, stream))) return;
         var to = new ReplicaId(BinaryPrimitives.ReadUInt64LittleEndian(body[2..]));
         var index = new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(body[10..]));
-        var bytes = Math.Clamp(BinaryPrimitives.ReadInt64LittleEndian(body[18..]), 0, MostBytes);
-        if (holdings.Find(new PartitionId(BinaryPrimitives.ReadUInt16LittleEndian(body))) is not { } held || held.Replica != to)
+        var bytes = Math.Clamp(BinaryPrimitives.ReadInt64LittleEndian(body[18..]), 0, MaxBytes);
+        if (replicaMap.Find(new PartitionId(BinaryPrimitives.ReadUInt16LittleEndian(body))) is not { } held || held.Replica != to)
         {
-            Ack(from, stream, 0, CopyAnswer.Later);
+            Ack(from, stream, 0, SnapshotAnswer.Later);
             return;
         }
 
-        if (AnswerTo(held, index, bytes) is var answer and not CopyAnswer.GoOn)
+        if (AnswerTo(held, index, bytes) is var answer and not SnapshotAnswer.GoOn)
         {
             Ack(from, stream, 0, answer);
             return;
@@ -96,7 +97,7 @@ internal sealed class SnapshotReceiver(
         {
             if (!_incoming.ContainsKey((from, stream))) return;
             incoming.MayBegin = true;
-            Ack(from, stream, 0, CopyAnswer.GoOn);
+            Ack(from, stream, 0, SnapshotAnswer.GoOn);
         });
         incoming.Into.Shard.Post(ShardEvent.SnapshotArrives(incoming.Into.Id, stopped));
     }
@@ -104,29 +105,29 @@ internal sealed class SnapshotReceiver(
     /// <param name="into">The replica that a copy is offered for.</param>
     /// <param name="index">If it has applied this entry, it needs no copy.</param>
     /// <param name="bytes">About the size of the copy.</param>
-    private CopyAnswer AnswerTo(LocalReplica into, LogIndex index, long bytes)
+    private SnapshotAnswer AnswerTo(LocalReplica into, LogIndex index, long bytes)
     {
-        if (_incoming.Values.Any(incoming => incoming.Into.Id == into.Id)) return CopyAnswer.Later;
-        if (HasNoUseFor(index, into)) return CopyAnswer.Installed;
-        if (!context.Storage().HasRoomFor(bytes)) return CopyAnswer.Full;
-        var most = CatchUp.IsUrgent(into.Status.Configuration, into.Replica, isUp) ? MaxUrgent : MaxReceiving;
-        var fits = context.Storage().HasRoomFor(bytes + _incoming.Values.Sum(incoming => incoming.Bytes));
-        return _incoming.Count < most && fits ? CopyAnswer.GoOn : CopyAnswer.Busy;
+        if (_incoming.Values.Any(incoming => incoming.Into.Id == into.Id)) return SnapshotAnswer.Later;
+        if (HasNoUseFor(index, into)) return SnapshotAnswer.Installed;
+        if (!context.Storage().HasCapacityFor(bytes)) return SnapshotAnswer.Full;
+        var most = SnapshotTransfer.IsUrgent(into.Status.Configuration, into.Replica, isUp) ? MaxUrgent : MaxReceiving;
+        var fits = context.Storage().HasCapacityFor(bytes + _incoming.Values.Sum(incoming => incoming.Bytes));
+        return _incoming.Count < most && fits ? SnapshotAnswer.GoOn : SnapshotAnswer.Busy;
     }
 
     /// <summary>No snapshot may go back in time. One of the present state is good for a damaged replica alone.</summary>
     private static bool HasNoUseFor(LogIndex index, LocalReplica replica)
     {
         var applied = replica.Store.Applied.Index;
-        return replica.Status.IsDamaged ? applied > index : applied >= index;
+        return replica.Status.IsCorrupt ? applied > index : applied >= index;
     }
 
     public void OnPart(NodeId from, ulong stream, ReadOnlySpan<byte> body)
     {
         var key = (from, stream);
-        if (body.Length < CatchUp.PartHeadBytes || !_incoming.TryGetValue(key, out var incoming)) return;
+        if (body.Length < SnapshotTransfer.PartHeadBytes || !_incoming.TryGetValue(key, out var incoming)) return;
         var isInOrder = incoming.MayBegin && BinaryPrimitives.ReadUInt32LittleEndian(body) == incoming.Next;
-        if (body[4] == CatchUp.GivenUp || !isInOrder || incoming.Block.Length + body.Length > Limits.FrameBytes)
+        if (body[4] == SnapshotTransfer.GivenUp || !isInOrder || incoming.Block.Length + body.Length > Limits.FrameBytes)
         {
             Abandon(key, incoming);
             return;
@@ -134,11 +135,11 @@ internal sealed class SnapshotReceiver(
 
         incoming.Next++;
         incoming.LastNs = context.Clock.BootTimeNs;
-        incoming.Block.Append(body[CatchUp.PartHeadBytes..]);
-        if (body[4] == CatchUp.EndOfBlock && !TakeBlock(key, incoming)) return;
+        incoming.Block.Append(body[SnapshotTransfer.PartHeadBytes..]);
+        if (body[4] == SnapshotTransfer.EndOfBlock && !TakeBlock(key, incoming)) return;
         var next = incoming.Next;
-        if (_pace.Take(body.Length) is > 0 and var pauseNs) runAfter(pauseNs, () => Ack(from, stream, next, CopyAnswer.GoOn));
-        else Ack(from, stream, next, CopyAnswer.GoOn);
+        if (_pace.Take(body.Length) is > 0 and var pauseNs) runAfter(pauseNs, () => Ack(from, stream, next, SnapshotAnswer.GoOn));
+        else Ack(from, stream, next, SnapshotAnswer.GoOn);
     }
 
     /// <summary>False if the stream has ended.</summary>
@@ -152,7 +153,7 @@ internal sealed class SnapshotReceiver(
                 if (incoming.Ingest is not null) return true;
 
                 // The log has passed the snapshot. An installation would go back in time.
-                Abandon(key, incoming, CopyAnswer.Installed);
+                Abandon(key, incoming, SnapshotAnswer.Installed);
                 return false;
             }
 
@@ -161,13 +162,13 @@ internal sealed class SnapshotReceiver(
             if (!incoming.Ingest.IsComplete) return true;
             var repair = RepairOf(incoming.Into.Status);
             incoming.Ingest.Install();
-            if (repair is { } kind) holdings.Repairs.NoteReplaced(incoming.Into.Id, kind, context.NowNs);
+            if (repair is { } kind) replicaMap.Repairs.NoteReplaced(incoming.Into.Id, kind, context.NowNs);
         }
         catch (Exception failure) when (failure is CorruptionException or DiskException or FormatException)
         {
             // A block was damaged, or the disk is full. The leader tries again later. Any other failure of the disk has already stopped the node.
             context.Log.Warn($"partition {incoming.Into.Id.Value}: a snapshot from {context.NameOf(key.From)} was given up ({failure.Message})");
-            Abandon(key, incoming, CopyAnswer.Failed);
+            Abandon(key, incoming, SnapshotAnswer.Failed);
             return false;
         }
 
@@ -175,14 +176,14 @@ internal sealed class SnapshotReceiver(
         var merged = MergeMark.Of(incoming.Into.Store, context.Self);
         incoming.Into.Shard.Post(ShardEvent.SnapshotInstalled(
             incoming.Into.Id, new SnapshotInstalled(incoming.State.Index, incoming.State.Term, incoming.Configuration, merged)));
-        Ack(key.From, key.Stream, incoming.Next, CopyAnswer.Installed);
+        Ack(key.From, key.Stream, incoming.Next, SnapshotAnswer.Installed);
         return false;
     }
 
     /// <summary>Null if the replica is only behind.</summary>
-    private static RepairEventKind? RepairOf(PartitionStatus status) =>
+    private static RepairEventKind? RepairOf(ReplicaStatus status) =>
         status.Halt?.Cause is DivergenceException ? RepairEventKind.ReplacedDivergent
-        : status.HasDamage || status.Halt?.Cause is CorruptionException ? RepairEventKind.ReplacedCorrupt
+        : status.HasCorruption || status.Halt?.Cause is CorruptionException ? RepairEventKind.ReplacedCorrupt
         : null;
 
     /// <summary>The first block says which state is going to come. Nothing begins if the replica has a newer one.</summary>
@@ -190,18 +191,18 @@ internal sealed class SnapshotReceiver(
     private static void Begin(Incoming incoming)
     {
         var block = incoming.Block.Written;
-        if (block.Length < CatchUp.StateBytes) throw new FormatException("the state is cut short");
+        if (block.Length < SnapshotTransfer.StateBytes) throw new FormatException("the state is cut short");
         incoming.State = new AppliedState(
             new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(block)),
             new Term(BinaryPrimitives.ReadUInt64LittleEndian(block[8..])),
             BinaryPrimitives.ReadUInt64LittleEndian(block[16..]));
-        var configuration = block[CatchUp.StateBytes..];
+        var configuration = block[SnapshotTransfer.StateBytes..];
         incoming.Configuration = RaftConfiguration.Decode(configuration);
         if (!HasNoUseFor(incoming.State.Index, incoming.Into)) incoming.Ingest = incoming.Into.Store.BeginIngest(incoming.State, configuration);
         incoming.Block.Clear();
     }
 
-    private void Abandon((NodeId From, ulong Stream) key, Incoming incoming, CopyAnswer answer = CopyAnswer.Later)
+    private void Abandon((NodeId From, ulong Stream) key, Incoming incoming, SnapshotAnswer answer = SnapshotAnswer.Later)
     {
         _incoming.Remove(key);
         incoming.Ingest?.Abort();
@@ -209,7 +210,7 @@ internal sealed class SnapshotReceiver(
         Ack(key.From, key.Stream, 0, answer);
     }
 
-    private void Ack(NodeId to, ulong stream, uint wanted, CopyAnswer answer)
+    private void Ack(NodeId to, ulong stream, uint wanted, SnapshotAnswer answer)
     {
         Span<byte> body = stackalloc byte[5];
         BinaryPrimitives.WriteUInt32LittleEndian(body, wanted);

@@ -2,7 +2,8 @@ using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Replicas;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Storage;
@@ -11,19 +12,19 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Core.Node.Snapshots;
 
 /// <summary>How far a copy of a partition to a node is.</summary>
-/// <param name="Obstacle">Why it has not begun.</param>
-internal readonly record struct CopyState(long SentBytes, MoveObstacle Obstacle);
+/// <param name="BlockedReason">Why it has not begun.</param>
+internal readonly record struct SnapshotProgress(long SentBytes, MoveObstacle BlockedReason);
 
 /// <summary>
 /// Sends snapshots, a few at a time. The others wait, also for the receiver: it says at once if it has no room for one more. Until then a copy costs
-/// nothing. Runs on the thread of <see cref="CatchUp"/>.
+/// nothing. Runs on the thread of <see cref="SnapshotTransfer"/>.
 /// </summary>
 /// <param name="firstStream">Greater than the streams of earlier starts.</param>
 /// <param name="keepLog">Keeps a partition's log from an index on, even beyond its budget. Null ends this.</param>
 /// <param name="runAfter">Runs something on that thread after some ns.</param>
 /// <param name="isUp">Whether a node is heard.</param>
 internal sealed class SnapshotSender(
-    NodeContext context, ulong firstStream, Holdings holdings, Action<PartitionId, LogIndex?> keepLog, Action<long, Action> runAfter,
+    NodeContext context, ulong firstStream, ReplicaMap replicaMap, Action<PartitionId, LogIndex?> keepLog, Action<long, Action> runAfter,
     Func<NodeId, bool> isUp) : IDisposable
 {
     private const uint Window = 4;
@@ -41,26 +42,26 @@ internal sealed class SnapshotSender(
     /// <summary>
     /// When a partition is read again that could not be read, because another replica may lead by then; and when a damaged replica gets another copy.
     /// </summary>
-    private const long DamagedPauseNs = 5_000_000_000;
+    private const long CorruptPauseNs = 5_000_000_000;
 
     /// <summary>Somebody may free space at any time, and a question costs little.</summary>
     private const long FullPauseNs = 2_000_000_000;
 
     private const long MinuteNs = 60_000_000_000;
 
-    private readonly Dictionary<ulong, OutgoingCopy> _outgoing = [];
-    private readonly List<OutgoingCopy> _waiting = [];
+    private readonly Dictionary<ulong, OutgoingSnapshot> _outgoing = [];
+    private readonly List<OutgoingSnapshot> _waiting = [];
 
     /// <summary>The partitions whose log is kept: while they are copied, and at least until then.</summary>
     private readonly Dictionary<PartitionId, long> _keptUntilNs = [];
 
     private readonly Dictionary<(PartitionId Partition, NodeId Node), Failures> _failures = [];
     private readonly ByteBuffer _buffer = new();
-    private readonly BackgroundPace _pace = new(context, context.Options.MoveRate);
+    private readonly BackgroundThrottle _pace = new(context, context.Options.MoveRate);
     private ulong _nextStream = firstStream;
 
     /// <summary>Of all copies under way, or waiting. Any thread may read it.</summary>
-    public ConcurrentDictionary<(PartitionId Partition, NodeId To), CopyState> States { get; } = [];
+    public ConcurrentDictionary<(PartitionId Partition, NodeId To), SnapshotProgress> States { get; } = [];
 
     private readonly record struct Failures(int Count, long RetryNs);
 
@@ -84,8 +85,8 @@ internal sealed class SnapshotSender(
     }
 
     /// <summary>Before some answers, the receiver syncs several files.</summary>
-    private bool IsSilent(OutgoingCopy outgoing, long now) =>
-        now - outgoing.LastAckNs > (outgoing.Export is null ? AnswerNs : CatchUp.SilenceNs) + (8 * (context.SyncNsOf(outgoing.Node) ?? 0));
+    private bool IsSilent(OutgoingSnapshot outgoing, long now) =>
+        now - outgoing.LastAckNs > (outgoing.Export is null ? AnswerNs : SnapshotTransfer.SilenceNs) + (8 * (context.SyncNsOf(outgoing.Node) ?? 0));
 
     public void Dispose()
     {
@@ -101,16 +102,16 @@ internal sealed class SnapshotSender(
         }
 
         if (_outgoing.Values.Any(o => o.Store == store && o.To == to)) return;
-        var next = new OutgoingCopy { Store = store, Node = node, To = to, Needed = needed };
+        var next = new OutgoingSnapshot { Store = store, Node = node, To = to, Needed = needed };
         var failures = _failures.GetValueOrDefault(next.Key);
         Await(next, failures.RetryNs, failures.Count > 1 ? MoveObstacle.CopyFailed : MoveObstacle.OthersFirst);
         StartWaiting();
     }
 
-    private void Await(OutgoingCopy next, long notBeforeNs, MoveObstacle obstacle)
+    private void Await(OutgoingSnapshot next, long notBeforeNs, MoveObstacle blockedReason)
     {
         next.NotBeforeNs = notBeforeNs;
-        States[next.Key] = new CopyState(0, obstacle);
+        States[next.Key] = new SnapshotProgress(0, blockedReason);
         _waiting.Add(next);
     }
 
@@ -129,9 +130,9 @@ internal sealed class SnapshotSender(
     /// It may have waited for long. The replica here may be closed by now, or no longer lead, or the other one may have been removed. If Raft still
     /// wants the copy, it asks again.
     /// </summary>
-    private bool IsUnwanted(OutgoingCopy next)
+    private bool IsUnwanted(OutgoingSnapshot next)
     {
-        if (holdings.Find(next.Partition) is { } held && held.Store == next.Store && held.Status.Read().Role == RaftRole.Leader
+        if (replicaMap.Find(next.Partition) is { } held && held.Store == next.Store && held.Status.Read().Role == RaftRole.Leader
             && held.Status.Configuration.Contains(next.To)) return false;
         States.TryRemove(next.Key, out _);
         Tell(next, false);
@@ -139,38 +140,38 @@ internal sealed class SnapshotSender(
     }
 
     /// <summary>One question at a time goes to a node, because the answer is mostly the same for all.</summary>
-    private bool MayAsk(OutgoingCopy next, long now) =>
+    private bool MayAsk(OutgoingSnapshot next, long now) =>
         next.NotBeforeNs <= now && isUp(next.Node) && !_outgoing.Values.Any(o => o.Node == next.Node && o.Export is null) && MayCopy(next);
 
     /// <summary>
     /// A damaged copy would not arrive. A damaged replica still stores the log, but not while it is replaced. So one after the other is replaced, while all
     /// others are up, unless there is no majority anyway. And where replicas differ, and nobody knows which is right, none is replaced.
     /// </summary>
-    private bool MayCopy(OutgoingCopy next)
+    private bool MayCopy(OutgoingSnapshot next)
     {
-        if (holdings.Find(next.Partition) is not { Status: { HasDamage: false } status }) return false;
+        if (replicaMap.Find(next.Partition) is not { Status: { HasCorruption: false } status }) return false;
         if (next.Needed is not null) return true;
         if (status.ReplicasDiffer || _outgoing.Values.Any(o => o.Partition == next.Partition)) return false;
         return status.Read().IsUndecided || CanSpareOne(status);
     }
 
     /// <summary>Another replica may fail while a damaged one is replaced. Then the damaged one must store the log again at once, because it is half of the majority.</summary>
-    private bool MayGoOn(OutgoingCopy copy) =>
-        copy.Needed is not null || holdings.Find(copy.Partition) is not { Status: var status } || status.Read().IsUndecided || CanSpareOne(status);
+    private bool MayGoOn(OutgoingSnapshot copy) =>
+        copy.Needed is not null || replicaMap.Find(copy.Partition) is not { Status: var status } || status.Read().IsUndecided || CanSpareOne(status);
 
-    private bool CanSpareOne(PartitionStatus status) => status.Configuration.Voters.All(voter => isUp(voter.Node));
+    private bool CanSpareOne(ReplicaStatus status) => status.Configuration.Voters.All(voter => isUp(voter.Node));
 
     /// <summary>Of the urgent snapshots, that one goes first whose partition has the most entries that wait for a majority: clients wait for them.</summary>
-    private ulong PriorityOf(OutgoingCopy next)
+    private ulong PriorityOf(OutgoingSnapshot next)
     {
-        if (holdings.Find(next.Partition) is not { Status: var status } || !CatchUp.IsUrgent(status.Configuration, next.To, isUp)) return 0;
+        if (replicaMap.Find(next.Partition) is not { Status: var status } || !SnapshotTransfer.IsUrgent(status.Configuration, next.To, isUp)) return 0;
         var seen = status.Read();
         return 1 + seen.LastIndex.Value - LogIndex.Min(seen.Commit, seen.LastIndex).Value;
     }
 
-    private void Ask(OutgoingCopy next)
+    private void Ask(OutgoingSnapshot next)
     {
-        Span<byte> question = stackalloc byte[CatchUp.BeginBytes];
+        Span<byte> question = stackalloc byte[SnapshotTransfer.BeginBytes];
         next.WriteBegin(_nextStream++, question);
         next.LastAckNs = context.Clock.BootTimeNs;
         _outgoing.Add(next.Stream, next);
@@ -182,21 +183,21 @@ internal sealed class SnapshotSender(
         if (body.Length < 5 || !_outgoing.TryGetValue(stream, out var outgoing) || outgoing.Node != from) return;
         outgoing.LastAckNs = context.Clock.BootTimeNs;
         outgoing.Wanted = BinaryPrimitives.ReadUInt32LittleEndian(body);
-        switch ((CopyAnswer)body[4])
+        switch ((SnapshotAnswer)body[4])
         {
-            case CopyAnswer.GoOn:
+            case SnapshotAnswer.GoOn:
                 SendParts(outgoing);
                 break;
-            case CopyAnswer.Installed:
+            case SnapshotAnswer.Installed:
                 // A disk that has damaged one copy may damage the next one, too.
-                if (outgoing is { Needed: null, Export: not null }) _failures[outgoing.Key] = new Failures(0, context.Clock.BootTimeNs + DamagedPauseNs);
+                if (outgoing is { Needed: null, Export: not null }) _failures[outgoing.Key] = new Failures(0, context.Clock.BootTimeNs + CorruptPauseNs);
                 else _failures.Remove(outgoing.Key);
                 End(outgoing, true);
                 break;
-            case CopyAnswer.Busy or CopyAnswer.Full or CopyAnswer.Later when outgoing.Export is null:
-                Postpone(outgoing, (CopyAnswer)body[4]);
+            case SnapshotAnswer.Busy or SnapshotAnswer.Full or SnapshotAnswer.Later when outgoing.Export is null:
+                Postpone(outgoing, (SnapshotAnswer)body[4]);
                 break;
-            case CopyAnswer.Later:
+            case SnapshotAnswer.Later:
                 End(outgoing, false);
                 break;
             default:
@@ -205,7 +206,7 @@ internal sealed class SnapshotSender(
         }
     }
 
-    private void SendParts(OutgoingCopy outgoing)
+    private void SendParts(OutgoingSnapshot outgoing)
     {
         if (outgoing.IsPaused) return;
         try
@@ -224,41 +225,41 @@ internal sealed class SnapshotSender(
                 return;
             }
         }
-        catch (IOException damage) when (damage is CorruptionException or DiskException)
+        catch (IOException corruption) when (corruption is CorruptionException or DiskException)
         {
-            context.Log.Warn($"partition {outgoing.Partition.Value}: no snapshot for {context.NameOf(outgoing.Node)}: {damage.Message}");
-            _failures[outgoing.Key] = _failures.GetValueOrDefault(outgoing.Key) with { RetryNs = context.Clock.BootTimeNs + DamagedPauseNs };
+            context.Log.Warn($"partition {outgoing.Partition.Value}: no snapshot for {context.NameOf(outgoing.Node)}: {corruption.Message}");
+            _failures[outgoing.Key] = _failures.GetValueOrDefault(outgoing.Key) with { RetryNs = context.Clock.BootTimeNs + CorruptPauseNs };
             End(outgoing, false);
-            if (CorruptionException.Of(damage) is { } met) outgoing.Store.Report(met);
+            if (CorruptionException.Of(corruption) is { } met) outgoing.Store.Report(met);
         }
     }
 
-    private void Open(OutgoingCopy outgoing)
+    private void Open(OutgoingSnapshot outgoing)
     {
         outgoing.Open();
         KeepLog(outgoing.Partition, outgoing.Index.Next);
         context.Log.Info($"partition {outgoing.Partition.Value}: sending {context.NameOf(outgoing.Node)} a snapshot at index {outgoing.Index}");
     }
 
-    private bool SendPart(OutgoingCopy outgoing)
+    private bool SendPart(OutgoingSnapshot outgoing)
     {
         _buffer.Clear();
         var bytes = outgoing.WritePart(_buffer);
-        States[outgoing.Key] = new CopyState(States.GetValueOrDefault(outgoing.Key).SentBytes + bytes, MoveObstacle.None);
+        States[outgoing.Key] = new SnapshotProgress(States.GetValueOrDefault(outgoing.Key).SentBytes + bytes, MoveObstacle.None);
         if (context.Transport.TrySend(outgoing.Node, PeerLane.Bulk, PeerFrame.SnapshotPart, outgoing.Stream, _buffer.Written)) return true;
         End(outgoing, false);
         return false;
     }
 
     /// <summary>The receiver cannot take the copy now. It is asked again later, also for the others if it has no place for any.</summary>
-    private void Postpone(OutgoingCopy outgoing, CopyAnswer answer)
+    private void Postpone(OutgoingSnapshot outgoing, SnapshotAnswer answer)
     {
         _outgoing.Remove(outgoing.Stream);
-        var isFull = answer == CopyAnswer.Full;
+        var isFull = answer == SnapshotAnswer.Full;
         var untilNs = context.Clock.BootTimeNs + (isFull ? FullPauseNs : BusyPauseNs);
         Await(outgoing, untilNs, isFull ? MoveObstacle.NodeIsFull : MoveObstacle.OthersFirst);
         foreach (var other in _waiting)
-            if (answer == CopyAnswer.Busy && other.Node == outgoing.Node) other.NotBeforeNs = Math.Max(other.NotBeforeNs, untilNs);
+            if (answer == SnapshotAnswer.Busy && other.Node == outgoing.Node) other.NotBeforeNs = Math.Max(other.NotBeforeNs, untilNs);
         StartWaiting();
     }
 
@@ -266,7 +267,7 @@ internal sealed class SnapshotSender(
     /// The receiver cannot store the copy. The next attempt comes at once, the one after that in a minute, then in two and so on, up to an hour. A broken
     /// connection does not count, because it says nothing about the next attempt.
     /// </summary>
-    private void Fail(OutgoingCopy outgoing)
+    private void Fail(OutgoingSnapshot outgoing)
     {
         var count = _failures.GetValueOrDefault(outgoing.Key).Count + 1;
         var pauseNs = count < 2 ? 0 : Math.Min(MinuteNs << Math.Min(count - 2, 6), 60 * MinuteNs);
@@ -274,12 +275,12 @@ internal sealed class SnapshotSender(
         End(outgoing, false);
     }
 
-    private void End(OutgoingCopy outgoing, bool ok)
+    private void End(OutgoingSnapshot outgoing, bool ok)
     {
         if (!_outgoing.Remove(outgoing.Stream)) return;
         outgoing.HasEnded = true;
         States.TryRemove(outgoing.Key, out _);
-        if (!ok) context.Transport.TrySend(outgoing.Node, PeerLane.Bulk, PeerFrame.SnapshotPart, outgoing.Stream, [0, 0, 0, 0, CatchUp.GivenUp]);
+        if (!ok) context.Transport.TrySend(outgoing.Node, PeerLane.Bulk, PeerFrame.SnapshotPart, outgoing.Stream, [0, 0, 0, 0, SnapshotTransfer.GivenUp]);
         if (outgoing.Export is { } export)
         {
             export.Dispose();
@@ -294,9 +295,9 @@ internal sealed class SnapshotSender(
         StartWaiting();
     }
 
-    private void Tell(OutgoingCopy outgoing, bool ok)
+    private void Tell(OutgoingSnapshot outgoing, bool ok)
     {
-        if (holdings.Find(outgoing.Partition) is { } owner)
+        if (replicaMap.Find(outgoing.Partition) is { } owner)
             owner.Shard.Post(ShardEvent.SnapshotSent(outgoing.Partition, new SnapshotSent(outgoing.To, outgoing.Index, ok)));
     }
 

@@ -78,8 +78,8 @@ internal sealed class CompactionJob(CompactionPlan plan, TableVersion version, T
 
         void Add(TableFile[] inputs, bool areOverlapping)
         {
-            if (!areOverlapping && !inputs.Any(table => table.IsDamaged)) sources.Add(new LevelCursor(inputs, BlockAccess.Direct));
-            else foreach (var table in inputs) sources.Add(table.IsDamaged ? new LivingCursor(table, tree.AliveIn(table)) : new LevelCursor([table], BlockAccess.Direct));
+            if (!areOverlapping && !inputs.Any(table => table.IsCorrupt)) sources.Add(new LevelCursor(inputs, BlockAccess.Direct));
+            else foreach (var table in inputs) sources.Add(table.IsCorrupt ? new LiveRecordCursor(table, tree.AliveIn(table)) : new LevelCursor([table], BlockAccess.Direct));
         }
     }
 
@@ -96,7 +96,7 @@ internal sealed class CompactionJob(CompactionPlan plan, TableVersion version, T
 
         if (_record is null || StorageKey.GenerationOf(key) != _record.Generation) return true;
         if (StorageKey.HasEnded(key, info, _record.Applied.TimeMs)) return true;
-        return info.IsGone(index, _record.Floor, _record.Applied.TimeMs) && !MayBeBelow(key);
+        return info.IsGone(index, _record.GcHorizon, _record.Applied.TimeMs) && !MayBeBelow(key);
     }
 
     private bool IsExpired(in RecordInfo info) => info.ExpiresAtMs != 0 && info.ExpiresAtMs <= _record!.Applied.TimeMs;

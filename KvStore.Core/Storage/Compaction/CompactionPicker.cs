@@ -13,8 +13,8 @@ internal sealed class CompactionPicker(StorageOptions options)
 
     /// <summary>The most urgent merge, or null if there is nothing to do.</summary>
     /// <param name="running">The plans of running jobs.</param>
-    /// <param name="mostBytes">How many bytes the merge may read, because there is no space for a larger result.</param>
-    public CompactionPlan? Pick(TableVersion version, IReadOnlyCollection<CompactionPlan> running, long mostBytes)
+    /// <param name="maxBytes">How many bytes the merge may read, because there is no space for a larger result.</param>
+    public CompactionPlan? Pick(TableVersion version, IReadOnlyCollection<CompactionPlan> running, long maxBytes)
     {
         var targets = new LevelTargets(version, options.BaseLevelBytes);
         var byScore = Enumerable.Range(0, TableVersion.LevelCount - 1)
@@ -24,10 +24,10 @@ internal sealed class CompactionPicker(StorageOptions options)
         foreach (var (level, _) in byScore)
         {
             var plan = level == 0 ? PlanLevel0(version, running, targets.BaseLevel) : PlanLevel(version, running, level);
-            if (plan is not null && (plan.IsMove || plan.InputBytes <= mostBytes)) return plan;
+            if (plan is not null && (plan.IsMove || plan.InputBytes <= maxBytes)) return plan;
         }
 
-        return (PlanRewrite(version) ?? PlanSinking(version, running, targets.BaseLevel)) is { } rewrite && rewrite.InputBytes <= mostBytes ? rewrite : null;
+        return (PlanRewrite(version) ?? PlanSinking(version, running, targets.BaseLevel)) is { } rewrite && rewrite.InputBytes <= maxBytes ? rewrite : null;
     }
 
     /// <summary>Whether a table is merged downwards, only because of what is gone.</summary>
@@ -62,11 +62,11 @@ internal sealed class CompactionPicker(StorageOptions options)
         var upper = all[Math.Max(first, Array.FindLastIndex(all, table => table.IsQuarantined) + 1)..];
 
         // Nothing is merged with a damaged table below. Newer data goes into the empty levels above it.
-        while (target > 1 && IsOverDamaged(version, upper, target)) target--;
+        while (target > 1 && IsOverCorrupt(version, upper, target)) target--;
         return Complete(version, running, 0, target, upper);
     }
 
-    private static bool IsOverDamaged(TableVersion version, TableFile[] upper, int target)
+    private static bool IsOverCorrupt(TableVersion version, TableFile[] upper, int target)
     {
         var bare = new CompactionPlan(0, target, upper, []);
         return version.Overlapping(target, bare.Smallest, bare.Largest).Any(table => table.IsQuarantined);
@@ -76,13 +76,13 @@ internal sealed class CompactionPicker(StorageOptions options)
     /// A damaged table that is the oldest of level 0 would block everything above it. So it moves down unchanged, until a table with overlapping keys
     /// is in the way. The order of records with the same key stays the same.
     /// </summary>
-    private static CompactionPlan? PlanAway(TableVersion version, IReadOnlyCollection<CompactionPlan> running, TableFile damaged)
+    private static CompactionPlan? PlanAway(TableVersion version, IReadOnlyCollection<CompactionPlan> running, TableFile corrupt)
     {
-        var (smallest, largest) = (damaged.Info.Smallest, damaged.Info.Largest);
+        var (smallest, largest) = (corrupt.Info.Smallest, corrupt.Info.Largest);
         var target = 0;
         while (target + 1 < TableVersion.LevelCount && version.Overlapping(target + 1, smallest, largest).Length == 0
             && !running.Any(other => other.MayWriteTo(target + 1, smallest, largest))) target++;
-        return target == 0 || damaged.IsBusy ? null : new CompactionPlan(0, target, [damaged], []);
+        return target == 0 || corrupt.IsBusy ? null : new CompactionPlan(0, target, [corrupt], []);
     }
 
     /// <summary>Chooses the table whose merge reads the least, compared to the table's size.</summary>
@@ -107,8 +107,8 @@ internal sealed class CompactionPicker(StorageOptions options)
     {
         for (var level = TableVersion.LevelCount - 1; level > 0; level--)
         {
-            var table = version.Level(level).Where(IsFree).MaxBy(table => table.IsDamaged ? 1 : table.DeadShare);
-            if (table is { IsDamaged: true } or { DeadShare: > LargestDeadShare }) return new CompactionPlan(level, level, [table], []);
+            var table = version.Level(level).Where(IsFree).MaxBy(table => table.IsCorrupt ? 1 : table.DeadShare);
+            if (table is { IsCorrupt: true } or { DeadShare: > LargestDeadShare }) return new CompactionPlan(level, level, [table], []);
         }
 
         return null;
@@ -155,7 +155,7 @@ internal sealed class CompactionPicker(StorageOptions options)
     }
 
     /// <summary>Everything in it that lives can be read, but there is damage beside it.</summary>
-    private static bool IsToBeRewritten(TableFile table) => table.IsDamaged && IsFree(table);
+    private static bool IsToBeRewritten(TableFile table) => table.IsCorrupt && IsFree(table);
 
     private static bool IsFree(TableFile table) => !table.IsBusy && !table.IsQuarantined;
 }

@@ -1,5 +1,4 @@
 using KvStore.Core.Io;
-using KvStore.Core.Primitives;
 using KvStore.Core.Storage.Manifest;
 using KvStore.Core.Storage.Table;
 
@@ -18,7 +17,7 @@ internal sealed class CompactionWorker : IWorkItem
     private readonly TableTree _tree;
     private readonly CompactionPicker _picker;
     private readonly DeadData _deadData;
-    private readonly DamagedTables _damaged;
+    private readonly CorruptTables _corrupt;
     private readonly RateLimiter _limiter;
     private readonly IScheduler _scheduler;
     private readonly ILane _lane;
@@ -30,18 +29,18 @@ internal sealed class CompactionWorker : IWorkItem
     private volatile bool _lacksSpace;
 
     /// <summary>How many bytes a merge may read, because there was no space for more.</summary>
-    private long _mostBytes = long.MaxValue;
+    private long _maxBytes = long.MaxValue;
 
     private CompactionJob? _job;
 
     public CompactionWorker(
-        StorageEngine engine, TableTree tree, CompactionPicker picker, DamagedTables damaged, RateLimiter limiter, IScheduler scheduler, string laneName, long stepBytes)
+        StorageEngine engine, TableTree tree, CompactionPicker picker, CorruptTables corrupt, RateLimiter limiter, IScheduler scheduler, string laneName, long stepBytes)
     {
         _engine = engine;
         _tree = tree;
         _picker = picker;
-        _damaged = damaged;
-        _deadData = new DeadData(tree, edit => engine.Commit(edit, engine.UseTables), OnDamage);
+        _corrupt = corrupt;
+        _deadData = new DeadData(tree, edit => engine.Commit(edit, engine.UseTables), OnCorruption);
         _limiter = limiter;
         _scheduler = scheduler;
         _lane = scheduler.CreateLane(laneName, inBackground: true);
@@ -66,8 +65,8 @@ internal sealed class CompactionWorker : IWorkItem
     /// </summary>
     public void TryAgain()
     {
-        var most = Volatile.Read(ref _mostBytes);
-        Volatile.Write(ref _mostBytes, _engine.LacksSpace ? most + Math.Min(most / 16, long.MaxValue - most) : long.MaxValue);
+        var most = Volatile.Read(ref _maxBytes);
+        Volatile.Write(ref _maxBytes, _engine.LacksSpace ? most + Math.Min(most / 16, long.MaxValue - most) : long.MaxValue);
         _lacksSpace = false;
         Wake();
     }
@@ -94,7 +93,7 @@ internal sealed class CompactionWorker : IWorkItem
         pauseNs = 0;
         try
         {
-            _damaged.Examine();
+            _corrupt.Examine();
             if (_lacksSpace) return false;
             _job ??= Begin();
             if (_job is null) return false;
@@ -119,7 +118,7 @@ internal sealed class CompactionWorker : IWorkItem
         catch (CorruptionException e)
         {
             // If tables cannot be read only for a moment, there is no point in trying one after the other.
-            OnDamage(e);
+            OnCorruption(e);
             _job?.Abandon();
             EndJob();
             pauseNs = PauseAfterTroubleNs;
@@ -143,7 +142,7 @@ internal sealed class CompactionWorker : IWorkItem
     /// <summary>Waits until <see cref="TryAgain"/>, and then tries a smaller merge.</summary>
     private void GiveWay(CompactionJob? job)
     {
-        Volatile.Write(ref _mostBytes, (job?.Plan.InputBytes ?? 0) / 2);
+        Volatile.Write(ref _maxBytes, (job?.Plan.InputBytes ?? 0) / 2);
         job?.Abandon();
         EndJob();
 
@@ -157,7 +156,7 @@ internal sealed class CompactionWorker : IWorkItem
         _deadData.Scan();
         lock (_tree.Lock)
         {
-            while (_picker.Pick(_tree.Current, _tree.Running, Volatile.Read(ref _mostBytes)) is { } plan)
+            while (_picker.Pick(_tree.Current, _tree.Running, Volatile.Read(ref _maxBytes)) is { } plan)
             {
                 if (!plan.IsMove)
                 {
@@ -208,7 +207,7 @@ internal sealed class CompactionWorker : IWorkItem
         _job = null;
     }
 
-    private void OnDamage(CorruptionException e) => _engine.OnCorruption(e, partition: null, isMerge: true);
+    private void OnCorruption(CorruptionException e) => _engine.OnCorruption(e, partition: null, isMerge: true);
 
     private void Pause(long ns)
     {

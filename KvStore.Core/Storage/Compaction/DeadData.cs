@@ -9,7 +9,7 @@ namespace KvStore.Core.Storage.Compaction;
 /// Finds data that is dead because a partition was dropped or replaced by a snapshot. An edit alone removes a table without live data. For other
 /// tables, this notes how much is dead, for the picker, and how many records the floors of their partitions let go. It reads only the properties of tables.
 /// </summary>
-internal sealed class DeadData(TableTree tree, Action<VersionEdit> commit, Action<CorruptionException> onDamaged)
+internal sealed class DeadData(TableTree tree, Action<VersionEdit> commit, Action<CorruptionException> onCorrupt)
 {
     /// <summary>Examines the tables that may have data of newly dead generations.</summary>
     /// <exception cref="DiskException">The edit could not be made durable. Or a table could not be opened because something was short. Then the tables are examined again.</exception>
@@ -58,7 +58,7 @@ internal sealed class DeadData(TableTree tree, Action<VersionEdit> commit, Actio
             return;
         }
 
-        if (table.IsDamaged) return; // it is rewritten anyway
+        if (table.IsCorrupt) return; // it is rewritten anyway
         try
         {
             long all = 0;
@@ -68,7 +68,7 @@ internal sealed class DeadData(TableTree tree, Action<VersionEdit> commit, Actio
             {
                 all += section.Bytes;
                 if (tree.FindPartition(section.Partition) is not { } living || living.Generation != section.Generation) dead += section.Bytes;
-                else gone += section.CountGone(living.Floor, living.Applied.TimeMs);
+                else gone += section.CountGone(living.GcHorizon, living.Applied.TimeMs);
             }
 
             table.DeadShare = all == 0 ? 0 : (double)dead / all;
@@ -77,7 +77,7 @@ internal sealed class DeadData(TableTree tree, Action<VersionEdit> commit, Actio
         }
         catch (CorruptionException e)
         {
-            onDamaged(e);
+            onCorrupt(e);
         }
     }
 

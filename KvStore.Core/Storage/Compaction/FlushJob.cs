@@ -1,6 +1,5 @@
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage.Iteration;
-using KvStore.Core.Storage.Manifest;
 using KvStore.Core.Storage.MemTable;
 using KvStore.Core.Storage.Table;
 

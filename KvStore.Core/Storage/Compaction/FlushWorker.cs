@@ -182,8 +182,8 @@ internal sealed class FlushWorker(StorageEngine engine, TableTree tree, ISchedul
                 }
 
                 var configuration = part.Configuration.AsSpan().SequenceEqual(known.Configuration) ? null : part.Configuration;
-                edit.Partitions.Add(new PartitionRecord(part.Store.Id, part.Generation, part.State, part.Floor, configuration));
-                if (part.Floor > known.Floor) tree.NoteDead(part.Store.Id);
+                edit.Partitions.Add(new PartitionRecord(part.Store.Id, part.Generation, part.State, part.GcHorizon, configuration));
+                if (part.GcHorizon > known.GcHorizon) tree.NoteDead(part.Store.Id);
                 flushed.Add(part);
             }
 

@@ -14,7 +14,7 @@ internal sealed class WriteController(IClock clock, StorageOptions options)
 {
     private const double NsPerSecond = 1e9;
     private const double FirstRate = 64 << 20;
-    private const double LeastRate = 1 << 20;
+    private const double MinRate = 1 << 20;
     private const long LongestPauseNs = 1_000_000_000;
 
     /// <summary>A large value at a low rate.</summary>
@@ -127,9 +127,9 @@ internal sealed class WriteController(IClock clock, StorageOptions options)
     {
         if (tables < _slowTables) return double.PositiveInfinity;
         var closeness = Math.Min(1, (double)(tables - _slowTables + 1) / (_fullTables - _slowTables + 1));
-        return Math.Max(LeastRate, _drainedPerSecond * 1.5 * (1 - closeness));
+        return Math.Max(MinRate, _drainedPerSecond * 1.5 * (1 - closeness));
     }
 
     private static double Mean(double perSecond, long bytes, long durationNs) =>
-        durationNs <= 0 ? perSecond : Math.Max(LeastRate, (perSecond + (bytes / (double)durationNs * NsPerSecond)) / 2);
+        durationNs <= 0 ? perSecond : Math.Max(MinRate, (perSecond + (bytes / (double)durationNs * NsPerSecond)) / 2);
 }

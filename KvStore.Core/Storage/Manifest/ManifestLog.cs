@@ -1,5 +1,4 @@
 using KvStore.Core.Io;
-using KvStore.Core.Primitives;
 
 namespace KvStore.Core.Storage.Manifest;
 

@@ -105,7 +105,7 @@ internal static class VersionEditCodec
         Append(bytes, partition.Applied.Index.Value);
         Append(bytes, partition.Applied.Term.Value);
         Append(bytes, partition.Applied.LogTime);
-        Append(bytes, partition.Floor.Value);
+        Append(bytes, partition.GcHorizon.Value);
         Append(bytes, (partition.Configuration is null ? 0 : HasConfiguration) | (partition.IsDifferent ? IsDifferent : 0));
         if (partition.Configuration is { } configuration) Append(bytes, configuration);
     }
@@ -117,11 +117,11 @@ internal static class VersionEditCodec
         var index = new LogIndex(Take(bytes, ref at));
         var term = new Term(Take(bytes, ref at));
         var logTime = Take(bytes, ref at);
-        var floor = new LogIndex(Take(bytes, ref at));
+        var gcHorizon = new LogIndex(Take(bytes, ref at));
         var flags = Take(bytes, ref at);
         if (flags > (HasConfiguration | IsDifferent)) throw new FormatException($"unknown flags {flags} of partition {id}");
         var configuration = (flags & HasConfiguration) == 0 ? null : TakeBytes(bytes, ref at);
-        return new PartitionRecord(id, generation, new AppliedState(index, term, logTime), floor, configuration) { IsDifferent = (flags & IsDifferent) != 0 };
+        return new PartitionRecord(id, generation, new AppliedState(index, term, logTime), gcHorizon, configuration) { IsDifferent = (flags & IsDifferent) != 0 };
     }
 
     private static PartitionId TakePartitionId(ReadOnlySpan<byte> bytes, ref int at) => new(checked((ushort)Take(bytes, ref at)));

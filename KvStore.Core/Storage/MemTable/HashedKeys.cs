@@ -19,7 +19,7 @@ internal sealed unsafe class HashedKeys
     private const ulong AddressMask = (1UL << AddressBits) - 1;
 
     /// <summary>Bytes. Of longer keys, XXH3 has weaker hashes: one can choose keys that collide with some seeds.</summary>
-    private const int MostHashedAtOnce = 240;
+    private const int MaxHashedAtOnce = 240;
 
     /// <summary>
     /// New in each process, so that nobody can choose keys that collide. It decides when a table is full, and so how large a memtable is. Simulations set it before
@@ -92,7 +92,7 @@ internal sealed unsafe class HashedKeys
     private static ulong HashOf(ReadOnlySpan<byte> key)
     {
         var seed = Seed;
-        for (; key.Length > MostHashedAtOnce; key = key[MostHashedAtOnce..]) seed = (long)StableHash.Of(key[..MostHashedAtOnce], seed);
+        for (; key.Length > MaxHashedAtOnce; key = key[MaxHashedAtOnce..]) seed = (long)StableHash.Of(key[..MaxHashedAtOnce], seed);
         return StableHash.Of(key, seed);
     }
 

@@ -9,7 +9,7 @@ internal sealed unsafe class SortedKeys
 {
     public static readonly SortedKeys None = new(0, [[]]);
 
-    private const int MostInBlock = 128;
+    private const int MaxInBlock = 128;
     private const int DigitBytes = 7;
 
     private readonly int _count;
@@ -66,7 +66,7 @@ internal sealed unsafe class SortedKeys
             var count = done == known.Length ? keys.Length : Find(keys, BytesOf(known[done][0]));
             var merged = Merge(known[block], keys[..count]);
             var rest = merged.AsSpan();
-            for (; rest.Length > MostInBlock; rest = rest[(MostInBlock / 2)..]) blocks.Add(rest[..(MostInBlock / 2)].ToArray());
+            for (; rest.Length > MaxInBlock; rest = rest[(MaxInBlock / 2)..]) blocks.Add(rest[..(MaxInBlock / 2)].ToArray());
             blocks.Add(rest.Length == merged.Length ? merged : rest.ToArray());
             keys = keys[count..];
         }

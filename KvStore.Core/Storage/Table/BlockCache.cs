@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using KvStore.Core.Primitives;
 
 namespace KvStore.Core.Storage.Table;
 

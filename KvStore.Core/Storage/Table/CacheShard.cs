@@ -20,10 +20,10 @@ internal sealed unsafe class CacheShard
     private Queue _main;
     private int _count;
 
-    public CacheShard(BlockCache owner, long mostBytes)
+    public CacheShard(BlockCache owner, long maxBytes)
     {
         _owner = owner;
-        _ghosts = new ulong[BitOperations.RoundUpToPowerOf2((ulong)Math.Max(64, mostBytes / BytesPerGhost))];
+        _ghosts = new ulong[BitOperations.RoundUpToPowerOf2((ulong)Math.Max(64, maxBytes / BytesPerGhost))];
     }
 
     public long UsedBytes => Volatile.Read(ref _small.Bytes) + Volatile.Read(ref _main.Bytes);

@@ -51,14 +51,14 @@ internal sealed class TableCheck(IFileSystem fs, string directory, TableInfo tab
     {
         try
         {
-            var lookup = reader.Find(key, StableHash.Of(key), BlockAccess.Cached, mostValueBytes: 0, out var index, out _, out _, out var held);
+            var lookup = reader.Find(key, StableHash.Of(key), BlockAccess.Cached, maxValueBytes: 0, out var index, out _, out _, out var held);
             held.Release();
             return lookup != Lookup.Absent && index == written;
         }
-        catch (CorruptionException damage) when (damage.IsDispensable)
+        catch (CorruptionException corruption) when (corruption.IsDispensable)
         {
             // From now on, the reader does without what is damaged.
-            report(_path, damage.Offset, damage.Message);
+            report(_path, corruption.Offset, corruption.Message);
             return IsFound(reader, key, written);
         }
     }

@@ -49,7 +49,7 @@ internal sealed class TableCursor(TableReader table, BlockAccess access) : Recor
         }
         catch (FormatException e)
         {
-            throw Damaged(e);
+            throw Corrupt(e);
         }
     }
 
@@ -63,7 +63,7 @@ internal sealed class TableCursor(TableReader table, BlockAccess access) : Recor
         }
         catch (FormatException e)
         {
-            throw Damaged(e);
+            throw Corrupt(e);
         }
     }
 
@@ -133,7 +133,7 @@ internal sealed class TableCursor(TableReader table, BlockAccess access) : Recor
         _dropped = table.DropCached(from, Math.Max(to - from, DroppedBytes));
     }
 
-    private CorruptionException Damaged(FormatException e)
+    private CorruptionException Corrupt(FormatException e)
     {
         Dispose();
         return new CorruptionException(table.Path, _at.Offset, e.Message);

@@ -29,8 +29,8 @@ internal sealed class TableFile(
     /// <summary>How many of its records are known to be gone (<see cref="RecordInfo.IsGone"/>), 0 to 1.</summary>
     public double GoneShare { get; set; }
 
-    /// <summary>Somebody has met damage in it, and it was not rewritten yet (<see cref="Compaction.DamagedTables"/>). Changes under the engine's lock.</summary>
-    public bool IsDamaged { get; set; }
+    /// <summary>Somebody has met damage in it, and it was not rewritten yet (<see cref="Compaction.CorruptTables"/>). Changes under the engine's lock.</summary>
+    public bool IsCorrupt { get; set; }
 
     /// <summary>Whether compaction must leave the table alone, because living records in it cannot be read, or may be so. Under the engine's lock.</summary>
     public bool IsQuarantined { get; set; }

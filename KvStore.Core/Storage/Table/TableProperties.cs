@@ -32,7 +32,7 @@ internal readonly record struct TableSection(PartitionId Partition, Generation G
     }
 
     /// <summary>How many records are certainly gone (<see cref="RecordInfo.IsGone"/>).</summary>
-    public long CountGone(LogIndex floor, long nowMs) => floor < NewestPerishable ? 0 : Tombstones + (nowMs < LatestExpiryMs ? 0 : Expiring);
+    public long CountGone(LogIndex gcHorizon, long nowMs) => gcHorizon < NewestPerishable ? 0 : Tombstones + (nowMs < LatestExpiryMs ? 0 : Expiring);
 }
 
 /// <summary>

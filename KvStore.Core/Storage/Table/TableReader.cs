@@ -19,7 +19,7 @@ internal sealed unsafe class TableReader : IDisposable
     private readonly Lock _keeping = new();
     private BlockRef _keptFilter;
     private volatile bool _isFilterKept;
-    private volatile bool _isFilterDamaged;
+    private volatile bool _isFilterCorrupt;
 
     private TableReader(IFile file, BlockCache cache, TableFooter footer, byte[] topIndex, long bytes)
     {
@@ -89,16 +89,16 @@ internal sealed unsafe class TableReader : IDisposable
     /// <summary>Finds a record. Its value is in <paramref name="held"/>, which the caller releases.</summary>
     /// <param name="hash">XXH3-64 of the key.</param>
     /// <param name="access">Through the cache, or from it alone.</param>
-    /// <param name="mostValueBytes">A larger value is not read.</param>
+    /// <param name="maxValueBytes">A larger value is not read.</param>
     public Lookup Find(
-        ReadOnlySpan<byte> key, ulong hash, BlockAccess access, int mostValueBytes, out LogIndex index, out RecordInfo info, out ReadOnlySpan<byte> value,
+        ReadOnlySpan<byte> key, ulong hash, BlockAccess access, int maxValueBytes, out LogIndex index, out RecordInfo info, out ReadOnlySpan<byte> value,
         out BlockRef held)
     {
         index = default;
         info = default;
         value = default;
         held = default;
-        var lookup = _isFilterDamaged ? Lookup.Found : AskFilter(hash, access);
+        var lookup = _isFilterCorrupt ? Lookup.Found : AskFilter(hash, access);
         if (lookup != Lookup.Found) return lookup;
         lookup = FindBlock(key, access, out var address);
         if (lookup != Lookup.Found) return lookup;
@@ -109,7 +109,7 @@ internal sealed unsafe class TableReader : IDisposable
             {
                 var record = StoredRecord.Read(payload);
                 (index, info) = (record.Index, record.Info);
-                if (record.ValueBytes > mostValueBytes) return Lookup.ValueTooLarge;
+                if (record.ValueBytes > maxValueBytes) return Lookup.ValueTooLarge;
                 if (record.ValueBlock is not null) return FindValue(record, access, ref held, out value);
                 value = payload[record.ValueAt..];
                 return Lookup.Found;
@@ -182,10 +182,10 @@ internal sealed unsafe class TableReader : IDisposable
         {
             return ReadFilter(hash, access);
         }
-        catch (CorruptionException damage) when (access != BlockAccess.InMemory)
+        catch (CorruptionException corruption) when (access != BlockAccess.InMemory)
         {
-            _isFilterDamaged = true;
-            throw new CorruptionException(damage.Path, damage.Offset, damage.What) { IsDispensable = true };
+            _isFilterCorrupt = true;
+            throw new CorruptionException(corruption.Path, corruption.Offset, corruption.What) { IsDispensable = true };
         }
     }
 

@@ -16,7 +16,7 @@ internal sealed class TableWriter : IDisposable
     private const long WriteBackBytes = 1 << 20;
 
     /// <summary>How many blocks at most are stored without trying to compress them, after others did not compress.</summary>
-    private const int MostBlocksUntried = 16;
+    private const int MaxBlocksUntried = 16;
 
     private readonly IFileSystem _fs;
     private readonly string _temporaryPath;
@@ -148,8 +148,8 @@ internal sealed class TableWriter : IDisposable
         var generation = StorageKey.GenerationOf(key);
         if (_sections.Count == 0 || _sections[^1].Partition != partition || _sections[^1].Generation != generation)
             _sections.Add(new TableSection(partition, generation, 0, 0));
-        var needsFloor = !StorageKey.HasEnded(key, info, long.MaxValue);
-        _sections[^1] = _sections[^1].With(index, needsFloor ? info : info with { ExpiresAtMs = 0 }, key.Length + headerBytes + value.Length);
+        var needsGcHorizon = !StorageKey.HasEnded(key, info, long.MaxValue);
+        _sections[^1] = _sections[^1].With(index, needsGcHorizon ? info : info with { ExpiresAtMs = 0 }, key.Length + headerBytes + value.Length);
     }
 
     private void EndDataBlock()
@@ -174,7 +174,7 @@ internal sealed class TableWriter : IDisposable
         }
 
         var address = WriteBlock(content, kind, compress: true);
-        _nextUntriedBlocks = address.Length < content.Length ? 0 : Math.Clamp(_nextUntriedBlocks * 2, 1, MostBlocksUntried);
+        _nextUntriedBlocks = address.Length < content.Length ? 0 : Math.Clamp(_nextUntriedBlocks * 2, 1, MaxBlocksUntried);
         _untriedBlocks = _nextUntriedBlocks;
         return address;
     }

@@ -1,6 +1,5 @@
 using System.Buffers;
 using KvStore.Core.Io;
-using KvStore.Core.Primitives;
 
 namespace KvStore.Core.Storage.Wal;
 

@@ -10,7 +10,7 @@ namespace KvStore.Core.Storage.Wal;
 internal sealed class LogOpening(IFileSystem fileSystem, string directory, WalOptions options, WalIdentity identity)
 {
     /// <summary>The least space for records in a first segment.</summary>
-    private const int LeastRoom = 1 << 20;
+    private const int MinFreeBytes = 1 << 20;
 
     /// <summary>Of the new segment.</summary>
     public required ulong Salt { get; init; }
@@ -34,7 +34,7 @@ internal sealed class LogOpening(IFileSystem fileSystem, string directory, WalOp
         var previousEnd = replay.DurableEnd;
         var first = SegmentHeader.FirstBatchAfter(groups.Count);
         var needed = first + tail.Sum(batch => WalFormat.AlignUp(batch.Length)) + 2 * WalFormat.PageBytes;
-        var path = ClaimFile(Math.Max(options.SegmentBytes, needed), Math.Min(needed + LeastRoom, Math.Max(options.SegmentBytes, needed)), out var bytes);
+        var path = ClaimFile(Math.Max(options.SegmentBytes, needed), Math.Min(needed + MinFreeBytes, Math.Max(options.SegmentBytes, needed)), out var bytes);
         var head = EncodeHead(groups, previousEnd, bytes, first);
 
         // The file may have been a segment that was recycled just before a crash. Its old name must be gone from the disk before its content is.

@@ -31,8 +31,8 @@ internal sealed class LogRecovery
             _fileSystem.CreateDirectory(_directory);
             _scan.Run(_fileSystem, LogFiles.List(_fileSystem, _directory), FileOpenMode.ReadWrite);
             var replay = new LogReplay(_scan, _scanner, target, _groups, _segments, _options.RetentionBytes);
-            var tail = _scan.Damage is null ? replay.ReplayDurable() : [];
-            if (_scan.Damage is not null)
+            var tail = _scan.Corruption is null ? replay.ReplayDurable() : [];
+            if (_scan.Corruption is not null)
             {
                 CloseFiles();
                 return new WalRecovery(null, Report(replay));
@@ -72,7 +72,7 @@ internal sealed class LogRecovery
         FirstLsn = _scan.Segments.Count > 0 ? _scan.Segments[0].Header.FirstLsn : new Lsn(1),
         LastLsn = new Lsn(_scan.Next.Value - 1),
         TornBytes = _scan.TornBytes,
-        Damage = _scan.Damage,
+        Corruption = _scan.Corruption,
     };
 
     private void CloseFiles()

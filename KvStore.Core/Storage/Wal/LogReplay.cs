@@ -44,7 +44,7 @@ internal sealed class LogReplay(LogScan scan, SegmentScanner scanner, IWalReplay
             }
 
             if (offset == segment.End) continue;
-            scan.SetDamage(segment.File, offset, _next, scanner.Unreadable?.What ?? "a batch is missing or its checksum is wrong");
+            scan.SetCorruption(segment.File, offset, _next, scanner.Unreadable?.What ?? "a batch is missing or its checksum is wrong");
             break;
         }
 
@@ -119,7 +119,7 @@ internal sealed class LogReplay(LogScan scan, SegmentScanner scanner, IWalReplay
         if (segments.Count == 0) Seed(segment);
         else if (header.FirstLsn != _next || !groups.States().AsSpan().SequenceEqual(segment.Groups))
         {
-            scan.SetDamage(segment.File, 0, _next, "the segment does not start where the one before it ends");
+            scan.SetCorruption(segment.File, 0, _next, "the segment does not start where the one before it ends");
             return false;
         }
         else if (_bytes - segments.Bytes >= retentionBytes) TellSurplus(segment.Groups);

@@ -21,30 +21,30 @@ internal sealed class LogScan(string directory, WalIdentity identity, SegmentSca
     public long TornBytes { get; private set; }
 
     /// <summary>Set if the log is damaged. Then the rest describes what stands before the damage.</summary>
-    public WalDamage? Damage { get; private set; }
+    public WalCorruption? Corruption { get; private set; }
 
     /// <summary>Reads every header up to the first damaged one, and every batch of the last segment before that.</summary>
     /// <exception cref="WalRefusedException">The files are another node's, or of a newer format.</exception>
     /// <param name="mode">The mode in which the files are opened. A caller that continues the log must be able to write.</param>
     public void Run(IFileSystem fileSystem, IReadOnlyList<ulong> numbers, FileOpenMode mode)
     {
-        (IFile File, string What)? damaged = null;
+        (IFile File, string What)? corrupt = null;
         foreach (var number in numbers)
         {
             var file = fileSystem.Open(Path.Combine(directory, prefix + WalFormat.SegmentName(number)), mode);
             if (TryReadHeader(file, number, out var fault)) continue;
             file.Dispose();
-            damaged = (file, fault);
+            corrupt = (file, fault);
             break;
         }
 
         // A damaged header does not say where the segment before it ends. The batches there do.
         if (Segments.Count > 0) FindEnd(Segments[^1]);
-        if (damaged is var (header, what)) SetDamage(header, 0, Next, what);
+        if (corrupt is var (header, what)) SetCorruption(header, 0, Next, what);
     }
 
     /// <summary>Notes damage. Only the first counts.</summary>
-    public void SetDamage(IFile file, int offset, Lsn from, string what) => Damage ??= new WalDamage(file.Path, offset, from, KnownDurable, what);
+    public void SetCorruption(IFile file, int offset, Lsn from, string what) => Corruption ??= new WalCorruption(file.Path, offset, from, KnownDurable, what);
 
     private bool TryReadHeader(IFile file, ulong number, out string fault)
     {
@@ -75,8 +75,8 @@ internal sealed class LogScan(string directory, WalIdentity identity, SegmentSca
         LookBehind(segment, offset);
 
         // Nobody knows what the disk does not give. It may be the last acknowledged write.
-        if (scanner.Unreadable is var (place, reason)) SetDamage(segment.File, place, Next, reason);
-        if (KnownDurable >= Next) SetDamage(segment.File, offset, Next, "a batch is missing or its checksum is wrong");
+        if (scanner.Unreadable is var (place, reason)) SetCorruption(segment.File, place, Next, reason);
+        if (KnownDurable >= Next) SetCorruption(segment.File, offset, Next, "a batch is missing or its checksum is wrong");
     }
 
     /// <summary>

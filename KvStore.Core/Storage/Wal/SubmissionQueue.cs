@@ -35,7 +35,7 @@ internal sealed class SubmissionQueue(WalOptions options, IClock clock)
 
     /// <summary>Bytes that can be submitted before another segment is needed.</summary>
     /// <param name="opens">How many segments the waiting batches will open before that.</param>
-    public long RoomInSegment(out int opens)
+    public long SpaceInSegment(out int opens)
     {
         lock (_lock)
         {

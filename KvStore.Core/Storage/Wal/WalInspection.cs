@@ -20,14 +20,14 @@ public static class WalInspection
             [.. groups.States().Select(group => new GroupReport(
                 group.Partition, group.HardState.Term, group.HardState.Vote, group.HardState.Commit, entries.FirstOf(group.Partition, group.LastIndex), group.LastIndex))],
             replay.Records, new Lsn(scan.Next.Value - 1), scan.TornBytes,
-            scan.Damage is { } damage ? new DamageSurvey(fs, directory, identity).Run(numbers, damage) : [])) ?? WalReport.Empty;
+            scan.Corruption is { } corruption ? new CorruptionSurvey(fs, directory, identity).Run(numbers, corruption) : [])) ?? WalReport.Empty;
     }
 
     /// <summary>Replays what can be read of the log, up to the first damage. Returns whose log it is, and that damage.</summary>
     /// <param name="prefix">In front of the names of the files: those of a former log were set aside.</param>
     /// <exception cref="WalRefusedException">Of a newer format, or segments of several nodes.</exception>
-    internal static (WalIdentity Owner, WalDamage? Damage) Replay(IFileSystem fs, string directory, IWalReplay target, string prefix = "") =>
-        Run(fs, directory, prefix, target, new GroupTable(), static (identity, _, scan, _) => (identity, scan.Damage));
+    internal static (WalIdentity Owner, WalCorruption? Corruption) Replay(IFileSystem fs, string directory, IWalReplay target, string prefix = "") =>
+        Run(fs, directory, prefix, target, new GroupTable(), static (identity, _, scan, _) => (identity, scan.Corruption));
 
     /// <summary>Appends the data of a single record that <see cref="Replay"/> has delivered.</summary>
     /// <exception cref="CorruptionException">It cannot be read any more. Nothing was appended.</exception>

@@ -28,7 +28,7 @@ public sealed record WalRecoveryReport
     public required long TornBytes { get; init; }
 
     /// <summary>Null unless the log is damaged before its tail.</summary>
-    public required WalDamage? Damage { get; init; }
+    public required WalCorruption? Corruption { get; init; }
 }
 
 /// <summary>
@@ -39,7 +39,7 @@ public sealed record WalRecoveryReport
 /// <param name="From">The first LSN that cannot be read.</param>
 /// <param name="KnownDurable">The highest LSN that the log says was durable. Below <paramref name="From"/>, if it says nothing of what cannot be read.</param>
 /// <param name="What">For the operator.</param>
-public sealed record WalDamage(string Path, long Offset, Lsn From, Lsn KnownDurable, string What)
+public sealed record WalCorruption(string Path, long Offset, Lsn From, Lsn KnownDurable, string What)
 {
     public override string ToString() => KnownDurable < From
         ? $"{Path} at {Offset}: {What}; records from LSN {From} on may be lost"

@@ -15,7 +15,7 @@ public sealed class WalWriteBuffer
     public const int LargeDataAt = BatchHeader.Bytes + WalRecordHeader.Bytes + WalRecordHeader.EntryPrefixBytes;
 
     /// <summary>For the rest of the last page, and for a small record or two.</summary>
-    public const int RoomBehindLarge = 2 * WalFormat.PageBytes;
+    public const int SpaceBehindLarge = 2 * WalFormat.PageBytes;
 
     /// <summary>Room for the header of a batch, then the records: so the log can take the array over instead of copying it.</summary>
     private byte[] _bytes = new byte[InitialBytes];
@@ -45,7 +45,7 @@ public sealed class WalWriteBuffer
     }
 
     /// <summary>An array for the data of a large entry, with room around it for what the log writes there. The data belongs at <see cref="LargeDataAt"/>.</summary>
-    public static byte[] NewLarge(int dataBytes) => GC.AllocateUninitializedArray<byte>(LargeDataAt + dataBytes + RoomBehindLarge);
+    public static byte[] NewLarge(int dataBytes) => GC.AllocateUninitializedArray<byte>(LargeDataAt + dataBytes + SpaceBehindLarge);
 
     /// <summary>
     /// As <see cref="AddEntry"/>, for a large entry in an empty buffer. Returns the data at its new place. Nobody writes there any more, so callers
@@ -59,7 +59,7 @@ public sealed class WalWriteBuffer
     public ReadOnlyMemory<byte> AddLargeEntry(PartitionId partition, Term term, LogIndex index, ReadOnlySpan<byte> payload, byte[]? around = null)
     {
         Invariant.Check(Count == 0);
-        var isInPlace = around?.Length >= LargeDataAt + payload.Length + RoomBehindLarge && around.AsSpan(LargeDataAt, payload.Length) == payload;
+        var isInPlace = around?.Length >= LargeDataAt + payload.Length + SpaceBehindLarge && around.AsSpan(LargeDataAt, payload.Length) == payload;
         _bytes = isInPlace ? around! : NewLarge(payload.Length);
         AddEntry(partition, term, index, payload); // What is copied to where it stands costs nothing.
         HoldsLarge = true;

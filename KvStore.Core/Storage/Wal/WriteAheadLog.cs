@@ -48,7 +48,7 @@ public sealed class WriteAheadLog : IDisposable
         get
         {
             var ready = _supply.ReadyBytes;
-            var room = _queue.RoomInSegment(out var opens);
+            var room = _queue.SpaceInSegment(out var opens);
             return opens switch
             {
                 0 => room + ready,

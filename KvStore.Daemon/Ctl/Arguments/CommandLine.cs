@@ -21,7 +21,7 @@ internal static class CommandLine
     /// <summary>A message as it may be printed, with every word of the command line that it repeats <see cref="Shortened"/>.</summary>
     public static string Printable(string message, ParseResult parse)
     {
-        foreach (var word in parse.Tokens.Select(Words.TextOf).Where(word => word.Length > 0).OrderByDescending(word => word.Length))
+        foreach (var word in parse.Tokens.Select(Parameters.TextOf).Where(word => word.Length > 0).OrderByDescending(word => word.Length))
             message = message.Replace(word, Shortened(word), StringComparison.Ordinal);
         return RawArguments.Printable(message);
     }
@@ -32,8 +32,8 @@ internal static class CommandLine
         var command = parse.CommandResult.Command;
         if (parse.UnmatchedTokens is [var word, ..])
         {
-            if (RawArguments.LooksLikeOption(word)) return $"unknown option '{word}'{Meant.Option(command, word)}";
-            if (command.Subcommands.Count > 0) return $"unknown command '{word}'{Meant.Command(command, word)}";
+            if (RawArguments.LooksLikeOption(word)) return $"unknown option '{word}'{Suggestion.Option(command, word)}";
+            if (command.Subcommands.Count > 0) return $"unknown command '{word}'{Suggestion.Command(command, word)}";
             if (command.Options.FirstOrDefault(option => option.Arity.MaximumNumberOfValues > 1) is { } repeated) return $"unknown argument '{word}'; did you mean '{repeated.Name} {word}'?";
         }
 

@@ -16,21 +16,21 @@ internal sealed class GlobalOptions
 
     private static readonly TimeSpan s_defaultTimeout = TimeSpan.FromSeconds(5);
 
-    private readonly Option<string?> _endpoints = Words.Text(
+    private readonly Option<string?> _endpoints = Parameters.Text(
         "--endpoints", "H:P[,H:P...]", $"nodes to ask, any will do; or the path of a local socket (or {EndpointsVariable}, which also takes a kvd:// line; default: the node on this host)");
 
-    private readonly Option<bool> _json = Words.Flag("--json", "print JSON documents, one per line (see 'kvctl schema')");
+    private readonly Option<bool> _json = Parameters.Flag("--json", "print JSON documents, one per line (see 'kvctl schema')");
 
-    private readonly Option<TimeSpan?> _timeout = Words.Duration("--timeout", "deadline of each request, carried to the servers (default 5s)");
+    private readonly Option<TimeSpan?> _timeout = Parameters.Duration("--timeout", "deadline of each request, carried to the servers (default 5s)");
 
-    private readonly Option<string?> _consistency = Words.Text(
+    private readonly Option<string?> _consistency = Parameters.Text(
         "--consistency", "fast|strong",
         $"with fast, writes are fast; with strong, reads are quorum reads (or {ConsistencyVariable})");
 
-    private readonly Option<bool> _noColor = Words.Flag("--no-color", $"no colours on a terminal (or {NoColorVariable})");
+    private readonly Option<bool> _noColor = Parameters.Flag("--no-color", $"no colours on a terminal (or {NoColorVariable})");
 
     /// <summary>Not for every verb, but may stand in front of those that know it.</summary>
-    public Option<bool> Trace { get; } = Words.Flag("--trace", "show where the time of a put, get or delete went");
+    public Option<bool> Trace { get; } = Parameters.Flag("--trace", "show where the time of a put, get or delete went");
 
     public void AddTo(Command root)
     {

@@ -32,8 +32,8 @@ internal static class RawArguments
         {
             // Another tail than ours: the caller is not the process's entry point. How many U+FFFD stand for
             // a damaged stretch differs between the runtime's decoders, so a damaged argument is not compared.
-            var damaged = arguments[i].Contains(Replacement) && !Utf8.IsValid(raw[i]);
-            if (!damaged && Encoding.UTF8.GetString(raw[i]) != arguments[i]) return arguments;
+            var corrupt = arguments[i].Contains(Replacement) && !Utf8.IsValid(raw[i]);
+            if (!corrupt && Encoding.UTF8.GetString(raw[i]) != arguments[i]) return arguments;
         }
 
         return [.. raw.Select(bytes => Decode(bytes))];

@@ -8,7 +8,7 @@ internal static class RequestIds
     public const string Expected = "TIME:NAME, a time in milliseconds since 1970 and a name of 1 to 56 bytes";
 
     /// <summary>In seconds, times of this century are less than this.</summary>
-    private const ulong LeastMs = 100_000_000_000;
+    private const ulong MinMs = 100_000_000_000;
 
-    public static bool TryParse(string word, out IdempotencyId id) => IdempotencyId.TryParse(RawArguments.ToBytes(word), out id) && id.NotAfterMs >= LeastMs;
+    public static bool TryParse(string word, out IdempotencyId id) => IdempotencyId.TryParse(RawArguments.ToBytes(word), out id) && id.NotAfterMs >= MinMs;
 }

@@ -8,11 +8,11 @@ namespace KvStore.Daemon.Ctl.Completion;
 /// <param name="Path">Its words behind `kvctl`, separated by blanks; empty for kvctl itself.</param>
 /// <param name="Operands">The words that may stand as its argument, where they are known.</param>
 /// <param name="Asks">What the cluster is asked for, because its argument is one of that: <see cref="CompletionModel.Nodes"/>, <see cref="CompletionModel.Keys"/> or nothing.</param>
-internal sealed record CompletionCommand(
-    string Path, string Name, string Description, CompletionCommand[] Children, CompletionOption[] Options, string[] Operands, string Asks)
+internal sealed record CompletionEntry(
+    string Path, string Name, string Description, CompletionEntry[] Children, CompletionOption[] Options, string[] Operands, string Asks)
 {
     /// <summary>The command and all below it.</summary>
-    public IEnumerable<CompletionCommand> All() => Children.SelectMany(c => c.All()).Prepend(this);
+    public IEnumerable<CompletionEntry> All() => Children.SelectMany(c => c.All()).Prepend(this);
 }
 
 /// <summary>One option.</summary>
@@ -42,13 +42,13 @@ internal static class CompletionModel
 
         """;
 
-    public static CompletionCommand Of(Command root) => Of(root, "", []);
+    public static CompletionEntry Of(Command root) => Of(root, "", []);
 
-    private static CompletionCommand Of(Command command, string path, CompletionOption[] inherited)
+    private static CompletionEntry Of(Command command, string path, CompletionOption[] inherited)
     {
         var own = command.Options.Where(o => !o.Hidden).Select(Of).ToArray();
         CompletionOption[] passedOn = [.. inherited, .. own.Where(o => o.Everywhere)];
-        return new CompletionCommand(
+        return new CompletionEntry(
             path, command.Name, command.Description ?? "",
             [.. command.Subcommands.Select(c => Of(c, path.Length == 0 ? c.Name : $"{path} {c.Name}", passedOn))],
             [.. own, .. inherited],

@@ -40,7 +40,7 @@ internal static class FishScript
         return text.ToString();
     }
 
-    private static string Condition(CompletionCommand command)
+    private static string Condition(CompletionEntry command)
     {
         var seen = command.Path.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(word => $"__fish_seen_subcommand_from {word}");
         var children = string.Join(" ", command.Children.Select(c => c.Name));

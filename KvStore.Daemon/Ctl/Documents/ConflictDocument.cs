@@ -10,7 +10,7 @@ internal static class ConflictDocument
     public const string Schema = "kvd.conflict/1";
 
     /// <summary>Of a value that is shown to people.</summary>
-    private const int MostShownBytes = 200;
+    private const int MaxShownBytes = 200;
 
     /// <param name="now">What the key has now. Null in a list, which has no values.</param>
     public static DocumentWriter Json(KeptConflict kept, NodeNames names, ReadResult? now = null)
@@ -85,5 +85,5 @@ internal static class ConflictDocument
     private static string WrittenAt(Conflict conflict) => DocumentWriter.MomentText((long)(conflict.Ticks >> 16));
 
     private static string ValueText(ReadOnlySpan<byte> value) =>
-        value.Length <= MostShownBytes ? KeyText.Display(value) : $"{KeyText.Display(value[..MostShownBytes])}... ({HumanText.Bytes((ulong)value.Length)})";
+        value.Length <= MaxShownBytes ? KeyText.Display(value) : $"{KeyText.Display(value[..MaxShownBytes])}... ({HumanText.Bytes((ulong)value.Length)})";
 }

@@ -1,5 +1,5 @@
 using System.Text;
-using KvStore.Daemon.Ctl.Checkup;
+using KvStore.Daemon.Ctl.Doctor;
 using KvStore.Daemon.Ctl.Output;
 
 namespace KvStore.Daemon.Ctl.Documents;
@@ -9,12 +9,12 @@ internal static class DoctorDocument
 {
     public const string Schema = "kvd.doctor/1";
 
-    public static DocumentWriter Json(IReadOnlyList<Complaint> complaints) => new DocumentWriter(Schema, ok: true)
+    public static DocumentWriter Json(IReadOnlyList<DoctorFinding> complaints) => new DocumentWriter(Schema, ok: true)
         .List("findings", complaints, (item, complaint) => item.Text("what", complaint.What).Text("advice", complaint.Advice));
 
     /// <param name="complaints">All.</param>
     /// <param name="seen">What is well, if there are none: `3 nodes and this host are well`.</param>
-    public static string Text(IReadOnlyList<Complaint> complaints, string seen)
+    public static string Text(IReadOnlyList<DoctorFinding> complaints, string seen)
     {
         if (complaints.Count == 0) return HumanText.Wrap($"Nothing to mend: {seen}.");
         var text = new StringBuilder();

@@ -6,11 +6,11 @@ namespace KvStore.Daemon.Ctl.Documents;
 
 /// <summary>What a node's status page shows.</summary>
 /// <param name="Node">The node that answers.</param>
-/// <param name="Obstacle">Why it cannot say how the cluster is.</param>
+/// <param name="BlockedReason">Why it cannot say how the cluster is.</param>
 /// <param name="Cluster">Null if there is an obstacle.</param>
 /// <param name="History">One glance for each ten seconds, the newest last. Null: nothing is known.</param>
 /// <param name="UntilMs">When the last of them was taken, since the Unix epoch.</param>
-internal sealed record OverviewDocument(string Node, string Obstacle, ClusterHealth? Cluster, IReadOnlyList<Glance?> History, long UntilMs)
+internal sealed record OverviewDocument(string Node, string BlockedReason, ClusterHealth? Cluster, IReadOnlyList<Glance?> History, long UntilMs)
 {
     public const string Schema = "kvd.overview/1";
 
@@ -31,7 +31,7 @@ internal sealed record OverviewDocument(string Node, string Obstacle, ClusterHea
             .Text("node", Node)
             .Moment("until", UntilMs)
             .Number("step_seconds", Traffic.Seconds)
-            .Text("obstacle", Cluster is null ? Obstacle : null);
+            .Text("obstacle", Cluster is null ? BlockedReason : null);
         document.Json.WritePropertyName("status");
         if (Cluster is null) document.Json.WriteNullValue();
         else Append(document, StatusDocument.Json(Cluster));

@@ -7,7 +7,7 @@ internal static class ProgressDocument
 {
     public const string Schema = "kvd.progress/1";
 
-    public static DocumentWriter Json(string doing, long bytes, double? share, Pace pace) => new DocumentWriter(Schema, ok: true)
+    public static DocumentWriter Json(string doing, long bytes, double? share, Throughput pace) => new DocumentWriter(Schema, ok: true)
         .Text("doing", doing)
         .Wide("bytes", (ulong)bytes)
         .Fraction("bytes_per_second", pace.BytesPerSecond, digits: 0)

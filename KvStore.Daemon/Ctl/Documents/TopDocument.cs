@@ -3,7 +3,6 @@ using System.Text;
 using KvStore.Daemon.Ctl.Live;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Protocol.Health;
-using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Documents;
 

@@ -11,7 +11,7 @@ internal static class TraceDocument
     private const int BarWidth = 30;
 
     /// <summary>Shorter steps would only fill the table.</summary>
-    private const int LeastUs = 10;
+    private const int MinUs = 10;
 
     public static Field Field => new("trace", Shape.List(Shape.Object(
         new("step", Shape.OneOf([.. Enum.GetValues<StepKind>().Select(NameOf)]), "what took the time"),
@@ -30,7 +30,7 @@ internal static class TraceDocument
     {
         var table = new TextTable("AT MS", "TOOK MS", "NODE", "STEP", "").Right("AT MS", "TOOK MS");
         var endUs = steps.Count == 0 ? 0 : steps.Max(step => (long)step.AtUs + step.TookUs);
-        foreach (var step in steps.Where(step => step.TookUs >= LeastUs))
+        foreach (var step in steps.Where(step => step.TookUs >= MinUs))
         {
             var what = step.Describe(node => names[node] ?? "another node") + (step.Records > 1 ? $" of {step.Records} records" : "");
             table.Add(Ms(step.AtUs), Ms(step.TookUs), names[step.Node] ?? "", what, Bar(step, endUs));

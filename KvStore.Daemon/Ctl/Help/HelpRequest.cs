@@ -14,7 +14,7 @@ internal static class HelpRequest
         foreach (var word in words)
         {
             command = command.Subcommands.OfType<ToolCommand>().FirstOrDefault(c => c.Name == word)
-                ?? throw new UsageException($"unknown command '{word}'{Meant.Command(command, word)}");
+                ?? throw new UsageException($"unknown command '{word}'{Suggestion.Command(command, word)}");
         }
 
         return manual ? ManualPage.Of(tool) : HelpText.Of(command);

@@ -6,13 +6,13 @@ namespace KvStore.Daemon.Ctl.Help;
 /// <summary>Help as a terminal shows it, in lines that fit.</summary>
 internal static class HelpText
 {
-    private const int MostTermColumns = 26;
+    private const int MaxTermColumns = 26;
 
     public static string Of(ToolCommand command)
     {
         var page = HelpPage.Of(command);
         var text = new StringBuilder($"{page.Path}: {page.Description}\n\n  {page.Usage}\n");
-        var termColumns = Math.Min(MostTermColumns, page.Sections.SelectMany(s => s.Rows).Max(r => r.Term.Length));
+        var termColumns = Math.Min(MaxTermColumns, page.Sections.SelectMany(s => s.Rows).Max(r => r.Term.Length));
         foreach (var section in page.Sections)
         {
             text.Append('\n').Append(section.Title).Append('\n');

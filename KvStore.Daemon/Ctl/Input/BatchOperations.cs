@@ -10,19 +10,19 @@ namespace KvStore.Daemon.Ctl.Input;
 internal static class BatchOperations
 {
     /// <summary>An escape takes six characters for one byte, and every operation has its names.</summary>
-    private const int MostBytes = (6 * Limits.BatchBytes) + (Limits.BatchOperations * 1_000);
+    private const int MaxBytes = (6 * Limits.BatchBytes) + (Limits.BatchOperations * 1_000);
 
     /// <summary>Reads them all. Null as soon as the input is longer than any batch.</summary>
     /// <exception cref="UsageException">One of them cannot be meant: names its line.</exception>
     public static async Task<List<WriteOperation>?> ReadAsync(Stream input, CancellationToken cancellation)
     {
-        var reader = new JsonRecordReader(input, MostBytes, "{\"op\":\"put\",\"key\":\"k\",\"value\":\"v\"}");
+        var reader = new JsonRecordReader(input, MaxBytes, "{\"op\":\"put\",\"key\":\"k\",\"value\":\"v\"}");
         var operations = new List<WriteOperation>();
         try
         {
             while (await reader.NextAsync(cancellation) is { } record)
             {
-                if (operations.Count == Limits.BatchOperations || reader.Position + record.Text.Length > MostBytes) return null;
+                if (operations.Count == Limits.BatchOperations || reader.Position + record.Text.Length > MaxBytes) return null;
                 operations.Add(record.As(Parse));
             }
 

@@ -28,7 +28,7 @@ internal enum ImportFormat
 internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ulong> nowMs)
 {
     /// <summary>An escape takes six characters for one byte.</summary>
-    private const int MostBytes = (6 * (Limits.ValueBytes + Limits.KeyBytes)) + 1_000;
+    private const int MaxBytes = (6 * (Limits.ValueBytes + Limits.KeyBytes)) + 1_000;
 
     private ImportFormat? _recognised;
     private long _etcdRecords;
@@ -51,7 +51,7 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
     public static string NameOf(ImportFormat format) => format switch { ImportFormat.Etcd => "etcd", ImportFormat.Consul => "consul", _ => "kvd" };
 
     public JsonRecordReader ReaderOf(Stream input) =>
-        new(input, MostBytes, "{\"key\":\"k\",\"value\":\"v\"}", opensEtcdResponses: stated is null or ImportFormat.Etcd);
+        new(input, MaxBytes, "{\"key\":\"k\",\"value\":\"v\"}", opensEtcdResponses: stated is null or ImportFormat.Etcd);
 
     /// <summary>Null if the record is left out.</summary>
     /// <exception cref="FormatException">It names the line and the cause.</exception>

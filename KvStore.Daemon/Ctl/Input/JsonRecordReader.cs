@@ -6,10 +6,10 @@ namespace KvStore.Daemon.Ctl.Input;
 /// Reads the JSON objects of an input of any length, and holds one at a time. They may stand one behind the other, on any number of lines, or in arrays, or
 /// in the `kvs` of a response of etcd. The input may be in any form that <see cref="TextInput"/> knows.
 /// </summary>
-/// <param name="mostBytes">Of one object, and of the whitespace between two.</param>
+/// <param name="maxBytes">Of one object, and of the whitespace between two.</param>
 /// <param name="example">An object, for messages.</param>
 /// <param name="opensEtcdResponses">Otherwise such a response is an object like any other.</param>
-internal sealed class JsonRecordReader(Stream input, int mostBytes, string example, bool opensEtcdResponses = false)
+internal sealed class JsonRecordReader(Stream input, int maxBytes, string example, bool opensEtcdResponses = false)
 {
     private const int End = -1;
 
@@ -168,10 +168,10 @@ internal sealed class JsonRecordReader(Stream input, int mostBytes, string examp
         {
             var held = _text.Bytes.Length;
             if (JsonSyntax.LengthOfValue(_text.Bytes.Span, _text.Line) is > 0 and var length) return length;
-            if (held > mostBytes) throw _text.Failure($"the record has more than {mostBytes} bytes, which no valid record has");
+            if (held > maxBytes) throw _text.Failure($"the record has more than {maxBytes} bytes, which no valid record has");
 
             // Each attempt reads the value from its beginning. Doubling keeps the work for a large one linear.
-            if (!await _text.FillAsync(held < TextWindow.InitialBytes / 2 ? held + 1 : (int)Math.Min(2L * held, mostBytes + 1L), cancellation))
+            if (!await _text.FillAsync(held < TextWindow.InitialBytes / 2 ? held + 1 : (int)Math.Min(2L * held, maxBytes + 1L), cancellation))
                 throw _text.Failure("not JSON: the input ends before this record is closed; it may be truncated");
         }
     }
@@ -186,7 +186,7 @@ internal sealed class JsonRecordReader(Stream input, int mostBytes, string examp
     /// <summary>Passes over whitespace and byte order marks: files that were joined have several. Returns the next byte, and leaves it in the window.</summary>
     private async ValueTask<int> PeekAsync(CancellationToken cancellation)
     {
-        for (var start = Position; Position - start <= mostBytes;)
+        for (var start = Position; Position - start <= maxBytes;)
         {
             if (_text.Bytes.IsEmpty && !await _text.FillAsync(1, cancellation)) return End;
             var blanks = _text.Bytes.Span.IndexOfAnyExcept(JsonSyntax.Whitespace);
@@ -199,6 +199,6 @@ internal sealed class JsonRecordReader(Stream input, int mostBytes, string examp
             _text.Advance(ByteOrderMark.Length);
         }
 
-        throw _text.Failure($"the input has more than {mostBytes} bytes of whitespace in a row");
+        throw _text.Failure($"the input has more than {maxBytes} bytes of whitespace in a row");
     }
 }

@@ -10,7 +10,7 @@ namespace KvStore.Daemon.Ctl.Input;
 internal static class JsonSyntax
 {
     /// <summary>A record has a few dozen. The limit keeps a huge list inside one object from being parsed into memory.</summary>
-    private const int MostTokens = 1_000;
+    private const int MaxTokens = 1_000;
 
     public static ReadOnlySpan<byte> Whitespace => " \t\r\n"u8;
 
@@ -24,7 +24,7 @@ internal static class JsonSyntax
         {
             for (var tokens = 1; reader.Read(); tokens++)
             {
-                if (tokens > MostTokens)
+                if (tokens > MaxTokens)
                     throw new FormatException(
                         $"line {line}: this object is too large for a record; if it holds a list of records, extract that list, for example with jq");
                 if (reader.CurrentDepth > 0 || reader.TokenType is JsonTokenType.StartObject or JsonTokenType.StartArray) continue;

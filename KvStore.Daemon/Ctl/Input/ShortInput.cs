@@ -6,7 +6,7 @@ namespace KvStore.Daemon.Ctl.Input;
 /// <param name="expected">Names it in the refusal of an input that is too long.</param>
 internal sealed class ShortInput(CtlContext context, string expected) : IDisposable
 {
-    private const int MostLetters = 64 << 10;
+    private const int MaxLetters = 64 << 10;
 
     private readonly StreamReader _reader = new(context.Streams.OpenInput(), Encoding.UTF8);
     private readonly char[] _letter = new char[1];
@@ -21,7 +21,7 @@ internal sealed class ShortInput(CtlContext context, string expected) : IDisposa
         // A read of a terminal or a pipe does not notice the token: it is left behind, and the process ends.
         while (await _reader.ReadAsync(_letter, context.Interrupted).AsTask().WaitAsync(context.Interrupted) > 0)
         {
-            if (++_read > MostLetters) throw new UsageException($"standard input has more than {MostLetters >> 10} KiB, so it is not {expected}");
+            if (++_read > MaxLetters) throw new UsageException($"standard input has more than {MaxLetters >> 10} KiB, so it is not {expected}");
             if (_letter[0] == '\n') return line.ToString();
             if (_letter[0] != '\r') line.Append(_letter[0]);
         }

@@ -12,9 +12,9 @@ internal sealed class LatencyHistogram
     private const int HalfBits = 10;
 
     /// <summary>Longer durations are counted as this one: 2^42 ns, about 73 minutes.</summary>
-    public const long MostNs = (1L << 42) - 1;
+    public const long LimitNs = (1L << 42) - 1;
 
-    private readonly long[] _counts = new long[IndexOf(MostNs, HalfBits) + 1];
+    private readonly long[] _counts = new long[IndexOf(LimitNs, HalfBits) + 1];
     private long _maxNs;
 
     public long Count => _counts.Sum();
@@ -24,7 +24,7 @@ internal sealed class LatencyHistogram
 
     public void Record(long durationNs)
     {
-        var value = Math.Clamp(durationNs, 0, MostNs);
+        var value = Math.Clamp(durationNs, 0, LimitNs);
         Interlocked.Increment(ref _counts[IndexOf(value, HalfBits)]);
         for (var max = Volatile.Read(ref _maxNs); value > max;)
         {

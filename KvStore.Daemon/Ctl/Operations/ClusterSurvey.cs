@@ -9,10 +9,10 @@ namespace KvStore.Daemon.Ctl.Operations;
 internal static class ClusterSurvey
 {
     /// <summary>A member that is silent for so long is shown as not reachable; the others are not held up by it.</summary>
-    private static readonly TimeSpan s_mostPatience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_maxTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>A member that is alive gets at least so long in all. It may be far away, its name server may be slow, or this process had no time to listen.</summary>
-    private static readonly TimeSpan s_leastTotal = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_minTotal = TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan s_mergePause = TimeSpan.FromMilliseconds(500);
     private const int MergePauses = 60;
@@ -22,20 +22,20 @@ internal static class ClusterSurvey
 
     /// <exception cref="KvException">As above.</exception>
     public static Task<ClusterHealth> AskAsync(KvClient client, CtlContext context, CancellationToken interrupted) =>
-        AskAsync(client, context.Settings.Timeout < s_mostPatience ? context.Settings.Timeout : s_mostPatience, interrupted, context.Settings.Timeout);
+        AskAsync(client, context.Settings.Timeout < s_maxTimeout ? context.Settings.Timeout : s_maxTimeout, interrupted, context.Settings.Timeout);
 
-    /// <param name="patience">With each member, in the first round. It doubles with each round.</param>
+    /// <param name="timeout">With each member, in the first round. It doubles with each round.</param>
     /// <param name="total">No round begins after this time, or after five seconds if that is longer.</param>
     /// <exception cref="KvException">As above.</exception>
-    public static async Task<ClusterHealth> AskAsync(KvClient client, TimeSpan patience, CancellationToken interrupted, TimeSpan total = default)
+    public static async Task<ClusterHealth> AskAsync(KvClient client, TimeSpan timeout, CancellationToken interrupted, TimeSpan total = default)
     {
         var topology = await client.TopologyAsync(cancellation: interrupted);
-        for (var spent = patience; ; patience *= 2, spent += patience)
+        for (var spent = timeout; ; timeout *= 2, spent += timeout)
         {
-            var round = await Task.WhenAll(topology.Members.Select(member => AskAsync(client, member, patience, interrupted)));
+            var round = await Task.WhenAll(topology.Members.Select(member => AskAsync(client, member, timeout, interrupted)));
             MemberAnswer[] answers = [.. round.Select(one => one.Answer)];
             var isWorthAnother = Array.Exists(round, one => one.HasTimedOut && MayBeAlive(one.Answer.Member, answers));
-            if (!isWorthAnother || (spent >= total && spent >= s_leastTotal)) return new ClusterHealth(topology, answers);
+            if (!isWorthAnother || (spent >= total && spent >= s_minTotal)) return new ClusterHealth(topology, answers);
         }
     }
 
@@ -74,17 +74,17 @@ internal static class ClusterSurvey
     private static bool MayBeAlive(TopologyMember member, MemberAnswer[] answers) => Array.TrueForAll(answers, answer => answer.Status is null)
         || Array.Exists(answers, answer => answer.Status?.Peers.Any(view => view.Node == member.Node && view.IsHeard) == true);
 
-    private static async Task<(MemberAnswer Answer, bool HasTimedOut)> AskAsync(KvClient client, TopologyMember member, TimeSpan patience, CancellationToken interrupted)
+    private static async Task<(MemberAnswer Answer, bool HasTimedOut)> AskAsync(KvClient client, TopologyMember member, TimeSpan timeout, CancellationToken interrupted)
     {
         var start = Stopwatch.GetTimestamp();
         try
         {
-            return (new MemberAnswer(member, await client.StatusAsync(member.Address, patience, interrupted)), false);
+            return (new MemberAnswer(member, await client.StatusAsync(member.Address, timeout, interrupted)), false);
         }
         catch (KvException e) when (e.Code != KvError.Cancelled)
         {
             // The client's clock is coarser than this one.
-            var hasTimedOut = Stopwatch.GetElapsedTime(start) >= 0.9 * patience;
+            var hasTimedOut = Stopwatch.GetElapsedTime(start) >= 0.9 * timeout;
             return (new MemberAnswer(member, Status: null, e.Message, IsFull: e.Code == KvError.Overloaded, HasOtherKey: e.HasOtherKey), hasTimedOut);
         }
     }

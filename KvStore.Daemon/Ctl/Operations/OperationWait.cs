@@ -12,7 +12,7 @@ internal static class OperationWait
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
 
     /// <summary>The node that is asked may leave, and the others may elect a primary meanwhile.</summary>
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(30);
 
     /// <param name="context">If it is interrupted, the operation goes on.</param>
     /// <param name="id">Of the operation.</param>
@@ -93,7 +93,7 @@ internal static class OperationWait
                 await using var client = await context.ConnectAsync(options);
                 return await ClusterSurvey.AskAsync(client, context);
             }
-            catch (KvException e) when (e.Code != KvError.Cancelled && Stopwatch.GetElapsedTime(start) < s_patience)
+            catch (KvException e) when (e.Code != KvError.Cancelled && Stopwatch.GetElapsedTime(start) < s_timeout)
             {
                 await Task.Delay(s_interval, context.Interrupted);
             }

@@ -8,10 +8,10 @@ namespace KvStore.Daemon.Ctl.Operations;
 internal sealed class ProgressLine(CtlContext context) : IDisposable
 {
     private readonly long _start = Stopwatch.GetTimestamp();
-    private readonly Pace _pace = new();
+    private readonly Throughput _pace = new();
     private double? _doneAtStart;
     private readonly HashSet<string> _told = [];
-    private string _obstacle = "";
+    private string _blockedReason = "";
     private bool _isShown;
 
     public void Show(OperationProgress progress)
@@ -38,16 +38,16 @@ internal sealed class ProgressLine(CtlContext context) : IDisposable
     /// <summary>Most reasons pass within a second. Documents have them all.</summary>
     private void Tell(OperationProgress progress, string text)
     {
-        var obstacle = progress.WaitsFor.FirstOrDefault("");
-        if (!context.Settings.Json && obstacle.Length > 0 && obstacle == _obstacle && _told.Add(obstacle)) context.Say(text);
-        _obstacle = obstacle;
+        var blockedReason = progress.WaitsFor.FirstOrDefault("");
+        if (!context.Settings.Json && blockedReason.Length > 0 && blockedReason == _blockedReason && _told.Add(blockedReason)) context.Say(text);
+        _blockedReason = blockedReason;
     }
 
     /// <param name="progress">Now.</param>
     /// <param name="doneAtStart">What was done when somebody began to watch.</param>
     /// <param name="pace">Since then. It learns of the progress.</param>
     /// <param name="watched">For how long somebody has watched.</param>
-    public static string Text(OperationProgress progress, double doneAtStart, Pace pace, TimeSpan watched)
+    public static string Text(OperationProgress progress, double doneAtStart, Throughput pace, TimeSpan watched)
     {
         var (title, done, bytes) = (progress.Operation.Title, progress.Done, progress.Operation.Bytes);
         var since = Math.Max(0, done - doneAtStart);

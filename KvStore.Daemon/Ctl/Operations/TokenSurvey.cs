@@ -11,7 +11,7 @@ namespace KvStore.Daemon.Ctl.Operations;
 internal sealed record TokenSurvey(TokensReply Known, IReadOnlyDictionary<string, TokenUse> Uses, IReadOnlyList<string> Silent)
 {
     private const int SpreadLooks = 50;
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan s_spreadPause = TimeSpan.FromMilliseconds(50);
 
     /// <exception cref="KvException">No node answers, or none that may.</exception>
@@ -70,7 +70,7 @@ internal sealed record TokenSurvey(TokensReply Known, IReadOnlyDictionary<string
     {
         try
         {
-            return await client.TokensAsync(address, s_patience, interrupted);
+            return await client.TokensAsync(address, s_timeout, interrupted);
         }
         catch (KvException e) when (e.Code != KvError.Cancelled)
         {

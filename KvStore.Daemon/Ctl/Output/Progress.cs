@@ -16,7 +16,7 @@ internal sealed class Progress : IDisposable
     private readonly CtlContext _context;
     private readonly string _doing;
     private readonly Func<(long Bytes, double? Share)> _done;
-    private readonly Pace _pace = new();
+    private readonly Throughput _pace = new();
     private readonly long _start = Stopwatch.GetTimestamp();
     private readonly EverySecond? _ticks;
 
@@ -33,7 +33,7 @@ internal sealed class Progress : IDisposable
     }
 
     /// <summary>The bar and its figures, in less than 80 columns.</summary>
-    public static string Line(string doing, long bytes, double? share, Pace pace)
+    public static string Line(string doing, long bytes, double? share, Throughput pace)
     {
         var cells = (int)(Math.Clamp(share ?? 0, 0, 1) * BarCells);
         var bar = share is { } part ? $"[{new string('#', cells)}{new string('.', BarCells - cells)}] {HumanText.Percent(part)}  " : "";

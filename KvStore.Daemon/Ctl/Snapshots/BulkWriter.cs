@@ -12,20 +12,20 @@ namespace KvStore.Daemon.Ctl.Snapshots;
 /// <param name="mode">Of the writes.</param>
 /// <param name="keepsExisting">Writes only keys that have no record.</param>
 internal sealed class BulkWriter(
-    KvClient client, int partitions, WriteMode mode, bool keepsExisting, Patience patience, CancellationToken interrupted) : IAsyncDisposable
+    KvClient client, int partitions, WriteMode mode, bool keepsExisting, BulkRetry retry, CancellationToken interrupted) : IAsyncDisposable
 {
     /// <summary>Of operations. With all heads, the frame is just not a large one: nodes handle those one by one.</summary>
     private const int BatchBytes = Limits.LargeFrameBytes - 1024;
 
-    private const int MostInFlight = 8;
+    private const int MaxInFlight = 8;
 
     /// <summary>Existing records that are read together: each may have a value of 16 MiB, however small the new one is.</summary>
     private const int ReadAtOnce = 16;
 
     /// <summary>What may wait until its batch is full, over all partitions.</summary>
-    private const long MostWaitingBytes = 32L << 20;
+    private const long MaxWaitingBytes = 32L << 20;
 
-    private readonly SemaphoreSlim _places = new(MostInFlight);
+    private readonly SemaphoreSlim _places = new(MaxInFlight);
     private readonly Batch?[] _filling = new Batch?[partitions];
     private readonly Task[] _last = [.. Enumerable.Repeat(Task.CompletedTask, partitions)];
     private readonly HashSet<Batch> _unwritten = [];
@@ -43,7 +43,7 @@ internal sealed class BulkWriter(
         /// <summary>Those that may still have to be written.</summary>
         public WriteBatch Operations { get; set; } = new();
 
-        public bool HasRoomFor(in WriteOperation put) =>
+        public bool HasCapacityFor(in WriteOperation put) =>
             Operations.Count < Limits.BatchOperations && Operations.Bytes + put.Key.Length + put.Value.Length <= BatchBytes;
     }
 
@@ -66,13 +66,13 @@ internal sealed class BulkWriter(
     public ValueTask AddAsync(in WriteOperation put, long position)
     {
         var partition = KeyPartition.Of(put.Key.Span, partitions);
-        var full = _filling[partition] is { } filling && !filling.HasRoomFor(put) ? Take(partition) : null;
+        var full = _filling[partition] is { } filling && !filling.HasCapacityFor(put) ? Take(partition) : null;
         var operations = (_filling[partition] ??= Begin(position)).Operations;
         _waitingBytes -= operations.Bytes;
         operations.Add(keepsExisting ? put with { Condition = WriteCondition.IfAbsent } : put);
         _waitingBytes += operations.Bytes;
         if (full is not null) return new ValueTask(SendAsync(partition, full));
-        return _waitingBytes > MostWaitingBytes ? new ValueTask(FlushAsync()) : default;
+        return _waitingBytes > MaxWaitingBytes ? new ValueTask(FlushAsync()) : default;
     }
 
     /// <summary>Sends all batches, however small.</summary>
@@ -96,8 +96,8 @@ internal sealed class BulkWriter(
     /// <param name="end">The position behind the last record that was added.</param>
     public async Task<long> SettleAsync(long end = long.MaxValue)
     {
-        for (var i = 0; i < MostInFlight; i++) await _places.WaitAsync(CancellationToken.None);
-        _places.Release(MostInFlight);
+        for (var i = 0; i < MaxInFlight; i++) await _places.WaitAsync(CancellationToken.None);
+        _places.Release(MaxInFlight);
         lock (_unwritten) return _unwritten.Select(batch => batch.Position).Append(end).Min();
     }
 
@@ -163,13 +163,13 @@ internal sealed class BulkWriter(
         {
             try
             {
-                await patience.RunAsync(_ => TryWriteAsync(operations), interrupted);
+                await retry.RunAsync(_ => TryWriteAsync(operations), interrupted);
                 Interlocked.Add(ref _written, count);
                 return;
             }
             catch (KvException exists) when (exists.Code == KvError.ConditionFailed)
             {
-                batch.Operations = count == 1 ? new WriteBatch() : await patience.RunAsync(_ => AbsentAsync(operations), interrupted);
+                batch.Operations = count == 1 ? new WriteBatch() : await retry.RunAsync(_ => AbsentAsync(operations), interrupted);
                 operations.Dispose();
                 Interlocked.Add(ref _kept, count - batch.Operations.Count);
             }

@@ -12,7 +12,7 @@ internal readonly record struct Gap(int Partition, long FromNs, long UntilNs)
 internal sealed class Availability
 {
     /// <summary>Shorter pauses than this are not worth keeping.</summary>
-    public const long LeastGapNs = 300_000_000;
+    public const long MinGapNs = 300_000_000;
 
     private readonly Lock _gate = new();
     private readonly long[] _lastNs;
@@ -29,7 +29,7 @@ internal sealed class Availability
     /// <param name="nowNs">Those that are open are counted until now.</param>
     public IReadOnlyList<Gap> GapsUntil(long nowNs)
     {
-        lock (_gate) return [.. _gaps, .. _lastNs.Select((last, partition) => new Gap(partition, last, nowNs)).Where(gap => nowNs - gap.FromNs >= LeastGapNs)];
+        lock (_gate) return [.. _gaps, .. _lastNs.Select((last, partition) => new Gap(partition, last, nowNs)).Where(gap => nowNs - gap.FromNs >= MinGapNs)];
     }
 
     public void Succeeded(int partition, long begunNs, long nowNs)
@@ -37,7 +37,7 @@ internal sealed class Availability
         lock (_gate)
         {
             var last = _lastNs[partition];
-            if (nowNs - last >= LeastGapNs) _gaps.Add(new Gap(partition, last, nowNs));
+            if (nowNs - last >= MinGapNs) _gaps.Add(new Gap(partition, last, nowNs));
             _lastNs[partition] = Math.Max(last, nowNs);
             _lastBegunNs[partition] = Math.Max(_lastBegunNs[partition], begunNs);
         }

@@ -24,7 +24,7 @@ internal enum Temper
 /// </summary>
 internal sealed class ChaosClient(int number, Temper temper, KvClient client, KeySpace keys, ChaosHistory history, ChaosJournal journal, Prng random)
 {
-    private const int MostUnderWay = 50;
+    private const int MaxUnderWay = 50;
     private const int AmpleMs = 30_000;
     private static readonly Operation[] Operations = Enum.GetValues<Operation>();
     private readonly ConcurrentDictionary<string, WireRevision> _known = [];
@@ -49,7 +49,7 @@ internal sealed class ChaosClient(int number, Temper temper, KvClient client, Ke
                 }
 
                 underWay.RemoveAll(asked => asked.IsCompletedSuccessfully);
-                if (underWay.Count < MostUnderWay) underWay.Add(AskAsync());
+                if (underWay.Count < MaxUnderWay) underWay.Add(AskAsync());
             }
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)

@@ -1,7 +1,6 @@
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
-using KvStore.Tests.Chaos.Nodes;
 using KvStore.Tests.Simulation.Checkers;
 using KvStore.Tests.Simulation.Runs;
 

@@ -9,20 +9,20 @@ namespace KvStore.Tests.Chaos.Load;
 /// <summary>Waits until every replica has what was written before, while clients go on.</summary>
 internal sealed class Convergence(KvClient client, int partitions)
 {
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(1);
 
     /// <summary>What the fullest node stored then, its log included.</summary>
     public ulong StoredBytes { get; private set; }
 
-    /// <returns>What was still missing when <paramref name="patience"/> was over; null if nothing.</returns>
-    public async Task<string?> AwaitAsync(TimeSpan patience)
+    /// <returns>What was still missing when <paramref name="timeout"/> was over; null if nothing.</returns>
+    public async Task<string?> AwaitAsync(TimeSpan timeout)
     {
         var (trouble, watch) = ("nobody has looked", Stopwatch.StartNew());
         try
         {
             // Logs give way to that of the primary first. Only then are all writes in the lists that have to be merged.
             foreach (var look in (Func<Task<string?>>[])[CatchingUp(), UnmergedAsync, CatchingUp()])
-                await Eventually.HoldsAsync(async () => (trouble = await AskAsync(look)) is null, patience - watch.Elapsed);
+                await Eventually.HoldsAsync(async () => (trouble = await AskAsync(look)) is null, timeout - watch.Elapsed);
             return null;
         }
         catch (TimeoutException)
@@ -59,7 +59,7 @@ internal sealed class Convergence(KvClient client, int partitions)
     /// <param name="due">The last entry that each partition's replicas must have; 0 until that is known.</param>
     private async Task<string?> LateAsync(int partition, ulong[] due)
     {
-        var replicas = (await client.ExplainAsync(Encoding.UTF8.GetBytes(StrongProbe.KeyOf(partition, partitions)), s_patience)).Replicas;
+        var replicas = (await client.ExplainAsync(Encoding.UTF8.GetBytes(StrongProbe.KeyOf(partition, partitions)), s_timeout)).Replicas;
         if (replicas.Where(replica => replica.Role == ReplicaRole.Primary).MaxBy(replica => replica.Term) is not { } primary) return $"partition {partition} has no primary";
         if (due[partition] == 0) due[partition] = primary.LastIndex;
         return replicas.FirstOrDefault(replica => replica.Term != primary.Term || replica.AppliedIndex < due[partition]) is { } late
@@ -69,7 +69,7 @@ internal sealed class Convergence(KvClient client, int partitions)
 
     private async Task<string?> UnmergedAsync()
     {
-        var members = (await ClusterSurvey.AskAsync(client, s_patience, CancellationToken.None)).Members;
+        var members = (await ClusterSurvey.AskAsync(client, s_timeout, CancellationToken.None)).Members;
         if (members.FirstOrDefault(member => member.Status is not { DetachedWrites: 0 }) is { } late)
             return late.Status is { } status ? $"{late.Member.Name} has {status.DetachedWrites} writes that are not merged" : $"{late.Member.Name} does not answer";
         StoredBytes = members.Max(member => member.Status!.DataBytes + member.Status.WalBytes);

@@ -3,9 +3,7 @@ using System.Text;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
-using KvStore.Tests.Chaos.Nodes;
 using KvStore.Tests.Simulation.Checkers;
-using KvStore.Tests.Simulation.Runs;
 
 namespace KvStore.Tests.Chaos.Load;
 
@@ -16,7 +14,7 @@ namespace KvStore.Tests.Chaos.Load;
 internal sealed class FinalContents(KvClient client, TopologyReply topology)
 {
     private const int AtOnce = 16;
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(20);
 
     /// <summary>
     /// What each replica had applied when its partition was at rest. Later answers may differ from each other, because the cluster goes on to log entries of
@@ -25,13 +23,13 @@ internal sealed class FinalContents(KvClient client, TopologyReply topology)
     private readonly Dictionary<(ushort Partition, ushort Node), RecordVersion> _appliedAtRest = [];
 
     /// <summary>Waits until the replicas of each partition have applied the same, all there is, and no write waits to be merged.</summary>
-    /// <returns>What still differed when <paramref name="patience"/> was over; null if nothing.</returns>
-    public async Task<string?> RestAsync(TimeSpan patience)
+    /// <returns>What still differed when <paramref name="timeout"/> was over; null if nothing.</returns>
+    public async Task<string?> RestAsync(TimeSpan timeout)
     {
         var trouble = "";
         try
         {
-            await Eventually.HoldsAsync(async () => (trouble = await UnrestAsync()) is null, patience);
+            await Eventually.HoldsAsync(async () => (trouble = await UnrestAsync()) is null, timeout);
             return null;
         }
         catch (TimeoutException)
@@ -48,7 +46,7 @@ internal sealed class FinalContents(KvClient client, TopologyReply topology)
         var all = keys.Concat(values.Keys.Select(v => v.Key)).Distinct().ToList();
         await Parallel.ForEachAsync(all, new ParallelOptions { MaxDegreeOfParallelism = AtOnce }, async (key, cancellation) =>
         {
-            var reply = await client.ExplainAsync(Encoding.UTF8.GetBytes(key), s_patience, cancellation);
+            var reply = await client.ExplainAsync(Encoding.UTF8.GetBytes(key), s_timeout, cancellation);
             foreach (var replica in reply.Replicas)
             {
                 var content = contents.GetOrAdd((reply.Partition, replica.Node), place => (_appliedAtRest.GetValueOrDefault(place, new RecordVersion(replica.Term, replica.AppliedIndex)), new()));
@@ -71,7 +69,7 @@ internal sealed class FinalContents(KvClient client, TopologyReply topology)
         var next = new ConflictId(partition, 0, 0);
         while (true)
         {
-            var page = await client.ConflictsAsync(next, s_patience);
+            var page = await client.ConflictsAsync(next, s_timeout);
             journal.UnionWith(page.Conflicts.Select(kept => LostWrite.Of(kept.Conflict)));
             if (!page.More) return journal;
             next = page.Conflicts[^1].Id.Next;

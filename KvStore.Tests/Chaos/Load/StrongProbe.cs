@@ -20,8 +20,8 @@ internal sealed class StrongProbe(KvClient client, int partitions, Availability 
     public const int Probes = 16;
 
     private const int PeriodMs = 100;
-    private const int MostUnderWay = 24;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
+    private const int MaxUnderWay = 24;
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(2);
 
     public Task RunAsync(CancellationToken stop) => Task.WhenAll(Enumerable.Range(0, Probes).Select(p => ProbeAsync(p, stop)));
 
@@ -35,7 +35,7 @@ internal sealed class StrongProbe(KvClient client, int partitions, Availability 
             while (await pace.WaitForNextTickAsync(stop))
             {
                 underWay.RemoveAll(probe => probe.IsCompletedSuccessfully);
-                if (underWay.Count < MostUnderWay) underWay.Add(PutAsync(probe, key));
+                if (underWay.Count < MaxUnderWay) underWay.Add(PutAsync(probe, key));
             }
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
@@ -49,7 +49,7 @@ internal sealed class StrongProbe(KvClient client, int partitions, Availability 
         var begunNs = journal.NowNs;
         try
         {
-            await client.PutAsync(key, key, WriteOptions.Strong with { Timeout = Patience });
+            await client.PutAsync(key, key, WriteOptions.Strong with { Timeout = Timeout });
             availability.Succeeded(probe, begunNs, journal.NowNs);
         }
         catch (KvException)

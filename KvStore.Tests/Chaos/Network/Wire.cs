@@ -17,14 +17,14 @@ internal sealed class Wire
     private const int ClientsHost = 100;
 
     /// <summary>Of all nodes that there ever are in a run.</summary>
-    public const int MostNodes = ClientsHost - 1;
+    public const int MaxNodes = ClientsHost - 1;
 
     private const int DestinationAt = 19; // the last byte of the receiver in an IPv4 header
     private const int LongestPacket = 65_536;
 
-    private readonly SafeFileHandle?[] _devices = new SafeFileHandle?[MostNodes + 1];
-    private readonly object[] _linkGates = [.. Enumerable.Range(0, MostNodes + 1).Select(_ => new object())];
-    private readonly long[] _busyUntilNs = new long[MostNodes + 1];
+    private readonly SafeFileHandle?[] _devices = new SafeFileHandle?[MaxNodes + 1];
+    private readonly object[] _linkGates = [.. Enumerable.Range(0, MaxNodes + 1).Select(_ => new object())];
+    private readonly long[] _busyUntilNs = new long[MaxNodes + 1];
     private readonly LatePackets _late;
     private readonly Prng _random;
 
@@ -35,7 +35,7 @@ internal sealed class Wire
         Attach(0);
     }
 
-    public LinkConditions Links { get; } = new(MostNodes + 1);
+    public LinkConditions Links { get; } = new(MaxNodes + 1);
 
     /// <summary>Connects a node, whose namespace must exist; or with 0 the clients. One after the other.</summary>
     public void Attach(int participant)

@@ -58,7 +58,7 @@ internal sealed class ChaosCluster : IDisposable
         lock (_all)
         {
             var number = _all.Count + 1;
-            if (number > Wire.MostNodes) throw new InvalidOperationException($"there were {Wire.MostNodes} nodes already");
+            if (number > Wire.MaxNodes) throw new InvalidOperationException($"there were {Wire.MaxNodes} nodes already");
             SystemTool.Run("ip", "netns", "add", Wire.NamespaceOf(number));
             Wire.Attach(number);
             var node = new ChaosNode(number, _directory, _clockLibrary, _journal);

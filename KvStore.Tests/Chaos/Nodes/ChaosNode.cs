@@ -17,7 +17,7 @@ internal sealed partial class ChaosNode : IDisposable
     private const int SigContinue = 18;
     private const int SigStop = 19;
     private const int RestartAfterMs = 1_000;
-    private const int StopPatienceMs = 60_000;
+    private const int StopTimeoutMs = 60_000;
     private static readonly TimeSpan s_leavesWithin = TimeSpan.FromSeconds(30);
 
     /// <summary>RestartPreventExitStatus of the unit.</summary>
@@ -32,7 +32,7 @@ internal sealed partial class ChaosNode : IDisposable
     private int _pauseReasons;
     private bool _isOver;
     private bool _isLeaving;
-    private bool _hasFoundDamage;
+    private bool _hasFoundCorruption;
 
     public ChaosNode(int number, string directory, string clockLibrary, ChaosJournal journal)
     {
@@ -219,9 +219,9 @@ internal sealed partial class ChaosNode : IDisposable
         {
             _ = SendSignal(process.Id, signal);
             if (signal == SigTerm && _pauseReasons > 0) _ = SendSignal(process.Id, SigContinue);
-            if (!process.WaitForExit(StopPatienceMs))
+            if (!process.WaitForExit(StopTimeoutMs))
             {
-                _journal.Problem("nodes", $"{Name} did not end within {StopPatienceMs} ms of signal {signal}");
+                _journal.Problem("nodes", $"{Name} did not end within {StopTimeoutMs} ms of signal {signal}");
                 _ = SendSignal(process.Id, SigKill);
                 process.WaitForExit();
             }
@@ -259,10 +259,10 @@ internal sealed partial class ChaosNode : IDisposable
     private void Log(string? line)
     {
         if (line is null) return;
-        if (!_hasFoundDamage && line.Contains("is damaged at offset", StringComparison.Ordinal))
+        if (!_hasFoundCorruption && line.Contains("is damaged at offset", StringComparison.Ordinal))
         {
             // No fault here damages anything.
-            _hasFoundDamage = true;
+            _hasFoundCorruption = true;
             _journal.Problem("damage", $"{Name} has found damage: {line}");
         }
 

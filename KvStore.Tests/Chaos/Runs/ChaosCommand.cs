@@ -18,9 +18,9 @@ internal static class ChaosCommand
         }
 
         if (ChaosSandbox.Inside is { } directory) return await RunInsideAsync(options, directory);
-        if (ChaosSandbox.Obstacle() is { } obstacle)
+        if (ChaosSandbox.BlockedReason() is { } blockedReason)
         {
-            await Console.Error.WriteLineAsync($"chaos: {obstacle}");
+            await Console.Error.WriteLineAsync($"chaos: {blockedReason}");
             return NotPermitted;
         }
 

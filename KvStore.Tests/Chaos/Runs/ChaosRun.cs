@@ -1,7 +1,7 @@
 using System.Globalization;
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
@@ -21,11 +21,11 @@ internal sealed class ChaosRun : IAsyncDisposable
 {
     /// <summary>In this time the others have a fast write, if nothing is wrong.</summary>
     private const long FastWriteSpreadsNs = 2_000_000_000;
-    private const int MostToldOfEach = 3;
-    private const ulong MostStaleAtRestMs = 1_000;
+    private const int MaxToldOfEach = 3;
+    private const ulong MaxStaleAtRestMs = 1_000;
     private static readonly TimeSpan RestWithin = TimeSpan.FromSeconds(90);
     private static readonly TimeSpan FreshWithin = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan RestingPatience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan RestingTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>Where what is worth reading afterwards is written.</summary>
     private readonly string _directory;
@@ -81,9 +81,9 @@ internal sealed class ChaosRun : IAsyncDisposable
         _journal.Say($"all is healed, {_history.Operations} answers to judge");
         var contents = await ContentsAsync(operatorClient);
         await LastReadsAsync(operatorClient);
-        InspectDisks(await operatorClient.TopologyAsync(RestingPatience, CancellationToken.None));
-        var survivors = Enumerable.Range(1, Wire.MostNodes).Select(node => (ushort)node).Except(membership.LostDisks);
-        var history = _history.With(contents, survivors, nemesis.Absences, dropsDead: seconds * 1_000 > new NodeOptions().FloorIntervalMs);
+        InspectDisks(await operatorClient.TopologyAsync(RestingTimeout, CancellationToken.None));
+        var survivors = Enumerable.Range(1, Wire.MaxNodes).Select(node => (ushort)node).Except(membership.LostDisks);
+        var history = _history.With(contents, survivors, nemesis.Absences, dropsDead: seconds * 1_000 > new NodeOptions().GcHorizonIntervalMs);
         return Judge(history, nemesis, FaultFigures.Of(nemesis.Spans, availability.GapsUntil(nemesis.EndNs)), seconds);
     }
 
@@ -125,7 +125,7 @@ internal sealed class ChaosRun : IAsyncDisposable
         }
     }
 
-    private static bool IsStale(ReadResult? read) => read is { StalenessMs: null or > MostStaleAtRestMs };
+    private static bool IsStale(ReadResult? read) => read is { StalenessMs: null or > MaxStaleAtRestMs };
 
     /// <summary>The first local read with a bound that a replica at rest may have; if none comes in time, the last without.</summary>
     private async Task<ReadResult?> FreshReadAsync(KvClient alone, string key)
@@ -147,7 +147,7 @@ internal sealed class ChaosRun : IAsyncDisposable
     {
         try
         {
-            return await client.GetAsync(System.Text.Encoding.UTF8.GetBytes(key), new ReadOptions(consistency, default, RestingPatience));
+            return await client.GetAsync(System.Text.Encoding.UTF8.GetBytes(key), new ReadOptions(consistency, default, RestingTimeout));
         }
         catch (KvException failure)
         {
@@ -171,11 +171,11 @@ internal sealed class ChaosRun : IAsyncDisposable
         IHistoryCheck[] checks = [new LinearizabilityCheck(), new DurabilityCheck(), new DivergenceCheck(), new ConvergenceCheck(), new VersionOrderCheck(), new OutcomeCheck(), new StalenessCheck(), new AtomicityCheck()];
         var violations = _journal.Problems.ToList();
         foreach (var check in checks)
-            foreach (var problem in check.Check(history).Take(MostToldOfEach)) violations.Add(new Violation(check.Name, problem));
-        foreach (var failure in _history.Failures.Where(failure => !nemesis.Excuses(failure.InvokedNs, failure.CompletedNs)).Take(MostToldOfEach))
+            foreach (var problem in check.Check(history).Take(MaxToldOfEach)) violations.Add(new Violation(check.Name, problem));
+        foreach (var failure in _history.Failures.Where(failure => !nemesis.Excuses(failure.InvokedNs, failure.CompletedNs)).Take(MaxToldOfEach))
             violations.Add(new Violation("requests", string.Create(CultureInfo.InvariantCulture, $"failed after {(failure.CompletedNs - failure.InvokedNs) / 1e9:F1} s, though nothing was wrong: {failure.Text}")));
         var cut = DurabilityCheck.CutFastWrites(history).ToList();
-        foreach (var write in cut.Where(write => !nemesis.Excuses(write.InvokedNs, write.CompletedNs + FastWriteSpreadsNs)).Take(MostToldOfEach))
+        foreach (var write in cut.Where(write => !nemesis.Excuses(write.InvokedNs, write.CompletedNs + FastWriteSpreadsNs)).Take(MaxToldOfEach))
             violations.Add(new Violation("fast-writes", $"acknowledged and cut by a new leader, though nothing was wrong: {write}"));
         WriteHistory(history);
         return new ChaosReport(

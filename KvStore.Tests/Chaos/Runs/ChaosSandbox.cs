@@ -18,7 +18,7 @@ internal static class ChaosSandbox
     public static string? Inside => Environment.GetEnvironmentVariable(InsideVariable) is { Length: > 0 } directory ? directory : null;
 
     /// <summary>Why there can be no sandbox here; null if there can.</summary>
-    public static string? Obstacle()
+    public static string? BlockedReason()
     {
         foreach (var tool in (string[])["setsid", "unshare", "nsenter", "ip", "mkfs.ext4", "mount", "umount", "fsfreeze", "cc"])
             if (!SystemTool.Exists(tool)) return $"{tool} is not installed";

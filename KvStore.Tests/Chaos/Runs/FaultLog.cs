@@ -24,7 +24,7 @@ internal readonly record struct FaultFigures(string Kind, int Alone, int Paired,
 {
     /// <summary>The longest time, as text: what is too short to be kept is not nothing.</summary>
     public string Longest => Alone == 0 ? "-" : LongestSeconds == 0
-        ? string.Create(CultureInfo.InvariantCulture, $"under {Availability.LeastGapNs / 1e9:F1} s")
+        ? string.Create(CultureInfo.InvariantCulture, $"under {Availability.MinGapNs / 1e9:F1} s")
         : string.Create(CultureInfo.InvariantCulture, $"{LongestSeconds:F2} s");
 
     /// <summary>Each gap belongs to the faults that had begun last when it ended.</summary>

@@ -15,10 +15,10 @@ namespace KvStore.Tests.Chaos.Runs;
 /// <param name="joined">Hears of each new member.</param>
 internal sealed class Membership(ChaosCluster cluster, KvClient client, ChaosJournal journal, Action<ChaosNode> joined)
 {
-    private const int MostMembers = 5;
+    private const int MaxMembers = 5;
     private const int LookEveryMs = 50;
     private static readonly TimeSpan s_endsWithin = TimeSpan.FromMinutes(3);
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(1);
 
     private static readonly ManualResetEvent s_never = new(false);
 
@@ -42,7 +42,7 @@ internal sealed class Membership(ChaosCluster cluster, KvClient client, ChaosJou
             var kind = change.Kind switch
             {
                 ChaosFaultKind.Leave when cluster.Nodes.Count == Limits.MinNodes => ChaosFaultKind.Join,
-                ChaosFaultKind.Join when cluster.Nodes.Count == MostMembers => ChaosFaultKind.Leave,
+                ChaosFaultKind.Join when cluster.Nodes.Count == MaxMembers => ChaosFaultKind.Leave,
                 _ => change.Kind,
             };
             try
@@ -133,10 +133,10 @@ internal sealed class Membership(ChaosCluster cluster, KvClient client, ChaosJou
 
         // The figures hold for enough partitions and equal weights.
         var preferred = health.Members.Select(member => Enumerable.Range(0, topology.PartitionCount).Count(partition => topology.ReplicasOf(partition)[0] == member.Member.Node)).ToList();
-        var (mostHeld, mostPreferred) = (Share(1.10, topology.Replicas.Length, nodes), Share(1.15, topology.PartitionCount, nodes));
+        var (maxHeld, maxPreferred) = (Share(1.10, topology.Replicas.Length, nodes), Share(1.15, topology.PartitionCount, nodes));
         var isJudged = topology.PartitionCount >= 20 * nodes && topology.Members.All(member => member.Weight == topology.Members[0].Weight);
-        if (isJudged && (held.Max() > mostHeld || preferred.Max() > mostPreferred)) return $"too uneven: replicas {string.Join(' ', held)}, at most {mostHeld}; primaries {string.Join(' ', preferred)}, at most {mostPreferred}";
-        journal.Say($"replicas {string.Join(' ', held)}{(isJudged ? $" (at most {mostHeld})" : "")}, primaries {string.Join(' ', preferred)}{(isJudged ? $" (at most {mostPreferred})" : "")}");
+        if (isJudged && (held.Max() > maxHeld || preferred.Max() > maxPreferred)) return $"too uneven: replicas {string.Join(' ', held)}, at most {maxHeld}; primaries {string.Join(' ', preferred)}, at most {maxPreferred}";
+        journal.Say($"replicas {string.Join(' ', held)}{(isJudged ? $" (at most {maxHeld})" : "")}, primaries {string.Join(' ', preferred)}{(isJudged ? $" (at most {maxPreferred})" : "")}");
         return null;
     }
 
@@ -208,7 +208,7 @@ internal sealed class Membership(ChaosCluster cluster, KvClient client, ChaosJou
     {
         try
         {
-            return ClusterSurvey.AskAsync(client, s_patience, CancellationToken.None).GetAwaiter().GetResult();
+            return ClusterSurvey.AskAsync(client, s_timeout, CancellationToken.None).GetAwaiter().GetResult();
         }
         catch (KvException)
         {

@@ -1,6 +1,6 @@
 using KvStore.Daemon.Ctl;
+using KvStore.Daemon.Ctl.Commands;
 using KvStore.Daemon.Ctl.Help;
-using KvStore.Daemon.Ctl.Verbs;
 using NUnit.Framework;
 using Shouldly;
 
@@ -131,7 +131,7 @@ public sealed class CommandLineTests
     {
         var tree = new CommandTree();
         var parse = tree.Parse(line.Split(' '));
-        var verb = (Verb)parse.CommandResult.Command;
+        var verb = (CtlCommand)parse.CommandResult.Command;
         var settings = tree.Global.Read(parse, name => name == "KVCTL_ENDPOINTS" ? "host1:7400" : null, verb.IsForOwnNode(parse));
         settings.Endpoints.ShouldBe([isForOwnNode ? "/run/kvd/kvd.sock" : "host1:7400"]);
     }
@@ -171,7 +171,7 @@ public sealed class CommandLineTests
                 var words = example.Split(' ');
                 var parse = new CommandTree().Parse(words[(Array.IndexOf(words, "kvctl") + 1)..]);
                 parse.Errors.ShouldBeEmpty(example);
-                example.ShouldStartWith(parse.CommandResult.Command is Verb verb && verb.IsForOwnNode(parse) ? "sudo kvctl " : "kvctl ");
+                example.ShouldStartWith(parse.CommandResult.Command is CtlCommand verb && verb.IsForOwnNode(parse) ? "sudo kvctl " : "kvctl ");
             }
         }
     }

@@ -1,7 +1,7 @@
 using System.Text;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Server;
+using KvStore.Daemon.Listeners;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;

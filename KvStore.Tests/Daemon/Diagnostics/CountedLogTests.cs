@@ -1,6 +1,6 @@
 using KvStore.Core.Io;
 using KvStore.Daemon.Diagnostics;
-using KvStore.Daemon.Server;
+using KvStore.Daemon.Hosting;
 using Microsoft.Extensions.Logging;
 using NUnit.Framework;
 using Shouldly;

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using System.Text;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Storage;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Protocol.Messages;
@@ -39,9 +39,9 @@ public sealed class NodeMetricsTests
     [Test]
     public void A_node_that_knows_of_no_cluster_does_not_say_that_one_is_healthy()
     {
-        _metrics.ReadFiguresFrom(() => NodeFigures.None);
+        _metrics.ReadSamplesFrom(() => NodeSample.None);
         Export().Split('\n').ShouldNotContain(line => line.StartsWith("kvd_cluster_health", StringComparison.Ordinal) || line.StartsWith("kvd_partitions_without_primary", StringComparison.Ordinal));
-        _metrics.ReadFiguresFrom(() => new NodeFigures { Cluster = HealthSamples.Electing });
+        _metrics.ReadSamplesFrom(() => new NodeSample { Cluster = HealthSamples.Electing });
         Series(Export(), "kvd_cluster_health").ShouldBe("2");
         Series(Export(), "kvd_partitions_without_primary").ShouldBe("5");
         Series(Export(), "kvd_moves_paused").ShouldBe("0");
@@ -51,9 +51,9 @@ public sealed class NodeMetricsTests
     [Test]
     public void The_newest_snapshot_has_a_time_while_it_is_there()
     {
-        _metrics.ReadFiguresFrom(() => new NodeFigures { NewestSnapshot = DateTime.UnixEpoch.AddSeconds(1_764_000_000) });
+        _metrics.ReadSamplesFrom(() => new NodeSample { NewestSnapshot = DateTime.UnixEpoch.AddSeconds(1_764_000_000) });
         Number(Export(), "kvd_snapshot_newest_timestamp_seconds").ShouldBe(1_764_000_000);
-        _metrics.ReadFiguresFrom(() => new NodeFigures());
+        _metrics.ReadSamplesFrom(() => new NodeSample());
         Export().Split('\n').ShouldNotContain(line => line.StartsWith("kvd_snapshot_newest_timestamp_seconds", StringComparison.Ordinal));
     }
 
@@ -61,7 +61,7 @@ public sealed class NodeMetricsTests
     [Test]
     public void Names_and_labels_are_as_Prometheus_wants_them()
     {
-        _metrics.ReadFiguresFrom(() => new NodeFigures { Peers = [new PeerLag("n2", 2, 3, 4.5, IsUp: true)] });
+        _metrics.ReadSamplesFrom(() => new NodeSample { Peers = [new PeerLag("n2", 2, 3, 4.5, IsUp: true)] });
         var lines = Export().Split('\n', StringSplitOptions.RemoveEmptyEntries);
         var types = lines.Where(l => l.StartsWith("# TYPE ", StringComparison.Ordinal)).Select(l => l.Split(' ')).ToDictionary(l => l[2], l => l[3]);
         lines.Count(l => l.StartsWith("# HELP ", StringComparison.Ordinal)).ShouldBe(types.Count);
@@ -147,7 +147,7 @@ public sealed class NodeMetricsTests
     public void Figures_are_read_at_the_scrape_and_not_before()
     {
         var reads = 0;
-        _metrics.ReadFiguresFrom(() => new NodeFigures { WalBytes = ++reads * 100, Totals = new NodeTotals { Elections = reads } });
+        _metrics.ReadSamplesFrom(() => new NodeSample { WalBytes = ++reads * 100, Totals = new NodeTotals { Elections = reads } });
         reads.ShouldBe(0);
         Series(Export(), "kvd_wal_size_bytes").ShouldBe("100");
         var text = Export();
@@ -158,7 +158,7 @@ public sealed class NodeMetricsTests
     [Test]
     public void Every_figure_has_its_series()
     {
-        _metrics.ReadFiguresFrom(() => new NodeFigures
+        _metrics.ReadSamplesFrom(() => new NodeSample
         {
             WalBytes = 1,
             Peers = [new PeerLag("n2", 2, 3, 4.5, IsUp: true)],
@@ -267,9 +267,9 @@ public sealed class NodeMetricsTests
         var none = Export().Split('\n').Where(IsOfStore).ToList();
         none.ShouldContain("kvd_corruptions_total 0");
         none.ShouldAllBe(line => line.Contains("_total "));
-        _metrics.ReadFiguresFrom(() => new NodeFigures { Storage = new StorageStatistics(14, 0, 0, 19, 0, 0, [new(15, 100)], 0, 0, 0, 0, 0, 0, 25, WritePressure.None) });
+        _metrics.ReadSamplesFrom(() => new NodeSample { Storage = new StorageStatistics(14, 0, 0, 19, 0, 0, [new(15, 100)], 0, 0, 0, 0, 0, 0, 25, WritePressure.None) });
         Series(Export(), "kvd_free_space_bytes").ShouldBe("25");
-        _metrics.ReadFiguresFrom(() => NodeFigures.None);
+        _metrics.ReadSamplesFrom(() => NodeSample.None);
         Export().Split('\n').Where(IsOfStore).ShouldBe(none);
 
         static bool IsOfStore(string line) => line.Split(' ', '{')[0] is "kvd_free_space_bytes" or "kvd_write_pressure" or "kvd_memtable_bytes" or "kvd_sstable_files" or "kvd_sstable_bytes" or "kvd_corruptions_total";
@@ -279,7 +279,7 @@ public sealed class NodeMetricsTests
     [Test]
     public async Task Scrapes_at_the_same_time_are_all_complete()
     {
-        _metrics.ReadFiguresFrom(() => new NodeFigures { Cluster = HealthSamples.Healthy });
+        _metrics.ReadSamplesFrom(() => new NodeSample { Cluster = HealthSamples.Healthy });
         var scrapes = await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => Task.Run(() => Enumerable.Range(0, 200).Select(_ => Export()).ToList())));
         foreach (var text in scrapes.SelectMany(texts => texts)) text.Split('\n').Count(line => line.StartsWith("kvd_node_state{", StringComparison.Ordinal)).ShouldBe(3);
     }
@@ -287,7 +287,7 @@ public sealed class NodeMetricsTests
     [Test]
     public void Each_condition_of_the_node_is_told_apart()
     {
-        _metrics.ReadFiguresFrom(() => new NodeFigures { Condition = NodeCondition.SlowDisk });
+        _metrics.ReadSamplesFrom(() => new NodeSample { Condition = NodeCondition.SlowDisk });
         var text = Export();
         Series(text, "kvd_node_condition{condition=\"slow_disk\"}").ShouldBe("1");
         Series(text, "kvd_node_condition{condition=\"disk_full\"}").ShouldBe("0");
@@ -297,9 +297,9 @@ public sealed class NodeMetricsTests
     [Test]
     public void A_peer_or_a_role_that_is_gone_is_no_longer_reported()
     {
-        _metrics.ReadFiguresFrom(() => new NodeFigures { Peers = [new("n2", 1, 1, 1, IsUp: true)], PartitionsByRole = new Dictionary<string, int> { ["learner"] = 1 } });
+        _metrics.ReadSamplesFrom(() => new NodeSample { Peers = [new("n2", 1, 1, 1, IsUp: true)], PartitionsByRole = new Dictionary<string, int> { ["learner"] = 1 } });
         Export().ShouldContain("n2");
-        _metrics.ReadFiguresFrom(() => new NodeFigures { Peers = [new("n3", 1, 1, 1, IsUp: true)] });
+        _metrics.ReadSamplesFrom(() => new NodeSample { Peers = [new("n3", 1, 1, 1, IsUp: true)] });
         var text = Export();
         text.ShouldNotContain("n2");
         text.ShouldNotContain("learner");

@@ -21,7 +21,7 @@ internal static class FrameTargets
             Name = "frames",
             Covers = [$"{nameof(FrameReader)}.{nameof(FrameReader.TryRead)}", $"{nameof(FrameBody)}.{nameof(FrameBody.Open)}", nameof(Lz4Block), "WireReader"],
             Valid = Frames,
-            Read = ReadInPieces,
+            Read = ReadInFragments,
             Refuses = [typeof(WireException)],
             Checksums = RepairFrames,
             RoundTrips = true,
@@ -49,19 +49,19 @@ internal static class FrameTargets
     }
 
     /// <summary>What the frames say, written again in the plain form: whole, in pieces and in one piece the same.</summary>
-    private static Decoded ReadInPieces(ReadOnlyMemory<byte> input)
+    private static Decoded ReadInFragments(ReadOnlyMemory<byte> input)
     {
         var output = new ArrayBufferWriter<byte>();
         var shape = 0;
         var pipe = new Pipe(Unbounded);
         try
         {
-            var pieces = new Random(input.Length);
+            var fragments = new Random(input.Length);
             while (input.Length > 0)
             {
-                var piece = input[..Math.Min(pieces.Next(1, 200), input.Length)];
-                input = input[piece.Length..];
-                pipe.Writer.Write(piece.Span);
+                var fragment = input[..Math.Min(fragments.Next(1, 200), input.Length)];
+                input = input[fragment.Length..];
+                pipe.Writer.Write(fragment.Span);
                 pipe.Writer.FlushAsync().AsTask().GetAwaiter().GetResult();
                 if (!pipe.Reader.TryRead(out var received)) continue;
                 var buffer = received.Buffer;

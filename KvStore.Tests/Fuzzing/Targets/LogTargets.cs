@@ -96,8 +96,8 @@ internal static class LogTargets
             var replay = new ReplayDigest(digest);
             var (log, report) = WriteAheadLog.Open(disk, Directory, Options, WalHarness.Identity, new Prng((ulong)start), scheduler, scheduler, new WalListenerLog(), replay);
             digest.Add(report.LastLsn.Value).Add(report.RecordsRead).Add(report.TornBytes);
-            if (start == 0) shape = $"{report.SegmentsRead} {report.Damage?.What} {report.RecordsRead} {report.TornBytes > 0}";
-            if (log is null && start > 0) throw new InvalidOperationException($"a log that was recovered is damaged afterwards: {report.Damage}");
+            if (start == 0) shape = $"{report.SegmentsRead} {report.Corruption?.What} {report.RecordsRead} {report.TornBytes > 0}";
+            if (log is null && start > 0) throw new InvalidOperationException($"a log that was recovered is damaged afterwards: {report.Corruption}");
             if (log is null) break;
             using (log)
             {
@@ -119,9 +119,9 @@ internal static class LogTargets
             {
                 digest.Add(log.Read(address, partition, index, data)).Add(data.WrittenSpan);
             }
-            catch (CorruptionException damage)
+            catch (CorruptionException corruption)
             {
-                digest.Add(damage.Offset);
+                digest.Add(corruption.Offset);
             }
         }
     }

@@ -1,12 +1,15 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using KvStore.Core.Node;
+using KvStore.Core.Node.Cluster.FailureDetection;
 using KvStore.Core.Node.DataDirectory;
-using KvStore.Core.Node.Peers;
 using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Replication;
 using KvStore.Core.Node.Requests;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Requests.Routing;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Snapshots;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Ring;
@@ -27,7 +30,7 @@ internal static class NodeTargets
 {
     private const int HeadBytes = 6;
     private const long AfterEachNs = 20_000_000;
-    private const long PatienceNs = 1_000_000_000;
+    private const long TimeoutNs = 1_000_000_000;
     private static readonly NodeId Self = new(1);
     private static readonly NodeId Peer = new(2);
     private static readonly PartitionId Target = new(3);
@@ -40,7 +43,7 @@ internal static class NodeTargets
         new DecoderTarget
         {
             Name = "node-peer-frames",
-            Covers = ["KvNode.OnPeerFrame", "CatchUp.Receive", "Heartbeats.Receive", "ClusterWatch.Receive", "Coordinator.OnForwarded", "Coordinator.OnForwardReply", "PeerBody.TryRead", "Intake.TryRead", "PieceReceiver.Receive", "RaftInbox", "Rosters.Receive", "DocumentSpread.Receive", "Comparisons.Receive"],
+            Covers = ["KvNode.OnPeerFrame", "SnapshotTransfer.Receive", "Heartbeats.Receive", "HealthReporter.Receive", "Coordinator.OnForwarded", "Coordinator.OnForwardReply", "PeerBody.TryRead", "AppendFlowControl.TryRead", "FragmentReceiver.Receive", "RaftInbox", "GroupConfigSync.Receive", "TopologyGossip.Receive", "Scrubber.Receive"],
             Valid = RandomTalk,
             Read = Listen,
             Checksums = Repair,
@@ -69,16 +72,16 @@ internal static class NodeTargets
                     Snapshot(talk, (byte)random.Next(1, 4), random);
                     break;
                 case 5:
-                    Pieces(talk, (byte)random.Next(1, 10), Append(random), random);
+                    Fragments(talk, (byte)random.Next(1, 10), Append(random), random);
                     break;
                 case 7:
                     Say(talk, PeerFrame.Status, 0, RandomMessages.All.Single(message => message.Name == "StatusReply").Make(random));
                     break;
                 case 8:
-                    Say(talk, PeerFrame.Roster, 0, [(byte)random.Next(20), 0, .. PeerTargets.RandomConfiguration(random).Encode()]);
+                    Say(talk, PeerFrame.GroupConfig, 0, [(byte)random.Next(20), 0, .. PeerTargets.RandomConfiguration(random).Encode()]);
                     break;
                 case 9:
-                    Say(talk, PeerFrame.Document, 0, Members.Next([.. Members.Members]).Encode());
+                    Say(talk, PeerFrame.Topology, 0, Members.Next([.. Members.Members]).Encode());
                     break;
                 case 3 or 4:
                     var reply = RandomMessages.All.Where(message => message.Name is "GetReply" or "ScanReply" or "ExplainReply" or "Error").ElementAt(random.Next(4));
@@ -102,17 +105,17 @@ internal static class NodeTargets
         talk.Write(body);
     }
 
-    private static void Pieces(ArrayBufferWriter<byte> talk, byte number, byte[] append, Random random)
+    private static void Fragments(ArrayBufferWriter<byte> talk, byte number, byte[] append, Random random)
     {
         for (var offset = 0; offset < append.Length;)
         {
             var bytes = Math.Min(random.Next(1, 100), append.Length - offset);
-            var piece = new byte[PieceSender.HeadBytes + bytes];
-            piece[0] = (byte)PeerFrame.Raft;
-            BinaryPrimitives.WriteInt32LittleEndian(piece.AsSpan(9), append.Length);
-            BinaryPrimitives.WriteInt32LittleEndian(piece.AsSpan(13), offset);
-            append.AsSpan(offset, bytes).CopyTo(piece.AsSpan(PieceSender.HeadBytes));
-            Say(talk, PeerFrame.Piece, number, piece);
+            var fragment = new byte[FragmentSender.HeadBytes + bytes];
+            fragment[0] = (byte)PeerFrame.Raft;
+            BinaryPrimitives.WriteInt32LittleEndian(fragment.AsSpan(9), append.Length);
+            BinaryPrimitives.WriteInt32LittleEndian(fragment.AsSpan(13), offset);
+            append.AsSpan(offset, bytes).CopyTo(fragment.AsSpan(FragmentSender.HeadBytes));
+            Say(talk, PeerFrame.Fragment, number, fragment);
             offset += bytes;
         }
     }
@@ -132,8 +135,8 @@ internal static class NodeTargets
         var start = RaftBatch.Begin(buffer, Target, new RaftMessage
         {
             Type = RaftMessageType.Append,
-            From = FirstReplicas.IdOf(Members, Target, Peer),
-            To = FirstReplicas.IdOf(Members, Target, Self),
+            From = InitialReplicas.IdOf(Members, Target, Peer),
+            To = InitialReplicas.IdOf(Members, Target, Self),
             Term = new Term(1),
             Commit = new LogIndex((ulong)count),
             EntryCount = count,
@@ -148,7 +151,7 @@ internal static class NodeTargets
         var source = sim.Engine.CreatePartition(Target, PeerTargets.RandomConfiguration(random).Encode());
         for (var index = 1UL; index <= 4; index++) source.Put(index, $"key{random.Next(20)}", new string('v', random.Next(80)));
         using var export = source.BeginExport();
-        Say(talk, PeerFrame.SnapshotBegin, stream, [(byte)Target.Value, 0, .. Numbers(FirstReplicas.IdOf(Members, Target, Self).Value, export.State.Index.Value, 1_000)]);
+        Say(talk, PeerFrame.SnapshotBegin, stream, [(byte)Target.Value, 0, .. Numbers(InitialReplicas.IdOf(Members, Target, Self).Value, export.State.Index.Value, 1_000)]);
         SayBlock(talk, stream, 0, [.. Numbers(export.State.Index.Value, 1, export.State.LogTime), .. export.Configuration]);
         for (var (more, number) = (true, 1U); more; number++)
         {
@@ -161,7 +164,7 @@ internal static class NodeTargets
     private static byte[] Numbers(params ulong[] numbers) => [.. numbers.SelectMany(BitConverter.GetBytes)];
 
     private static void SayBlock(ArrayBufferWriter<byte> talk, byte stream, uint number, ReadOnlySpan<byte> block) =>
-        Say(talk, PeerFrame.SnapshotPart, stream, [.. BitConverter.GetBytes(number), CatchUp.EndOfBlock, .. block]);
+        Say(talk, PeerFrame.SnapshotPart, stream, [.. BitConverter.GetBytes(number), SnapshotTransfer.EndOfBlock, .. block]);
 
     private static Decoded Listen(ReadOnlyMemory<byte> input)
     {
@@ -180,8 +183,8 @@ internal static class NodeTargets
             world.RunFor(AfterEachNs);
             var asked = Ask(node, world);
             var heard = Hear(node, world, input.Span);
-            world.RunFor(PatienceNs);
-            if (fatal.Find(cause => cause is not ForkedHistoryException) is { } cause) throw new InvalidOperationException("the node stopped", cause);
+            world.RunFor(TimeoutNs);
+            if (fatal.Find(cause => cause is not DivergedLogException) is { } cause) throw new InvalidOperationException("the node stopped", cause);
             if (asked.Find(reply => !reply.IsDone) is { } silent) throw new InvalidOperationException($"request {asked.IndexOf(silent)} was never answered");
 
             // A roster may have closed it.
@@ -207,7 +210,7 @@ internal static class NodeTargets
             ])
         {
             var reply = new SimReply();
-            var context = new RequestContext { Sink = reply, Id = 1, DeadlineNs = world.NowNs + (PatienceNs / 2) };
+            var context = new RequestContext { Sink = reply, Id = 1, DeadlineNs = world.NowNs + (TimeoutNs / 2) };
             new RequestFrame { Type = type, Body = body, Context = context }.SubmitTo(node.Coordinator);
             replies.Add(reply);
         }

@@ -1,12 +1,15 @@
-using KvStore.Core.Node.Entries;
-using KvStore.Core.Node.Peers;
+using KvStore.Core.Node.Cluster.FailureDetection;
+using KvStore.Core.Node.Cluster.Leadership;
 using KvStore.Core.Node.Replicas;
-using KvStore.Core.Node.Requests;
+using KvStore.Core.Node.Replicas.Replication;
+using KvStore.Core.Node.Requests.Routing;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Scrub;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
-using KvStore.Daemon.Founding;
+using KvStore.Daemon.Membership.Bootstrap;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Protocol.Messages;
@@ -62,18 +65,18 @@ internal static class PeerTargets
         new DecoderTarget
         {
             Name = "peer-arrival",
-            Covers = [$"{nameof(Arrival)}.{nameof(Arrival.Decode)}"],
-            Valid = random => RandomMessages.Bytes(new Arrival { Proof = RandomBytes(random, 20), Incarnation = (ulong)random.NextInt64(), Name = "n2", Address = "b:7400", Reached = [1, 2], Obstacle = "n2 cannot reach n3" }.Encode),
-            Read = bytes => Decoded.Of(RandomMessages.Bytes(Arrival.Decode(bytes.Span).Encode)),
+            Covers = [$"{nameof(JoinApplication)}.{nameof(JoinApplication.Decode)}"],
+            Valid = random => RandomMessages.Bytes(new JoinApplication { Proof = RandomBytes(random, 20), Incarnation = (ulong)random.NextInt64(), Name = "n2", Address = "b:7400", Reached = [1, 2], BlockedReason = "n2 cannot reach n3" }.Encode),
+            Read = bytes => Decoded.Of(RandomMessages.Bytes(JoinApplication.Decode(bytes.Span).Encode)),
             Refuses = [typeof(WireException)],
             RoundTrips = true,
         },
         new DecoderTarget
         {
             Name = "peer-welcome",
-            Covers = [$"{nameof(Welcome)}.{nameof(Welcome.Decode)}"],
-            Valid = random => RandomMessages.Bytes(new Welcome { ClusterFile = RandomBytes(random, 50), Size = 3, Arrived = [new Neighbour(7, "n1", "a:7400")], Obstacle = "n2 cannot reach n3" }.Encode),
-            Read = bytes => Decoded.Of(RandomMessages.Bytes(Welcome.Decode(bytes.Span).Encode)),
+            Covers = [$"{nameof(JoinAnswer)}.{nameof(JoinAnswer.Decode)}"],
+            Valid = random => RandomMessages.Bytes(new JoinAnswer { ClusterFile = RandomBytes(random, 50), Size = 3, Arrived = [new WaitingNode(7, "n1", "a:7400")], BlockedReason = "n2 cannot reach n3" }.Encode),
+            Read = bytes => Decoded.Of(RandomMessages.Bytes(JoinAnswer.Decode(bytes.Span).Encode)),
             Refuses = [typeof(WireException)],
             RoundTrips = true,
         },
@@ -132,7 +135,7 @@ internal static class PeerTargets
             new EntryHeader(kind, !hasId && random.Next(2) == 0, new NodeId((ushort)random.Next(65536)), (ulong)random.NextInt64()) { HasId = hasId }.Write(buffer.Take(EntryHeader.Size));
             if (kind == EntryKind.Configuration) buffer.Append(RandomConfiguration(random).Encode());
             if (kind == EntryKind.Merge) buffer.Append(RandomBytes(random, MergeHead.End - EntryHeader.Size));
-            if (kind == EntryKind.Floor) buffer.Append(RandomBytes(random, FloorEntry.Size - EntryHeader.Size));
+            if (kind == EntryKind.GcHorizon) buffer.Append(RandomBytes(random, GcHorizonEntry.Size - EntryHeader.Size));
             if (kind is not (EntryKind.Write or EntryKind.Merge)) return;
             if (hasId) AddId(buffer, random);
             var count = random.Next(1, 5);
@@ -183,7 +186,7 @@ internal static class PeerTargets
     {
         if (EntryCheck.UnknownOf(entry.Span) is { } unknown) return new Decoded(unknown, entry.ToArray());
         if (EntryHeader.Read(entry.Span).Kind == EntryKind.Configuration) RaftConfiguration.Decode(entry.Span[EntryHeader.Size..]);
-        if (EntryHeader.Read(entry.Span).Kind == EntryKind.Floor) FloorEntry.IndexIn(entry.Span);
+        if (EntryHeader.Read(entry.Span).Kind == EntryKind.GcHorizon) GcHorizonEntry.IndexIn(entry.Span);
         var decoded = ReadEntry(entry);
         return decoded.Meaning!.Length == entry.Length ? decoded : throw new InvalidOperationException("bytes are left over");
     }
@@ -262,12 +265,12 @@ internal static class PeerTargets
             BaseSequence = (ulong)random.Next(2),
             ConfirmedSequence = (ulong)random.Next(10),
             EchoHeldNs = random.NextInt64(),
-            Fitness = new Fitness((NodeCondition)random.Next(32), random.NextInt64(), random.NextInt64()),
+            Fitness = new LeaderFitness((NodeCondition)random.Next(32), random.NextInt64(), random.NextInt64()),
         };
         for (var i = random.Next(5); i > 0; i--) heartbeat.Changes.Add(new LeaderClaim(new PartitionId((ushort)random.Next(16)), new Term((ulong)random.Next(5)), new LogIndex(9), new LogIndex(8)));
         for (var i = random.Next(5); i > 0; i--) heartbeat.Exceptions.Add(new ClaimException(new PartitionId((ushort)random.Next(16)), new Term(7)));
         for (var i = random.Next(5); i > 0; i--) heartbeat.Halted.Add(new HaltedReplica(new PartitionId((ushort)random.Next(16)), new LogIndex(3)));
-        if (random.Next(2) == 0) heartbeat.Holds = [.. Enumerable.Range(0, random.Next(5)).Select(_ => new PartitionHold(new PartitionId((ushort)random.Next(16)), new LogIndex(2)))];
+        if (random.Next(2) == 0) heartbeat.Holds = [.. Enumerable.Range(0, random.Next(5)).Select(_ => new ReplicaGcHold(new PartitionId((ushort)random.Next(16)), new LogIndex(2)))];
         heartbeat.Digest = heartbeat.Changes.Aggregate(0UL, (sum, claim) => sum + claim.Digest());
         return heartbeat;
     }

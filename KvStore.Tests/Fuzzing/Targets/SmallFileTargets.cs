@@ -1,8 +1,8 @@
 using System.Buffers.Binary;
 using KvStore.Core.Io;
+using KvStore.Core.Node.Cluster.Rollback;
 using KvStore.Core.Node.DataDirectory;
-using KvStore.Core.Node.Peers;
-using KvStore.Core.Node.Rescue;
+using KvStore.Core.Node.Recovery;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Ring;
@@ -57,11 +57,11 @@ internal static class SmallFileTargets
         new DecoderTarget
         {
             Name = "rescue-order",
-            Covers = [$"{nameof(RescueOrder)}.{nameof(RescueOrder.TryDecode)}", $"{nameof(RescueOrder)}.{nameof(RescueOrder.Finish)}"],
-            Valid = random => new RescueOrder(
+            Covers = [$"{nameof(ForcedRecoveryOrder)}.{nameof(ForcedRecoveryOrder.TryDecode)}", $"{nameof(ForcedRecoveryOrder)}.{nameof(ForcedRecoveryOrder.Finish)}"],
+            Valid = random => new ForcedRecoveryOrder(
                 new ClusterFile(RandomTopology(random), new byte[ClusterFile.SecretBytes]), new NodeId(1),
-                [.. Enumerable.Range(0, random.Next(3)).Select(i => new RescuedPartition(new PartitionId((ushort)i), new NodeId(1), new LogIndex((ulong)random.NextInt64()), 0))]).Encode(),
-            Read = bytes => RescueOrder.TryDecode(bytes.Span) is { } order ? Decoded.Of(order.Encode()) : Decoded.Refused,
+                [.. Enumerable.Range(0, random.Next(3)).Select(i => new RecoveredReplica(new PartitionId((ushort)i), new NodeId(1), new LogIndex((ulong)random.NextInt64()), 0))]).Encode(),
+            Read = bytes => ForcedRecoveryOrder.TryDecode(bytes.Span) is { } order ? Decoded.Of(order.Encode()) : Decoded.Refused,
             Checksums = RepairEnd,
             RoundTrips = true,
         },
@@ -77,9 +77,9 @@ internal static class SmallFileTargets
         },
         OnDisk("identity", [$"{nameof(NodeIdentity)}.{nameof(NodeIdentity.Open)}", $"{nameof(NodeIdentity)}.{nameof(NodeIdentity.Peek)}"], "identity", RepairEnd,
             (disk, random) => NodeIdentity.Open(disk, Directory, new Prng((ulong)random.NextInt64())), ReadIdentity),
-        OnDisk("peers", ["PeerMarks"], PeerMarks.FileName, RepairEnd,
-            (disk, random) => disk.SetContent($"{Directory}/{PeerMarks.FileName}", RandomMarks(random).Encode()), disk => PeerMarks.Open(disk, Directory, new NodeNotes()).Encode()),
-        OnDisk("starts", [nameof(StartsFile), nameof(StartHistory), nameof(RollbackWatch)], StartsFile.FileName, RepairEnd,
+        OnDisk("peers", ["PeerWatermarks"], PeerWatermarks.FileName, RepairEnd,
+            (disk, random) => disk.SetContent($"{Directory}/{PeerWatermarks.FileName}", RandomMarks(random).Encode()), disk => PeerWatermarks.Open(disk, Directory, new NodeNotes()).Encode()),
+        OnDisk("starts", [nameof(StartsFile), nameof(StartHistory), nameof(RollbackDetector)], StartsFile.FileName, RepairEnd,
             (disk, random) => new StartsFile(RandomStarts(random), new NodeId(1)).Write(disk, Directory), disk => StartsFile.Read(disk, Directory, new NodeNotes()).Encode()),
         OnDisk("origin", [nameof(OriginFile)], OriginFile.FileName, RepairEnd,
             (disk, random) => new OriginFile((ulong)random.NextInt64(), 3, 1, new Lsn(2)).Write(disk, Directory), disk => OriginFile.Read(disk, Directory)?.Encode() ?? []),
@@ -138,9 +138,9 @@ internal static class SmallFileTargets
     private static StartHistory RandomStarts(Random random) => StartHistory.Empty.Merge(Enumerable.Range(0, random.Next(5)).Select(
         _ => new AdmittedStart(new NodeId((ushort)random.Next(1, 3)), "n", (ulong)random.NextInt64(), new Lsn((ulong)random.Next(9)), new Lsn((ulong)random.Next(9)))));
 
-    private static PeerMarks RandomMarks(Random random)
+    private static PeerWatermarks RandomMarks(Random random)
     {
-        var marks = PeerMarks.Open(NewDisk(), Directory, new NodeNotes());
+        var marks = PeerWatermarks.Open(NewDisk(), Directory, new NodeNotes());
         for (var peer = 1; peer <= 3; peer++) marks.TryAdmit(new NodeId((ushort)peer), (ulong)random.NextInt64(), new Lsn((ulong)random.NextInt64()), out _);
         return marks;
     }
@@ -150,7 +150,7 @@ internal static class SmallFileTargets
         Address = "host0:7400",
         Invitation = new byte[20],
         Hosts = [.. Enumerable.Range(1, random.Next(1, 6)).Select(i => $"host{i}:7400")],
-        Plan = random.Next(2) == 0 ? null : new FoundingPlan((UInt128)random.NextInt64() + 1, 16 << random.Next(4), random.Next(3, 6), random.Next(2) == 0, new byte[ClusterFile.SecretBytes]),
+        Plan = random.Next(2) == 0 ? null : new BootstrapPlan((UInt128)random.NextInt64() + 1, 16 << random.Next(4), random.Next(3, 6), random.Next(2) == 0, new byte[ClusterFile.SecretBytes]),
     };
 
     private static void RepairEnd(Span<byte> input)

@@ -16,7 +16,7 @@ internal static class SnapshotFileTargets
             Read = Read,
             Refuses = [typeof(SnapshotException)],
             Checksums = SnapshotFiles.Repair,
-            StatedBytes = 3L * SnapshotBlock.MostBodyBytes,
+            StatedBytes = 3L * SnapshotBlock.MaxBodyBytes,
             BytesPerByte = 60,
         },
     ];

@@ -71,8 +71,8 @@ internal static class SnapshotTargets
     private static Decoded ReadChunk(ReadOnlyMemory<byte> input)
     {
         var chunk = input.Span;
-        var at = SnapshotChunk.Open(chunk, 0, out var isLast, out var floor);
-        var digest = new Digest().Add(isLast).Add(floor.Value);
+        var at = SnapshotChunk.Open(chunk, 0, out var isLast, out var gcHorizon);
+        var digest = new Digest().Add(isLast).Add(gcHorizon.Value);
         var count = 0;
         for (; at < chunk.Length; count++)
         {
@@ -125,7 +125,7 @@ internal static class SnapshotTargets
     /// <summary>Keys may hold anything: in hexadecimal.</summary>
     private static string Content(PartitionStore store)
     {
-        var text = new System.Text.StringBuilder($"{store.Applied} {store.Floor}");
+        var text = new System.Text.StringBuilder($"{store.Applied} {store.GcHorizon}");
         using var view = store.Pin();
         var records = view.Scan([], [], includeOverlay: false);
         while (records.MoveNext()) text.Append(' ').Append(Convert.ToHexString(records.Key)).Append('=').Append(Convert.ToHexString(records.Value));

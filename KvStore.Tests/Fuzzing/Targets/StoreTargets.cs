@@ -137,7 +137,7 @@ internal static class StoreTargets
             foreach (var store in sim.Engine.Partitions)
             {
                 ReadPartition(store, digest);
-                digest.Add(store.Applied.Index.Value).Add(store.Floor.Value).Add(store.Configuration);
+                digest.Add(store.Applied.Index.Value).Add(store.GcHorizon.Value).Add(store.Configuration);
             }
 
             sim.Scheduler.RunUntilIdle();
@@ -159,9 +159,9 @@ internal static class StoreTargets
             var records = view.Scan([], [], includeOverlay: false);
             while (records.MoveNext()) digest.Add(records.Key).Add(records.Value);
         }
-        catch (CorruptionException damage)
+        catch (CorruptionException corruption)
         {
-            digest.Add(damage.Offset);
+            digest.Add(corruption.Offset);
         }
     }
 

@@ -105,7 +105,7 @@ internal static class TableTargets
         var digest = new Digest();
         using var cache = new BlockCache(1 << 20, poison: true);
         using var table = TableReader.Open(disk, FilePath, new TableInfo(FileNumber, input.Length, 0, [], []), cache);
-        var damage = "";
+        var corruption = "";
         foreach (var read in (Action[])[() => digest.Add(table.ReadProperties().Encode()), () => Walk(table, BlockAccess.Direct, digest), () => Walk(table, BlockAccess.Cached, digest), () => FindAll(table, digest)])
         {
             try
@@ -114,11 +114,11 @@ internal static class TableTargets
             }
             catch (CorruptionException e)
             {
-                damage += $"{e.What.Length}.";
+                corruption += $"{e.What.Length}.";
             }
         }
 
-        return digest.Done(damage);
+        return digest.Done(corruption);
     }
 
     private static void Walk(TableReader table, BlockAccess access, Digest digest)

@@ -1,5 +1,5 @@
 using System.Text;
-using KvStore.Core.Node.Moves;
+using KvStore.Core.Node.Cluster.Moves;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 

@@ -1,8 +1,6 @@
 using CsCheck;
-using KvStore.Core.Node.Moves;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
-using KvStore.Tests.Raft;
 using NUnit.Framework;
 using Shouldly;
 

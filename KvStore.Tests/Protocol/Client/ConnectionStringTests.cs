@@ -1,5 +1,4 @@
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Links;
 using NUnit.Framework;
 using Shouldly;
 

@@ -1,5 +1,4 @@
 using KvStore.Daemon.Ctl.Operations;
-using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Protocol.Links;

@@ -16,7 +16,7 @@ namespace KvStore.Tests.Protocol.Links;
 [TestFixture(true)]
 public sealed class DiallerTests(bool isLocal)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
 
     private string _directory = null!;
 
@@ -52,7 +52,7 @@ public sealed class DiallerTests(bool isLocal)
     public async Task The_answer_to_the_Hello_comes_with_the_connection()
     {
         await using var node = new StubNode(3, _ => { }, Path);
-        var (connection, ack) = await Dialler.DialAsync(node.Address, new Hello { Name = "test" }, Patience, CancellationToken.None);
+        var (connection, ack) = await Dialler.DialAsync(node.Address, new Hello { Name = "test" }, Timeout, CancellationToken.None);
         using (connection) (ack.Node, connection.IsLocal, node.LastHello!.Name).ShouldBe(((ushort)3, isLocal, "test"));
     }
 
@@ -60,7 +60,7 @@ public sealed class DiallerTests(bool isLocal)
     public async Task Who_refuses_says_why()
     {
         await using var node = new StubNode(3, _ => { }, Path) { RefuseHandshake = KvError.WrongCluster };
-        (await FailureAsync(node.Address, Patience)).Code.ShouldBe(KvError.WrongCluster);
+        (await FailureAsync(node.Address, Timeout)).Code.ShouldBe(KvError.WrongCluster);
     }
 
     [Test]
@@ -68,7 +68,7 @@ public sealed class DiallerTests(bool isLocal)
     {
         var node = new StubNode(3, _ => { }, Path);
         await node.DisposeAsync();
-        var failure = await FailureAsync(node.Address, Patience);
+        var failure = await FailureAsync(node.Address, Timeout);
         (failure.Code, failure.Message).ShouldBe((KvError.Unreachable, $"{node.Address}: {(isLocal ? "nobody listens there" : "Connection refused")}"));
     }
 
@@ -77,13 +77,13 @@ public sealed class DiallerTests(bool isLocal)
     public async Task A_process_without_descriptors_says_nothing_of_the_node()
     {
         await using var node = new StubNode(3, _ => { }, Path);
-        await Dialler.DialAsync(node.Address, new Hello(), Patience, CancellationToken.None);
+        await Dialler.DialAsync(node.Address, new Hello(), Timeout, CancellationToken.None);
         KvException? failure = null;
         using (new NoDescriptors())
         {
             try
             {
-                await Dialler.DialAsync(node.Address, new Hello(), Patience, CancellationToken.None);
+                await Dialler.DialAsync(node.Address, new Hello(), Timeout, CancellationToken.None);
             }
             catch (KvException e)
             {
@@ -107,6 +107,6 @@ public sealed class DiallerTests(bool isLocal)
         (failure.Code, failure.Message).ShouldBe((KvError.Unreachable, $"{address}: no answer within 50 ms"));
     }
 
-    private static async Task<KvException> FailureAsync(string address, TimeSpan patience) =>
-        await Should.ThrowAsync<KvException>(() => Dialler.DialAsync(address, new Hello(), patience, CancellationToken.None));
+    private static async Task<KvException> FailureAsync(string address, TimeSpan timeout) =>
+        await Should.ThrowAsync<KvException>(() => Dialler.DialAsync(address, new Hello(), timeout, CancellationToken.None));
 }

@@ -15,7 +15,7 @@ namespace KvStore.Tests.Protocol.Links;
 [TestFixture(false)]
 public sealed class TlsLinkTests(bool isOnLoop)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
     private static readonly CancellationToken Never = CancellationToken.None;
 
     private EventLoops _loops = null!;
@@ -48,8 +48,8 @@ public sealed class TlsLinkTests(bool isOnLoop)
     [Test]
     public async Task Everything_arrives_in_order_both_ways_at_once()
     {
-        var (caller, called) = await GreetAsync();
-        await Task.WhenAll(ExchangeAsync(caller, called, 1), ExchangeAsync(called, caller, 2)).WaitAsync(Patience);
+        var (caller, called) = await HandshakeAsync();
+        await Task.WhenAll(ExchangeAsync(caller, called, 1), ExchangeAsync(called, caller, 2)).WaitAsync(Timeout);
         caller.BytesSent.ShouldBe(called.BytesSent);
     }
 
@@ -68,35 +68,35 @@ public sealed class TlsLinkTests(bool isOnLoop)
         _ = isOnPool.ContinueWith(_ => turns.Writer.Complete(), TaskScheduler.Default);
         var calling = TlsLink.CallAsync(_caller, new Credentials(_key.Pin, default), Never);
         await foreach (var turn in turns.Reader.ReadAllAsync()) new Thread(turn.SetResult).Start();
-        await Task.WhenAll(answering, calling).WaitAsync(Patience);
+        await Task.WhenAll(answering, calling).WaitAsync(Timeout);
         (await isOnPool).ShouldBeTrue();
     }
 
     [Test]
     public async Task A_greeting_that_gets_no_turn_can_be_given_up()
     {
-        using var patience = new CancellationTokenSource();
+        using var timeout = new CancellationTokenSource();
         var asked = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        var answering = TlsLink.AnswerAsync(_called, [_key], patience.Token, () =>
+        var answering = TlsLink.AnswerAsync(_called, [_key], timeout.Token, () =>
         {
             asked.SetResult();
             return new TaskCompletionSource().Task;
         });
         _ = TlsLink.CallAsync(_caller, new Credentials(_key.Pin, default), Never);
-        await asked.Task.WaitAsync(Patience);
-        await patience.CancelAsync();
-        await Should.ThrowAsync<OperationCanceledException>(answering.WaitAsync(Patience));
+        await asked.Task.WaitAsync(Timeout);
+        await timeout.CancelAsync();
+        await Should.ThrowAsync<OperationCanceledException>(answering.WaitAsync(Timeout));
     }
 
     [Test]
     public async Task Nothing_readable_is_on_the_wire()
     {
         var calling = TlsLink.CallAsync(_caller, new Credentials(_key.Pin, default), Never);
-        var read = await _called.Input.ReadAsync().AsTask().WaitAsync(Patience);
+        var read = await _called.Input.ReadAsync().AsTask().WaitAsync(Timeout);
         read.Buffer.FirstSpan[..2].ToArray().ShouldBe([0x16, 0x03], "by this, a port tells TLS from everything else");
         _called.Input.AdvanceTo(read.Buffer.End);
         _called.Dispose();
-        await Should.ThrowAsync<Exception>(calling.WaitAsync(Patience));
+        await Should.ThrowAsync<Exception>(calling.WaitAsync(Timeout));
     }
 
     [Test]
@@ -104,7 +104,7 @@ public sealed class TlsLinkTests(bool isOnLoop)
     {
         var answering = TlsLink.AnswerAsync(_called, [_key], Never);
         (await _caller.SendAsync(new byte[] { 0x16, 3, 1, 0, 5, 0x68, 0x65, 0x6c, 0x6c, 0x6f })).ShouldBeTrue();
-        await Should.ThrowAsync<AuthenticationException>(answering.WaitAsync(Patience));
+        await Should.ThrowAsync<AuthenticationException>(answering.WaitAsync(Timeout));
     }
 
     [Test]
@@ -112,7 +112,7 @@ public sealed class TlsLinkTests(bool isOnLoop)
     {
         using var other = TlsKey.Draw();
         var answering = TlsLink.AnswerAsync(_called, [other], Never);
-        await Should.ThrowAsync<AuthenticationException>(TlsLink.CallAsync(_caller, new Credentials(_key.Pin, default), Never).WaitAsync(Patience));
+        await Should.ThrowAsync<AuthenticationException>(TlsLink.CallAsync(_caller, new Credentials(_key.Pin, default), Never).WaitAsync(Timeout));
         _caller.Dispose();
         (await HasEndedAsync(answering)).ShouldBeTrue();
     }
@@ -120,17 +120,17 @@ public sealed class TlsLinkTests(bool isOnLoop)
     [Test]
     public async Task Both_sides_hear_that_the_other_one_has_gone()
     {
-        var (caller, called) = await GreetAsync();
+        var (caller, called) = await HandshakeAsync();
         caller.Dispose();
         (await HasEndedAsync(Task.FromResult(called))).ShouldBeTrue();
-        await Eventually.HoldsAsync(async () => !await called.SendAsync(new byte[100]), Patience);
+        await Eventually.HoldsAsync(async () => !await called.SendAsync(new byte[100]), Timeout);
     }
 
     [Test]
     public async Task A_greeting_that_does_not_come_is_given_up()
     {
-        using var patience = new CancellationTokenSource(TimeSpan.FromMilliseconds(50));
-        await Should.ThrowAsync<OperationCanceledException>(TlsLink.AnswerAsync(_called, [_key], patience.Token).WaitAsync(Patience));
+        using var timeout = new CancellationTokenSource(TimeSpan.FromMilliseconds(50));
+        await Should.ThrowAsync<OperationCanceledException>(TlsLink.AnswerAsync(_called, [_key], timeout.Token).WaitAsync(Timeout));
     }
 
     [Test]
@@ -169,11 +169,11 @@ public sealed class TlsLinkTests(bool isOnLoop)
     }
 
     /// <summary>One side's half of the greeting may have ended before the other side refuses.</summary>
-    private static async Task<bool> HasEndedAsync(Task<TlsLink> greeting)
+    private static async Task<bool> HasEndedAsync(Task<TlsLink> handshake)
     {
         try
         {
-            return (await (await greeting.WaitAsync(Patience)).Input.ReadAsync().AsTask().WaitAsync(Patience)).IsCompleted;
+            return (await (await handshake.WaitAsync(Timeout)).Input.ReadAsync().AsTask().WaitAsync(Timeout)).IsCompleted;
         }
         catch (Exception why) when (why is IOException or AuthenticationException)
         {
@@ -181,11 +181,11 @@ public sealed class TlsLinkTests(bool isOnLoop)
         }
     }
 
-    private async Task<(TlsLink Caller, TlsLink Called)> GreetAsync()
+    private async Task<(TlsLink Caller, TlsLink Called)> HandshakeAsync()
     {
         var answering = TlsLink.AnswerAsync(_called, [_key], Never);
-        var caller = await TlsLink.CallAsync(_caller, new Credentials(_key.Pin, default), Never).WaitAsync(Patience);
-        return (caller, await answering.WaitAsync(Patience));
+        var caller = await TlsLink.CallAsync(_caller, new Credentials(_key.Pin, default), Never).WaitAsync(Timeout);
+        return (caller, await answering.WaitAsync(Timeout));
     }
 
     private ILink Serve(Socket socket) => isOnLoop ? _loops.Serve(socket) : new SocketLink(socket);

@@ -90,7 +90,7 @@ public sealed class MessageCodecTests
             var random = new Random(seed);
             var body = seed % 4 == 0 ? new byte[random.Next(400)] : message.Make(random);
             if (seed % 4 == 0) random.NextBytes(body);
-            for (var i = random.Next(1, 6); i > 0 && body.Length > 0; i--) Damage(body, random);
+            for (var i = random.Next(1, 6); i > 0 && body.Length > 0; i--) Corruption(body, random);
             var before = GC.GetAllocatedBytesForCurrentThread();
             try
             {
@@ -167,7 +167,7 @@ public sealed class MessageCodecTests
         bytes.ShouldBeLessThan(1000);
     }
 
-    private static void Damage(byte[] body, Random random)
+    private static void Corruption(byte[] body, Random random)
     {
         var at = random.Next(body.Length);
         switch (random.Next(3))

@@ -62,12 +62,12 @@ public sealed class SnapshotFileTests
     /// <summary>Each of these has right checksums.</summary>
     [TestCase("keys out of order")]
     [TestCase("a part twice")]
-    public void What_checksums_do_not_show_is_found(string damage)
+    public void What_checksums_do_not_show_is_found(string corruption)
     {
         var one = SnapshotFiles.Records(("a"u8.ToArray(), [], 1, 0));
         var two = SnapshotFiles.Records(("b"u8.ToArray(), [], 1, 0));
         Verify(SnapshotFiles.Write([one, two])).Tally.Records.ShouldBe(2UL);
-        Should.Throw<SnapshotException>(() => Verify(SnapshotFiles.Write(damage == "a part twice" ? [one, one] : [two, one]))).Message.ShouldContain("out of order");
+        Should.Throw<SnapshotException>(() => Verify(SnapshotFiles.Write(corruption == "a part twice" ? [one, one] : [two, one]))).Message.ShouldContain("out of order");
     }
 
     /// <summary>A restore would fail at it half-way.</summary>

@@ -114,9 +114,9 @@ public sealed class FrameTests
         var bytes = Frames((FrameType.Get, 5, "hello"u8.ToArray(), WithEverything));
         for (var bit = 32; bit < bytes.Length * 8; bit++)
         {
-            var damaged = (byte[])bytes.Clone();
-            damaged[bit / 8] ^= (byte)(1 << (bit % 8));
-            Refusal(damaged, Limits.FrameBytes).ShouldBe(WireError.BadChecksum, $"bit {bit}");
+            var corrupt = (byte[])bytes.Clone();
+            corrupt[bit / 8] ^= (byte)(1 << (bit % 8));
+            Refusal(corrupt, Limits.FrameBytes).ShouldBe(WireError.BadChecksum, $"bit {bit}");
         }
     }
 

@@ -11,7 +11,7 @@ namespace KvStore.Tests.Protocol.Wire;
 [TestFixture]
 public sealed class OutgoingQueueTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
 
     [Test]
     public async Task In_a_scope_nothing_leaves_before_its_end_and_then_all_at_once()
@@ -39,17 +39,17 @@ public sealed class OutgoingQueueTests
             FlushScope.Enter();
             queue.TryAppend("slow"u8);
             appended.Set();
-            mayLeave.Wait(Patience);
+            mayLeave.Wait(Timeout);
             FlushScope.Leave();
         });
-        appended.Wait(Patience).ShouldBeTrue();
+        appended.Wait(Timeout).ShouldBeTrue();
         await Task.Run(() =>
         {
             FlushScope.Enter();
             queue.TryAppend("fast"u8);
             FlushScope.Leave();
         });
-        (await pipe.Reader.ReadAsync().AsTask().WaitAsync(Patience)).Buffer.ToArray().ShouldBe("slowfast"u8.ToArray());
+        (await pipe.Reader.ReadAsync().AsTask().WaitAsync(Timeout)).Buffer.ToArray().ShouldBe("slowfast"u8.ToArray());
         mayLeave.Set();
         await slow;
     }
@@ -76,7 +76,7 @@ public sealed class OutgoingQueueTests
         var next = new int[threads];
         for (var read = 0; read < threads * frames;)
         {
-            var result = await pipe.Reader.ReadAsync().AsTask().WaitAsync(Patience);
+            var result = await pipe.Reader.ReadAsync().AsTask().WaitAsync(Timeout);
             var buffer = result.Buffer;
             for (; buffer.Length >= 8; buffer = buffer.Slice(8), read++)
             {
@@ -107,7 +107,7 @@ public sealed class OutgoingQueueTests
         queue.IsHandedOver(FrameBytes).ShouldBeFalse();
 
         var received = new byte[bytes.Length];
-        await pipe.Reader.AsStream().ReadExactlyAsync(received).AsTask().WaitAsync(Patience);
+        await pipe.Reader.AsStream().ReadExactlyAsync(received).AsTask().WaitAsync(Timeout);
         received.AsSpan().SequenceEqual(bytes).ShouldBeTrue();
         queue.IsHandedOver((ulong)bytes.Length - 1).ShouldBeTrue();
     }

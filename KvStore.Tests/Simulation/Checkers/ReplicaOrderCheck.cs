@@ -1,5 +1,3 @@
-using KvStore.Protocol.Messages;
-
 namespace KvStore.Tests.Simulation.Checkers;
 
 /// <summary>

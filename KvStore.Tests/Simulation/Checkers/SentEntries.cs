@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
-using KvStore.Core.Node.Entries;
-using KvStore.Core.Node.Replicas;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Replicas.Replication;
+using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 
@@ -16,7 +16,7 @@ internal static class SentEntries
 {
     public static void Read(PeerFrame type, ReadOnlySpan<byte> body, EntrySent sent)
     {
-        if (type == PeerFrame.Piece) ReadPiece(body, sent);
+        if (type == PeerFrame.Fragment) ReadFragment(body, sent);
         if (type != PeerFrame.Raft) return;
         while (RaftBatch.TryTake(ref body, out var partition, out var bytes))
         {
@@ -26,13 +26,13 @@ internal static class SentEntries
     }
 
     /// <summary>A large entry goes alone, and its first piece has its head.</summary>
-    private static void ReadPiece(ReadOnlySpan<byte> piece, EntrySent sent)
+    private static void ReadFragment(ReadOnlySpan<byte> fragment, EntrySent sent)
     {
-        const int entry = PieceSender.HeadBytes + RaftBatch.HeaderSize;
+        const int entry = FragmentSender.HeadBytes + RaftBatch.HeaderSize;
         const int payload = entry + RaftBatch.EntryHeaderSize;
-        if (piece.Length < payload + MergeHead.End || piece[0] != (byte)PeerFrame.Raft || BinaryPrimitives.ReadUInt32LittleEndian(piece[13..]) != 0) return;
-        var message = piece[PieceSender.HeadBytes..];
+        if (fragment.Length < payload + MergeHead.End || fragment[0] != (byte)PeerFrame.Raft || BinaryPrimitives.ReadUInt32LittleEndian(fragment[13..]) != 0) return;
+        var message = fragment[FragmentSender.HeadBytes..];
         var index = new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(message[36..])).Next;
-        sent(new PartitionId(BinaryPrimitives.ReadUInt16LittleEndian(message[4..])), index, new Term(BinaryPrimitives.ReadUInt64LittleEndian(piece[entry..])), piece[payload..]);
+        sent(new PartitionId(BinaryPrimitives.ReadUInt16LittleEndian(message[4..])), index, new Term(BinaryPrimitives.ReadUInt64LittleEndian(fragment[entry..])), fragment[payload..]);
     }
 }

@@ -8,7 +8,7 @@ internal sealed class ServiceCheck : IHistoryCheck
     private const int EnoughMs = 1_000;
 
     /// <summary>From the beginning of the world. A cluster that has just been founded has no primaries yet.</summary>
-    private const long FoundedNs = 10_000_000_000;
+    private const long BootstrappedNs = 10_000_000_000;
 
     public string Name => "service";
 
@@ -22,5 +22,5 @@ internal sealed class ServiceCheck : IHistoryCheck
     private static bool IsFailure(Outcome outcome, KvError error) =>
         error is not (KvError.IdReused or KvError.IdExpired) && (outcome == Outcome.Unknown || (outcome != Outcome.Applied && error is not (KvError.ConditionFailed or KvError.ShuttingDown)));
 
-    private static bool IsDue(long invokedNs, int timeoutMs) => invokedNs >= FoundedNs && timeoutMs >= EnoughMs;
+    private static bool IsDue(long invokedNs, int timeoutMs) => invokedNs >= BootstrappedNs && timeoutMs >= EnoughMs;
 }

@@ -21,10 +21,10 @@ internal static class TaggedValue
         var word = Encoding.UTF8.GetString(value[..end]);
         var rest = value[(end + 1)..];
         var lengthEnd = rest.IndexOf((byte)' ');
-        if (lengthEnd < 0 || rest.Length < lengthEnd + 10) return Damaged(word, value.Length);
+        if (lengthEnd < 0 || rest.Length < lengthEnd + 10) return Corrupt(word, value.Length);
         var tail = rest[(lengthEnd + 10)..];
-        return value.SequenceEqual(Of(word, tail)) ? word : Damaged(word, value.Length);
+        return value.SequenceEqual(Of(word, tail)) ? word : Corrupt(word, value.Length);
     }
 
-    private static string Damaged(string word, int length) => string.Create(CultureInfo.InvariantCulture, $"({word} with another tail, {length} bytes)");
+    private static string Corrupt(string word, int length) => string.Create(CultureInfo.InvariantCulture, $"({word} with another tail, {length} bytes)");
 }

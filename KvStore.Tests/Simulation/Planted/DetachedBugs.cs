@@ -3,12 +3,12 @@ namespace KvStore.Tests.Simulation.Planted;
 /// <summary>Mistakes in what becomes of writes that are acknowledged, but not in the log that counts.</summary>
 internal static class DetachedBugs
 {
-    private const string ConflictRule = "KvStore.Core/Node/Entries/ConflictRule.cs";
+    private const string ConflictRule = "KvStore.Core/Node/StateMachine/ConflictRule.cs";
     private const string DetachedRecovery = "KvStore.Core/Node/Replicas/Detached/DetachedRecovery.cs";
     private const string DetachedList = "KvStore.Core/Node/Replicas/Detached/DetachedList.cs";
     private const string DetachedWrites = "KvStore.Core/Node/Replicas/Detached/DetachedWrites.cs";
-    private const string Merging = "KvStore.Core/Node/Entries/Merging.cs";
-    private const string Partition = "KvStore.Core/Node/Replicas/Partition.cs";
+    private const string Merging = "KvStore.Core/Node/StateMachine/MergeApplier.cs";
+    private const string Partition = "KvStore.Core/Node/Replicas/Replica.cs";
     private const string Shard = "KvStore.Core/Node/Replicas/Shard.cs";
 
     public static IReadOnlyList<PlantedBug> All { get; } =
@@ -43,7 +43,7 @@ internal static class DetachedBugs
         new("merge-repeated", "a write is merged once",
             new PlantedEdit(Merging, "write.Time <= records.Mark", "write.Time == 0"))
         {
-            Story = "MergingTests",
+            Story = "MergeApplierTests",
         },
         new("merge-over-unseen", "a primary's write stays if the other one did not know it",
             new PlantedEdit(ConflictRule, "other.Base <= seen", "other.Base.Value > 0"))
@@ -63,22 +63,22 @@ internal static class DetachedBugs
         new("merge-by-wrong-clock", "a clock that ran ahead does no harm after the merge",
             new PlantedEdit(Merging, "Math.Min(write.Time, header.Ticks)", "write.Time"))
         {
-            Story = "MergingTests",
+            Story = "MergeApplierTests",
         },
         new("rival-not-journalled", "of two cut-off nodes' writes none vanishes without a trace",
             new PlantedEdit(ConflictRule, "record.Revision.Version.Index > write.Seen", "write.Node.IsNone"))
         {
-            Story = "MergingTests",
+            Story = "MergeApplierTests",
         },
         new("floor-not-asked", "nothing that was deleted long ago comes back",
-            new PlantedEdit(ConflictRule, "floor <= seen ? ConflictReason.None : ConflictReason.BelowFloor", "ConflictReason.None"))
+            new PlantedEdit(ConflictRule, "gcHorizon <= seen ? ConflictReason.None : ConflictReason.BelowFloor", "ConflictReason.None"))
         {
-            Story = "MergingTests",
+            Story = "MergeApplierTests",
         },
         new("dead-record-asked", "what is dead below the floor counts as none, whether a replica has dropped it or not",
-            new PlantedEdit("KvStore.Core/Storage/ReadContext.cs", "info.IsGone(index, _view!.Floor, _state.TimeMs)", "index.Value == 0"))
+            new PlantedEdit("KvStore.Core/Storage/ReadContext.cs", "info.IsGone(index, _view!.GcHorizon, _state.TimeMs)", "index.Value == 0"))
         {
-            Story = "MergingTests",
+            Story = "MergeApplierTests",
         },
         new("floor-passes-unmerged", "a new key of a cut-off node does not lose to nothing",
             new PlantedEdit(Shard, "FindDetached(partition.Id)?.Writes.LeastSeen ?? partition.Store.Durable.Index", "partition.Store.Durable.Index"))

@@ -3,7 +3,7 @@ namespace KvStore.Tests.Simulation.Planted;
 /// <summary>Mistakes with idempotency ids.</summary>
 internal static class IdBugs
 {
-    private const string KnownIds = "KvStore.Core/Node/Entries/KnownIds.cs";
+    private const string IdempotencyTable = "KvStore.Core/Node/StateMachine/IdempotencyTable.cs";
 
     public static IReadOnlyList<PlantedBug> All { get; } =
     [
@@ -12,11 +12,11 @@ internal static class IdBugs
                 "KvStore.Core/Storage/PartitionExport.cs", "SnapshotChunk.AppendRecord(_chunk, cursor);",
                 "if (cursor.Key[StorageKey.PrefixBytes - 1] != StorageKey.SystemSpace || cursor.Key[StorageKey.PrefixBytes] != (byte)'i') SnapshotChunk.AppendRecord(_chunk, cursor);")),
         new("verdict-for-another-request", "an id belongs to one request",
-            new PlantedEdit(KnownIds, "known.RequestHash == request.RequestHash || IsQuestion(payload)", "true")),
+            new PlantedEdit(IdempotencyTable, "known.RequestHash == request.RequestHash || IsQuestion(payload)", "true")),
         new("id-ends-by-wall-clock", "log time ends an id",
             new PlantedEdit("KvStore.Core/Node/Replicas/ApplyQueue.cs", "writes.IsAwaited(index, term)", "(Planted.WallMs = shard.Context.Clock.WallMs) > 0 && writes.IsAwaited(index, term)"),
-            new PlantedEdit(KnownIds, "IdempotencyId.EndOf(request.Id) <= (ulong)nowMs", "IdempotencyId.EndOf(request.Id) <= (ulong)Planted.WallMs")),
+            new PlantedEdit(IdempotencyTable, "IdempotencyId.EndOf(request.Id) <= (ulong)nowMs", "IdempotencyId.EndOf(request.Id) <= (ulong)Planted.WallMs")),
         new("id-not-remembered", "a write with an id takes effect once",
-            new PlantedEdit(KnownIds, "isDecided = first is not null;", "first = null; isDecided = false;")),
+            new PlantedEdit(IdempotencyTable, "isDecided = first is not null;", "first = null; isDecided = false;")),
     ];
 }

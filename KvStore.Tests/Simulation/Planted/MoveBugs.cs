@@ -3,8 +3,8 @@ namespace KvStore.Tests.Simulation.Planted;
 /// <summary>Mistakes in moving partitions and changing members, one for each story that is told in the design of the moves.</summary>
 internal static class MoveBugs
 {
-    private const string Rosters = "KvStore.Core/Node/Moves/Rosters.cs";
-    private const string MoveStep = "KvStore.Core/Node/Moves/MoveStep.cs";
+    private const string GroupConfigs = "KvStore.Core/Node/Cluster/Moves/GroupConfigSync.cs";
+    private const string MoveStep = "KvStore.Core/Node/Cluster/Moves/MoveStep.cs";
     private const string Change = "KvStore.Core/Ring/Change.cs";
     private const string Lifecycle = "KvStore.Core/Node/Replicas/ReplicaLifecycle.cs";
 
@@ -20,7 +20,7 @@ internal static class MoveBugs
             Story = MovingGroups,
         },
         new("refusal-without-commit", "who is refused a vote learns what is committed",
-            new PlantedEdit("KvStore.Core/Raft/Election.cs", "if (reply.Reject != RejectReason.None && !standing.Leads) log.LearnCommit(reply.Commit, reply.LogTerm);", ""))
+            new PlantedEdit("KvStore.Core/Raft/Election.cs", "if (reply.Reject != RejectReason.None && !state.Leads) log.LearnCommit(reply.Commit, reply.LogTerm);", ""))
         {
             Story = "RaftGoldenTests",
         },
@@ -30,7 +30,7 @@ internal static class MoveBugs
             Story = "Those_who_were_voters_go_on_if_the_new_one_dies_at_once",
         },
         new("open-without-roster", "the roster is the first configuration of a replica",
-            new PlantedEdit(Lifecycle, "roster.Encode()", "RaftConfiguration.Empty.Encode()"))
+            new PlantedEdit(Lifecycle, "groupConfig.Encode()", "RaftConfiguration.Empty.Encode()"))
         {
             Story = "A_power_cut_at_any_moment_leaves_a_whole_replica_or_none",
         },
@@ -40,17 +40,17 @@ internal static class MoveBugs
             Story = "A_replica_that_comes_back_is_another_one",
         },
         new("old-roster-closes", "a roster closes only replicas that are older than it",
-            new PlantedEdit(Rosters, "!group.Contains(held.Replica) && held.Replica.CompareTo(ReplicaId.AddedAt(group.Index)) < 0", "!group.Contains(held.Replica)"))
+            new PlantedEdit(GroupConfigs, "!group.Contains(held.Replica) && held.Replica.CompareTo(ReplicaId.AddedAt(group.Index)) < 0", "!group.Contains(held.Replica)"))
         {
             Story = "An_old_roster_closes_no_newer_replica",
         },
         new("same-node-after-loss", "a host that begins anew is a new node",
-            new PlantedEdit(Rosters, "group.Find(id)!.Value.Incarnation != incarnation", "false"),
-            new PlantedEdit(Rosters, "id.IsFounder || !group.IsVoter(id)", "true"),
-            new PlantedEdit(Change, "document.NextNodeId", "replaced?.Id ?? document.NextNodeId"),
+            new PlantedEdit(GroupConfigs, "group.Find(id)!.Value.Incarnation != incarnation", "false"),
+            new PlantedEdit(GroupConfigs, "id.IsSeed || !group.IsVoter(id)", "true"),
+            new PlantedEdit(Change, "topology.NextNodeId", "replaced?.Id ?? topology.NextNodeId"),
             new PlantedEdit("KvStore.Core/Ring/Topology.cs", "isSame || member.Id.CompareTo(older.NextNodeId) >= 0", "true")),
         new("needed-disk-given-up", "data that is needed stays where it is",
-            new PlantedEdit(Change, "if (isSameHost) RequireDispensable(document, old, sight);", ""))
+            new PlantedEdit(Change, "if (isSameHost) RequireDispensable(topology, old, sight);", ""))
         {
             Story = "A_host_with_an_empty_disk_replaces_itself",
         },

@@ -4,7 +4,7 @@ namespace KvStore.Tests.Simulation.Planted;
 internal static class RaftBugs
 {
     private const string Election = "KvStore.Core/Raft/Election.cs";
-    private const string Leadership = "KvStore.Core/Raft/Leadership.cs";
+    private const string Leadership = "KvStore.Core/Raft/LeaderRole.cs";
     private const string ReplicaLog = "KvStore.Core/Raft/ReplicaLog.cs";
 
     public static IReadOnlyList<PlantedBug> All { get; } =
@@ -15,27 +15,27 @@ internal static class RaftBugs
             Story = "RaftGoldenTests",
         },
         new("vote-twice", "one vote in a term",
-            new PlantedEdit(Election, "standing.Vote == question.From || (standing.Vote.IsNone && standing.Leader.IsNone)", "true")),
+            new PlantedEdit(Election, "state.Vote == question.From || (state.Vote.IsNone && state.Leader.IsNone)", "true")),
         new("vote-for-anybody", "a leader has everything that is committed",
             new PlantedEdit(
                 ReplicaLog, "lastTerm > Entries.LastTerm || (lastTerm == Entries.LastTerm && lastIndex >= Entries.LastIndex)", "true")),
         new("fixed-campaign-timeout", "a live majority elects a leader, however long a vote takes",
-            new PlantedEdit(Election, "standing.Campaigns && !_tally.HasDenial && !log.HasUnappliedConfiguration", "nowMs < 0")),
+            new PlantedEdit(Election, "state.Campaigns && !_tally.HasDenial && !log.HasUnappliedConfiguration", "nowMs < 0")),
         new("commit-earlier-term", "an entry of an earlier term is committed by one of the own term alone (Raft paper, figure 8)",
-            new PlantedEdit(Leadership, "index <= log.Commit || log.Entries.TermAt(index) != standing.Term", "index <= log.Commit"))
+            new PlantedEdit(Leadership, "index <= log.Commit || log.Entries.TermAt(index) != state.Term", "index <= log.Commit"))
         {
             Story = "RaftGoldenTests",
         },
         new("leader-counts-unsynced", "the leader counts its own entry when it is durable, and applies it then",
             new PlantedEdit(
-                Leadership, "_replicator.MajorityIndex(standing.Configuration, log.Durable)",
-                "_replicator.MajorityIndex(standing.Configuration, log.Entries.LastIndex)"),
+                Leadership, "_replicator.MajorityIndex(state.Configuration, log.Durable)",
+                "_replicator.MajorityIndex(state.Configuration, log.Entries.LastIndex)"),
             new PlantedEdit(ReplicaLog, "LogIndex.Min(Commit, Durable)", "Commit")),
         new("apply-before-commit", "only what is committed is applied",
             new PlantedEdit(ReplicaLog, "LogIndex.Min(Commit, Durable)", "Durable")),
         new("follower-acks-unsynced", "a follower acknowledges what is durable",
             new PlantedEdit(
-                "KvStore.Core/Raft/Followership.cs", "standing.AfterTermDurable || log.Matched > log.Durable", "standing.AfterTermDurable")),
+                "KvStore.Core/Raft/FollowerRole.cs", "state.AfterTermDurable || log.Matched > log.Durable", "state.AfterTermDurable")),
         new("forget-truncation", "what contradicts the leader's log is cut",
             new PlantedEdit(ReplicaLog, "if (Entries.TermAt(index) == entries[offset].Term) continue;", "continue;")),
         new("read-unconfirmed", "a quorum read is answered by who still leads",

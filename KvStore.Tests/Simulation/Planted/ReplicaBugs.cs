@@ -4,10 +4,10 @@ namespace KvStore.Tests.Simulation.Planted;
 internal static class ReplicaBugs
 {
     private const string ApplyQueue = "KvStore.Core/Node/Replicas/ApplyQueue.cs";
-    private const string ClusterTime = "KvStore.Core/Node/Shared/ClusterTime.cs";
-    private const string Partition = "KvStore.Core/Node/Replicas/Partition.cs";
-    private const string PartitionWrites = "KvStore.Core/Node/Replicas/PartitionWrites.cs";
-    private const string StateMachine = "KvStore.Core/Node/Entries/StateMachine.cs";
+    private const string ClusterTime = "KvStore.Core/Node/Runtime/ClusterTime.cs";
+    private const string Partition = "KvStore.Core/Node/Replicas/Replica.cs";
+    private const string ReplicaWrites = "KvStore.Core/Node/Replicas/Writes/ReplicaWrites.cs";
+    private const string StateMachine = "KvStore.Core/Node/StateMachine/PartitionStateMachine.cs";
 
     public static IReadOnlyList<PlantedBug> All { get; } =
     [
@@ -89,7 +89,7 @@ internal static class ReplicaBugs
                 "member.Replica != raft.Self")),
         new("not-applied-after-append", "not_applied is never said of what has an index",
             new PlantedEdit(
-                PartitionWrites, "Finish(writes[i], WriteEnd.Refused(verdict));", "Finish(writes[i], WriteEnd.Refused(WriteVerdict.Expired));")),
+                ReplicaWrites, "Finish(writes[i], WriteEnd.Refused(verdict));", "Finish(writes[i], WriteEnd.Refused(WriteVerdict.Expired));")),
         new("fast-batch-shown-in-part", "a fast batch is shown as a whole before it is applied",
             new PlantedEdit(
                 StateMachine, "store.OverlayPut(index, operation.Key, operation.Value, info);",

@@ -3,9 +3,9 @@ namespace KvStore.Tests.Simulation.Planted;
 /// <summary>Mistakes on the way of a request: routing, reads, the staleness bound.</summary>
 internal static class RequestBugs
 {
-    private const string GatheredGet = "KvStore.Core/Node/Requests/GatheredGet.cs";
-    private const string Scans = "KvStore.Core/Node/Requests/ScanCursor.cs";
-    private const string Leaders = "KvStore.Core/Node/Peers/Leaders.cs";
+    private const string GatheredGet = "KvStore.Core/Node/Requests/Data/GatheredGet.cs";
+    private const string Scans = "KvStore.Core/Node/Requests/Data/ScanCursor.cs";
+    private const string Leaders = "KvStore.Core/Node/Cluster/Leadership/LeaderTable.cs";
 
     public static IReadOnlyList<PlantedBug> All { get; } =
     [
@@ -16,7 +16,7 @@ internal static class RequestBugs
                 "WaitForPrimary(pending.Request);")),
         new("at-least-unheeded", "a read of at least a revision waits for it",
             new PlantedEdit(
-                "KvStore.Core/Node/Requests/LocalReads.cs", "atLeast.IsNone || held.Store.Applied.Index >= new LogIndex(atLeast.Index)", "true")),
+                "KvStore.Core/Node/Requests/Data/LocalReads.cs", "atLeast.IsNone || held.Store.Applied.Index >= new LogIndex(atLeast.Index)", "true")),
         new("staleness-by-heartbeat-age", "the bound counts what is applied, not what was heard",
             new PlantedEdit(
                 Leaders, "status.Staleness.Attest(claim.Term, claim.LastIndex, echoNs, seen.DurableTerm, seen.Applied);",
@@ -29,18 +29,18 @@ internal static class RequestBugs
             Story = "NearestReadTests",
         },
         new("expired-is-shown", "a record is absent from its expiry on",
-            new PlantedEdit("KvStore.Core/Node/Requests/LocalReads.cs", "!info.IsDead(context.Clock.ExpiryNowMs(logTime))", "!info.IsTombstone")),
+            new PlantedEdit("KvStore.Core/Node/Requests/Data/LocalReads.cs", "!info.IsDead(context.Clock.ExpiryNowMs(logTime))", "!info.IsTombstone")),
         new("expires-early", "a record is present until its expiry",
-            new PlantedEdit("KvStore.Core/Node/Requests/LocalReads.cs", "!info.IsDead(context.Clock.ExpiryNowMs(logTime))", "!info.IsDead(context.Clock.ExpiryNowMs(logTime) + 3_000)")),
+            new PlantedEdit("KvStore.Core/Node/Requests/Data/LocalReads.cs", "!info.IsDead(context.Clock.ExpiryNowMs(logTime))", "!info.IsDead(context.Clock.ExpiryNowMs(logTime) + 3_000)")),
         new("quorum-reads-overlay", "a quorum read sees what is committed",
-            new PlantedEdit("KvStore.Core/Node/Requests/LocalReads.cs", "consistency is not ReadConsistency.Quorum", "true")),
+            new PlantedEdit("KvStore.Core/Node/Requests/Data/LocalReads.cs", "consistency is not ReadConsistency.Quorum", "true")),
         new("gathered-by-arrival", "the answers of a get of several keys are in the order of the keys",
             new PlantedEdit(
                 GatheredGet,
                 "Put(places[i], results[i]);",
                 "Put(places[^(i + 1)], results[i]);")),
         new("gathered-at-least-forgotten", "each key of a get has its own revision that it must not be older than",
-            new PlantedEdit("KvStore.Core/Node/Requests/GetShare.cs", "_coordinator.Reads.CanAnswer(view.Consistency, partition, key.AtLeast)", "_coordinator.Reads.CanAnswer(view.Consistency, partition, default)"))
+            new PlantedEdit("KvStore.Core/Node/Requests/Data/GetShare.cs", "_coordinator.Reads.CanAnswer(view.Consistency, partition, key.AtLeast)", "_coordinator.Reads.CanAnswer(view.Consistency, partition, default)"))
         {
             Story = "ParkedPrimaryTests",
         },

@@ -18,9 +18,9 @@ internal static class StorageBugs
         },
         new("cut-damaged-wal", "a log damaged before its tail is not cut",
             new PlantedEdit(
-                Wal + "LogScan.cs", "if (KnownDurable >= Next) SetDamage(segment.File, offset, Next, \"a batch is missing or its checksum is wrong\");", ""))
+                Wal + "LogScan.cs", "if (KnownDurable >= Next) SetCorruption(segment.File, offset, Next, \"a batch is missing or its checksum is wrong\");", ""))
         {
-            Story = "WalDamageTests",
+            Story = "WalCorruptionTests",
         },
         new("recycle-last-vote", "a segment goes when later ones hold newer votes",
             new PlantedEdit(
@@ -33,8 +33,8 @@ internal static class StorageBugs
         },
         new("flush-overstates", "the manifest says what the tables hold",
             new PlantedEdit(
-                FlushWorker, "edit.Partitions.Add(new PartitionRecord(part.Store.Id, part.Generation, part.State, part.Floor, configuration));",
-                "edit.Partitions.Add(new PartitionRecord(part.Store.Id, part.Generation, part.Store.Applied, part.Floor, configuration));"))
+                FlushWorker, "edit.Partitions.Add(new PartitionRecord(part.Store.Id, part.Generation, part.State, part.GcHorizon, configuration));",
+                "edit.Partitions.Add(new PartitionRecord(part.Store.Id, part.Generation, part.Store.Applied, part.GcHorizon, configuration));"))
         {
             Story = "EngineModelTests",
         },
@@ -60,20 +60,20 @@ internal static class StorageBugs
         },
         new("tombstone-dropped-early", "a tombstone goes when nobody needs it any more",
             new PlantedEdit(
-                "KvStore.Core/Storage/Compaction/CompactionJob.cs", "return info.IsGone(index, _record.Floor, _record.Applied.TimeMs) && !MayBeBelow(key);",
+                "KvStore.Core/Storage/Compaction/CompactionJob.cs", "return info.IsGone(index, _record.GcHorizon, _record.Applied.TimeMs) && !MayBeBelow(key);",
                 "return info.IsTombstone;"))
         {
             Story = "EngineModelTests",
         },
         new("damage-unnoticed", "damage that nobody reads is found, and the replica is rebuilt",
-            new PlantedEdit("KvStore.Core/Storage/Compaction/DamagedTables.cs", "find(partition.Id)?.NoteDamage(partition.Generation, table.Path, damage);", ""))
+            new PlantedEdit("KvStore.Core/Storage/Compaction/CorruptTables.cs", "find(partition.Id)?.NoteCorruption(partition.Generation, table.Path, corruption);", ""))
         {
-            Story = "DamagedTablesTests",
+            Story = "CorruptTablesTests",
         },
         new("snapshot-keeps-memtables", "a snapshot takes the place of everything that was applied",
             new PlantedEdit(
-                "KvStore.Core/Storage/PartitionStore.cs", "new View(record.Generation, record.Floor, _view.Overlays, active, [], tables)",
-                "new View(record.Generation, record.Floor, _view.Overlays, active, [_view.Active, .. _view.Frozen], tables)"))
+                "KvStore.Core/Storage/PartitionStore.cs", "new View(record.Generation, record.GcHorizon, _view.Overlays, active, [], tables)",
+                "new View(record.Generation, record.GcHorizon, _view.Overlays, active, [_view.Active, .. _view.Frozen], tables)"))
         {
             Story = "Storage.SnapshotTests",
         },

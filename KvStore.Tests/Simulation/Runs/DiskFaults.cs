@@ -53,15 +53,15 @@ internal sealed class DiskFaults(SimCluster cluster)
     public HashSet<int> Troubled { get; } = [];
 
     /// <summary>Nodes that may find damage.</summary>
-    public HashSet<int> Damaged { get; } = [];
+    public HashSet<int> Corrupt { get; } = [];
 
     /// <summary>Does nothing if the fault is not one of these.</summary>
     public void Begin(ActiveFault active)
     {
         var (fault, disk) = (active.Fault, cluster.DiskOf(active.Fault.Node));
-        var damages = fault.Kind is FaultKind.BitRot or FaultKind.ReadError or FaultKind.DeadDisk or FaultKind.LogRot or FaultKind.ManifestRot;
-        if (damages) Damaged.Add(fault.Node);
-        if (damages || fault.Kind is FaultKind.FullDisk or FaultKind.WriteError or FaultKind.SyncError) Troubled.Add(fault.Node);
+        var corruptions = fault.Kind is FaultKind.BitRot or FaultKind.ReadError or FaultKind.DeadDisk or FaultKind.LogRot or FaultKind.ManifestRot;
+        if (corruptions) Corrupt.Add(fault.Node);
+        if (corruptions || fault.Kind is FaultKind.FullDisk or FaultKind.WriteError or FaultKind.SyncError) Troubled.Add(fault.Node);
         switch (fault.Kind)
         {
             case FaultKind.BitRot:

@@ -120,7 +120,7 @@ internal enum FaultKind
     ChangeMembers,
 
     /// <summary>A host is to have an empty disk instead of its own. The operator asks the cluster first, while the node is down.</summary>
-    BeginAnew,
+    BeginRejoin,
 
     /// <summary>Power cut of a node that plays the <see cref="MovePart"/> that <see cref="Fault.Other"/> names in a move that is under way.</summary>
     PowerCutInMove,

@@ -44,7 +44,7 @@ internal static class FaultPlan
         if (kinds.Count == 0 && random.Chance(9, 10)) kinds.Add(all[random.Next((int)FaultKind.Move)]);
 
         // One disk that is given up and one that rots may be the last two that have something. And nobody writes into the record what Move wants.
-        if (kinds.Contains(FaultKind.Move) || kinds.Any(kind => kind is FaultKind.BitRot or FaultKind.LogRot or FaultKind.ManifestRot)) kinds.Remove(FaultKind.BeginAnew);
+        if (kinds.Contains(FaultKind.Move) || kinds.Any(kind => kind is FaultKind.BitRot or FaultKind.LogRot or FaultKind.ManifestRot)) kinds.Remove(FaultKind.BeginRejoin);
         return kinds;
     }
 
@@ -78,7 +78,7 @@ internal static class FaultPlan
             FaultKind.SyncError => fault with { Amount = random.Next(1, 100) },
             FaultKind.ReadError => fault with { Amount = random.Next(1, 50) },
 
-            FaultKind.Move or FaultKind.BeginAnew => fault with { DurationMs = kind == FaultKind.Move ? 0 : fault.DurationMs, Amount = random.Next(int.MaxValue) },
+            FaultKind.Move or FaultKind.BeginRejoin => fault with { DurationMs = kind == FaultKind.Move ? 0 : fault.DurationMs, Amount = random.Next(int.MaxValue) },
             FaultKind.ChangeMembers => fault with { Node = rotten, DurationMs = 0, Other = 1 + random.Next(5), Amount = random.Next(int.MaxValue) },
             FaultKind.PowerCutInMove => fault with { Node = rotten, Other = 1 + random.Next(4), Amount = random.Next(int.MaxValue) },
 

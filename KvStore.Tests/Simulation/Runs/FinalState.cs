@@ -1,8 +1,7 @@
 using System.IO.Hashing;
 using System.Text;
 using KvStore.Core.Node;
-using KvStore.Core.Node.Requests;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;

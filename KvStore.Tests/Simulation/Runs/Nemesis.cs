@@ -1,9 +1,9 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node;
-using KvStore.Core.Node.Replicas;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Replicas.Replication;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
-using KvStore.Core.Raft;
 using KvStore.Core.Ring;
 using KvStore.Core.Storage.Wal;
 
@@ -70,7 +70,7 @@ internal sealed class Nemesis
     public List<string> Stops { get; } = [];
 
     /// <summary>Whether something has been done to the node's files, or to reading them.</summary>
-    public bool MayFindDamage(int node) => _disks.Damaged.Contains(node);
+    public bool MayFindCorruption(int node) => _disks.Corrupt.Contains(node);
 
     /// <summary>Starts that failed for no reason that a fault explains.</summary>
     public List<string> Refusals { get; } = [];
@@ -155,9 +155,9 @@ internal sealed class Nemesis
             case FaultKind.ChangeMembers:
                 _operator.Want((MemberChange)fault.Other, new Prng((ulong)fault.Amount));
                 break;
-            case FaultKind.BeginAnew:
+            case FaultKind.BeginRejoin:
                 GoDown(node, crash: false, fault.DurationMs);
-                _operator.BeginAnew(node);
+                _operator.BeginRejoin(node);
                 break;
             case FaultKind.PowerCutInMove:
                 CutMover(active);
@@ -309,11 +309,11 @@ internal sealed class Nemesis
         {
             GoDown(node, crash: true, RestartMs);
         }
-        catch (Exception damage) when (_disks.Rotten.Contains(node) && IsDamage(damage))
+        catch (Exception corruption) when (_disks.Rotten.Contains(node) && IsCorruption(corruption))
         {
             _lost.Add(node);
             if (_isOver) _operator.Replace(node);
-            Say($"n{node} refuses to start for ever: {damage.Message}");
+            Say($"n{node} refuses to start for ever: {corruption.Message}");
         }
         catch (Exception refusal) when (refusal is not InvariantException)
         {
@@ -325,7 +325,7 @@ internal sealed class Nemesis
         }
     }
 
-    private static bool IsDamage(Exception failure) => failure is PromisesLostException or CorruptionException or WalRefusedException;
+    private static bool IsCorruption(Exception failure) => failure is DurableStateLostException or CorruptionException or WalRefusedException;
 
     private void Say(string text) => _cluster.Timeline.Add($"{_cluster.World.NowNs / NsPerMs} ms {text}");
 }

@@ -1,4 +1,4 @@
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 
 namespace KvStore.Tests.Simulation.Runs;
@@ -83,7 +83,7 @@ internal sealed class NetworkFaults
     /// <summary>Only what the consensus sends: requests, heartbeats and snapshots rely on what TCP promises.</summary>
     private long RepeatedAfterNs(PeerFrame type)
     {
-        if (type is not (PeerFrame.Raft or PeerFrame.Piece or PeerFrame.PieceAck)) return 0;
+        if (type is not (PeerFrame.Raft or PeerFrame.Fragment or PeerFrame.FragmentAck)) return 0;
         foreach (var active in _active)
             if (active.Fault.Kind == FaultKind.Repeat && _cluster.World.Random.Chance(1, active.Fault.Amount)) return _cluster.World.Random.Next(1, 400) * NsPerMs;
         return 0;

@@ -10,9 +10,9 @@ namespace KvStore.Tests.Simulation.Runs;
 /// <summary>Draws what a client asks: keys, values, conditions.</summary>
 internal sealed class RequestDraw(Scenario scenario, ClientNotes notes, Prng random)
 {
-    private const int MostInBatch = 8;
-    private const int MostInGet = 8;
-    private const int MostInShortPage = 6;
+    private const int MaxInBatch = 8;
+    private const int MaxInGet = 8;
+    private const int MaxInShortPage = 6;
     private const string Classes = "smt";
     private readonly byte[] _padding = Noise(scenario.ValueBytes, notes.Number);
     private int _asked;
@@ -95,7 +95,7 @@ internal sealed class RequestDraw(Scenario scenario, ClientNotes notes, Prng ran
         // Few keys may be written fast, and of some partitions only one.
         if (mode == WriteMode.Fast) key = all.GroupBy(notes.PartitionOf).FirstOrDefault(g => g.Count() > 1)?.First() ?? key;
         var perPartition = random.Chance(1, 3);
-        var keys = all.Where(k => k != key && (perPartition || notes.PartitionOf(k) == notes.PartitionOf(key))).Take(MostInBatch - 1).Prepend(key).ToList();
+        var keys = all.Where(k => k != key && (perPartition || notes.PartitionOf(k) == notes.PartitionOf(key))).Take(MaxInBatch - 1).Prepend(key).ToList();
         var last = mode == WriteMode.Strong && random.Chance(1, 3) ? WriteCondition.IfAbsent : WriteCondition.None;
         return Write([.. keys.Select((k, i) => Put(k, mode, i == keys.Count - 1 ? last : WriteCondition.None, 0))], isBatch: true, perPartition);
     }
@@ -109,12 +109,12 @@ internal sealed class RequestDraw(Scenario scenario, ClientNotes notes, Prng ran
 
     /// <summary>Wherever they lie, and some perhaps twice.</summary>
     private IEnumerable<string> Several(string key) =>
-        Enumerable.Range(0, random.Next(1, MostInGet)).Select(_ => KeyFor(Operation.QuorumGet)).Prepend(key).ToList();
+        Enumerable.Range(0, random.Next(1, MaxInGet)).Select(_ => KeyFor(Operation.QuorumGet)).Prepend(key).ToList();
 
     /// <summary>Half of them in pages so short that there are several.</summary>
     private ScanCall Scan(ReadConsistency consistency, string prefix)
     {
-        var limit = random.Chance(1, 2) ? 1_000u : (uint)random.Next(1, MostInShortPage + 1);
+        var limit = random.Chance(1, 2) ? 1_000u : (uint)random.Next(1, MaxInShortPage + 1);
         return ScanCall.Of(notes, new ScanRequest { Consistency = consistency, Prefix = Encoding.UTF8.GetBytes(prefix), LimitRecords = limit, LimitBytes = 1 << 20 }, scenario.Keys);
     }
 

@@ -20,7 +20,7 @@ internal sealed record RunResult(
     int Reads, int Batches, int RefusedBatches, int FastBatches, int GetsOfMany, int LaterPages, int CutFastWrites, IReadOnlyDictionary<FaultKind, int> Faults, IReadOnlyList<string> Timeline)
 {
     /// <summary>Pieces of large frames that arrived.</summary>
-    public long Pieces { get; init; }
+    public long Fragments { get; init; }
 
     /// <summary>Fast writes that were taken without a primary.</summary>
     public int Detached { get; init; }

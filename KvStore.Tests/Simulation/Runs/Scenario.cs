@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 
@@ -18,14 +18,14 @@ internal sealed record Scenario
     public required int Nodes { get; init; }
 
     /// <summary>The highest number that a node gets: some come later.</summary>
-    public int Hosts => Nodes + SimOperator.MostNewHosts;
+    public int Hosts => Nodes + SimOperator.MaxNewHosts;
 
     public required int Partitions { get; init; }
 
     public required NodeOptions Options { get; init; }
 
     /// <summary>The floors rise during the run.</summary>
-    public bool DropsDead => Options.FloorIntervalMs < DurationMs;
+    public bool DropsDead => Options.GcHorizonIntervalMs < DurationMs;
 
     public required long MinDelayNs { get; init; }
 
@@ -82,7 +82,7 @@ internal sealed record Scenario
             DurationMs = durationMs,
             Nodes = nodes,
             Partitions = random.Chance(3, 4) ? 16 : 32,
-            Options = WithFloors(DrawOptions(random), new Prng(seed ^ 0xF1_0025)),
+            Options = WithGcHorizons(DrawOptions(random), new Prng(seed ^ 0xF1_0025)),
             MinDelayNs = 20_000,
             JitterNs = random.Chance(1, 4) ? 20_000_000 : 300_000,
             Clients = 2 + random.Next(8),
@@ -121,8 +121,8 @@ internal sealed record Scenario
     };
 
     /// <summary>In half of the scenarios, floors rise all the time, and nodes are soon away for too long.</summary>
-    private static NodeOptions WithFloors(NodeOptions options, Prng random) =>
-        random.Chance(1, 2) ? options : options with { FloorIntervalMs = random.Next(300, 5_000), TombstoneMs = random.Next(1_000, 60_000) };
+    private static NodeOptions WithGcHorizons(NodeOptions options, Prng random) =>
+        random.Chance(1, 2) ? options : options with { GcHorizonIntervalMs = random.Next(300, 5_000), TombstoneMs = random.Next(1_000, 60_000) };
 
     private static ImmutableArray<Operation> DrawOperations(Prng random)
     {

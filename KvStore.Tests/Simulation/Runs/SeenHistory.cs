@@ -1,4 +1,3 @@
-using KvStore.Protocol.Messages;
 using KvStore.Tests.Simulation.Checkers;
 
 namespace KvStore.Tests.Simulation.Runs;
@@ -27,7 +26,7 @@ internal sealed class SeenHistory
     /// <param name="absences">See <see cref="ObservedHistory.Absences"/>.</param>
     public ObservedHistory With(
         IReadOnlyList<ReplicaContent> replicas, long? clockErrorMs, IReadOnlyList<(ushort Node, long AtNs)> starts, bool isFaultless = false,
-        MergeWatch? merges = null, IEnumerable<ushort>? survivors = null, bool dropsDead = false, IReadOnlyList<Absence>? absences = null) => new()
+        MergeChecker? merges = null, IEnumerable<ushort>? survivors = null, bool dropsDead = false, IReadOnlyList<Absence>? absences = null) => new()
         {
             DropsDead = dropsDead,
             Absences = absences ?? [],

@@ -11,7 +11,7 @@ namespace KvStore.Tests.Simulation.Runs;
 internal sealed class Shrinker(Func<Scenario, RunResult> run)
 {
     private const int MaxRuns = 200;
-    private const int LeastFaultMs = 20;
+    private const int MinFaultMs = 20;
     private const int SecondMs = 1_000;
     private int _runsLeft = MaxRuns;
 
@@ -42,9 +42,9 @@ internal sealed class Shrinker(Func<Scenario, RunResult> run)
     {
         for (var at = 0; at < best.Scenario.Faults.Length; at++)
         {
-            while (best.Scenario.Faults[at] is { DurationMs: > LeastFaultMs } fault)
+            while (best.Scenario.Faults[at] is { DurationMs: > MinFaultMs } fault)
             {
-                var shorter = fault with { DurationMs = Math.Max(LeastFaultMs, fault.DurationMs / 2) };
+                var shorter = fault with { DurationMs = Math.Max(MinFaultMs, fault.DurationMs / 2) };
                 if (Try(best, best.Scenario.Faults.SetItem(at, shorter)) is not { } smaller) break;
                 best = smaller;
             }

@@ -13,9 +13,9 @@ namespace KvStore.Tests.Simulation.Runs;
 internal sealed class SimClient(SimCluster cluster, Scenario scenario, ClientNotes notes, Prng random)
 {
     private const long NsPerMs = 1_000_000;
-    private const long PatienceNs = 500 * NsPerMs;
+    private const long TimeoutNs = 500 * NsPerMs;
     private const int GatheringThinkMs = 10;
-    private const int MostTries = 10;
+    private const int MaxTries = 10;
     private readonly ImmutableArray<Operation> _atTheCut = scenario.Operations.Contains(Operation.FastPut)
         ? [Operation.FastPut, Operation.FastPut, Operation.FastBatchPut, Operation.LocalGet, Operation.LocalGet, Operation.QuorumGet]
         : [Operation.LocalGet, Operation.QuorumGet, Operation.QuorumGet];
@@ -92,7 +92,7 @@ internal sealed class SimClient(SimCluster cluster, Scenario scenario, ClientNot
             Body = call.Body,
             Context = new RequestContext { Sink = call, Id = 1, DeadlineNs = cluster.ClockOf(node).BootTimeNs + (timeoutMs * NsPerMs) },
         }.SubmitTo(target.Coordinator));
-        cluster.World.At(deadline + PatienceNs, () => End(call, null));
+        cluster.World.At(deadline + TimeoutNs, () => End(call, null));
     }
 
     private string KeyAtTheCut(Operation operation, int node)
@@ -102,7 +102,7 @@ internal sealed class SimClient(SimCluster cluster, Scenario scenario, ClientNot
         var key = _requests.KeyFor(Operation.FastPut);
 
         // The node acknowledges at once what it leads. Other puts wait until it takes them by itself.
-        for (var tries = 0; tries < MostTries && operation == Operation.FastPut && !Leads(node, key); tries++) key = _requests.KeyFor(Operation.FastPut);
+        for (var tries = 0; tries < MaxTries && operation == Operation.FastPut && !Leads(node, key); tries++) key = _requests.KeyFor(Operation.FastPut);
         return key;
     }
 

@@ -1,7 +1,5 @@
 using KvStore.Core.Primitives;
-using KvStore.Core.Ring;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Wire;
 
 namespace KvStore.Tests.Simulation.Runs;
 
@@ -12,14 +10,14 @@ namespace KvStore.Tests.Simulation.Runs;
 internal sealed class SimOperator(SimCluster cluster, Action<string> say)
 {
     /// <summary>So many join during a run. More cost time and find nothing else.</summary>
-    public const int MostNewHosts = 4;
+    public const int MaxNewHosts = 4;
 
     private const long NsPerMs = 1_000_000;
     private const int TimeoutMs = 5_000;
     private const int LookEveryMs = 20;
-    private const int PatienceMs = 500;
+    private const int RetryMs = 500;
     private const int RemindMs = 10_000;
-    private readonly HashSet<string> _beginningAnew = [];
+    private readonly HashSet<string> _rejoining = [];
     private int _joined;
     private int _underWay;
     private int _asked;
@@ -27,7 +25,7 @@ internal sealed class SimOperator(SimCluster cluster, Action<string> say)
     /// <summary>Every change has been accepted or refused, and whoever joined has started.</summary>
     public bool IsIdle => _underWay == 0;
 
-    private bool MayJoin => _joined < MostNewHosts;
+    private bool MayJoin => _joined < MaxNewHosts;
 
     /// <summary>Wants a change of this kind, or one that is possible instead.</summary>
     public void Want(MemberChange kind, Prng random)
@@ -62,12 +60,12 @@ internal sealed class SimOperator(SimCluster cluster, Action<string> say)
     });
 
     /// <summary>A host is to get an empty disk. The cluster refuses that while it needs what is on the old one.</summary>
-    public void BeginAnew(int node)
+    public void BeginRejoin(int node)
     {
         var member = cluster.Topology.Find(new NodeId((ushort)node))!;
 
         // As a real host, it asks for one new life at a time. A second request would replace a life that has not begun, and has no disk.
-        if (MayJoin && cluster.IsMember(node) && _beginningAnew.Add(member.Name)) Ask(new ChangeRequest.Replace(member.Name, new NewMember(member.Name, member.Address, NewIncarnation())));
+        if (MayJoin && cluster.IsMember(node) && _rejoining.Add(member.Name)) Ask(new ChangeRequest.Replace(member.Name, new NewMember(member.Name, member.Address, NewIncarnation())));
     }
 
     private NewMember NewHost()
@@ -95,7 +93,7 @@ internal sealed class SimOperator(SimCluster cluster, Action<string> say)
             cluster.SchedulerOf(node).Deliver(() => reply = cluster.SendChange(node, change, TimeoutMs));
         }
 
-        Await(change, () => reply, cluster.World.NowNs + ((TimeoutMs + PatienceMs) * NsPerMs));
+        Await(change, () => reply, cluster.World.NowNs + ((TimeoutMs + RetryMs) * NsPerMs));
     }
 
     private void Await(ChangeRequest change, Func<SimReply?> reply, long untilNs) => cluster.World.After(LookEveryMs * NsPerMs, () =>
@@ -109,7 +107,7 @@ internal sealed class SimOperator(SimCluster cluster, Action<string> say)
     {
         if (answer.Error is { Code: not (KvError.InvalidRequest or KvError.NotFound) })
         {
-            cluster.World.After(PatienceMs * NsPerMs, () => Try(change));
+            cluster.World.After(RetryMs * NsPerMs, () => Try(change));
             return;
         }
 
@@ -121,7 +119,7 @@ internal sealed class SimOperator(SimCluster cluster, Action<string> say)
 
     private void End(NewMember? newcomer)
     {
-        if (newcomer is not null) _beginningAnew.Remove(newcomer.Name);
+        if (newcomer is not null) _rejoining.Remove(newcomer.Name);
         _underWay--;
     }
 
@@ -141,7 +139,7 @@ internal sealed class SimOperator(SimCluster cluster, Action<string> say)
         if (newest.Members.FirstOrDefault(member => member.Incarnation == host.Incarnation) is { } member)
         {
             cluster.Join(member.Id.Value, newest);
-            if (newest.Operations.FirstOrDefault(operation => operation.Successor == member.Id.Value && operation.Name == host.Name) is { } renewal) cluster.HandOver(cluster.DiskOf(renewal.Node));
+            if (newest.Operations.FirstOrDefault(operation => operation.Successor == member.Id.Value && operation.Name == host.Name) is { } rejoin) cluster.HandOver(cluster.DiskOf(rejoin.Node));
         }
 
         End(host);

@@ -4,7 +4,6 @@ using System.Text;
 using KvStore.Core.Node;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Primitives;
-using KvStore.Core.Raft;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Simulation.Checkers;
@@ -22,7 +21,7 @@ internal sealed class SimulationRun : IDisposable
 
     private const long NsPerMs = 1_000_000;
     private const long LookEveryNs = 10 * NsPerMs;
-    private const ulong MostStaleAtRestMs = 1_000;
+    private const ulong MaxStaleAtRestMs = 1_000;
     private const long GatherAfterNs = 1_000 * NsPerMs;
     private const long RestWithinNs = 60_000 * NsPerMs;
     private readonly Scenario _scenario;
@@ -31,11 +30,11 @@ internal sealed class SimulationRun : IDisposable
     private readonly SeenHistory _history = new();
     private readonly List<SimClient> _clients = [];
     private readonly List<Violation> _violations = [];
-    private readonly RaftWatch _raft = new();
+    private readonly RaftChecker _raft = new();
     private readonly AcknowledgedEntries _acknowledged = new();
-    private readonly PromiseWatch _promises;
-    private readonly MergeWatch _merges = new();
-    private readonly RepeatWatch _repeats = new();
+    private readonly DurableStateChecker _promises;
+    private readonly MergeChecker _merges = new();
+    private readonly IdempotencyChecker _repeats = new();
     private readonly EntrySent _onEntrySent;
 
     private SimulationRun(Scenario scenario)
@@ -44,7 +43,7 @@ internal sealed class SimulationRun : IDisposable
         _cluster = new SimCluster(scenario.Seed, scenario.Nodes, scenario.Partitions, scenario.Options, holdsPages: true);
         _cluster.Network.MinDelayNs = scenario.MinDelayNs;
         _cluster.Network.JitterNs = scenario.JitterNs;
-        _promises = new PromiseWatch(_acknowledged);
+        _promises = new DurableStateChecker(_acknowledged);
         _onEntrySent = _merges.OnSent;
         _onEntrySent += _repeats.OnSent;
         _nemesis = new Nemesis(_cluster, scenario.Hosts) { Gone = OnGone, Turning = LookNow, CutsOff = OnCutOff };
@@ -152,7 +151,7 @@ internal sealed class SimulationRun : IDisposable
         var reply = _lastReads.GetValueOrDefault((node, partition, consistency));
         if (reply is { IsDone: false }) return false;
         if (reply is { Type: FrameType.GetReply } && GetReply.DecodeSingle(reply.Body) is var read && read.Found
-            && (consistency == ReadConsistency.Quorum || read.StalenessMs <= MostStaleAtRestMs)) return true;
+            && (consistency == ReadConsistency.Quorum || read.StalenessMs <= MaxStaleAtRestMs)) return true;
         _lastReads[(node, partition, consistency)] = _cluster.Get(node, KeyOf(partition), consistency);
         return false;
     }
@@ -166,9 +165,9 @@ internal sealed class SimulationRun : IDisposable
     /// <summary>As after `kvctl repair`: all replicas of each partition have been read to their ends, and were equal.</summary>
     private bool IsRepaired()
     {
-        var partitions = _cluster.Running.SelectMany(node => node.Coordinator.Comparisons.Hurry(_cluster.World.NowNs - _healedNs, default)).ToList();
+        var partitions = _cluster.Running.SelectMany(node => node.Coordinator.Scrubber.Hurry(_cluster.World.NowNs - _healedNs, default)).ToList();
         return partitions.Count == _scenario.Partitions && partitions.All(partition => partition.State == RepairState.Equal)
-            && _cluster.Running.All(node => node.Storage.ReadStatistics().DamagedTables == 0);
+            && _cluster.Running.All(node => node.Storage.ReadStatistics().CorruptTables == 0);
     }
 
     private bool IsAtRest()
@@ -186,7 +185,7 @@ internal sealed class SimulationRun : IDisposable
         return true;
     }
 
-    private IEnumerable<(KvNode Node, Partition Replica)> Replicas() => _cluster.Running.SelectMany(node => node.Replicas.Select(replica => (node, replica)));
+    private IEnumerable<(KvNode Node, Replica Replica)> Replicas() => _cluster.Running.SelectMany(node => node.Replicas.Select(replica => (node, replica)));
 
     private string Standing() => string.Join('\n', Replicas().OrderBy(r => r.Replica.Id.Value).Select(r =>
     {
@@ -226,7 +225,7 @@ internal sealed class SimulationRun : IDisposable
         _merges.Look(_cluster.Running);
         foreach (var node in _cluster.Running)
         {
-            if (node.Storage.Counters.Corruptions > 0 && !_nemesis.MayFindDamage(node.Self.Value)) Note("damage", $"{node.Self} has found damage, and nothing has damaged it");
+            if (node.Storage.Counters.Corruptions > 0 && !_nemesis.MayFindCorruption(node.Self.Value)) Note("damage", $"{node.Self} has found damage, and nothing has damaged it");
             if (node.Counters.DifferentReplicas > 0) Note("different", $"{node.Self} has found replicas that differ though no file is damaged");
         }
     }
@@ -249,7 +248,7 @@ internal sealed class SimulationRun : IDisposable
             history.Writes.Count(w => w.Outcome == Outcome.Unknown), history.Reads.Count, CountBatches(history, w => w.IsApplied), CountBatches(history, w => w.Error == KvError.ConditionFailed),
             CountBatches(history, w => w is { IsApplied: true, IsStrong: false }), _history.GetsOfMany, history.Pages.Count(p => p.After.Length > 0), DurabilityCheck.CutFastWrites(history).Count(), _nemesis.Counts, _cluster.Timeline)
         {
-            Pieces = _cluster.Network.Pieces,
+            Fragments = _cluster.Network.Fragments,
             Merged = _merges.Merged.Count,
             ToldLater = _history.ToldLater,
             Detached = history.Writes.Count(w => w.IsDetached),

@@ -11,7 +11,7 @@ namespace KvStore.Tests.Simulation.Runs;
 /// <param name="first">The first attempt, after which nobody knew. Null: this is it.</param>
 internal sealed class WriteCall(ClientNotes notes, IReadOnlyList<ObservedWrite> writes, bool isBatch, WriteCall? first = null) : ClientCall
 {
-    private const int MostAttempts = 12;
+    private const int MaxAttempts = 12;
 
     public override FrameType Type => FrameType.Write;
 
@@ -27,7 +27,7 @@ internal sealed class WriteCall(ClientNotes notes, IReadOnlyList<ObservedWrite> 
         // What refuses this attempt before it is logged says nothing of the earlier ones.
         var error = reply is { Type: FrameType.Error } failed ? ErrorReply.Decode(failed.Body) : null;
         var isDecided = reply is { Type: FrameType.WriteReply } || (error is { Outcome: Outcome.NotApplied } && (first is null || error.Code.IsVerdict()));
-        if (!isDecided && IsRepeatable && Attempt < MostAttempts && error?.Code != KvError.IdExpired)
+        if (!isDecided && IsRepeatable && Attempt < MaxAttempts && error?.Code != KvError.IdExpired)
         {
             Next = new WriteCall(notes, writes, isBatch, first ?? this) { Body = Body, IsRepeatable = true, Attempt = Attempt + 1 };
             return;

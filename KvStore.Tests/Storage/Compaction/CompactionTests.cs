@@ -1,4 +1,3 @@
-using KvStore.Core.Io;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Tests.Simulation;
@@ -158,7 +157,7 @@ public sealed class CompactionTests
         for (var i = 0; i < 100; i++) _store.Delete(++_index, $"key{i:D4}");
         Rewrite();
         TombstonesStored().ShouldBe(100);
-        _store.SetFloor(new LogIndex(_index));
+        _store.SetGcHorizon(new LogIndex(_index));
         _store.Publish(Records.State(++_index));
         Rewrite();
         Rewrite();
@@ -183,7 +182,7 @@ public sealed class CompactionTests
             for (var i = 0; i < 600; i++) _store.Delete(++_index, $"key{i:D4}");
         Settle();
         TableBytes().ShouldBeGreaterThan(0);
-        _store.SetFloor(new LogIndex(_index));
+        _store.SetGcHorizon(new LogIndex(_index));
         _store.Publish(Records.State(_index = Math.Max(_index + 1, 1_000)));
         Settle();
         TableBytes().ShouldBe(0);
@@ -200,7 +199,7 @@ public sealed class CompactionTests
         for (var round = 0; round < 10; round++)
         {
             for (var i = round; i < 1_000; i += 100) _store.Delete(++_index, $"key{i:D4}");
-            _store.SetFloor(new LogIndex(_index));
+            _store.SetGcHorizon(new LogIndex(_index));
             _store.Publish(Records.State(++_index));
             Settle();
         }

@@ -66,9 +66,9 @@ public sealed class BitFlipTests
             disk.FlipBit(path, at, at % 8);
             if (isCovered)
             {
-                var damage = Should.Throw<CorruptionException>(() => ManifestLog.Read(disk, SimEngine.Directory, number), $"byte {at}");
-                damage.Path.ShouldBe(path);
-                damage.Offset.ShouldBe(record.At);
+                var corruption = Should.Throw<CorruptionException>(() => ManifestLog.Read(disk, SimEngine.Directory, number), $"byte {at}");
+                corruption.Path.ShouldBe(path);
+                corruption.Offset.ShouldBe(record.At);
             }
             else
             {
@@ -126,9 +126,9 @@ public sealed class BitFlipTests
             for (var at = addresses[i].Offset; at < addresses[i].Offset + length; at++)
             {
                 wal.Disk.FlipBit(path, at, at % 8);
-                var damage = Should.Throw<CorruptionException>(() => wal.Log!.Read(addresses[i], new PartitionId(1), new LogIndex((ulong)i + 1), new ArrayBufferWriter<byte>()), $"byte {at}");
-                damage.Path.ShouldBe(path);
-                damage.Offset.ShouldBe(addresses[i].Offset);
+                var corruption = Should.Throw<CorruptionException>(() => wal.Log!.Read(addresses[i], new PartitionId(1), new LogIndex((ulong)i + 1), new ArrayBufferWriter<byte>()), $"byte {at}");
+                corruption.Path.ShouldBe(path);
+                corruption.Offset.ShouldBe(addresses[i].Offset);
                 wal.Disk.FlipBit(path, at, at % 8);
             }
         }
@@ -191,8 +191,8 @@ public sealed class BitFlipTests
         for (var i = 0; i < broken; i++) ingest.Write(chunks[i]);
         var chunk = chunks[broken].ToArray();
         chunk[at] ^= (byte)(1 << (at % 8));
-        var damage = Should.Throw<CorruptionException>(() => ingest.Write(chunk), $"chunk {broken} byte {at}");
-        damage.Offset.ShouldBeInRange(0, chunk.Length);
+        var corruption = Should.Throw<CorruptionException>(() => ingest.Write(chunk), $"chunk {broken} byte {at}");
+        corruption.Offset.ShouldBeInRange(0, chunk.Length);
         ingest.Abort();
     }
 
@@ -203,9 +203,9 @@ public sealed class BitFlipTests
         for (var at = 0; at < length; at++)
         {
             disk.FlipBit(path, at, at % 8);
-            var damage = Should.Throw<CorruptionException>(read, $"byte {at}");
-            damage.Path.ShouldBe(path);
-            damage.Offset.ShouldBeInRange(0, length);
+            var corruption = Should.Throw<CorruptionException>(read, $"byte {at}");
+            corruption.Path.ShouldBe(path);
+            corruption.Offset.ShouldBeInRange(0, length);
             disk.FlipBit(path, at, at % 8);
         }
     }
@@ -223,22 +223,22 @@ public sealed class BitFlipTests
         foreach (var model in models)
         {
             var store = sim.Engine.Find(model.Id)!;
-            for (var key = 0; key < ModelEntry.Keys; key += 4) RightOrDamaged(() => model.CheckGet(store, $"key-{key:D3}"), path, at);
-            RightOrDamaged(() => model.CheckAll(store), path, at);
+            for (var key = 0; key < ModelEntry.Keys; key += 4) RightOrCorrupt(() => model.CheckGet(store, $"key-{key:D3}"), path, at);
+            RightOrCorrupt(() => model.CheckAll(store), path, at);
         }
 
         sim.Listener.Failures.ShouldBeEmpty();
     }
 
-    private static void RightOrDamaged(Action read, string path, int at)
+    private static void RightOrCorrupt(Action read, string path, int at)
     {
         try
         {
             read();
         }
-        catch (CorruptionException damage)
+        catch (CorruptionException corruption)
         {
-            damage.Path.ShouldBe(path);
+            corruption.Path.ShouldBe(path);
         }
         catch (Exception e)
         {
@@ -342,14 +342,14 @@ public sealed class BitFlipTests
 
         if (isCovered)
         {
-            copy.Report!.Damage.ShouldNotBeNull($"{path} byte {at}");
-            copy.Report.Damage.Path.ShouldBe(path);
-            copy.Report.Damage.Offset.ShouldBeInRange(0, at);
+            copy.Report!.Corruption.ShouldNotBeNull($"{path} byte {at}");
+            copy.Report.Corruption.Path.ShouldBe(path);
+            copy.Report.Corruption.Offset.ShouldBeInRange(0, at);
             copy.Log.ShouldBeNull();
             return;
         }
 
-        copy.Report!.Damage.ShouldBeNull($"{path} byte {at}");
+        copy.Report!.Corruption.ShouldBeNull($"{path} byte {at}");
         copy.Report.LastLsn.Value.ShouldBe((ulong)whole.Count);
         for (var i = 0; i < whole.Count; i++) whole[i].Same(copy.Replayed.Records[(ulong)i + 1]).ShouldBeTrue($"{path} byte {at}");
     }

@@ -1,5 +1,4 @@
 using System.Buffers;
-using KvStore.Core.Io;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Tests.Simulation;

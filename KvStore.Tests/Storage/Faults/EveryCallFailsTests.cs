@@ -42,7 +42,7 @@ public sealed class EveryCallFailsTests
 
     [TestCase(Eio)]
     [TestCase(NoSpace)]
-    public void New_life(int errno) => FailEverySite(Recordings.NewLife, errno, call => new NewLifeWork { FailingCall = call, Errno = errno });
+    public void New_life(int errno) => FailEverySite(Recordings.NewLife, errno, call => new DataResetWork { FailingCall = call, Errno = errno });
 
     [TestCase(Eio)]
     public void Inspection(int errno) => FailEverySite(Recordings.Inspection, errno, call => new InspectionWork { FailingCall = call, Errno = errno });
@@ -55,14 +55,14 @@ public sealed class EveryCallFailsTests
     [TestCase(NoSpace)]
     public void Wal(int errno) => FailEverySite(Recordings.Wal, errno, call => new WalWork { FailingCall = call, Errno = errno }, 8);
 
-    private static void FailEverySite(IReadOnlyList<string> sites, int errno, Func<int, FaultWork> workWith, int mostPerSite = 3)
+    private static void FailEverySite(IReadOnlyList<string> sites, int errno, Func<int, FaultWork> workWith, int maxPerSite = 3)
     {
         var calls = sites.Select((site, i) => (Site: site, Call: i + 1)).Where(entry => entry.Site.Length > 0).GroupBy(entry => entry.Site, entry => entry.Call).ToList();
         var runs = 0;
         foreach (var site in calls)
         {
             var all = site.ToList();
-            foreach (var call in Enumerable.Range(0, mostPerSite).Select(i => all[(all.Count - 1) * i / (mostPerSite - 1)]).Distinct())
+            foreach (var call in Enumerable.Range(0, maxPerSite).Select(i => all[(all.Count - 1) * i / (maxPerSite - 1)]).Distinct())
             {
                 var what = $"call {call}, {site.Key}, errno {errno}";
                 try
@@ -92,7 +92,7 @@ public sealed class EveryCallFailsTests
     private static class Recordings
     {
         public static readonly IReadOnlyList<string> SmallFiles = FreshContext.Record<SmallFileWork>();
-        public static readonly IReadOnlyList<string> NewLife = FreshContext.Record<NewLifeWork>();
+        public static readonly IReadOnlyList<string> NewLife = FreshContext.Record<DataResetWork>();
         public static readonly IReadOnlyList<string> Inspection = FreshContext.Record<InspectionWork>();
         public static readonly IReadOnlyList<string> Engine = FreshContext.Record<EngineWork>();
         public static readonly IReadOnlyList<string> Wal = FreshContext.Record<WalWork>();

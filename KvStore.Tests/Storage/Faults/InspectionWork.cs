@@ -1,5 +1,5 @@
 using KvStore.Core.Node.DataDirectory;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Core.Storage.Wal;
@@ -13,7 +13,7 @@ namespace KvStore.Tests.Storage.Faults;
 internal sealed class InspectionWork : FaultWork
 {
     private const string Directory = "/data";
-    private const string DamagedLog = "/damaged";
+    private const string CorruptLog = "/damaged";
     private readonly List<string> _before;
     private readonly FirstEntry _entry = new();
 
@@ -35,8 +35,8 @@ internal sealed class InspectionWork : FaultWork
         }
 
         WriteLog($"{Directory}/{DataDirectoryInspection.LogName}", entriesTogether: 20);
-        WriteLog(DamagedLog, entriesTogether: 1);
-        Disk.FlipBit($"{DamagedLog}/{WalFormat.SegmentName(1)}", 3 * WalFormat.PageBytes, 0);
+        WriteLog(CorruptLog, entriesTogether: 1);
+        Disk.FlipBit($"{CorruptLog}/{WalFormat.SegmentName(1)}", 3 * WalFormat.PageBytes, 0);
         WalInspection.Replay(Disk, $"{Directory}/{DataDirectoryInspection.LogName}", _entry);
         _before = Contents();
     }
@@ -60,7 +60,7 @@ internal sealed class InspectionWork : FaultWork
         if (Told.Count > 0) return;
         report.Log.Records.ShouldBe(20);
         report.Store!.Tables.Sum(table => table.Records).ShouldBe(100);
-        WalInspection.Inspect(Disk, DamagedLog).Problems.Count.ShouldBe(1);
+        WalInspection.Inspect(Disk, CorruptLog).Problems.Count.ShouldBe(1);
         var entry = new ByteBuffer();
         WalInspection.Read(Disk, $"{Directory}/{DataDirectoryInspection.LogName}", "", _entry.Address, SoughtRecord.Entry(new PartitionId(1), new LogIndex(1)), entry);
         Convert.ToHexString(entry.Written).ShouldBe(new string('7', 2000));
@@ -81,7 +81,7 @@ internal sealed class InspectionWork : FaultWork
 
     private List<string> Contents() =>
     [
-        .. new[] { Directory, $"{Directory}/{DataDirectoryInspection.StoreName}", $"{Directory}/{DataDirectoryInspection.LogName}", DamagedLog }
+        .. new[] { Directory, $"{Directory}/{DataDirectoryInspection.StoreName}", $"{Directory}/{DataDirectoryInspection.LogName}", CorruptLog }
             .SelectMany(directory => Disk.List(directory).Select(name => $"{directory}/{name} {StableHash.Of(Disk.Content($"{directory}/{name}"))}")),
     ];
 

@@ -1,9 +1,8 @@
+using KvStore.Core.Node.Cluster.Rollback;
 using KvStore.Core.Node.DataDirectory;
-using KvStore.Core.Node.Peers;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Tests.Node;
-using KvStore.Tests.Simulation;
 using Shouldly;
 
 namespace KvStore.Tests.Storage.Faults;
@@ -25,7 +24,7 @@ internal sealed class SmallFileWork : FaultWork
         Address = "a:1",
         Hosts = ["a:1", "b:2"],
         Invitation = new byte[20],
-        Plan = new FoundingPlan(9, 16, 3, false, new byte[ClusterFile.SecretBytes]),
+        Plan = new BootstrapPlan(9, 16, 3, false, new byte[ClusterFile.SecretBytes]),
     };
 
     public static Topology Topology => Topology.Form(1, 16, [.. Enumerable.Range(1, 3).Select(i => new ClusterMember { Id = new NodeId((ushort)i), Name = $"n{i}", Address = $"h{i}:1", Incarnation = (ulong)i })]);
@@ -36,7 +35,7 @@ internal sealed class SmallFileWork : FaultWork
         if (_boot > 0) NodeIdentity.Open(Disk, Directory, new Prng(1)).Boot.ShouldBeGreaterThan(_boot);
         if (_isMember) ClusterFile.Read(Disk, Directory)!.Topology.ClusterId.ShouldBe(Topology.ClusterId);
         if (_isPending) PendingCluster.Read(Disk, Directory).ShouldNotBeNull();
-        if (_remembersPeer) PeerMarks.Open(Disk, Directory, _notes).TryAdmit(Peer, boot: 2, new Lsn(99), out _).ShouldBeFalse();
+        if (_remembersPeer) PeerWatermarks.Open(Disk, Directory, _notes).TryAdmit(Peer, boot: 2, new Lsn(99), out _).ShouldBeFalse();
         Work();
     }
 
@@ -71,7 +70,7 @@ internal sealed class SmallFileWork : FaultWork
 
     private void RememberPeer()
     {
-        var marks = PeerMarks.Open(Disk, Directory, _notes);
+        var marks = PeerWatermarks.Open(Disk, Directory, _notes);
         marks.TryAdmit(Peer, boot: 1, new Lsn(100), out _).ShouldBeTrue();
         marks.Save();
         _remembersPeer = _notes.Warnings.Count == 0;

@@ -27,7 +27,7 @@ internal sealed class WalWork : FaultWork
         _wal.NotePromises();
         _wal.Disk = Disk.Crash();
         _wal.Open();
-        _wal.Log.ShouldNotBeNull($"{_wal.Report!.Damage}");
+        _wal.Log.ShouldNotBeNull($"{_wal.Report!.Corruption}");
         _wal.CheckRecovery();
         _wal.Submit(WalHarness.Entry(2, 9, 1, "77"));
         _wal.Scheduler.RunUntilIdle();

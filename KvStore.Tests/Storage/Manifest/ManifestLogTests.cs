@@ -1,6 +1,5 @@
 using KvStore.Core.Io;
 using KvStore.Core.Primitives;
-using KvStore.Core.Storage;
 using KvStore.Core.Storage.Manifest;
 using KvStore.Core.Storage.Table;
 using KvStore.Tests.Simulation;

@@ -158,7 +158,7 @@ public sealed class TableTests
 
     private static bool IsFound(TableReader table, byte[] key)
     {
-        var found = table.Find(key, StableHash.Of(key), BlockAccess.Cached, mostValueBytes: 0, out _, out _, out _, out var held) != Lookup.Absent;
+        var found = table.Find(key, StableHash.Of(key), BlockAccess.Cached, maxValueBytes: 0, out _, out _, out _, out var held) != Lookup.Absent;
         held.Release();
         return found;
     }

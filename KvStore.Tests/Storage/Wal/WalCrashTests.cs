@@ -1,6 +1,3 @@
-using KvStore.Core.Primitives;
-using KvStore.Core.Storage.Wal;
-using KvStore.Tests.Simulation;
 using NUnit.Framework;
 using Shouldly;
 

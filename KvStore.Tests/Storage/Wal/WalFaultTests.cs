@@ -1,7 +1,5 @@
-using KvStore.Core.Io;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage.Wal;
-using KvStore.Tests.Simulation;
 using NUnit.Framework;
 using Shouldly;
 
@@ -24,7 +22,7 @@ public sealed class WalFaultTests
         wal.Disk = wal.Disk.Crash();
         wal.Disk.CapacityBytes = wal.Disk.UsedBytes;
         wal.Open();
-        wal.Report!.Damage.ShouldBeNull();
+        wal.Report!.Corruption.ShouldBeNull();
         wal.Report.LastLsn.Value.ShouldBe(1ul);
         wal.Disk.FileExists($"{wal.Directory}/{WalFormat.RollingName}").ShouldBeFalse();
         wal.Disk.Content($"{wal.Directory}/{WalFormat.SegmentName(2)}").Length.ShouldBe(wal.Options.SegmentBytes);

@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text.RegularExpressions;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Primitives;
-using KvStore.Core.Storage;
 using KvStore.Core.Storage.Wal;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Simulation;
@@ -52,7 +51,7 @@ public sealed class WalInspectionTests
         var report = WalInspection.Inspect(wal.Disk, wal.Directory);
         wal.Disk.List(wal.Directory).Select(name => wal.Disk.Content($"{wal.Directory}/{name}")).ShouldBe(before);
         wal.Open();
-        report.Problems.Select(problem => (problem.Path, problem.Offset)).ShouldBe(wal.Report!.Damage is { } damage ? [(path, damage.Offset)] : []);
+        report.Problems.Select(problem => (problem.Path, problem.Offset)).ShouldBe(wal.Report!.Corruption is { } corruption ? [(path, corruption.Offset)] : []);
     }
 
     [Test]
@@ -136,7 +135,7 @@ public sealed class WalInspectionTests
         var lost = problems.SelectMany(problem => LostBy(problem.What)).ToList();
         lost.Order().ShouldBe(flips.Order().Select(entry => (ulong)entry), $"seed {seed}");
         wal.Open();
-        (problems[0].Path, problems[0].Offset).ShouldBe((wal.Report!.Damage!.Path, wal.Report.Damage.Offset));
+        (problems[0].Path, problems[0].Offset).ShouldBe((wal.Report!.Corruption!.Path, wal.Report.Corruption.Offset));
     }
 
     /// <summary>After a restart, the newest segment has little but its header, and the one before has what was written last.</summary>
@@ -147,9 +146,9 @@ public sealed class WalInspectionTests
         var wal = ThreeByThree();
         wal.Disk.FlipBit(WriteAheadLogTests.SegmentPath((ulong)segment), 100, 0);
         var replayed = new WalModel();
-        var damage = WalInspection.Replay(wal.Disk, wal.Directory, replayed).Damage.ShouldNotBeNull();
+        var corruption = WalInspection.Replay(wal.Disk, wal.Directory, replayed).Corruption.ShouldNotBeNull();
         replayed.Groups[1].Log.Count.ShouldBe(readable);
-        $"{damage}".ShouldBe($"{WriteAheadLogTests.SegmentPath((ulong)segment)} at 0: the segment header's checksum is wrong; records from LSN {readable + 1} on may be lost");
+        $"{corruption}".ShouldBe($"{WriteAheadLogTests.SegmentPath((ulong)segment)} at 0: the segment header's checksum is wrong; records from LSN {readable + 1} on may be lost");
         WalInspection.Inspect(wal.Disk, wal.Directory).Groups.ShouldHaveSingleItem().Last.Value.ShouldBe((ulong)readable);
     }
 
@@ -160,8 +159,8 @@ public sealed class WalInspectionTests
         wal.Disk.LoseSector(WriteAheadLogTests.SegmentPath((ulong)segment), (3 * WalFormat.PageBytes) + 600);
         var replayed = new WalModel();
         var lost = segment == 1 ? 3 : 5;
-        var damage = WalInspection.Replay(wal.Disk, wal.Directory, replayed).Damage.ShouldNotBeNull();
-        (damage.From.Value, damage.Offset).ShouldBe(((ulong)lost, 3L * WalFormat.PageBytes));
+        var corruption = WalInspection.Replay(wal.Disk, wal.Directory, replayed).Corruption.ShouldNotBeNull();
+        (corruption.From.Value, corruption.Offset).ShouldBe(((ulong)lost, 3L * WalFormat.PageBytes));
         replayed.Groups[1].Log.Count.ShouldBe(lost - 1);
         var problem = WalInspection.Inspect(wal.Disk, wal.Directory).Problems.ShouldHaveSingleItem().What;
         problem.ShouldContain("cannot be read: ");

@@ -69,7 +69,7 @@ internal sealed class WalStory
             {
                 var submitted = _harness.History.Count;
                 _harness.Open();
-                if (_harness.Log is null) throw new AssertionException($"taken for damaged: {_harness.Report!.Damage}");
+                if (_harness.Log is null) throw new AssertionException($"taken for damaged: {_harness.Report!.Corruption}");
                 _harness.CheckRecovery();
                 if (_harness.Report!.TornBytes > 0) TornTails++;
                 LostRecords += submitted - _harness.History.Count;

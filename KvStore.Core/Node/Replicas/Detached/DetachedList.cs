@@ -74,14 +74,14 @@ internal sealed class DetachedList
     }
 
     /// <summary>The first writes, as many as fit into a number of bytes, and at least one. Empty if the WAL does not have the first one yet.</summary>
-    public List<DetachedWrite> Front(int mostBytes, int most = int.MaxValue)
+    public List<DetachedWrite> Front(int maxBytes, int most = int.MaxValue)
     {
         var front = new List<DetachedWrite>();
         var bytes = 0L;
         foreach (var write in _byTime.Values)
         {
             bytes += write.Bytes;
-            if (write.Lsn == Lsn.Zero || front.Count == most || (front.Count > 0 && bytes > mostBytes)) break;
+            if (write.Lsn == Lsn.Zero || front.Count == most || (front.Count > 0 && bytes > maxBytes)) break;
             front.Add(write);
         }
 
@@ -89,15 +89,15 @@ internal sealed class DetachedList
     }
 
     /// <summary>Writes whose records are not behind another one, as many as fit into a number of bytes, and at least one if there is one.</summary>
-    public List<DetachedWrite> Until(Lsn last, int mostBytes)
+    public List<DetachedWrite> Until(Lsn last, int maxBytes)
     {
         var found = new List<DetachedWrite>();
-        long room = mostBytes;
+        long capacity = maxBytes;
         foreach (var write in _byRecord)
         {
             if (!write.IsLive || write.Lsn == Lsn.Zero || write.Lsn > last) continue;
-            room -= write.Bytes;
-            if (found.Count > 0 && room < 0) break;
+            capacity -= write.Bytes;
+            if (found.Count > 0 && capacity < 0) break;
             found.Add(write);
         }
 

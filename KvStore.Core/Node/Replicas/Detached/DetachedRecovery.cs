@@ -1,11 +1,11 @@
-using KvStore.Core.Node.Entries;
+using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage.Wal;
 
 namespace KvStore.Core.Node.Replicas.Detached;
 
 /// <summary>
-/// Rebuilds the lists of detached writes from the WAL. Some of their writes may be merged already: the <see cref="Entries.MergeMark"/> says which.
+/// Rebuilds the lists of detached writes from the WAL. Some of their writes may be merged already: the <see cref="KvStore.Core.Node.StateMachine.MergeMark"/> says which.
 /// </summary>
 internal sealed class DetachedRecovery
 {

@@ -1,6 +1,6 @@
 using KvStore.Core.Io;
-using KvStore.Core.Node.Entries;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 
@@ -34,7 +34,7 @@ internal sealed class DetachedView(DetachedList list)
             {
                 var operations = new ByteBuffer();
                 if (!write.TryRead(shard, store.Id, operations)) _missing.Add(write.Time);
-                else if (Wins(view, store.Floor, new HybridTimestamp(write.Time, shard.Context.Self), write.Seen, operations.Written)) _winners.Add((write.Time, operations.Written.ToArray()));
+                else if (Wins(view, store.GcHorizon, new HybridTimestamp(write.Time, shard.Context.Self), write.Seen, operations.Written)) _winners.Add((write.Time, operations.Written.ToArray()));
             }
             catch (DiskException failure) when (failure.IsShortage)
             {
@@ -46,29 +46,29 @@ internal sealed class DetachedView(DetachedList list)
     /// <summary>Gives what was read to the store, which publishes it when all is there.</summary>
     public void Fill(PartitionStore store, NodeId self)
     {
-        foreach (var (time, operations) in _winners) StateMachine.PutDetached(store, new HybridTimestamp(time, self), operations);
+        foreach (var (time, operations) in _winners) PartitionStateMachine.PutDetached(store, new HybridTimestamp(time, self), operations);
         _winners.Clear();
     }
 
     /// <summary>If a record is damaged, the write is all that there is to show.</summary>
-    private static bool Wins(in ReadView view, LogIndex floor, HybridTimestamp write, LogIndex seen, ReadOnlySpan<byte> operations)
+    private static bool Wins(in ReadView view, LogIndex gcHorizon, HybridTimestamp write, LogIndex seen, ReadOnlySpan<byte> operations)
     {
         try
         {
-            return WouldWin(view, floor, write, seen, operations);
+            return WouldWin(view, gcHorizon, write, seen, operations);
         }
-        catch (IOException damage) when (CorruptionException.Of(damage) is not null)
+        catch (IOException corruption) when (CorruptionException.Of(corruption) is not null)
         {
             return true;
         }
     }
 
-    private static bool WouldWin(in ReadView view, LogIndex floor, HybridTimestamp write, LogIndex seen, ReadOnlySpan<byte> operations)
+    private static bool WouldWin(in ReadView view, LogIndex gcHorizon, HybridTimestamp write, LogIndex seen, ReadOnlySpan<byte> operations)
     {
         foreach (var operation in EntryOperations.InCounted(operations))
         {
             RecordInfo? record = view.TryGet(operation.Key, includeOverlay: false, out var info) ? info : null;
-            if (ConflictRule.Judge(record, write, seen, floor) != Protocol.Messages.ConflictReason.None) return false;
+            if (ConflictRule.Judge(record, write, seen, gcHorizon) != Protocol.Messages.ConflictReason.None) return false;
 
             // This node may have led for a moment since, and have taken a later write that is not applied.
             if (view.TryGet(operation.Key, includeOverlay: true, out var shown) && shown.Revision != info.Revision && shown.Revision.Timestamp.Ticks > write.Ticks) return false;

@@ -1,5 +1,5 @@
 using KvStore.Core.Io;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage.Wal;
 
@@ -7,12 +7,12 @@ namespace KvStore.Core.Node.Replicas.Detached;
 
 /// <summary>A fast write that this node has acknowledged, and that is not in the log that counts. Its operations stand in the WAL.</summary>
 /// <param name="time">Names it, with the node.</param>
-/// <param name="seen">See <see cref="Entries.MergeHead.Seen"/>.</param>
+/// <param name="seen">See <see cref="KvStore.Core.Node.StateMachine.MergeHead.Seen"/>.</param>
 /// <param name="bytes">The size of its operations.</param>
 internal sealed class DetachedWrite(ulong time, LogIndex seen, int bytes)
 {
     /// <summary>Only this disk has the write, and some errors pass. So it counts as lost only when every attempt to read it has failed for so long.</summary>
-    private const long PatienceNs = 10_000_000_000;
+    private const long TimeoutNs = 10_000_000_000;
 
     /// <summary>The first of the failures since it was last read. 0 = there is none. The thread that reads owns this.</summary>
     private long _failingSinceNs;
@@ -57,10 +57,10 @@ internal sealed class DetachedWrite(ulong time, LogIndex seen, int bytes)
         }
         catch (IOException cause) when (cause is CorruptionException or DiskException)
         {
-            if (CorruptionException.Of(cause) is not { } damage) return false;
+            if (CorruptionException.Of(cause) is not { } corruption) return false;
             var nowNs = shard.Context.NowNs;
             if (_failingSinceNs == 0) _failingSinceNs = nowNs;
-            if (nowNs - _failingSinceNs >= PatienceNs) shard.Post(ShardEvent.DetachedLost(partition, this, damage));
+            if (nowNs - _failingSinceNs >= TimeoutNs) shard.Post(ShardEvent.DetachedLost(partition, this, corruption));
             return false;
         }
     }

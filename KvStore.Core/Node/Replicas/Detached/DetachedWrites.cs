@@ -1,4 +1,6 @@
-using KvStore.Core.Node.Entries;
+using KvStore.Core.Node.Replicas.Replication;
+using KvStore.Core.Node.Replicas.Writes;
+using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Protocol.Messages;
@@ -9,7 +11,7 @@ namespace KvStore.Core.Node.Replicas.Detached;
 /// The fast writes of a partition that this node has acknowledged, or may have, and that are not in the log that counts. It took them while it was cut off
 /// (<see cref="Take"/>), or its log gave way to that of another primary or to a snapshot (<see cref="Salvage"/>). They wait here to be merged.
 /// </summary>
-internal sealed class DetachedWrites(Shard shard, Partition partition, RaftNode raft, Intake intake)
+internal sealed class DetachedWrites(Shard shard, Replica partition, RaftNode raft, AppendFlowControl flowControl)
 {
     /// <summary>The list is not read for local reads more often than this.</summary>
     private const long ReadPauseNs = 1_000_000_000;
@@ -127,7 +129,7 @@ internal sealed class DetachedWrites(Shard shard, Partition partition, RaftNode 
     {
         _isReading = false;
         if (partition.Store.ShowsDetached) return; // The list was empty meanwhile, and new writes came.
-        if (_readAt != (raft.Applied, _timesHidden) || intake.IsInstalling || shard.FindDetached(partition.Id) is not { } queue || view.IsOutdated(queue.Writes))
+        if (_readAt != (raft.Applied, _timesHidden) || flowControl.IsInstalling || shard.FindDetached(partition.Id) is not { } queue || view.IsOutdated(queue.Writes))
         {
             Hide();
             return;
@@ -141,7 +143,7 @@ internal sealed class DetachedWrites(Shard shard, Partition partition, RaftNode 
     /// <summary>Without a primary, local reads show detached writes also after a restart, and after the log has given way.</summary>
     private void Read(MergeQueue queue)
     {
-        if (_isReading || intake.IsInstalling || shard.NowNs < _readNotBeforeNs) return;
+        if (_isReading || flowControl.IsInstalling || shard.NowNs < _readNotBeforeNs) return;
         shard.Log.Submit();
         _readNotBeforeNs = shard.NowNs + ReadPauseNs;
         _readAt = (raft.Applied, _timesHidden);
@@ -166,9 +168,9 @@ internal sealed class DetachedWrites(Shard shard, Partition partition, RaftNode 
     {
         // If something was applied meanwhile, or is about to be replaced, a primary is there, and decides.
         var isAwaited = _unsynced.Remove(operation);
-        if (isAwaited && partition.Store.ShowsDetached && raft.Applied == seen && !intake.IsInstalling)
+        if (isAwaited && partition.Store.ShowsDetached && raft.Applied == seen && !flowControl.IsInstalling)
         {
-            StateMachine.PutDetached(partition.Store, timestamp, operation.Payload[EntryHeader.Size..]);
+            PartitionStateMachine.PutDetached(partition.Store, timestamp, operation.Payload[EntryHeader.Size..]);
             partition.Store.PublishDetached();
         }
         else Hide();

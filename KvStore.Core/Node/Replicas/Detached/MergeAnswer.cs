@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
-using KvStore.Core.Node.Entries;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 

@@ -1,5 +1,5 @@
-using KvStore.Core.Node.Entries;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 
 namespace KvStore.Core.Node.Replicas.Detached;
@@ -10,13 +10,13 @@ namespace KvStore.Core.Node.Replicas.Detached;
 /// </summary>
 internal sealed class MergeBatch(PartitionId partition, DetachedList list, NodeId author)
 {
-    private const int MostBytes = 1 << 20;
+    private const int MaxBytes = 1 << 20;
 
     /// <summary>The primary logs them in one go, and other partitions wait meanwhile.</summary>
-    private const int MostWrites = 256;
+    private const int MaxWrites = 256;
 
     private readonly List<(DetachedWrite Write, MergeHead Head)> _writes =
-        list.Front(MostBytes, MostWrites).ConvertAll(write => (write, new MergeHead(author, write.Time, write.Seen)));
+        list.Front(MaxBytes, MaxWrites).ConvertAll(write => (write, new MergeHead(author, write.Time, write.Seen)));
 
     public bool IsEmpty => _writes.Count == 0;
 

@@ -1,8 +1,10 @@
 using System.Buffers.Binary;
 using System.Text;
 using KvStore.Core.Io;
-using KvStore.Core.Node.Entries;
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Replicas.Replication;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 
 namespace KvStore.Core.Node.Replicas.Detached;
@@ -18,7 +20,7 @@ namespace KvStore.Core.Node.Replicas.Detached;
 internal sealed class MergeQueue(Shard shard, PartitionId id, DetachedList writes)
 {
     /// <summary>If no merge has been applied for this long, the message or the primary may be lost.</summary>
-    private const long PatienceNs = 1_000_000_000;
+    private const long TimeoutNs = 1_000_000_000;
 
     /// <summary>The newest write of each key since <see cref="_since"/>.</summary>
     private readonly Dictionary<string, ulong> _newest = [];
@@ -93,7 +95,7 @@ internal sealed class MergeQueue(Shard shard, PartitionId id, DetachedList write
     /// <param name="primary">None if nobody leads.</param>
     public void SendTo(NodeId primary)
     {
-        if (primary.IsNone || writes.IsEmpty || (writes.FirstTime <= _sentThrough && shard.NowNs - _sentNs < PatienceNs)) return;
+        if (primary.IsNone || writes.IsEmpty || (writes.FirstTime <= _sentThrough && shard.NowNs - _sentNs < TimeoutNs)) return;
         var batch = new MergeBatch(id, writes, Context.Self);
         if (batch.IsEmpty) return;
         (_sentThrough, _sentNs) = (batch.LastTime, shard.NowNs);
@@ -104,10 +106,10 @@ internal sealed class MergeQueue(Shard shard, PartitionId id, DetachedList write
     }
 
     /// <summary>The disk has lost a write. If it stayed, those behind it would never be merged, and the log would keep everything behind it.</summary>
-    public void OnLost(DetachedWrite write, CorruptionException damage)
+    public void OnLost(DetachedWrite write, CorruptionException corruption)
     {
         if (!write.IsLive) return;
-        Context.Log.Warn($"partition {id.Value}: a fast write that only this node had is lost, because it cannot be read from the log: {damage.Message}");
+        Context.Log.Warn($"partition {id.Value}: a fast write that only this node had is lost, because it cannot be read from the log: {corruption.Message}");
         writes.Remove(write.Time);
         Count();
     }
@@ -122,6 +124,6 @@ internal sealed class MergeQueue(Shard shard, PartitionId id, DetachedList write
     private void Send(NodeId primary, ulong first, ByteBuffer message)
     {
         if (primary == Context.Self) shard.Post(ShardEvent.Merge(id, primary, message.Written.ToArray()));
-        else Context.Pieces.TrySend(primary, PeerFrame.Merge, RaftBatch.NumberOf(id, new LogIndex(first)), message);
+        else Context.Fragments.TrySend(primary, PeerFrame.Merge, RaftBatch.NumberOf(id, new LogIndex(first)), message);
     }
 }

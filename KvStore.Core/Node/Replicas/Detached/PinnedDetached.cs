@@ -1,4 +1,5 @@
-using KvStore.Core.Node.Shared;
+using KvStore.Core.Node.Replicas.Log;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 
 namespace KvStore.Core.Node.Replicas.Detached;
@@ -9,7 +10,7 @@ namespace KvStore.Core.Node.Replicas.Detached;
 internal sealed class PinnedDetached(Shard shard, PartitionId id, DetachedList writes)
 {
     /// <summary>The list remembers so many records that are not needed any more, because an older one is. Then that one is written again earlier.</summary>
-    private const int MostRecords = 100_000;
+    private const int MaxRecords = 100_000;
 
     /// <summary>What is written again in one step. A greater write takes a step of its own.</summary>
     private readonly int _stepBytes = Math.Min(4 << 20, shard.Context.Options.WalSegmentBytes / 4);
@@ -23,7 +24,7 @@ internal sealed class PinnedDetached(Shard shard, PartitionId id, DetachedList w
     /// <summary>Takes one step if it is time for it. Callers repeat this.</summary>
     public void WriteAgain()
     {
-        if (_isReading || (!_pace.IsDue && writes.Records < MostRecords + (2 * writes.Count)) || !shard.Log.HasRoomFor(_stepBytes)) return;
+        if (_isReading || (!_pace.IsDue && writes.Records < MaxRecords + (2 * writes.Count)) || !shard.Log.HasCapacityFor(_stepBytes)) return;
         var old = writes.Until(_old, _stepBytes);
         if (old.Count == 0)
         {

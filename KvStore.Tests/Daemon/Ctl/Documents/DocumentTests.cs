@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using KvStore.Daemon.Ctl;
-using KvStore.Daemon.Ctl.Checkup;
+using KvStore.Daemon.Ctl.Doctor;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Operations;
 using KvStore.Daemon.Ctl.Output;
@@ -18,7 +18,7 @@ public sealed class DocumentTests
 {
     private static readonly NodeNames s_names = new(Samples.Topology() with { Former = [new FormerMember(4, "n4", 0)] });
 
-    private static readonly InitReply s_founded = new() { Size = 3, Nodes = [new InitMember(0, "n1", "10.0.0.1:7400")], Invitation = "kvd-join:10.0.0.1:7400/0102" };
+    private static readonly InitReply s_bootstrapped = new() { Size = 3, Nodes = [new InitMember(0, "n1", "10.0.0.1:7400")], Invitation = "kvd-join:10.0.0.1:7400/0102" };
 
     private static readonly InitReply s_joined = new()
     {
@@ -27,12 +27,12 @@ public sealed class DocumentTests
         Nodes = [new InitMember(1, "n1", "10.0.0.1:7400"), new InitMember(2, "n2", "10.0.0.2:7400"), new InitMember(3, "n3", "10.0.0.3:7400")],
     };
 
-    private static readonly CollectionReport s_collection = new(64, 1,
+    private static readonly GcReport s_collection = new(64, 1,
     [
-        new CollectionObstacle(FloorObstacle.Away, 3, 2 * 86_400_000, 5 * 86_400_000, [1, 7]),
-        new CollectionObstacle(FloorObstacle.Unmerged, 2, 0, 0, [7]),
-        new CollectionObstacle(FloorObstacle.Behind, 1, 0, 0, [9]),
-        new CollectionObstacle(FloorObstacle.Removed, 4, 86_400_000, 6 * 86_400_000, [1, 9]),
+        new GcBlocker(FloorObstacle.Away, 3, 2 * 86_400_000, 5 * 86_400_000, [1, 7]),
+        new GcBlocker(FloorObstacle.Unmerged, 2, 0, 0, [7]),
+        new GcBlocker(FloorObstacle.Behind, 1, 0, 0, [9]),
+        new GcBlocker(FloorObstacle.Removed, 4, 86_400_000, 6 * 86_400_000, [1, 9]),
     ]);
 
     private static readonly DateTimeOffset s_now = DateTimeOffset.FromUnixTimeMilliseconds(Samples.WallMs);
@@ -68,7 +68,7 @@ public sealed class DocumentTests
         ["error-condition"] = () => ErrorDocument.Json(
             Samples.Key, new CtlError(KvError.ConditionFailed, "the record is another", Outcome.NotApplied) { Current = Samples.Revision }, "strong", s_names),
         ["error-unreachable"] = () => ErrorDocument.Json(null, new CtlError(KvError.Unreachable, "no node answers", Outcome.None), null, s_names),
-        ["init"] = () => InitDocument.Json(s_founded),
+        ["init"] = () => InitDocument.Json(s_bootstrapped),
         ["join"] = () => InitDocument.Json(s_joined),
         ["join-later"] = () => InitDocument.Json(s_joined with { Operation = Samples.Joining }),
         ["accept"] = () => AcceptDocument.Json(new AcceptReply(["n1"])),
@@ -99,7 +99,7 @@ public sealed class DocumentTests
         ["explain"] = () => ExplainDocument.Json(Samples.Key, Samples.Explain),
         ["bench"] = () => BenchDocument.Json(Samples.Bench),
         ["progress"] = () => ProgressDocument.Json("saving", 300 << 20, 0.25, Halfway),
-        ["progress-unknown"] = () => ProgressDocument.Json("exporting", 0, null, new Pace()),
+        ["progress-unknown"] = () => ProgressDocument.Json("exporting", 0, null, new Throughput()),
         ["snapshot"] = () => SnapshotDocument.Json("/b/all.snapshot", 12_345_678, Head, End, verified: true),
         ["restore"] = Restored.Json,
         ["import"] = new ImportDocument(1_999, 1, 4, 3, 2).Json,
@@ -117,14 +117,14 @@ public sealed class DocumentTests
         ["error"] = () => ErrorDocument.Text(Samples.Key, NoQuorum, s_names),
         ["error-condition"] = () => ErrorDocument.Text(
             Samples.Key, new CtlError(KvError.ConditionFailed, "there is another", Outcome.NotApplied) { Current = WireRevision.None }, s_names),
-        ["init"] = () => InitDocument.Text(s_founded),
-        ["init-loopback"] = () => InitDocument.Text(s_founded with { Nodes = [new InitMember(0, "n1", "127.0.0.1:7400")] }),
+        ["init"] = () => InitDocument.Text(s_bootstrapped),
+        ["init-loopback"] = () => InitDocument.Text(s_bootstrapped with { Nodes = [new InitMember(0, "n1", "127.0.0.1:7400")] }),
         ["join-second"] = () => InitDocument.Text(s_joined with { IsMember = false, Nodes = s_joined.Nodes.Take(2).ToArray() }),
         ["join"] = () => InitDocument.Text(s_joined),
         ["join-later"] = () => InitDocument.Text(s_joined with { Operation = Samples.Joining }),
         ["repair"] = () => RepairDocument.Line(new RepairProgress(64, 60, 2, 1, [])) + "\n" + RepairDocument.Text(new RepairProgress(64, 64, 0, 0, []))
             + RepairDocument.Text(new RepairProgress(64, 62, 0, 0, [7, 12])),
-        ["gc"] = () => GcDocument.Text(s_collection, s_names, Samples.WallMs) + GcDocument.Text(new CollectionReport(64, 0, []), s_names, Samples.WallMs),
+        ["gc"] = () => GcDocument.Text(s_collection, s_names, Samples.WallMs) + GcDocument.Text(new GcReport(64, 0, []), s_names, Samples.WallMs),
         ["stop"] = () => StopDocument.Text(StopSafety.Of(HealthSamples.Healthy, [3])) + StopDocument.Text(StopSafety.Of(HealthSamples.Healthy, [3, 2])),
         ["stop-refused"] = () => StopDocument.Text(StopSafety.Of(HealthSamples.CatchingUp, [2])) + StopDocument.Text(StopSafety.Of(HealthSamples.Healthy, [1, 2, 3])),
         ["wipe"] = () => StopDocument.Text(StopSafety.WithoutData(HealthSamples.Healthy, [3])) + StopDocument.Text(StopSafety.WithoutData(HealthSamples.Degraded, [3]))
@@ -157,7 +157,7 @@ public sealed class DocumentTests
             MonitoringState.Of(new CtlError(KvError.Unreachable, "a:7400 refuses connections", Outcome.None)).Line, MonitoringState.Of(new CtlError(KvError.NotInitialized, "there is no cluster yet", Outcome.None)).Line),
         ["explain"] = () => ExplainDocument.Text(Samples.Key, Samples.Explain),
         ["bench"] = () => BenchDocument.Text(Samples.Bench),
-        ["progress"] = () => Progress.Line("saving", 300 << 20, 0.25, Halfway) + "\n" + Progress.Line("exporting", 0, null, new Pace()) + "\n",
+        ["progress"] = () => Progress.Line("saving", 300 << 20, 0.25, Halfway) + "\n" + Progress.Line("exporting", 0, null, new Throughput()) + "\n",
         ["snapshot"] = () => SnapshotDocument.Text("/b/all.snapshot", 12_345_678, Head, End, verified: true),
         ["restore"] = () => Restored.Text() + (Restored with { Kept = 0, Cluster = Restored.Snapshot }).Text(),
         ["import"] = () => new ImportDocument(1_999, 1).Text() + new ImportDocument(1_999, 0, 4, 3, 2).Text(),
@@ -176,11 +176,11 @@ public sealed class DocumentTests
         Advice = "see 'kvctl cluster status'",
     };
 
-    private static Pace Halfway
+    private static Throughput Halfway
     {
         get
         {
-            var pace = new Pace();
+            var pace = new Throughput();
             pace.Note(TimeSpan.FromSeconds(4), 300 << 20, 0.25);
             return pace;
         }

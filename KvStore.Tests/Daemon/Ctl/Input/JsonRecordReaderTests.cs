@@ -131,7 +131,7 @@ internal sealed class JsonRecordReaderTests
 
     private static Stream[] Streams(byte[] bytes) => [new MemoryStream(bytes), new Trickle(bytes)];
 
-    private static JsonRecordReader ReaderOf(Stream input) => new(input, mostBytes: 4_000_000, "{}", opensEtcdResponses: true);
+    private static JsonRecordReader ReaderOf(Stream input) => new(input, maxBytes: 4_000_000, "{}", opensEtcdResponses: true);
 
     private static async Task<string> RefusalAsync(Stream input) => (await Should.ThrowAsync<FormatException>(() => ReadAsync(input))).Message;
 

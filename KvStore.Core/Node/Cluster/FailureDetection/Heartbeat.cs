@@ -1,0 +1,238 @@
+using System.Buffers.Binary;
+using KvStore.Core.Node.Cluster.Leadership;
+using KvStore.Core.Node.Cluster.Rollback;
+using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Core.Node.Cluster.FailureDetection;
+
+/// <summary>"I lead this partition in this term, and my log ends here." Term 0: "I no longer lead it".</summary>
+public readonly record struct LeaderClaim(PartitionId Partition, Term Term, LogIndex LastIndex, LogIndex Commit)
+{
+    public bool IsWithdrawn => Term.Value == 0;
+
+    /// <summary>What the claim adds to the digest of the whole list. The digest is a sum, so that it can follow each change of a claim.</summary>
+    public ulong Digest()
+    {
+        var h = (Partition.Value + 1UL) * 0x9E3779B97F4A7C15;
+        h = Mix(h ^ Term.Value);
+        h = Mix(h ^ LastIndex.Value);
+        return Mix(h ^ Commit.Value);
+    }
+
+    private static ulong Mix(ulong z)
+    {
+        z = (z ^ (z >> 30)) * 0xBF58476D1CE4E5B9;
+        z = (z ^ (z >> 27)) * 0x94D049BB133111EB;
+        return z ^ (z >> 31);
+    }
+}
+
+/// <summary>A partition that the receiver claims to lead, although the sender does not follow it there. Has the sender's term.</summary>
+public readonly record struct ClaimException(PartitionId Partition, Term Term);
+
+/// <summary>
+/// A replica of the sender that has halted, or cannot be copied, and the last index that it applied. A primary that has applied as much rebuilds it.
+/// </summary>
+public readonly record struct HaltedReplica(PartitionId Partition, LogIndex Applied)
+{
+    /// <summary>
+    /// No replica can have applied more than this. So nobody rebuilds the replica, which waits for a newer release, not for a copy.
+    /// </summary>
+    private static readonly LogIndex s_notToBeRebuilt = new(ulong.MaxValue);
+
+    public bool NeedsNewerRelease => Applied == s_notToBeRebuilt;
+
+    /// <summary>Null while there is nothing wrong with the replica.</summary>
+    public static HaltedReplica? Of(ReplicaStatus status) => !status.IsCorrupt
+        ? null
+        : new HaltedReplica(status.Id, status.Halt is { NeedsNewerRelease: true } ? s_notToBeRebuilt : status.Read().Applied);
+}
+
+/// <summary>One node sends this to another ten times a second: that it lives, what it leads, and what it has heard.</summary>
+/// <remarks>
+/// Layout, little-endian: u64 sender boot, u64 receiver boot as the sender knows it (0 = not yet), u64 HLC ticks,
+/// i64 the sender's wall clock in ms,
+/// i64 sender's clock in ns (s), i64 echo (the newest s of the receiver that had arrived before the claims were read; 0 = none),
+/// u64 sequence of the sender's list, u64 base (the list of that sequence plus the changes is the whole list; 0 = the changes are the whole list),
+/// u64 digest of the whole list, u64 confirmed (sequence of the receiver's list that the sender holds whole; 0 = none),
+/// u64 the sender's log is durable up to this LSN,
+/// u32 us from the arrival of what is echoed to this heartbeat, u32 condition of the sender (<see cref="NodeCondition"/>), u32 us to the node
+/// nearest to it and back, u32 us that a sync of its log takes,
+/// u32 n changes (u16 partition, u64 term, u64 last index, u64 commit), u32 m exceptions (u16 partition, u64 term),
+/// u32 k halted replicas of the sender (u16 partition, u64 applied index). Only now and then: u32 h holds (u16 partition, u64 index).
+/// </remarks>
+public sealed class Heartbeat
+{
+    private const int FixedSize = (11 * 8) + (4 * 4);
+    private const int ClaimSize = 26;
+    private const int PairSize = 10;
+    private const int CountSize = 4;
+
+    public ulong SenderBoot { get; set; }
+
+    public ulong ReceiverBoot { get; set; }
+
+    /// <summary>The newest timestamp that the sender has issued or received.</summary>
+    public ulong HlcTicks { get; set; }
+
+    /// <summary>The wall clock of the sender's host, right or wrong.</summary>
+    public long WallMs { get; set; }
+
+    public long SentNs { get; set; }
+
+    public long EchoNs { get; set; }
+
+    public ulong Sequence { get; set; }
+
+    public ulong BaseSequence { get; set; }
+
+    public ulong Digest { get; set; }
+
+    public ulong ConfirmedSequence { get; set; }
+
+    /// <summary>The sender's log is durable up to here. A later start of it must find all that (<see cref="PeerWatermarks"/>).</summary>
+    public Lsn Durable { get; set; }
+
+    /// <summary>
+    /// The time from the arrival of <see cref="EchoNs"/> to this heartbeat. It is rounded to microseconds on the wire, like the times of
+    /// <see cref="Fitness"/>.
+    /// </summary>
+    public long EchoHeldNs { get; set; }
+
+    /// <summary>How the sender judges itself.</summary>
+    public LeaderFitness Fitness { get; set; }
+
+    public List<LeaderClaim> Changes { get; } = [];
+
+    public List<ClaimException> Exceptions { get; } = [];
+
+    /// <summary>Replicas of the sender that have halted or cannot be copied.</summary>
+    public List<HaltedReplica> Halted { get; } = [];
+
+    /// <summary>
+    /// How far the floors may rise for all that the sender has. Null if it does not say it this time. If such a heartbeat is lost, a later one says it again.
+    /// </summary>
+    public IReadOnlyList<ReplicaGcHold>? Holds { get; set; }
+
+    public void Encode(ByteBuffer buffer)
+    {
+        var span = buffer.Take(FixedSize + (3 * CountSize) + (Changes.Count * ClaimSize) + ((Exceptions.Count + Halted.Count) * PairSize) + (Holds is null ? 0 : CountSize + (Holds.Count * PairSize)));
+        ReadOnlySpan<ulong> head =
+            [SenderBoot, ReceiverBoot, HlcTicks, (ulong)WallMs, (ulong)SentNs, (ulong)EchoNs, Sequence, BaseSequence, Digest, ConfirmedSequence, Durable.Value];
+        foreach (var field in head)
+        {
+            BinaryPrimitives.WriteUInt64LittleEndian(span, field);
+            span = span[8..];
+        }
+
+        ReadOnlySpan<uint> figures = [Microseconds(EchoHeldNs), (uint)Fitness.Condition, Microseconds(Fitness.RoundTripNs), Microseconds(Fitness.SyncNs)];
+        foreach (var figure in figures)
+        {
+            BinaryPrimitives.WriteUInt32LittleEndian(span, figure);
+            span = span[4..];
+        }
+
+        span = WriteCount(span, Changes.Count);
+        foreach (var claim in Changes)
+        {
+            BinaryPrimitives.WriteUInt16LittleEndian(span, claim.Partition.Value);
+            BinaryPrimitives.WriteUInt64LittleEndian(span[2..], claim.Term.Value);
+            BinaryPrimitives.WriteUInt64LittleEndian(span[10..], claim.LastIndex.Value);
+            BinaryPrimitives.WriteUInt64LittleEndian(span[18..], claim.Commit.Value);
+            span = span[ClaimSize..];
+        }
+
+        span = WriteCount(span, Exceptions.Count);
+        foreach (var exception in Exceptions) span = WritePair(span, exception.Partition, exception.Term.Value);
+        span = WriteCount(span, Halted.Count);
+        foreach (var halted in Halted) span = WritePair(span, halted.Partition, halted.Applied.Value);
+        if (Holds is null) return;
+        span = WriteCount(span, Holds.Count);
+        foreach (var hold in Holds) span = WritePair(span, hold.Partition, hold.Index.Value);
+    }
+
+    /// <summary>Null when the bytes are not a heartbeat.</summary>
+    public static Heartbeat? TryDecode(ReadOnlySpan<byte> body)
+    {
+        if (body.Length < FixedSize) return null;
+        var heartbeat = new Heartbeat
+        {
+            SenderBoot = Field(body, 0),
+            ReceiverBoot = Field(body, 1),
+            HlcTicks = Field(body, 2),
+            WallMs = (long)Field(body, 3),
+            SentNs = (long)Field(body, 4),
+            EchoNs = (long)Field(body, 5),
+            Sequence = Field(body, 6),
+            BaseSequence = Field(body, 7),
+            Digest = Field(body, 8),
+            ConfirmedSequence = Field(body, 9),
+            Durable = new Lsn(Field(body, 10)),
+            EchoHeldNs = Nanoseconds(body, 0),
+            Fitness = new LeaderFitness((NodeCondition)Figure(body, 1), Nanoseconds(body, 2), Nanoseconds(body, 3)),
+        };
+        body = body[FixedSize..];
+        if (!TryTakeCount(ref body, ClaimSize, out var changes)) return null;
+        for (; changes > 0; changes--, body = body[ClaimSize..])
+        {
+            heartbeat.Changes.Add(new LeaderClaim(
+                new PartitionId(BinaryPrimitives.ReadUInt16LittleEndian(body)),
+                new Term(BinaryPrimitives.ReadUInt64LittleEndian(body[2..])),
+                new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(body[10..])),
+                new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(body[18..]))));
+        }
+
+        if (!TryTakeCount(ref body, PairSize, out var exceptions)) return null;
+        for (; exceptions > 0; exceptions--) heartbeat.Exceptions.Add(new ClaimException(TakePair(ref body, out var term), new Term(term)));
+        if (!TryTakeCount(ref body, PairSize, out var halted)) return null;
+        for (; halted > 0; halted--) heartbeat.Halted.Add(new HaltedReplica(TakePair(ref body, out var applied), new LogIndex(applied)));
+        if (body.IsEmpty) return heartbeat;
+        if (!TryTakeCount(ref body, PairSize, out var count)) return null;
+        var holds = new ReplicaGcHold[count];
+        for (var i = 0; i < holds.Length; i++) holds[i] = new ReplicaGcHold(TakePair(ref body, out var index), new LogIndex(index));
+        heartbeat.Holds = holds;
+        return heartbeat;
+    }
+
+    private static Span<byte> WriteCount(Span<byte> span, int count)
+    {
+        BinaryPrimitives.WriteUInt32LittleEndian(span, (uint)count);
+        return span[CountSize..];
+    }
+
+    private static Span<byte> WritePair(Span<byte> span, PartitionId partition, ulong number)
+    {
+        BinaryPrimitives.WriteUInt16LittleEndian(span, partition.Value);
+        BinaryPrimitives.WriteUInt64LittleEndian(span[2..], number);
+        return span[PairSize..];
+    }
+
+    /// <summary>False if the rest of the body cannot hold so many elements.</summary>
+    private static bool TryTakeCount(ref ReadOnlySpan<byte> body, int elementSize, out uint count)
+    {
+        count = 0;
+        if (body.Length < CountSize) return false;
+        count = BinaryPrimitives.ReadUInt32LittleEndian(body);
+        body = body[CountSize..];
+        return count <= (uint)body.Length / elementSize;
+    }
+
+    private static PartitionId TakePair(ref ReadOnlySpan<byte> body, out ulong number)
+    {
+        var partition = new PartitionId(BinaryPrimitives.ReadUInt16LittleEndian(body));
+        number = BinaryPrimitives.ReadUInt64LittleEndian(body[2..]);
+        body = body[PairSize..];
+        return partition;
+    }
+
+    private static uint Microseconds(long ns) => (uint)Math.Clamp(ns / 1_000, 0, uint.MaxValue);
+
+    private static long Nanoseconds(ReadOnlySpan<byte> body, int number) => Figure(body, number) * 1_000L;
+
+    private static uint Figure(ReadOnlySpan<byte> body, int number) => BinaryPrimitives.ReadUInt32LittleEndian(body[((11 * 8) + (number * 4))..]);
+
+    private static ulong Field(ReadOnlySpan<byte> body, int number) => BinaryPrimitives.ReadUInt64LittleEndian(body[(number * 8)..]);
+}

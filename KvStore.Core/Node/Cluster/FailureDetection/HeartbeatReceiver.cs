@@ -1,0 +1,95 @@
+using KvStore.Core.Node.Cluster.Leadership;
+using KvStore.Core.Node.Cluster.Rollback;
+using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Core.Node.Cluster.FailureDetection;
+
+/// <summary>Learns from the heartbeats of the peers. Runs on the heartbeats' thread.</summary>
+internal sealed class HeartbeatReceiver(NodeContext context, ulong boot, ReplicaMap replicaMap, PeerWatermarks marks, FailureDetector failureDetector, LeaderTable leaders)
+{
+    public void Take(PeerState peer, Heartbeat heartbeat)
+    {
+        var from = peer.Id;
+        var now = context.Clock.BootTimeNs;
+        if (heartbeat.SenderBoot != peer.Boot)
+        {
+            peer.Boot = heartbeat.SenderBoot;
+            peer.Forget();
+            leaders.Lose(from);
+        }
+
+        marks.Hear(from, heartbeat.SenderBoot, heartbeat.Durable);
+        TakeTime(peer, heartbeat, now);
+        failureDetector.Check(peer, now);
+        peer.Fitness = heartbeat.Fitness;
+        if (peer.Condition != NodeCondition.None) peer.WellSinceNs = now;
+        var knowsMe = heartbeat.ReceiverBoot == boot;
+        peer.ConfirmedByPeer = knowsMe ? heartbeat.ConfirmedSequence : 0;
+        if (knowsMe && heartbeat.EchoNs != 0) TakeEcho(peer, heartbeat);
+        peer.Outdated = heartbeat.Halted.Count(replica => replica.NeedsNewerRelease);
+        peer.Corrupt = heartbeat.Halted.Count - peer.Outdated;
+        TellOfHalts(from, heartbeat);
+        if (heartbeat.Holds is { } holds) peer.TakeHolds(holds);
+        TakeClaims(peer, heartbeat, knowsMe ? heartbeat.EchoNs : 0, now);
+    }
+
+    /// <summary>A heartbeat may have waited somewhere, and then has an old time. Its echo shows how long that may have been.</summary>
+    private void TakeTime(PeerState peer, Heartbeat heartbeat, long now)
+    {
+        context.Hlc.Observe(new HybridTimestamp(heartbeat.HlcTicks, peer.Id), context.Options.MaxClockSkewMs);
+        var hasEcho = heartbeat.ReceiverBoot == boot && heartbeat.EchoNs != 0;
+        long? maxDelayMs = hasEcho ? (now - heartbeat.EchoNs - heartbeat.EchoHeldNs) / 1_000_000 : null;
+        if (maxDelayMs < context.Options.TimeoutMs || !context.Clock.IsAgreed)
+            context.Clock.Hear(peer.Id, heartbeat.WallMs, heartbeat.Fitness.Condition.HasFlag(NodeCondition.ClockWrong), maxDelayMs);
+        peer.SkewMs = heartbeat.WallMs + ((maxDelayMs ?? 0) / 2) - context.Clock.WallMs;
+    }
+
+    private void TakeEcho(PeerState peer, Heartbeat heartbeat)
+    {
+        if (heartbeat.EchoNs > peer.EchoedNs)
+        {
+            var now = context.Clock.BootTimeNs;
+            peer.RoundTrips.Add(Math.Max(1, now - heartbeat.EchoNs - heartbeat.EchoHeldNs), now);
+            peer.EchoedNs = heartbeat.EchoNs;
+            peer.HeardBackNs = now;
+        }
+
+        peer.Exceptions.Clear();
+        foreach (var exception in heartbeat.Exceptions)
+        {
+            peer.Exceptions.Add(exception.Partition);
+            if (replicaMap.Find(exception.Partition) is not { Status: var status }) continue;
+            if (exception.Term > status.Read().Term)
+                replicaMap.ShardOf(status.Id).Post(ShardEvent.HigherTerm(status.Id, peer.Id, exception.Term));
+        }
+    }
+
+    /// <summary>If a replica has halted or cannot be copied, its primary must rebuild it.</summary>
+    private void TellOfHalts(NodeId from, Heartbeat heartbeat)
+    {
+        foreach (var (id, applied) in heartbeat.Halted)
+        {
+            if (replicaMap.Find(id) is null || leaders.Own[id.Value].IsWithdrawn) continue;
+            replicaMap.ShardOf(id).Post(ShardEvent.ReplicaHalted(id, from, applied));
+        }
+    }
+
+    /// <summary>
+    /// An echo means: "I follow you in everything that you claimed then, except for these partitions". A node that does not know the whole list cannot
+    /// say this.
+    /// </summary>
+    private void TakeClaims(PeerState peer, Heartbeat heartbeat, long echoNs, long now)
+    {
+        var knewList = peer.Claims.Confirmed != 0;
+        var knowsList = peer.Claims.Apply(heartbeat);
+        peer.NewestSentNs = knowsList ? heartbeat.SentNs : 0;
+        peer.ArrivedNs = now;
+        if (!knowsList) return;
+        peer.ListNs = now;
+        leaders.Hear(peer, echoNs);
+        if (!knewList) leaders.CampaignWhereLeaderless();
+    }
+}

@@ -1,0 +1,85 @@
+using KvStore.Core.Node.Cluster.Health;
+using KvStore.Core.Node.Cluster.Leadership;
+using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
+using KvStore.Core.Storage.Wal;
+
+namespace KvStore.Core.Node.Cluster.FailureDetection;
+
+/// <summary>Tells the peers how this node is, what it leads, and what it has heard from them. Runs on the heartbeats' thread.</summary>
+internal sealed class HeartbeatSender(
+    NodeContext context, ulong boot, ReplicaMap replicaMap, WriteAheadLog log, LocalHealthCheck self, PeerTable peers, OwnClaims own)
+{
+    private const int HoldsPerGcHorizon = 10;
+
+    private readonly ByteBuffer _buffer = new();
+    private readonly Heartbeat _heartbeat = new();
+    private LocalReplica[]? _toldOf;
+    private long _nextHoldsNs;
+
+    public void SendToAll(long now)
+    {
+        _heartbeat.Halted.Clear();
+        foreach (var held in replicaMap.All)
+            if (HaltedReplica.Of(held.Status) is { } halted) _heartbeat.Halted.Add(halted);
+        _heartbeat.Holds = HoldsToTell(now);
+        foreach (var peer in peers.Values) Send(peer, now);
+    }
+
+    /// <summary>
+    /// They only matter when a floor rises, which is seldom. But the others must know at once of which partitions this node has anything: nobody can ask it when it
+    /// is away. So it says all or nothing, and nothing while a replica closes, because its last fast writes are in no list yet.
+    /// </summary>
+    private List<ReplicaGcHold>? HoldsToTell(long now)
+    {
+        var all = replicaMap.All;
+        if ((now < _nextHoldsNs && all == _toldOf) || replicaMap.Closing > 0) return null;
+        var holds = all.Select(held => new ReplicaGcHold(held.Id, held.Status.Hold)).ToList();
+        foreach (var shard in replicaMap.Shards)
+        {
+            if (shard.LeftBehind is not { } left) return null;
+            holds.AddRange(left);
+        }
+
+        _toldOf = all;
+        _nextHoldsNs = now + (context.Options.GcHorizonIntervalMs * 1_000_000L / HoldsPerGcHorizon);
+        return holds;
+    }
+
+    private void Send(PeerState peer, long now)
+    {
+        _heartbeat.SenderBoot = boot;
+        _heartbeat.ReceiverBoot = peer.Boot;
+        _heartbeat.HlcTicks = context.Hlc.Latest;
+        _heartbeat.WallMs = context.Clock.OwnWallMs;
+        _heartbeat.SentNs = now;
+        _heartbeat.EchoNs = peer.NewestSentNs;
+        _heartbeat.Sequence = own.Sequence;
+        _heartbeat.BaseSequence = peer.ConfirmedByPeer;
+        _heartbeat.Digest = own.Digest;
+        _heartbeat.ConfirmedSequence = peer.Claims.Confirmed;
+        _heartbeat.Durable = log.Durable;
+        _heartbeat.EchoHeldNs = now - peer.ArrivedNs;
+        _heartbeat.Fitness = self.Fitness;
+        _heartbeat.Changes.Clear();
+        _heartbeat.Exceptions.Clear();
+        own.CopyChangesSince(peer.ConfirmedByPeer, _heartbeat.Changes);
+        AddExceptions(peer, _heartbeat.Exceptions);
+        _buffer.Clear();
+        _heartbeat.Encode(_buffer);
+        context.Transport.TrySend(peer.Id, PeerLane.Control, PeerFrame.Heartbeat, 0, _buffer.Written);
+    }
+
+    private void AddExceptions(PeerState peer, List<ClaimException> exceptions)
+    {
+        for (var i = 0; i < peer.Claims.Count; i++)
+        {
+            var claim = peer.Claims[i];
+            if (claim.IsWithdrawn || replicaMap.Find(new PartitionId((ushort)i)) is not { Status: var status }) continue;
+            var term = status.Read().Term;
+            if (term != claim.Term) exceptions.Add(new ClaimException(status.Id, term));
+        }
+    }
+}

@@ -1,0 +1,255 @@
+using KvStore.Core.Node.Cluster.FailureDetection;
+using KvStore.Core.Node.Cluster.Leadership;
+using KvStore.Core.Node.Cluster.Rollback;
+using KvStore.Core.Node.DataDirectory;
+using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Reads;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
+using KvStore.Core.Raft;
+using KvStore.Core.Ring;
+using KvStore.Core.Storage.Wal;
+using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Core.Node.Cluster.Health;
+
+/// <summary>What a node's moves look like, for the topology document of a version.</summary>
+internal sealed record MoveReport(ulong TopologyVersion, PartitionMove[] Moves);
+
+/// <summary>
+/// Tells the other members once a second how this node is, and what it knows about them. Their reports decide how the cluster is. A replica that is
+/// behind, or has forgotten entries, does not know it, but the primaries of its partitions do.
+/// </summary>
+internal sealed class HealthReporter(
+    NodeContext context, NodeIdentity identity, ReplicaMap replicaMap, WriteAheadLog wal, Heartbeats heartbeats, PeerWatermarks marks,
+    Func<TopologyReply> topology, Func<MoveReport> moves)
+{
+    private const long EveryNs = 1_000_000_000;
+
+    /// <summary>A replica counts as up to date if its data is not older than this.</summary>
+    private const long FreshMs = 1_000;
+
+    /// <summary>A probe on a disk with longer syncs would often delay a vote or a write.</summary>
+    private const long CheapSyncNs = 100_000_000;
+
+    private readonly HashSet<NodeId> _told = [];
+    private readonly ByteBuffer _buffer = new();
+    private ulong _toldVersion;
+    private long _nextNs;
+    private ClusterHealth? _health;
+    private string _seen = "";
+    private string _logged = "";
+    private bool _hasCaughtUp;
+
+    /// <summary>Since when there have been detached writes without a break (ns since boot). 0 = there are none.</summary>
+    private long _detachedSinceNs;
+
+    /// <summary>As of the last second. Null before the first report. Any thread.</summary>
+    public ClusterHealth? Health => Volatile.Read(ref _health);
+
+    /// <summary>Whether this node has had everything that it should hold, at least once since its start. Any thread.</summary>
+    public bool HasCaughtUp => Volatile.Read(ref _hasCaughtUp);
+
+    public RollbackDetector Rollbacks { get; } = new(context, marks);
+
+    /// <summary>What this node waits for before it may take part on its cloned directory. Empty if it does not wait. Any thread.</summary>
+    public string AdmissionBlockedReason { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = "";
+
+    /// <summary>For how long the log has now waited for the disk. 0 = it does not wait. Any thread.</summary>
+    public long PendingSyncNs => wal.OldestPendingSinceNs is not 0 and var since ? Math.Max(0, context.Clock.BootTimeNs - since) : 0;
+
+    /// <summary>A peer's report. Any thread.</summary>
+    public void Receive(NodeId from, ReadOnlySpan<byte> body)
+    {
+        if (heartbeats.Find(from) is { } peer && PeerBody.TryRead(body, StatusReply.Decode, out var report)) peer.TakeReport(report, context.Clock.BootTimeNs);
+    }
+
+    /// <summary>
+    /// Called on the heartbeats' thread, at every beat. A peer that has just come up gets a report at once, because it would count as silent without
+    /// one. So do all peers after a change of the topology, and after a peer has gone down: an older report would say that it is still heard.
+    /// </summary>
+    public void Tick()
+    {
+        var now = context.Clock.BootTimeNs;
+        var isDue = now >= _nextNs;
+        if (context.Counters.DetachedWrites == 0) Volatile.Write(ref _detachedSinceNs, 0);
+        else if (_detachedSinceNs == 0) Volatile.Write(ref _detachedSinceNs, now);
+        if (!_hasCaughtUp && LacksNothing(now)) Volatile.Write(ref _hasCaughtUp, true);
+        if (_toldVersion != context.Topology.Version || !_told.All(heartbeats.IsAlive)) _told.Clear();
+        _toldVersion = context.Topology.Version;
+        SetProbes(now);
+        Rollbacks.Tick();
+        var peers = heartbeats.Peers.Where(peer => peer.Alive && (isDue || !_told.Contains(peer.Id))).ToList();
+        if (!isDue && peers.Count == 0) return;
+        var own = Report();
+        _buffer.Clear();
+        own.Encode(_buffer);
+        foreach (var peer in peers)
+        {
+            _told.Add(peer.Id);
+            context.Transport.TrySend(peer.Id, PeerLane.Control, PeerFrame.Status, 0, _buffer.Written);
+        }
+
+        if (!isDue) return;
+        _nextNs = now + EveryNs;
+        Judge(own);
+    }
+
+    /// <summary>This node's report about itself and the others. Any thread.</summary>
+    public StatusReply Report()
+    {
+        var topology = context.Topology;
+        var self = context.Member;
+        var (now, blockedReason) = (moves(), AdmissionBlockedReason);
+        var storage = context.Storage().ReadStatistics();
+        return context.Observer.Complete(new StatusReply
+        {
+            Node = context.Self.Value,
+            State = blockedReason.Length > 0 ? NodeState.Cloned : context.Leaving ? NodeState.Draining : HasCaughtUp ? NodeState.Up : NodeState.Starting,
+            Standstill = blockedReason,
+            RolledBack = Rollbacks.RolledBack,
+            ClusterId = topology.ClusterId,
+            TopologyVersion = now.TopologyVersion,
+            Incarnation = identity.Incarnation,
+            BootId = identity.Boot,
+            UptimeMs = (ulong)(heartbeats.UpNs / 1_000_000),
+            PartitionCount = (uint)topology.PartitionCount,
+            Replicas = (uint)(replicaMap.All.Length + replicaMap.Closing),
+            DataBytes = (ulong)storage.DataBytes,
+            WalBytes = (ulong)wal.SizeBytes,
+            FsyncP95Us = (uint)Math.Min(PendingSyncNs / 1000, uint.MaxValue),
+            FreeBytes = (ulong)storage.FreeSpaceBytes,
+            ReserveBytes = (ulong)context.Storage().ReservedSpaceBytes,
+            Condition = heartbeats.ConditionOf(context.Self),
+            SkewMs = heartbeats.SkewMs,
+            AtRiskWrites = (ulong)context.Counters.AtRiskWrites,
+            DetachedWrites = (ulong)context.Counters.DetachedWrites,
+            DetachedOldestMs = DetachedOldestMs(),
+            ExpiryDelayMs = ExpiryDelayMs(),
+            AddressObstacle = context.AddressBlockedReason,
+            FeatureLevel = context.Options.FeatureLevel,
+            AwaitsRestart = context.AwaitsRestart,
+            Name = self.Name,
+            Address = self.Address,
+            Zone = self.Zone,
+            Leaders = [.. topology.Partitions.Select(partition => heartbeats.LeaderHint(partition).Value)],
+            Differing = [.. replicaMap.All.Where(held => held.Status is { ReplicasDiffer: true, Role: RaftRole.Leader }).Select(held => held.Id.Value)],
+            Undecided = [.. replicaMap.All.Where(held => held.Status.Read().IsUndecided).Select(held => held.Id.Value)],
+            Peers = [.. heartbeats.Peers.Select(ViewOf)],
+            Moves = now.Moves,
+        });
+    }
+
+    /// <summary>What the members that are up have reported. Any thread.</summary>
+    /// <param name="gone">The address of a member whose last report does not count any more. Null if there is none.</param>
+    public ClusterView Sight(Topology newest, string? gone = null) => WithSilences(ClusterView.Of(
+        newest, [.. heartbeats.Peers.Select(peer => peer.Report).OfType<StatusReply>().Append(Report()).Where(report => report.Address != gone)], (ulong)context.Clock.WallMs));
+
+    /// <summary>Whether a silent peer that leaves is removed as soon as its replicas have moved. <see cref="Change.Finish"/> asks the same.</summary>
+    private bool IsGivenUp(PeerState peer) => !peer.Alive
+        && context.Topology.Find(peer.Id) is { TakesReplicas: false }
+        && context.Topology.Operations.LastOrDefault(operation => operation.IsOpen && operation.IsAbout(peer.Id.Value)) is { } open
+        && WithSilences(new ClusterView { NowMs = (ulong)context.Clock.WallMs, Down = [peer.Id] }).IsGone(peer.Id, open.StartedMs);
+
+    private ClusterView WithSilences(ClusterView sight) => sight with
+    {
+        // A node that has never met a member cannot know since when that one has been silent.
+        SilentMs = heartbeats.Peers.Where(peer => peer.Alive || marks.Knows(peer.Id)).ToDictionary(
+            peer => peer.Id,
+            peer => peer.Alive ? 0 : (ulong)Math.Max(0, context.Clock.BootTimeNs - (peer.LastHeardNs > 0 ? peer.LastHeardNs : peer.DownSinceNs)) / 1_000_000),
+        TombstoneMs = (ulong)context.Options.TombstoneMs,
+        TimeoutMs = context.Options.DeadNodeTimeoutMs is > 0 and var timeout ? (ulong)timeout : ulong.MaxValue,
+    };
+
+    /// <summary>
+    /// While a member is down, a write may be on two disks only, and the marks hear of it up to two seconds late. If an idle log stood still, an image of any
+    /// age would pass for current after a write and a crash. So the log advances every second then, and the marks tell older images by that.
+    /// </summary>
+    private void SetProbes(long nowNs)
+    {
+        var isExposed = heartbeats.KnowsWhoIsDown && heartbeats.Peers.Any(peer => peer.Alive) && heartbeats.Peers.Any(peer => !peer.Alive);
+        var probes = isExposed && context.SyncTimes.Read(nowNs) < CheapSyncNs && !context.Storage().LacksSpace;
+        foreach (var shard in replicaMap.Shards) shard.Log.ProbesEverySecond = probes;
+    }
+
+    private ulong DetachedOldestMs()
+    {
+        var oldest = replicaMap.Shards.Select(shard => shard.OldestDetached).Append(context.Counters.OldestFormer).Where(time => time > 0).DefaultIfEmpty().Min();
+        if (oldest == 0) return 0;
+        var ageMs = context.Clock.WallMs - (long)(oldest >> 16);
+
+        // The log may be ahead of the clocks. Then its times tell no age.
+        if (ageMs <= 0 && Volatile.Read(ref _detachedSinceNs) is > 0 and var since) ageMs = (context.Clock.BootTimeNs - since) / 1_000_000;
+        return (ulong)Math.Max(0, ageMs);
+    }
+
+    /// <summary>Until most clocks are known, this node's own may be the only one that is behind.</summary>
+    private ulong ExpiryDelayMs()
+    {
+        if (!context.Clock.IsAgreed) return 0;
+        var aheadMs = Math.Max((long)Math.Max(context.TimeMs, replicaMap.NewestMs), context.Clock.TtlBeginsMs(0)) - context.Clock.WallMs;
+        return aheadMs > context.Options.MaxClockSkewMs ? (ulong)aheadMs : 0;
+    }
+
+    private PeerView ViewOf(PeerState peer)
+    {
+        var lag = replicaMap.LagOf(peer.Id);
+        return new PeerView
+        {
+            Node = peer.Id.Value,
+            IsHeard = peer.Alive,
+            IsGivenUp = IsGivenUp(peer),
+            StoresNothing = lag.StoresNothing(peer.UpSinceNs / 1_000_000, context.Clock.BootTimeNs / 1_000_000),
+            Condition = peer.Condition,
+            SkewMs = (int)Math.Clamp(peer.SkewMs, int.MinValue, int.MaxValue),
+            Damaged = (uint)peer.Corrupt,
+            Outdated = (uint)peer.Outdated,
+            Behind = (uint)lag.Behind,
+            BehindEntries = (ulong)lag.Entries,
+            BehindBytes = (ulong)lag.Bytes,
+            BehindMs = (uint)Math.Min(lag.Seconds * 1000, uint.MaxValue),
+            SlownessMs = (uint)peer.SlownessMs,
+            DurableLsn = marks.DurableOf(peer.Id).Value,
+            Forgetful = (uint)(marks.HasForgotten(peer.Id) ? context.Topology.PartitionCount : lag.Forgetful),
+        };
+    }
+
+    private void Judge(StatusReply own)
+    {
+        var now = topology();
+        var health = new ClusterHealth(now, [.. now.Members.Select(member => new MemberAnswer(
+            member, member.Node == own.Node ? own : heartbeats.Find(new NodeId(member.Node))?.Report))]);
+        Volatile.Write(ref _health, health);
+        if (heartbeats.KnowsWhoIsDown) LogChange(health);
+    }
+
+    /// <summary>
+    /// Whether every replica here has what its primary had a moment ago, as the primary says. Partitions that cannot have a primary do not count,
+    /// because the node can still serve the others.
+    /// </summary>
+    private bool LacksNothing(long nowNs)
+    {
+        foreach (var held in replicaMap.All)
+        {
+            if (Staleness.BoundMs(held.Status.BaseNs(), nowNs) is { } bound && bound < FreshMs) continue;
+            if (!heartbeats.KnowsWhoIsDown || ReachableVoters.Of(held.Status.Configuration, heartbeats.IsAlive).IsMajority) return false;
+        }
+
+        return true;
+    }
+
+    /// <summary>
+    /// Logs each change in the state of the cluster or of a member. A state counts when it is seen twice in a row, so that short ones are not logged.
+    /// </summary>
+    private void LogChange(ClusterHealth health)
+    {
+        var state = $"{health.Level} {string.Join(' ', health.Mentioned.Select(member => $"{member.Member.Name} {member.State}"))}";
+        var isStable = state == _seen;
+        _seen = state;
+        if (!isStable || state == _logged) return;
+        _logged = state;
+        context.Log.Info($"the cluster is {health.Word}: {health.Sentence}");
+    }
+}

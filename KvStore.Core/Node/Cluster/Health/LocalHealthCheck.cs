@@ -1,0 +1,71 @@
+using KvStore.Core.Node.Cluster.FailureDetection;
+using KvStore.Core.Node.Cluster.Leadership;
+using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Primitives;
+using KvStore.Core.Storage;
+using KvStore.Core.Storage.Wal;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Core.Node.Cluster.Health;
+
+/// <summary>
+/// Examines this node at every heartbeat: the space on its disk, how long syncs take, how late its loops run, and how far away the other nodes are.
+/// </summary>
+internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard> shards, PeerTable peers, WriteAheadLog log)
+{
+    /// <summary>A disk that is only busy syncs faster than this.</summary>
+    public const long SlowSyncNs = 500_000_000;
+
+    /// <summary>One sync that ended a longer stall says little about the next one.</summary>
+    private const long MaxSyncNs = 30_000_000_000;
+
+    /// <summary>A bad sign counts for this long. Otherwise the condition would change with every sync.</summary>
+    private const long RememberedNs = 10_000_000_000;
+
+    private readonly LoopLagDetector _lateness = new(context.Options.HeartbeatNs);
+    private long _slowDiskUntilNs;
+    private long _starvedUntilNs;
+    private uint _condition;
+    private (Lsn Durable, long WaitNs) _lastSeen;
+
+    /// <summary>How long the records of the last completed sync waited, if that was slow; otherwise 0. Slow syncs are too rare for a time window.</summary>
+    private long _slowSyncNs;
+
+    /// <summary>Any thread.</summary>
+    public NodeCondition Condition => (NodeCondition)Volatile.Read(ref _condition);
+
+    public LeaderFitness Fitness { get; private set; }
+
+    public void Examine(long nowNs)
+    {
+        ExamineLog(nowNs);
+        if (_lateness.IsTooMuch(nowNs, shards.Min(shard => shard.LastTurnNs))) _starvedUntilNs = nowNs + RememberedNs;
+        var condition = NodeCondition.None;
+        if (context.Storage().Pressure == WritePressure.DiskFull) condition |= NodeCondition.DiskFull;
+        if (nowNs < _slowDiskUntilNs) condition |= NodeCondition.SlowDisk;
+        if (nowNs < _starvedUntilNs) condition |= NodeCondition.Starved;
+        if (context.Leaving) condition |= NodeCondition.Leaving;
+        if (context.Drained) condition |= NodeCondition.Drained;
+        if (context.Clock.IsContradicted) condition |= NodeCondition.ClockWrong;
+        Volatile.Write(ref _condition, (uint)condition);
+        Fitness = new LeaderFitness(condition, NearestNs(nowNs), Math.Max(context.SyncTimes.Read(nowNs), _slowSyncNs));
+    }
+
+    private void ExamineLog(long nowNs)
+    {
+        var durable = log.Durable;
+        var waitNs = log.OldestPendingSinceNs is not 0 and var sinceNs ? nowNs - sinceNs : 0;
+        if (waitNs > SlowSyncNs) _slowDiskUntilNs = nowNs + RememberedNs;
+        if (durable != _lastSeen.Durable) _slowSyncNs = _lastSeen.WaitNs > SlowSyncNs ? Math.Min(_lastSeen.WaitNs, MaxSyncNs) : 0;
+        _lastSeen = (durable, waitNs);
+    }
+
+    private long NearestNs(long nowNs)
+    {
+        var nearest = long.MaxValue;
+        foreach (var peer in peers.Values)
+            if (peer.Alive && peer.RoundTrips.Read(nowNs) is > 0 and var roundTrip) nearest = Math.Min(nearest, roundTrip);
+        return nearest == long.MaxValue ? 0 : nearest;
+    }
+}

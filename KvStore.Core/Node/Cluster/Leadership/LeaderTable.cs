@@ -1,0 +1,151 @@
+using KvStore.Core.Node.Cluster.FailureDetection;
+using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Primitives;
+using KvStore.Core.Raft;
+using KvStore.Core.Storage.Wal;
+
+namespace KvStore.Core.Node.Cluster.Leadership;
+
+/// <summary>Who leads each partition, as the nodes claim it: this one, and the others. Runs on the heartbeats' thread.</summary>
+/// <remarks>
+/// A replica has a leader as long as a recent list claims the partition in the replica's own term. The list must come from the current run of the
+/// leader's process, and must not be older than the timeout. A node only claims a partition while the partition's shard runs and the log syncs,
+/// because a node with a hanging disk must lose its partitions. A disk that is as slow as those of the other voters does not count as hanging:
+/// each successor would lose the partition in the same way.
+/// </remarks>
+internal sealed class LeaderTable(NodeContext context, ReplicaMap replicaMap, WriteAheadLog log, PeerTable peers, LeaderBalancer balancer)
+{
+    private readonly KnownLeader[] _known = new KnownLeader[context.Topology.PartitionCount];
+    private readonly long[] _ownSinceNs = new long[context.Topology.PartitionCount];
+
+    /// <summary>What this node claims.</summary>
+    public OwnClaims Own { get; } = new(context.Topology.PartitionCount);
+
+    private long ShardTimeoutNs => (context.Options.TimeoutNs / 2) + context.Options.HeartbeatNs;
+
+    /// <summary>Since when this node has claimed a partition in its present term (ns since boot).</summary>
+    public long OwnSinceNs(PartitionId partition) => _ownSinceNs[partition.Value];
+
+    /// <summary>The other node that claims a partition. None if there is none. Any thread.</summary>
+    public NodeId ClaimantOf(PartitionId partition) => _known[partition.Value].Node;
+
+    /// <summary>Claims what is led here now.</summary>
+    public void Claim(long now)
+    {
+        var stallNs = StallNs(now);
+        foreach (var held in replicaMap.All)
+        {
+            var status = held.Status;
+            var seen = status.Read();
+            var claims = seen.Role == RaftRole.Leader && !DiskHangs(status, stallNs) && now - held.Shard.LastTurnNs < ShardTimeoutNs;
+            if (claims && Own[status.Id.Value].Term != seen.Term) _ownSinceNs[status.Id.Value] = now;
+            Own.Set(status.Id.Value, claims ? new LeaderClaim(status.Id, seen.Term, seen.LastIndex, seen.Commit) : default);
+            if (seen.Role == RaftRole.Leader) _known[status.Id.Value] = new KnownLeader(default, seen.Term, status);
+        }
+
+        // A replica that was closed while it led is not among them.
+        for (var i = 0; i < _known.Length; i++)
+            if (!Own[i].IsWithdrawn && StatusOf(i) is null) Own.Set(i, default);
+        Own.Seal();
+    }
+
+    /// <summary>A peer's whole list is known.</summary>
+    /// <param name="peer">Has the list.</param>
+    /// <param name="echoNs">
+    /// The peer had heard this node's heartbeat of this time (ns since boot) when it made the list. 0 if it had heard none.
+    /// </param>
+    public void Hear(PeerState peer, long echoNs)
+    {
+        for (var i = 0; i < peer.Claims.Count; i++)
+        {
+            var claim = peer.Claims[i];
+            if (claim.IsWithdrawn)
+            {
+                if (_known[i].Node == peer.Id) Lose(i);
+                continue;
+            }
+
+            var status = StatusOf(i);
+            var claimed = new KnownLeader(peer.Id, claim.Term, status);
+            if (_known[i] != claimed) Hear(i, claimed);
+            if (echoNs == 0 || status is null) continue;
+            var seen = status.Read();
+            status.Staleness.Attest(claim.Term, claim.LastIndex, echoNs, seen.DurableTerm, seen.Applied);
+        }
+    }
+
+    /// <summary>What a node claimed does not count any more.</summary>
+    public void Lose(NodeId node)
+    {
+        for (var i = 0; i < _known.Length; i++)
+            if (_known[i].Node == node) Lose(i);
+    }
+
+    /// <summary>A node is down. It may have been a candidate where no node leads, so the others do not wait for the end of its election.</summary>
+    public void OnDown(NodeId node)
+    {
+        foreach (var held in replicaMap.All)
+        {
+            var isLeaderless = _known[held.Id.Value].Node.IsNone && Own[held.Id.Value].IsWithdrawn;
+            if (isLeaderless && held.Status.Configuration.ReplicaOn(node) is not null) balancer.Campaign(held.Status);
+        }
+
+        Lose(node);
+    }
+
+    /// <summary>A node has said what it leads. Where all who could lead have, and nobody does, there is nothing to wait for.</summary>
+    public void CampaignWhereLeaderless()
+    {
+        foreach (var held in replicaMap.All)
+        {
+            if (!_known[held.Id.Value].Node.IsNone || !Own[held.Id.Value].IsWithdrawn) continue;
+            if (IsKnownWhoLeads(held.Status)) balancer.Campaign(held.Status);
+        }
+    }
+
+    /// <summary>Hands over what another node should lead.</summary>
+    public void HandOver(long now)
+    {
+        balancer.BeginRound(now);
+        var stallNs = StallNs(now);
+        foreach (var held in replicaMap.All)
+        {
+            balancer.JudgeReturn(held.Status, now);
+            if (!Own[held.Id.Value].IsWithdrawn) balancer.HandOver(held.Status, OwnSinceNs(held.Id), now);
+            else if (held.Status.Role == RaftRole.Leader && DiskHangs(held.Status, stallNs)) balancer.HandToWorkingDisk(held.Status);
+        }
+    }
+
+    /// <summary>How long the oldest record in the WAL has waited for its sync.</summary>
+    private long StallNs(long now) => log.OldestPendingSinceNs is not 0 and var since ? now - since : 0;
+
+    private bool DiskHangs(ReplicaStatus status, long stallNs) =>
+        stallNs > context.Options.TimeoutNs && balancer.SyncNsWithoutSelf(status) is { } othersNs && stallNs > context.Options.TimeoutNs + (2 * othersNs);
+
+    /// <summary>
+    /// A claim may be older than what this node knows. It then comes from a leader that has been replaced by another one or by this node.
+    /// </summary>
+    private void Hear(int partition, KnownLeader claimed)
+    {
+        if (claimed.Term < _known[partition].Term) return;
+        _known[partition] = claimed;
+        if (claimed.Told is { } status) replicaMap.ShardOf(status.Id).Post(ShardEvent.LeaderClaimed(status.Id, claimed.Node, claimed.Term));
+        context.LeaderChanged?.Invoke(new PartitionId((ushort)partition));
+    }
+
+    private void Lose(int partition)
+    {
+        _known[partition].Node = default;
+        if (StatusOf(partition) is { } status) balancer.Campaign(status);
+    }
+
+    private bool IsKnownWhoLeads(ReplicaStatus status)
+    {
+        foreach (var voter in status.Configuration.Voters)
+            if (peers.TryGetValue(voter.Node, out var peer) && peer.Claims.Confirmed == 0) return false;
+        return true;
+    }
+
+    private ReplicaStatus? StatusOf(int partition) => replicaMap.Find(new PartitionId((ushort)partition))?.Status;
+}

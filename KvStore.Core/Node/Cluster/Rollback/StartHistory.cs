@@ -1,0 +1,118 @@
+using System.Buffers;
+using System.Collections.Immutable;
+using KvStore.Core.Node.DataDirectory;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Cluster.Rollback;
+
+/// <summary>A start of a member that another member has admitted.</summary>
+/// <param name="Name">The member's name. It outlives the member, which gets another number when it rejoins. Empty if it is not known.</param>
+/// <param name="Recovered">The last LSN that the start found in its log.</param>
+/// <param name="Durable">The greatest LSN that it has reported as durable.</param>
+/// <param name="Acknowledged">What <paramref name="Durable"/> was when an operator last acknowledged a rollback of this member.</param>
+internal readonly record struct AdmittedStart(NodeId Node, string Name, ulong Boot, Lsn Recovered, Lsn Durable, Lsn Acknowledged = default)
+{
+    public ulong Number => NodeIdentity.StartsOf(Boot);
+
+    /// <summary>
+    /// Whether this start lacked what another one had made durable. A start finds everything that earlier starts have synced, and no two starts have the
+    /// same number, unless one of them ran on an old copy.
+    /// </summary>
+    public bool RolledBack(AdmittedStart other) =>
+        Node == other.Node && Boot != other.Boot && Number >= other.Number && Recovered < other.Durable && IsUnacknowledged && other.IsUnacknowledged;
+
+    private bool IsUnacknowledged => Durable > Acknowledged;
+}
+
+/// <summary>
+/// The starts that members have admitted. Two of them can prove that a member took part in the cluster on an old copy of its data. Different nodes usually
+/// know these two, so the nodes exchange their histories. The value is immutable, and merges give the same result in any order.
+/// </summary>
+/// <remarks>Encoding: a list, each element u16 node, string name, u64 boot, u64 recovered LSN, u64 durable LSN, u64 acknowledged LSN.</remarks>
+internal sealed class StartHistory
+{
+    public static readonly StartHistory Empty = new([]);
+
+    internal const int StartsPerNode = 32;
+    internal const int FormerMembers = 16;
+
+    private StartHistory(ImmutableArray<AdmittedStart> starts)
+    {
+        Starts = starts;
+        Rollbacks = [.. from node in starts.GroupBy(start => start.Node) from late in node from lost in node where late.RolledBack(lost) select (late, lost)];
+    }
+
+    /// <summary>By node, and then the newest first.</summary>
+    public ImmutableArray<AdmittedStart> Starts { get; }
+
+    /// <summary>The proofs that no operator has acknowledged: a start, and the one whose state it lacked.</summary>
+    public ImmutableArray<(AdmittedStart Late, AdmittedStart Lost)> Rollbacks { get; }
+
+    /// <summary>The names of the members in <see cref="Rollbacks"/>.</summary>
+    public IReadOnlyList<string> RolledBack =>
+        [.. Rollbacks.Select(proof => FirstName([proof.Late, proof.Lost]) is { Length: > 0 } name ? name : $"node {proof.Late.Node.Value}").Distinct()];
+
+    public StartHistory Merge(IEnumerable<AdmittedStart> others) => new(
+    [
+        .. Starts.Concat(others).GroupBy(start => (start.Node, start.Boot)).Select(same => new AdmittedStart(
+            same.Key.Node, FirstName(same), same.Key.Boot,
+            same.Min(start => start.Recovered), same.Max(start => start.Durable), same.Max(start => start.Acknowledged)))
+            .OrderBy(start => start.Node).ThenByDescending(start => start.Boot),
+    ]);
+
+    /// <summary>Drops old starts, and those of members that left long ago. Proofs stay until they are acknowledged.</summary>
+    public StartHistory Trim(Func<NodeId, bool> isMember)
+    {
+        var proofs = Rollbacks.SelectMany(proof => (AdmittedStart[])[proof.Late, proof.Lost]).ToHashSet();
+        var ancient = Starts.Select(start => start.Node).Distinct().Where(node => !isMember(node)).SkipLast(FormerMembers).ToHashSet();
+        ImmutableArray<AdmittedStart> kept =
+        [
+            .. Starts.GroupBy(start => start.Node)
+                .SelectMany(node => node.Where((start, age) => proofs.Contains(start) || (age < StartsPerNode && !ancient.Contains(start.Node)))),
+        ];
+        return kept.Length == Starts.Length ? this : new StartHistory(kept);
+    }
+
+    /// <summary>Ends all present proofs. A start that still runs counts again as soon as it writes more, so a later rollback is found.</summary>
+    public StartHistory Acknowledge()
+    {
+        var nodes = Rollbacks.Select(proof => proof.Late.Node).ToHashSet();
+        return new StartHistory([.. Starts.Select(start => nodes.Contains(start.Node) ? start with { Acknowledged = start.Durable } : start)]);
+    }
+
+    /// <summary>
+    /// Whether the node that had this history is a witness of a rollback in a merged one: it knew the state that was lost, and not the start that lacked it.
+    /// So it may hold writes that the others went on without.
+    /// </summary>
+    public bool IsWitnessOf(StartHistory merged) => merged.Rollbacks.Any(
+        proof => !Starts.Any(own => own.Node == proof.Late.Node && own.Boot == proof.Late.Boot) && Starts.Any(proof.Late.RolledBack));
+
+    /// <summary>Whether another history differs by more than the progress of running starts.</summary>
+    public bool DiffersFrom(StartHistory other) => Rollbacks.Length != other.Rollbacks.Length
+        || !Starts.Select(start => start with { Durable = default }).SequenceEqual(other.Starts.Select(start => start with { Durable = default }));
+
+    public void Encode(IBufferWriter<byte> output)
+    {
+        var writer = new WireWriter(output);
+        writer.List(Starts, static (ref WireWriter element, AdmittedStart start) =>
+        {
+            element.UInt16(start.Node.Value);
+            element.String(start.Name);
+            element.UInt64(start.Boot);
+            element.UInt64(start.Recovered.Value);
+            element.UInt64(start.Durable.Value);
+            element.UInt64(start.Acknowledged.Value);
+        });
+        writer.Complete();
+    }
+
+    /// <exception cref="WireException">Truncated or malformed.</exception>
+    public static StartHistory Decode(ReadOnlySpan<byte> body) => Empty.Merge(WireReader.OpenAtEnd(body).ReadList(
+        static (ref WireReader element) => new AdmittedStart(
+            new NodeId(element.ReadUInt16()), element.ReadString(), element.ReadUInt64(),
+            new Lsn(element.ReadUInt64()), new Lsn(element.ReadUInt64()), new Lsn(element.ReadUInt64())),
+        ushort.MaxValue));
+
+    private static string FirstName(IEnumerable<AdmittedStart> starts) => starts.Select(start => start.Name).FirstOrDefault(name => name.Length > 0, "");
+}

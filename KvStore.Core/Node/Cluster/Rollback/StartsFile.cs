@@ -1,0 +1,46 @@
+using System.Buffers.Binary;
+using KvStore.Core.Io;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
+using KvStore.Core.Storage;
+
+namespace KvStore.Core.Node.Cluster.Rollback;
+
+/// <summary>What <see cref="RollbackDetector"/> keeps across restarts.</summary>
+/// <remarks>File <c>starts</c>, little-endian: 8 bytes "KVDSTART", u16 witness, the <see cref="StartHistory"/>, u64 XXH3-64 of all before.</remarks>
+/// <param name="Witness">This node's number while it keeps its data away from the others because of a rollback. Otherwise none.</param>
+internal sealed record StartsFile(StartHistory History, NodeId Witness)
+{
+    public const string FileName = "starts";
+    private const int HeadSize = 10;
+
+    /// <summary>A damaged file does not keep the node from starting, because the other members have the same history.</summary>
+    /// <exception cref="DiskException">The file cannot be read.</exception>
+    public static StartsFile Read(IFileSystem files, string directory, INodeLog log)
+    {
+        var path = Path.Combine(directory, FileName);
+        if (!files.FileExists(path)) return new StartsFile(StartHistory.Empty, default);
+        var bytes = SmallFile.Read(files, path);
+        if (bytes.Length >= HeadSize + 8 && SmallFile.IsIntact(bytes, "KVDSTART"u8)
+            && PeerBody.TryRead(bytes.AsSpan(HeadSize..^8), StartHistory.Decode, out var history))
+        {
+            return new StartsFile(history, new NodeId(BinaryPrimitives.ReadUInt16LittleEndian(bytes.AsSpan(8))));
+        }
+
+        log.Warn($"{path} is corrupt: this node takes its content from the other nodes");
+        return new StartsFile(StartHistory.Empty, default);
+    }
+
+    /// <exception cref="DiskException">The old file is still there.</exception>
+    public void Write(IFileSystem files, string directory) => SmallFile.Replace(files, Path.Combine(directory, FileName), Encode());
+
+    internal byte[] Encode()
+    {
+        var body = new ByteBuffer();
+        History.Encode(body);
+        byte[] bytes = [.. "KVDSTART"u8, 0, 0, .. body.Written, .. new byte[8]];
+        BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(8), Witness.Value);
+        return SmallFile.Seal(bytes);
+    }
+}

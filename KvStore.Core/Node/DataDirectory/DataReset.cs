@@ -1,0 +1,91 @@
+using KvStore.Core.Io;
+using KvStore.Core.Primitives;
+using KvStore.Core.Ring;
+
+namespace KvStore.Core.Node.DataDirectory;
+
+/// <summary>
+/// A node that does not know what it promised begins anew as another member in its own place, with an empty log and an empty store. Its old files stay
+/// beside the new ones until the new member has its data.
+/// </summary>
+public static class DataReset
+{
+    private const string FileName = "cluster.next";
+    private const string OldPrefix = "old-";
+
+    /// <summary>Besides the data itself, a node needs this much for its log and its reserve.</summary>
+    private const long SpareBytes = 512L << 20;
+    private static readonly string[] s_parts = [DataDirectoryInspection.LogName, DataDirectoryInspection.StoreName];
+
+    /// <summary>Begins it. No crash leaves a mixture behind, because <see cref="Finish"/> goes on.</summary>
+    /// <param name="cluster">Its topology has another member with the name of this one, and no longer has this one.</param>
+    public static void Begin(IFileSystem files, string directory, ClusterFile cluster)
+    {
+        cluster.Write(files, directory, FileName);
+        Finish(files, directory);
+    }
+
+    /// <summary>Does what is left to do, if anything. Called before anybody reads the directory.</summary>
+    public static void Finish(IFileSystem files, string directory)
+    {
+        if (ClusterFile.Read(files, directory, FileName) is not { } next) return;
+        var identity = NodeIdentity.Peek(files, directory);
+        if (ClusterFile.Read(files, directory)?.Topology.Members.FirstOrDefault(member => member.Incarnation == identity.Incarnation) is { } old
+            && next.Topology.Members.FirstOrDefault(member => member.Name == old.Name) is { } successor && successor.Incarnation != identity.Incarnation)
+        {
+            foreach (var part in s_parts) SetAside(files, Path.Combine(directory, part), old.Id);
+            identity.Successor(files, directory, successor.Incarnation);
+        }
+
+        next.Write(files, directory);
+        files.Delete(Path.Combine(directory, FileName));
+        files.SyncDirectory(directory);
+    }
+
+    /// <summary>For each log of an earlier life, what stands in front of the names of its files.</summary>
+    public static IReadOnlyList<string> FormerLogs(IFileSystem files, string directory) =>
+    [
+        .. files.List(Path.Combine(directory, DataDirectoryInspection.LogName)).Where(name => name.StartsWith(OldPrefix, StringComparison.Ordinal))
+            .Select(name => name[..(name.IndexOf('-', OldPrefix.Length) + 1)]).Distinct(),
+    ];
+
+    /// <summary>
+    /// Deletes the old files if the new member has its data, or if the disk has no room for what that one still lacks. But the old logs stay until the cluster
+    /// has the fast writes that only they may have.
+    /// </summary>
+    /// <param name="areLogsNeeded">The cluster does not have these writes yet.</param>
+    /// <exception cref="DiskException">They are still there, or some of them.</exception>
+    public static void Tidy(IFileSystem files, string directory, Topology topology, ClusterMember self, bool areLogsNeeded)
+    {
+        var isOld = s_parts.Select(part => Path.Combine(directory, part)).SelectMany(part => files.List(part).Select(name => Path.Combine(part, name)))
+            .ToLookup(path => Path.GetFileName(path).StartsWith(OldPrefix, StringComparison.Ordinal));
+        if (!isOld[true].Any()) return;
+        var isFed = !topology.Operations.Any(operation => operation.IsOpen && operation.Successor == self.Id.Value);
+        if (!isFed && files.FreeBytes(directory) > SpareBytes + (Math.Max(0, LengthOf(files, isOld[true]) - LengthOf(files, isOld[false])) * 5 / 4)) return;
+        var logs = Path.Combine(directory, DataDirectoryInspection.LogName);
+        foreach (var path in isOld[true])
+            if (!areLogsNeeded || Path.GetDirectoryName(path) != logs) files.Delete(path);
+    }
+
+    /// <summary>Gives the files of a directory names that mean nothing to a node. The directory may be a disk of its own, so they stay in it.</summary>
+    /// <param name="node">Part of the names.</param>
+    internal static void SetAside(IFileSystem files, string directory, NodeId node)
+    {
+        var names = files.List(directory).Where(name => !name.StartsWith(OldPrefix, StringComparison.Ordinal)).ToList();
+        if (names.Count == 0) return;
+        foreach (var name in names) files.Rename(Path.Combine(directory, name), Path.Combine(directory, $"{OldPrefix}{node}-{name}"));
+        files.SyncDirectory(directory);
+    }
+
+    private static long LengthOf(IFileSystem files, IEnumerable<string> paths)
+    {
+        var bytes = 0L;
+        foreach (var path in paths)
+        {
+            using var file = files.Open(path, FileOpenMode.Read);
+            bytes += file.Length;
+        }
+
+        return bytes;
+    }
+}

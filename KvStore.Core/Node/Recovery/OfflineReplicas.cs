@@ -1,0 +1,166 @@
+using KvStore.Core.Io;
+using KvStore.Core.Node.DataDirectory;
+using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Log;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Primitives;
+using KvStore.Core.Raft;
+using KvStore.Core.Ring;
+using KvStore.Core.Storage;
+using KvStore.Core.Storage.Manifest;
+using KvStore.Core.Storage.Wal;
+
+namespace KvStore.Core.Node.Recovery;
+
+/// <summary>The replicas in a data directory whose node does not run. The log is only read, as far as it is readable.</summary>
+public sealed class OfflineReplicas : IStorageListener, IDisposable
+{
+    private const ulong EntriesPerTerm = 1UL << 20;
+
+    private readonly StorageEngine _storage;
+    private readonly Dictionary<PartitionId, (ReplicaRecovery Recovery, RaftLog Log)> _replicas;
+
+    /// <summary>Opens the store. If there is none, an empty one is created.</summary>
+    /// <exception cref="CorruptionException">The store is damaged.</exception>
+    public OfflineReplicas(IFileSystem files, string directory, NodeOptions options, IScheduler scheduler, IClock clock)
+    {
+        _storage = StorageEngine.Open(
+            files, Path.Combine(directory, DataDirectoryInspection.StoreName),
+            options.Storage with { MemTableBytes = options.MemTableBytes, BlockCacheBytes = options.BlockCacheBytes }, scheduler, clock, this);
+        try
+        {
+            var recoveries = _storage.Partitions.ToDictionary(store => store.Id, store => new ReplicaRecovery(store.Durable));
+            WalInspection.Replay(files, Path.Combine(directory, DataDirectoryInspection.LogName), new RecoveryReplay(recoveries));
+            _replicas = recoveries.ToDictionary(recovery => recovery.Key, recovery => (recovery.Value, recovery.Value.Entries()));
+        }
+        catch
+        {
+            // Otherwise its threads would go on to change the store, beside those of the next one that opens it.
+            _storage.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Whether the directory has a store.</summary>
+    public static bool Exist(IFileSystem files, string directory) => files.FileExists(Path.Combine(directory, DataDirectoryInspection.StoreName, CurrentFile.Name));
+
+    /// <summary>What there is of each partition. Reads manifest and log, and changes nothing.</summary>
+    /// <exception cref="CorruptionException">The store is damaged.</exception>
+    /// <exception cref="DiskException">The directory cannot be read.</exception>
+    public static IReadOnlyList<SurvivingReplica> LookAt(IFileSystem files, string directory)
+    {
+        if (!Exist(files, directory)) return [];
+        var applied = StorageInspection.AppliedStates(files, Path.Combine(directory, DataDirectoryInspection.StoreName));
+        var recoveries = applied.ToDictionary(each => each.Key, each => new ReplicaRecovery(each.Value));
+        WalInspection.Replay(files, Path.Combine(directory, DataDirectoryInspection.LogName), new RecoveryReplay(recoveries));
+        return [.. recoveries.Select(each => LookAt(each.Key, each.Value))];
+    }
+
+    /// <summary>
+    /// Makes a node the only voter of the partitions that go on from it. Its copies of the others become spares. All that the logs hold counts as
+    /// committed. Durable when the call returns; a repeated call goes on where the last one was interrupted.
+    /// </summary>
+    /// <exception cref="CorruptionException">A record that an entry needs is damaged.</exception>
+    /// <exception cref="NewerReleaseException">An entry is of a later release.</exception>
+    public void GoOn(IReadOnlyCollection<RecoveredReplica> partitions, ClusterMember self)
+    {
+        var kept = partitions.Where(partition => partition.Node == self.Id && (_storage.Find(partition.Partition)?.Durable.Index ?? LogIndex.Zero) < partition.From).ToList();
+        var spares = partitions.Where(partition => partition.Node != self.Id).Select(partition => _storage.Find(partition.Partition)).OfType<PartitionStore>().Where(store => !OrphanedReplica.Is(store)).ToList();
+        foreach (var partition in kept)
+        {
+            if (_storage.Find(partition.Partition) is { } store) ApplyAll(store);
+            else _storage.CreatePartition(partition.Partition, OrphanedReplica.Group.Encode());
+        }
+
+        foreach (var store in spares) ApplyReadable(store);
+        _storage.FlushAll();
+        foreach (var store in spares) _storage.Restart(store, store.Durable, OrphanedReplica.Group.Encode(), replica: default);
+        foreach (var (id, _, from, _) in kept)
+        {
+            var store = _storage.Find(id)!;
+            var replica = ReplicaId.AddedAt(from);
+            var group = new RaftConfiguration([new Member(self.Id, self.Incarnation, replica)], [], [], from);
+            _storage.Restart(store, store.Durable with { Index = from, Term = Later(store.Durable.Term, from) }, group.Encode(), replica);
+        }
+    }
+
+    /// <summary>Drops all other partitions: their groups have a majority without these replicas.</summary>
+    public void DropAllBut(IReadOnlyCollection<RecoveredReplica> partitions)
+    {
+        var stay = partitions.Select(partition => partition.Partition).ToHashSet();
+        foreach (var store in _storage.Partitions)
+            if (!stay.Contains(store.Id)) _storage.DropPartition(store.Id);
+    }
+
+    public void Dispose()
+    {
+        _storage.Dispose();
+        foreach (var (recovery, _) in _replicas.Values) recovery.Log.Dispose();
+    }
+
+    void IStorageListener.OnFlushed(PartitionId p, AppliedState durable)
+    {
+    }
+
+    /// <summary>The call that needs the disk throws.</summary>
+    void IStorageListener.OnFailed(Exception cause)
+    {
+    }
+
+    void IStorageListener.OnCorruption(CorruptionException e, PartitionId? p)
+    {
+    }
+
+    void IStorageListener.OnSpaceMissing(long missingBytes)
+    {
+    }
+
+    private static SurvivingReplica LookAt(PartitionId id, ReplicaRecovery recovery)
+    {
+        using (recovery.Log)
+        {
+            var log = recovery.Entries();
+            return new SurvivingReplica(id, log.LastTerm, log.LastIndex, recovery.LastTicks >> 16);
+        }
+    }
+
+    /// <summary>
+    /// Later than all terms that were lost, because nodes that have heard of one accept no primary of an earlier one. With each rescue, the index grows by
+    /// 2^40 or more, and so the term by 2^20: more than there are elections in between.
+    /// </summary>
+    /// <param name="term">The last one that is left.</param>
+    /// <param name="from">See <see cref="RecoveredReplica.From"/>.</param>
+    private static Term Later(Term term, LogIndex from) => new(Math.Max(term.Value, from.Value / EntriesPerTerm));
+
+    /// <summary>A spare copy that lacks the end is better than none, and no reason to stop the rescue.</summary>
+    private void ApplyReadable(PartitionStore store)
+    {
+        try
+        {
+            ApplyAll(store);
+        }
+        catch (Exception e) when (e is CorruptionException or NewerReleaseException)
+        {
+            // It stays as it was before this entry.
+        }
+    }
+
+    private void ApplyAll(PartitionStore store)
+    {
+        if (!_replicas.TryGetValue(store.Id, out var replica)) return;
+        var log = replica.Log;
+        for (var index = store.Applied.Index.Next; index <= log.LastIndex; index = index.Next)
+        {
+            if (_storage.IsFull) _storage.FlushAll();
+            Invariant.Check(replica.Recovery.Log.TryGet(index, out var payload));
+            if (EntryCheck.UnknownOf(payload) is { } unknown) throw new NewerReleaseException($"this release does not know {unknown}: install the newer release that the other nodes ran");
+            if (PartitionStateMachine.TryApply(store, log.TermAt(index), index, payload, isAwaited: false, records: null, around: null, out _)) continue;
+            var records = new EntryRecords(index, payload, isAwaited: false);
+            records.Read(store);
+            if (records.Corruption is { } corruption) throw corruption;
+            records.IsRead = true;
+            PartitionStateMachine.TryApply(store, log.TermAt(index), index, payload, isAwaited: false, records, around: null, out _);
+        }
+    }
+}

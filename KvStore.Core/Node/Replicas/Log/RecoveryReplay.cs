@@ -1,0 +1,68 @@
+using KvStore.Core.Node.Replicas.Detached;
+using KvStore.Core.Primitives;
+using KvStore.Core.Storage.Wal;
+
+namespace KvStore.Core.Node.Replicas.Log;
+
+/// <summary>Gives each record of the log to its replica.</summary>
+internal sealed class RecoveryReplay(Dictionary<PartitionId, ReplicaRecovery> partitions) : IWalReplay
+{
+    private readonly HashSet<PartitionId> _strangers = [];
+
+    public DetachedRecovery Detached { get; } = new();
+
+    /// <summary>Partitions that are in the log, but are no replicas here. There was a crash while they were being closed, or only a spare copy is left.</summary>
+    public IReadOnlyCollection<PartitionId> Strangers => _strangers;
+
+    public void OnRecycled(PartitionId partition, LogIndex through)
+    {
+        if (partitions.TryGetValue(partition, out var recovery)) recovery.OnRecycled(through);
+    }
+
+    public void OnSurplus(PartitionId partition, LogIndex through)
+    {
+        if (partitions.TryGetValue(partition, out var recovery)) recovery.OnSurplus(through);
+    }
+
+    public void OnHardState(PartitionId partition, Lsn lsn, HardStateRecord state)
+    {
+        Detached.OnHardState(partition, state);
+        if (partitions.TryGetValue(partition, out var recovery)) recovery.OnHardState(state);
+        else _strangers.Add(partition);
+    }
+
+    public void OnEntry(PartitionId partition, Term term, LogIndex index, Lsn lsn, WalAddress address, ReadOnlySpan<byte> payload)
+    {
+        Detached.OnEntry(partition, index);
+        if (partitions.TryGetValue(partition, out var recovery))
+        {
+            recovery.OnEntry(term, index, address, payload);
+            return;
+        }
+
+        _strangers.Add(partition);
+        Detached.OnLeftEntry(partition, index, lsn, address, payload);
+    }
+
+    public void OnTruncate(PartitionId partition, Lsn lsn, LogIndex from)
+    {
+        Detached.OnCut(partition, from.Previous);
+        if (partitions.TryGetValue(partition, out var recovery)) recovery.OnTruncate(from);
+    }
+
+    public void OnAppliedSnapshot(PartitionId partition, Lsn lsn, LogIndex index, Term term)
+    {
+        Detached.OnLogGone(partition);
+        if (partitions.TryGetValue(partition, out var recovery)) recovery.OnAppliedSnapshot(index, term);
+    }
+
+    public void OnRecord(WalRecordType type, PartitionId partition, Lsn lsn, WalAddress address, ReadOnlySpan<byte> payload)
+    {
+        if (type == WalRecordType.DetachedWrite) Detached.OnWrite(partition, lsn, address, payload);
+        else if (type == WalRecordType.DetachedRelease) Detached.OnRelease(partition, new Lsn(RecordPayload.Number(payload, 0)));
+        if (type != WalRecordType.PartitionDropped) return;
+        Detached.OnLogGone(partition);
+        if (partitions.TryGetValue(partition, out var recovery)) recovery.OnDropped();
+        else _strangers.Remove(partition);
+    }
+}

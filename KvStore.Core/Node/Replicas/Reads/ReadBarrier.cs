@@ -1,0 +1,50 @@
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Core.Node.Replicas.Reads;
+
+/// <summary>The result of a read's wait.</summary>
+public enum BarrierVerdict : byte
+{
+    /// <summary>
+    /// This replica has everything that the read must see, so read its state now. For a quorum read, leadership was confirmed after the read arrived.
+    /// </summary>
+    Ready,
+
+    /// <summary>This node is not the primary, or not any more. Ask another node. That is always permitted, because a read has no effect.</summary>
+    NotPrimary,
+
+    /// <summary>The deadline passed.</summary>
+    Expired,
+}
+
+/// <summary>Receives the end of a read's wait. Called once, on the shard's thread, so it must not block.</summary>
+public interface IBarrierCompletion
+{
+    /// <summary>Nobody waits for the read any more. Then it ends as if its deadline had passed.</summary>
+    bool IsPointless => false;
+
+    void OnBarrier(PartitionId partition, BarrierVerdict verdict, NodeId leader);
+}
+
+/// <summary>
+/// A read that waits at a replica until it may be answered. A quorum read waits for the confirmation of the primary (ReadIndex: Ongaro's thesis,
+/// section 6.4). Any other read waits for entries that this replica does not have yet.
+/// </summary>
+public sealed class ReadBarrier
+{
+    public required PartitionId Partition { get; init; }
+
+    public required long DeadlineNs { get; init; }
+
+    public required IBarrierCompletion Completion { get; init; }
+
+    public ReadConsistency Consistency { get; init; } = ReadConsistency.Quorum;
+
+    /// <summary>The entry of this version must be applied, or visible in the overlay. Quorum reads ignore this, because they see more.</summary>
+    public Primitives.Version AtLeast { get; init; }
+
+    internal ulong Round { get; set; }
+
+    internal LogIndex Required { get; set; }
+}

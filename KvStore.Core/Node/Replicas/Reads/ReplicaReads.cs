@@ -1,0 +1,132 @@
+using KvStore.Core.Node.Replicas.Writes;
+using KvStore.Core.Primitives;
+using KvStore.Core.Raft;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Core.Node.Replicas.Reads;
+
+/// <summary>The reads that wait at one replica, until it is confirmed as primary, or until an entry is applied.</summary>
+/// <remarks>
+/// When a read arrives, it notes the index that it must see. Then it needs a confirmation of leadership that began after that, in a term in which the
+/// leader has committed an entry (Ongaro's thesis, section 6.4). One round of confirmations serves every read that waited when it began.
+/// </remarks>
+internal sealed class ReplicaReads(PartitionId id, RaftNode raft, ReplicaWrites writes)
+{
+    private readonly Queue<ReadBarrier> _beforeRound = new();
+    private readonly Queue<ReadBarrier> _inRound = new();
+    private readonly Queue<ReadBarrier> _confirmed = new();
+
+    /// <summary>Reads that only wait until an entry is applied, in the order of the entries.</summary>
+    private readonly PriorityQueue<ReadBarrier, LogIndex> _unapplied = new();
+
+    public bool IsEmpty => _beforeRound.Count + _inRound.Count + _confirmed.Count + _unapplied.Count == 0;
+
+    public void Add(ReadBarrier read)
+    {
+        if (raft.Role != RaftRole.Leader)
+        {
+            End(read, BarrierVerdict.NotPrimary);
+            return;
+        }
+
+        if (read.Consistency == ReadConsistency.Nearest || (read.Consistency == ReadConsistency.Local && HoldsAllAcknowledged))
+        {
+            EndWhenShown(read);
+            return;
+        }
+
+        read.Required = LogIndex.Max(raft.Commit, writes.NewestAcknowledged);
+        _beforeRound.Enqueue(read);
+        StartRounds();
+    }
+
+    /// <summary>
+    /// Joins the next confirmation round with every read that has none yet. This fails until the leader has committed an entry in its term.
+    /// </summary>
+    public void StartRounds()
+    {
+        while (_beforeRound.TryPeek(out var read) && raft.RequestRead() is { } round)
+        {
+            _beforeRound.Dequeue();
+
+            // When the read arrived, a new leader did not know yet what is committed. It knows when it has committed an entry of its own term.
+            read.Required = LogIndex.Max(read.Required, raft.Commit);
+            read.Round = round;
+            _inRound.Enqueue(read);
+        }
+    }
+
+    /// <summary>All rounds up to this one are confirmed.</summary>
+    public void OnConfirmed(ulong round)
+    {
+        while (_inRound.TryPeek(out var read) && read.Round <= round) _confirmed.Enqueue(_inRound.Dequeue());
+    }
+
+    /// <summary>Answers reads that are confirmed, and whose index is applied.</summary>
+    public void OnApplied()
+    {
+        while (_confirmed.TryPeek(out var read) && raft.Applied >= read.Required) EndWhenShown(_confirmed.Dequeue());
+        while (_unapplied.TryPeek(out var read, out var entry) && raft.Applied >= entry) End(_unapplied.Dequeue(), BarrierVerdict.Ready);
+    }
+
+    /// <summary>Leadership is gone, or the node stops: whatever waits is asked elsewhere.</summary>
+    public void OnLost()
+    {
+        foreach (var queue in (ReadOnlySpan<Queue<ReadBarrier>>)[_beforeRound, _inRound, _confirmed])
+        {
+            while (queue.TryDequeue(out var read)) End(read, BarrierVerdict.NotPrimary);
+        }
+
+        while (_unapplied.TryDequeue(out var read, out _)) End(read, BarrierVerdict.NotPrimary);
+    }
+
+    public void Expire(long nowNs)
+    {
+        foreach (var queue in (ReadOnlySpan<Queue<ReadBarrier>>)[_beforeRound, _inRound, _confirmed])
+        {
+            for (var left = queue.Count; left > 0; left--)
+            {
+                var read = queue.Dequeue();
+                if (IsOver(read, nowNs)) End(read, BarrierVerdict.Expired);
+                else queue.Enqueue(read);
+            }
+        }
+
+        if (!_unapplied.UnorderedItems.Any(waiting => IsOver(waiting.Element, nowNs))) return;
+        var parts = _unapplied.UnorderedItems.ToLookup(waiting => IsOver(waiting.Element, nowNs));
+        _unapplied.Clear();
+        _unapplied.EnqueueRange(parts[false]);
+        foreach (var (read, _) in parts[true]) End(read, BarrierVerdict.Expired);
+    }
+
+    private static bool IsOver(ReadBarrier read, long nowNs) => read.DeadlineNs <= nowNs || read.Completion.IsPointless;
+
+    private void EndWhenShown(ReadBarrier read)
+    {
+        var entry = read.AtLeast;
+        if (Shows(entry)) End(read, BarrierVerdict.Ready);
+        else _unapplied.Enqueue(read, entry.Term < raft.Term ? LogIndex.Min(entry.Index, FirstOfTerm) : entry.Index);
+    }
+
+    /// <summary>See <see cref="ReplicaState.HoldsAllAcknowledged"/>.</summary>
+    private bool HoldsAllAcknowledged => HasAppliedInTerm && raft.TransferTarget.IsNone;
+
+    /// <summary>Whether this primary has applied an entry of its term: then it has applied all entries of earlier terms that will ever be in the log.</summary>
+    private bool HasAppliedInTerm => raft.Role == RaftRole.Leader && raft.Log.TermAt(raft.Applied) == raft.Term;
+
+    /// <summary>The index of the first entry of this term, also if that is still to come. Only known until the entry is applied.</summary>
+    private LogIndex FirstOfTerm => raft.Log.LastAtOrBelow(raft.Log.LastIndex, new Term(raft.Term.Value - 1)).Next;
+
+    /// <summary>
+    /// Whether a read that is not a quorum read sees every acknowledged write up to an entry. The overlay has only fast writes. So it is enough only
+    /// if no other write above the applied index can have been acknowledged: at a primary that has applied an entry of its term, and for entries of
+    /// this term. (A deposed primary that does not know it still acknowledges fast writes. Their indexes say nothing about the later primary's
+    /// entries at the same indexes. So nobody waits for these, either.)
+    /// </summary>
+    private bool Shows(in Primitives.Version entry) => raft.Applied >= entry.Index
+        || (HasAppliedInTerm && entry.Term < raft.Term)
+        || (HoldsAllAcknowledged && entry.Term == raft.Term && writes.NewestAcknowledged >= entry.Index);
+
+    private void End(ReadBarrier read, BarrierVerdict verdict) =>
+        read.Completion.OnBarrier(id, verdict, raft.Configuration.Find(raft.Leader)?.Node ?? default);
+}

@@ -1,0 +1,492 @@
+using System.Buffers;
+using KvStore.Core.Node.Replicas.Detached;
+using KvStore.Core.Node.Replicas.Log;
+using KvStore.Core.Node.Replicas.Reads;
+using KvStore.Core.Node.Replicas.Replication;
+using KvStore.Core.Node.Replicas.Writes;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Primitives;
+using KvStore.Core.Raft;
+using KvStore.Core.Storage;
+using KvStore.Core.Storage.Wal;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Core.Node.Replicas;
+
+/// <summary>
+/// One replica. It drives a <see cref="RaftNode"/>, its log and the storage engine, and moves bytes between them, the WAL and the peers. Raft and the
+/// state machine make all decisions that they can make. Every method runs on the owning shard.
+/// </summary>
+internal sealed class Replica : IDisposable
+{
+    private readonly Shard _shard;
+    private readonly RaftNode _raft;
+    private readonly ISnapshots _snapshots;
+    private readonly ApplyQueue _applies;
+    private readonly WriteAdmission _admission;
+    private readonly MergeReceiver _merges;
+    private readonly AppendFlowControl _flowControl;
+    private readonly PinnedLog _pinnedLog;
+    private readonly RaftSender _sender;
+    private readonly FastDeletes _fastDeletes;
+    private readonly LeaderTransfer _transfer;
+    private readonly FollowerTracker _followers;
+    private readonly LeaderTracker _leader;
+    private ulong _lastTicks;
+    private long _uncommittedReported;
+    private Term _durableTerm;
+
+    public Replica(
+        Shard shard, PartitionId id, RaftNode raft, PayloadLog log, PartitionStore store, ReplicaStatus status, WriteAheadLog wal,
+        ISnapshots snapshots, ulong lastTicks)
+    {
+        _shard = shard;
+        Id = id;
+        _raft = raft;
+        Log = log;
+        Store = store;
+        Status = status;
+        _snapshots = snapshots;
+        _lastTicks = lastTicks;
+        _durableTerm = raft.Term;
+        LoggedCommit = raft.Commit;
+        Writes = new ReplicaWrites(shard.Context);
+        Reads = new ReplicaReads(id, raft, Writes);
+        _transfer = new LeaderTransfer(shard, raft, status);
+        _followers = new FollowerTracker(shard.Context, id, raft, status, snapshots);
+        _leader = new LeaderTracker(shard, raft);
+        _applies = new ApplyQueue(shard, raft, log, store, status, Writes);
+        _flowControl = new AppendFlowControl(shard, raft, _applies);
+        Detached = new DetachedWrites(shard, this, raft, _flowControl);
+        _admission = new WriteAdmission(shard, raft, _applies, _followers, _flowControl, Detached);
+        _merges = new MergeReceiver(shard, this, raft, _admission, _applies);
+        _pinnedLog = new PinnedLog(shard, this, raft, _flowControl);
+        _sender = new RaftSender(shard, id, raft, log, wal);
+        _fastDeletes = new FastDeletes(shard, store);
+        PublishStatus();
+    }
+
+    public PartitionId Id { get; }
+
+    public RaftNode Raft => _raft;
+
+    public PayloadLog Log { get; }
+
+    public PartitionStore Store { get; }
+
+    public ReplicaStatus Status { get; }
+
+    public ReplicaWrites Writes { get; }
+
+    public ReplicaReads Reads { get; }
+
+    public DetachedWrites Detached { get; }
+
+    public bool IsDirty { get; set; }
+
+    /// <inheritdoc cref="ActiveReplicas"/>
+    public bool IsAwake { get; set; }
+
+    /// <summary>Whether <see cref="Tick"/> has nothing to do until the next event.</summary>
+    public bool IsAtRest =>
+        NextDeadlineMs == long.MaxValue && Writes.IsEmpty && Reads.IsEmpty && !Detached.HasUnsynced && !_fastDeletes.IsReading && !_applies.IsStalled
+        && !Status.HasCorruption && _raft.Configuration.Learners.IsEmpty && Status.Members.Length == 0;
+
+    /// <summary>The last entry handed to the WAL in this slice and Raft's term then; index 0 = none.</summary>
+    public (Term Term, LogIndex Index) LastLogged { get; set; }
+
+    /// <summary>Term of the hard state handed to the WAL in this slice.</summary>
+    public Term? LoggedHardState { get; set; }
+
+    /// <summary>The commit index that a restart finds, in the WAL or by what is applied.</summary>
+    public LogIndex LoggedCommit { get; set; }
+
+    public long NextDeadlineMs => Math.Min(_flowControl.NextLookMs, _raft.NextDeadlineMs);
+
+    internal NodeContext Context => _shard.Context;
+
+    public void OnWrite(PendingWrite operation)
+    {
+        if (_admission.RefusalOf(operation) is { } refusal)
+        {
+            Refuse(operation, refusal);
+            return;
+        }
+
+        if (operation.Fast && !_fastDeletes.TryJudge(operation))
+        {
+            if (!_fastDeletes.TryRead(operation)) Refuse(operation, WriteVerdict.Overloaded);
+            return;
+        }
+
+        var payload = operation.Payload;
+        var ticks = operation.IsDetached && !Context.Clock.IsAgreed ? ++_lastTicks : NextTicks(); // Nobody could contradict a wrong clock.
+
+        WriteOperationView.MakeExpiriesAbsolute(payload[EntryOperations.StartOf(payload)..], Context.Clock.TtlBeginsMs(ticks));
+        if (operation.IsDetached)
+        {
+            Detached.Take(operation, ticks);
+            return;
+        }
+
+        new EntryHeader(EntryKind.Write, operation.Fast, Context.Self, ticks) { IsSystem = operation.IsSystem, HasId = EntryHeader.MarksId(payload) }.Write(payload);
+        switch (_raft.Propose(payload.Length, out var index))
+        {
+            case ProposeResult.Accepted:
+                Append(index, payload, operation.OwnArray);
+                _applies.Prefetch(index, payload, isAwaited: !operation.Fast);
+                operation.LoggedNs = _shard.NowNs;
+                Writes.Add(index, _raft.Term, ticks, operation);
+                break;
+            case ProposeResult.QuotaExceeded:
+                Refuse(operation, WriteVerdict.Overloaded);
+                break;
+            default:
+                Refuse(operation, WriteVerdict.NotPrimary);
+                break;
+        }
+    }
+
+    /// <param name="node">Where the other replica is.</param>
+    /// <param name="message">Of another replica.</param>
+    /// <param name="entries">Behind it.</param>
+    /// <param name="around">An array that the log may have if they stand in it; null if it belongs to somebody else.</param>
+    public void OnRaft(NodeId node, in RaftMessage message, ReadOnlySpan<byte> entries, byte[]? around)
+    {
+        if (message.To != _raft.Self) return;
+        _sender.OnHeard(message.From, node);
+        if (message.Type != RaftMessageType.Append)
+        {
+            _leader.TellRaft();
+            _raft.Step(message, default, _shard.NowMs);
+            if (_raft.HasForked) Context.Forked?.Invoke(Id, node);
+            return;
+        }
+
+        if (!_flowControl.TryRead(entries, message.EntryCount, out var meta, out var capacity)) return;
+        _leader.TellRaft();
+        var decision = _raft.Step(message, meta, _shard.NowMs, capacity);
+        if (_raft.HasForked) Context.Forked?.Invoke(Id, node);
+        if (!decision.Accepted) return;
+        if (decision.TruncateFrom is { } from) Truncate(from);
+        var index = message.Index + (ulong)decision.FirstNew;
+        for (var i = 0; i < decision.FirstNew + decision.NewCount; i++)
+        {
+            RaftBatch.TryTakeEntry(ref entries, out var term, out var payload);
+            if (i < decision.FirstNew) continue;
+            index = index.Next;
+            AppendOfLeader(term, index, payload, message.EntryCount == 1 ? around : null);
+        }
+    }
+
+    /// <summary>The WAL is durable through the last entry of an earlier slice. True if that leaves something to do.</summary>
+    public bool OnDurable(Term term, LogIndex index, Term hardStateTerm)
+    {
+        var isNewTerm = hardStateTerm > _durableTerm;
+        if (isNewTerm) _durableTerm = hardStateTerm;
+        if (hardStateTerm != Term.Zero) _raft.OnHardStateDurable(hardStateTerm);
+        if (index.Value != 0)
+        {
+            _raft.OnDurable(term, index);
+            Writes.OnDurable(LogIndex.Min(index, _raft.Durable), Store, Context.Self, _shard.NowNs);
+        }
+
+        return isNewTerm || _raft.HasReady || _shard.FindDetached(Id) is not null;
+    }
+
+    public void OnEvent(in ShardEvent item)
+    {
+        switch (item.Kind)
+        {
+            case ShardEventKind.LeaderClaimed:
+                _leader.OnClaimed(item.Node, new Term(item.Number));
+                break;
+            case ShardEventKind.LeaderLost:
+                _leader.OnLost((long)item.Number);
+                break;
+            case ShardEventKind.QuorumSuspect:
+                _raft.CheckQuorum((ReplicaId[])item.Object!, _shard.NowMs);
+                break;
+            case ShardEventKind.HigherTerm:
+                _raft.Observe(new Term(item.Number), default, _shard.NowMs);
+                break;
+            case ShardEventKind.Transfer:
+                if (_raft.Configuration.ReplicaOn(item.Node) is { } target) _transfer.TryTo(target);
+                break;
+            case ShardEventKind.LogRecycled:
+                CompactLog(new LogIndex(item.Number));
+                break;
+            case ShardEventKind.LogPinned:
+                _pinnedLog.WriteAgain();
+                break;
+            case ShardEventKind.RecordsRead:
+                ((EntryRecords)item.Object!).IsRead = true;
+                ApplyDecided();
+                break;
+            case ShardEventKind.WriteJudged:
+                if (_fastDeletes.OnRead((PendingWrite)item.Object!)) OnWrite((PendingWrite)item.Object!);
+                break;
+            case ShardEventKind.Reconfigure:
+                if (_raft.Configuration.Index.Value == item.Number) new Reconfiguration(this, _raft).Propose((ConfigurationChange)item.Object!);
+                break;
+            case ShardEventKind.EntryNeeded:
+                if (Context.Clock.IsKnown && _raft.Propose(((byte[])item.Object!).Length, out var own) == ProposeResult.Accepted) AppendOwn(own, (byte[])item.Object!);
+                break;
+            case ShardEventKind.IsDifferent:
+                _applies.OnDifferent(new LogIndex(item.Number));
+                break;
+            case ShardEventKind.ReplicaHalted:
+                if (_raft.Configuration.ReplicaOn(item.Node) is { } halted) OnReplicaHalted(halted, item.Node, new LogIndex(item.Number));
+                break;
+            case ShardEventKind.SnapshotReceiving:
+                _flowControl.IsInstalling = item.Number != 0;
+                if (_flowControl.IsInstalling) Detached.BeforeSnapshot((Action)item.Object!);
+                else ApplyDecided();
+                break;
+            case ShardEventKind.SnapshotInstalled:
+                OnInstalled((SnapshotInstalled)item.Object!);
+                break;
+            case ShardEventKind.SnapshotSent:
+                var sent = (SnapshotSent)item.Object!;
+                _raft.OnSnapshotStatus(sent.To, sent.Index, sent.Ok, _shard.NowMs);
+                break;
+            case ShardEventKind.DetachedRead:
+                Detached.Show((DetachedView)item.Object!);
+                break;
+            case ShardEventKind.Merge:
+                _merges.Take(item.Node, (byte[])item.Object!);
+                break;
+        }
+    }
+
+    public void OnPeer(NodeId node, bool connected)
+    {
+        if (_raft.Configuration.ReplicaOn(node) is not { } replica) return;
+        if (connected) _raft.ResumeReplication(replica);
+        else _raft.OnUnreachable(replica, _shard.NowMs);
+        if (_raft.HasReady) _shard.MarkDirty(this);
+    }
+
+    public void OnPeerReturned(NodeId node)
+    {
+        if (_raft.Configuration.ReplicaOn(node) is not { } replica) return;
+        _raft.OnReturned(replica, _shard.NowMs);
+        if (_raft.HasReady) _shard.MarkDirty(this);
+    }
+
+    /// <summary>True if there is something to do in this slice.</summary>
+    public bool Tick()
+    {
+        if (_leader.IsTakenOver) Writes.OnTakenOver();
+        else Writes.Expire(_shard.NowNs);
+        Detached.Expire(_shard.NowNs);
+        _fastDeletes.End(WriteVerdict.Expired, _shard.NowNs);
+        _applies.RetryRead();
+        if (_transfer.LookAt(Store.Corruption)) _shard.MarkDirty(this);
+        _followers.LookAtMembers(_shard.NowMs);
+        if (!Reads.IsEmpty) Reads.Expire(_shard.NowNs);
+        if (_flowControl.HasCapacityAgain())
+        {
+            ApplyDecided();
+            return true;
+        }
+
+        if (_raft.NextDeadlineMs > _shard.NowMs) return false;
+        _leader.TellRaft();
+        _raft.Tick(_shard.NowMs);
+        return true;
+    }
+
+    /// <summary>Does the work that Raft has, until there is no more in this slice.</summary>
+    public void Drain()
+    {
+        Reads.StartRounds();
+        while (_raft.HasReady)
+        {
+            var ready = _shard.Ready;
+            _raft.TakeReady(ready, _shard.NowMs);
+            if (ready.NoOpIndex is { } noOp) AppendOwn(noOp, new byte[EntryHeader.Size]);
+            if (ready.MustPersistHardState) _shard.Log.AddHardState(this, ready.HardState!.Value);
+            if (_leader.Look()) OnLeaderChanged();
+            foreach (var outgoing in ready.Messages) _sender.Send(outgoing);
+            foreach (var replica in ready.NeedSnapshot) SendSnapshot(replica);
+            foreach (var round in ready.ConfirmedReads) Reads.OnConfirmed(round);
+            if (ready.ReadsLost) Reads.OnLost();
+            Apply(ready.CommitThrough);
+            Reads.OnApplied();
+            Reads.StartRounds();
+        }
+
+        if (_shard.FindDetached(Id) is { } queue) Detached.Tend(queue, _sender.NodeOf(_raft.Leader));
+        ReportUncommitted(_raft.UncommittedBytes);
+        PublishStatus();
+    }
+
+    /// <summary>
+    /// Writes down how far the log is decided, if it has got further. Called once a second. After a crash of all nodes, one that starts alone then shows
+    /// what it had. Without this, it would know only what had reached its tables.
+    /// </summary>
+    public void LogCommit()
+    {
+        if (_raft.Commit != LoggedCommit) LogHardState();
+    }
+
+    /// <summary>Writes term, vote and commit index, if the disk has room. To repeat them changes nothing.</summary>
+    public void LogHardState()
+    {
+        if (!_shard.Log.HasCapacityFor(0)) return;
+        _shard.MarkDirty(this);
+        _shard.Log.AddHardState(this, _raft.HardState);
+    }
+
+    /// <summary>How far the voters on other nodes are behind. Empty if this replica does not lead.</summary>
+    public IReadOnlyList<(NodeId Node, ReplicationLag Lag)> MeasureLag(long nowNs)
+    {
+        var lags = _followers.MeasureLag(nowNs);
+        PublishStatus();
+        return lags;
+    }
+
+    /// <summary>Later entries of this replica get greater times.</summary>
+    public void StampAfter(ulong ticks) => _lastTicks = Math.Max(_lastTicks, ticks);
+
+    /// <summary>No more events arrive. Waiting requests are refused, and the figures of the node no longer contain this replica's part.</summary>
+    public void Stop()
+    {
+        Writes.OnStopped();
+        Detached.Expire(long.MaxValue);
+        _fastDeletes.End(WriteVerdict.NotPrimary, long.MaxValue);
+        Reads.OnLost();
+        _applies.OnStopped();
+        ReportUncommitted(0);
+    }
+
+    public void Dispose() => Log.Dispose();
+
+    private void Refuse(PendingWrite operation, WriteVerdict verdict) =>
+        operation.Completion.Complete(operation, WriteEnd.Refused(verdict, _sender.NodeOf(_raft.Leader)));
+
+    private ulong NextTicks() => _lastTicks = Context.Clock.IsKnown ? Math.Max(Context.Hlc.Now().Ticks, _lastTicks + 1) : _lastTicks + 1;
+
+    /// <summary>Fills in the header of an entry that this primary is about to log. Each entry needs a later time than the one before.</summary>
+    internal void Stamp(EntryKind kind, Span<byte> payload) => new EntryHeader(kind, false, Context.Self, NextTicks()).Write(payload);
+
+    /// <summary>Logs an entry under the index that Raft has just given it.</summary>
+    internal void Append(LogIndex index, ReadOnlySpan<byte> payload, byte[]? around = null)
+    {
+        _shard.Log.Add(this, _raft.Term, index, payload, around);
+        LastLogged = (_raft.Term, index);
+    }
+
+    private void AppendOfLeader(Term term, LogIndex index, ReadOnlySpan<byte> payload, byte[]? around)
+    {
+        _shard.Log.Add(this, term, index, payload, around);
+        Context.Storage().ChargeWrite(payload.Length);
+        LastLogged = (_raft.Term, index);
+        _lastTicks = Math.Max(_lastTicks, EntryHeader.Read(payload).Ticks);
+        _applies.Prefetch(index, payload, isAwaited: false);
+    }
+
+    /// <summary>Appends an entry that no client asked for. Of its header, only the kind is there.</summary>
+    private void AppendOwn(LogIndex index, byte[] payload)
+    {
+        Stamp((EntryKind)payload[0], payload);
+        Append(index, payload);
+    }
+
+    private void Truncate(LogIndex from)
+    {
+        Detached.Salvage(from);
+        Log.TruncateFrom(from);
+        _shard.Log.AddTruncate(this, from);
+        LastLogged = default;
+        Store.OverlayTruncate(from);
+        Writes.OnTruncated(from);
+    }
+
+    private void OnLeaderChanged()
+    {
+        if (_raft.Leader != _raft.Self) Reads.OnLost();
+        PublishStatus();
+        Context.LeaderChanged?.Invoke(Id);
+    }
+
+    /// <summary>
+    /// The log does not reach back to what a replica needs. It may get that from somebody else, whose copy is under way. An empty replica gets a copy even
+    /// if the log is whole.
+    /// </summary>
+    private void SendSnapshot(ReplicaId to)
+    {
+        if (_sender.NodeOf(to) is { IsNone: false } node) _snapshots.Send(Store, node, to, LogIndex.Max(_raft.Log.SnapshotIndex, new LogIndex(1)));
+    }
+
+    private void Apply(LogIndex through)
+    {
+        if (!_flowControl.IsInstalling) _applies.Run(through);
+    }
+
+    /// <summary>Applies entries that were committed while nothing could be applied.</summary>
+    private void ApplyDecided()
+    {
+        Apply(LogIndex.Min(_raft.Commit, _raft.Durable));
+        Reads.OnApplied();
+    }
+
+    /// <summary>
+    /// A damaged replica says so with each heartbeat. It gets no leadership. It gets a snapshot if this replica has applied as much. Without writes,
+    /// that never becomes more.
+    /// </summary>
+    private void OnReplicaHalted(ReplicaId replica, NodeId node, LogIndex applied)
+    {
+        if (_raft.Role != RaftRole.Leader) return;
+        _transfer.NoteCorrupt(replica);
+        if (!_applies.IsHalted && _raft.Applied >= applied) _snapshots.Send(Store, node, replica, needed: null);
+    }
+
+    private void CompactLog(LogIndex through)
+    {
+        through = LogIndex.Min(through, _raft.Applied);
+        if (through < Log.FirstIndex) return;
+        _raft.CompactLog(through);
+        Log.CompactThrough(through);
+    }
+
+    private void OnInstalled(SnapshotInstalled installed)
+    {
+        _flowControl.IsInstalling = false;
+        _applies.OnInstalled();
+        Status.HasCorruption = false;
+        if (!_raft.Log.Holds(installed.Index, installed.Term)) Detached.SalvageAll(); // It may have led for a while since the snapshot was announced.
+        Writes.OnSnapshot(installed.Index);
+        StampAfter(Math.Max(Store.Applied.LogTime, installed.MergedThrough));
+        _shard.FindDetached(Id)?.OnMerged(installed.MergedThrough);
+        if (_raft.OnSnapshotInstalled(installed.Index, installed.Term, installed.Configuration)) Log.CompactThrough(installed.Index);
+        else
+        {
+            Log.Reset(installed.Index.Next);
+            Store.OverlayTruncate(installed.Index.Next);
+            LastLogged = default;
+            _shard.Log.AddSnapshot(this, installed.Index, installed.Term);
+        }
+
+        ApplyDecided();
+        Interlocked.Increment(ref Context.Counters.SnapshotsInstalled);
+        Context.Log.Info($"partition {Id.Value}: installed a snapshot at index {installed.Index}");
+    }
+
+    private void ReportUncommitted(long bytes)
+    {
+        if (bytes == _uncommittedReported) return;
+        Interlocked.Add(ref Context.UncommittedBytes, bytes - _uncommittedReported);
+        _uncommittedReported = bytes;
+    }
+
+    private void PublishStatus()
+    {
+        if (!ReferenceEquals(Status.Configuration, _raft.Configuration)) Status.Configuration = _raft.Configuration;
+        Status.Publish(new ReplicaState(
+            _raft.Role, _raft.Term, _durableTerm, _sender.NodeOf(_raft.Leader), _raft.Log.LastIndex, _raft.Log.LastTerm, _raft.Commit, _raft.Applied,
+            _raft.Log.TermAt(_raft.Applied), !_raft.TransferTarget.IsNone, _followers.IsUndecided || _followers.IsAlone, _lastTicks));
+    }
+}

@@ -1,0 +1,61 @@
+using KvStore.Core.Io;
+using KvStore.Core.Primitives;
+using KvStore.Core.Raft;
+
+namespace KvStore.Core.Node.Replicas.Replication;
+
+/// <summary>
+/// Hands leadership of a partition to another replica. Proposals stop meanwhile, so it only begins if it will be short, and only one runs at a time.
+/// A replica that says it is damaged never gets leadership.
+/// </summary>
+internal sealed class LeaderTransfer(Shard shard, RaftNode raft, ReplicaStatus status)
+{
+    /// <summary>How many entries the new leader may lack. Proposals wait until it has them.</summary>
+    public const long MaxLag = 1024;
+
+    /// <summary>How often a damaged primary looks for a successor. Proposals stop during each attempt.</summary>
+    private const long LookForSoundMs = 5_000;
+
+    private readonly Dictionary<ReplicaId, long> _corruptUntilMs = [];
+    private long _lookForSoundAtMs;
+
+    /// <summary>A replica says that it is damaged. It repeats this with each heartbeat.</summary>
+    public void NoteCorrupt(ReplicaId replica)
+    {
+        _corruptUntilMs[replica] = shard.NowMs + shard.Context.Options.TimeoutMs;
+        status.OtherCorruptUntilNs = shard.NowNs + shard.Context.Options.TimeoutNs;
+    }
+
+    public bool TryTo(ReplicaId replica) => MayTakeOver(replica) && raft.TransferLeadership(replica, shard.NowMs, graceMs: 2 * SyncMsOf(replica));
+
+    /// <summary>
+    /// Some records of this replica cannot be read. It continues, and heartbeats say so, until the primary rebuilds it. If it is the primary itself,
+    /// another replica has to take over first. If both others are damaged, this one continues to lead. Called at least once a second.
+    /// </summary>
+    /// <param name="corruption">Null if there is none.</param>
+    /// <returns>Whether a handover has begun.</returns>
+    public bool LookAt(CorruptionException? corruption)
+    {
+        if (corruption is null)
+        {
+            // Some disk errors go away.
+            status.HasCorruption = false;
+            return false;
+        }
+
+        if (!status.HasCorruption) shard.Context.Log.Warn($"partition {status.Id.Value}: waits to be rebuilt, because some of its records cannot be read: {corruption.Message}");
+        status.HasCorruption = true;
+        if (raft.Role != RaftRole.Leader || shard.NowMs < _lookForSoundAtMs) return false;
+        _lookForSoundAtMs = shard.NowMs + LookForSoundMs;
+        foreach (var member in raft.Configuration.Voters)
+            if (member.Replica != raft.Self && TryTo(member.Replica)) return true;
+        return false;
+    }
+
+    private int SyncMsOf(ReplicaId replica) => (int)((shard.Context.SyncNsOf(raft.Configuration.Find(replica)!.Value.Node) ?? 0) / 1_000_000);
+
+    private bool MayTakeOver(ReplicaId replica) =>
+        raft.TransferTarget.IsNone && _corruptUntilMs.GetValueOrDefault(replica) <= shard.NowMs
+        && raft.TryGetProgress(replica, out var progress) && progress.State == ProgressState.Replicate
+        && raft.Log.LastIndex - progress.Match <= (ulong)MaxLag;
+}

@@ -1,0 +1,152 @@
+using System.Buffers;
+using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Primitives;
+using KvStore.Core.Storage.Wal;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Core.Node.Replicas.Writes;
+
+/// <summary>The result of a write, in the terms of the error contract.</summary>
+public enum WriteVerdict : byte
+{
+    /// <summary>The write took effect, at the requested level.</summary>
+    Applied,
+
+    /// <summary>The write was committed, but its condition was not true. It never has an effect.</summary>
+    ConditionFailed,
+
+    /// <summary>Refused before it had an index: this node is not the primary.</summary>
+    NotPrimary,
+
+    /// <summary>Refused before it had an index: a queue or a quota is full.</summary>
+    Overloaded,
+
+    /// <summary>Refused before it had an index: earlier writes wait for a majority without success.</summary>
+    NoMajority,
+
+    /// <summary>Refused without a primary: it has a time to live, and this node has not compared its clock with others since it started.</summary>
+    TimeUnknown,
+
+    /// <summary>Refused before it had an index: no space.</summary>
+    DiskFull,
+
+    /// <summary>Refused before it had an index: its deadline had passed.</summary>
+    Expired,
+
+    /// <summary>Refused before it had an index: the node is stopping.</summary>
+    ShuttingDown,
+
+    /// <summary>Refused before it had an index: the answer needs a record that cannot be read (<see cref="PendingWrite.Records"/>).</summary>
+    Corrupt,
+
+    /// <summary>Its index was committed with an entry of another term. It never has an effect.</summary>
+    Superseded,
+
+    /// <summary>Committed, but the time of its idempotency id was over (<see cref="WriteEnd.Revision"/> has the log's). Earlier attempts may have had an effect.</summary>
+    IdExpired,
+
+    /// <summary>Committed, but its idempotency id belongs to another request. It never has an effect.</summary>
+    IdReused,
+
+    /// <summary>Committed. No write with this idempotency id has had an effect, and none ever will.</summary>
+    IdCancelled,
+
+    /// <summary>Committed, but somebody has asked for the outcome before. It never has an effect.</summary>
+    IdTooLate,
+
+    /// <summary>It has an index, but no result came in time.</summary>
+    Unknown,
+
+    /// <summary>It has an index, and this node does not learn what the next primary decided about it.</summary>
+    TakenOver,
+}
+
+/// <summary>The result of a write, for its sender.</summary>
+/// <param name="FailedAt">The operation whose condition was not true.</param>
+public readonly record struct WriteEnd(WriteVerdict Verdict, Revision Revision, bool Existed, NodeList AckedBy, NodeId Leader, int FailedAt = 0)
+{
+    public static WriteEnd Refused(WriteVerdict verdict, NodeId leader = default) => new(verdict, Revision.None, false, default, leader);
+}
+
+/// <summary>
+/// Receives the result of a write. Called exactly once, on the shard's thread, so it must not block. From then on it owns the operation, and releases
+/// it.
+/// </summary>
+public interface IWriteCompletion
+{
+    void Complete(PendingWrite write, in WriteEnd end);
+}
+
+/// <summary>
+/// One write on its way through a shard: the log entry, and who waits for it. The primary fills in the header of the entry. The coordinator owns the
+/// write until it is posted to a shard, and the shard until it is completed.
+/// </summary>
+public sealed class PendingWrite
+{
+    /// <summary>Larger arrays do not come from the pool, because the pool's arrays may be twice as large as necessary, and stay in memory.</summary>
+    private const int MaxRentedBytes = 1 << 20;
+
+    private readonly byte[] _array;
+    private readonly bool _isRented;
+
+    /// <param name="entryLength">Bytes of the entry, which the caller then writes to <see cref="Payload"/>.</param>
+    public PendingWrite(int entryLength)
+    {
+        EntryLength = entryLength;
+        _isRented = entryLength <= MaxRentedBytes;
+        _array = _isRented ? ArrayPool<byte>.Shared.Rent(entryLength) : WalWriteBuffer.NewLarge(entryLength);
+
+        // The array may hold anything, and the header is looked at before the primary fills it in.
+        Payload[..Math.Min(entryLength, EntryHeader.Size)].Clear();
+    }
+
+    public required PartitionId Partition { get; init; }
+
+    public required bool Fast { get; init; }
+
+    /// <summary>Its records are the cluster's own.</summary>
+    public bool IsSystem { get; init; }
+
+    /// <summary>No primary can be reached, so this node takes the write by itself. Only a fast one.</summary>
+    public bool IsDetached { get; init; }
+
+    /// <summary>
+    /// If the shard gets to the operation after this time (ns since boot), it drops it as not applied. If there is no result by this time, it answers
+    /// unknown.
+    /// </summary>
+    public required long DeadlineNs { get; init; }
+
+    public required IWriteCompletion Completion { get; init; }
+
+    public int EntryLength { get; }
+
+    /// <summary>When the primary gave it to the log (ns since boot).</summary>
+    public long LoggedNs { get; internal set; }
+
+    /// <summary>When the primary knew that a majority has it. Only a strong write.</summary>
+    public long ConfirmedNs { get; internal set; }
+
+    /// <summary>Whether a fast delete found a record when the primary accepted it.</summary>
+    public bool Existed { get; internal set; }
+
+    /// <summary>What the tables say about the deleted keys, if they had to be read for <see cref="Existed"/>.</summary>
+    internal EntryRecords? Records { get; set; }
+
+    /// <summary>Its sender has been answered, although somebody still reads for it.</summary>
+    internal bool IsGivenUp { get; set; }
+
+    /// <summary>
+    /// The entry's payload, whose expiries count from now until the primary takes it. Nobody changes it once it is in the log, because the log may
+    /// have taken over the array of a large one.
+    /// </summary>
+    public Span<byte> Payload => _array.AsSpan(_isRented ? 0 : WalWriteBuffer.LargeDataAt, EntryLength);
+
+    /// <summary>The array around a large payload; null if it is rented.</summary>
+    internal byte[]? OwnArray => _isRented ? null : _array;
+
+    /// <summary>Returns a rented array. The owner calls this once, after the last use.</summary>
+    public void Release()
+    {
+        if (_isRented) ArrayPool<byte>.Shared.Return(_array);
+    }
+}

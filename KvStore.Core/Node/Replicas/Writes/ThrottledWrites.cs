@@ -1,0 +1,43 @@
+using System.Diagnostics.CodeAnalysis;
+
+namespace KvStore.Core.Node.Replicas.Writes;
+
+/// <summary>
+/// The writes of one shard that wait because flush or compaction is behind, in order. They keep their place in the shard's queue, so their number and
+/// bytes are bounded. Only the shard uses this.
+/// </summary>
+internal sealed class ThrottledWrites
+{
+    /// <summary>Shorter pauses are skipped. They add up, and a later write waits for all of them.</summary>
+    private const long ShortestPauseNs = NsPerMs;
+
+    private const long LookAgainNs = 5 * NsPerMs;
+    private const long LongestOverdueNs = 1_000 * NsPerMs;
+    private const long NsPerMs = 1_000_000;
+
+    private readonly Queue<(long DueNs, PendingWrite Write)> _queue = new();
+
+    /// <summary>When to check again, in ms since boot, rounded up. The largest value if nothing waits.</summary>
+    public long NextLookMs(long nowNs) =>
+        _queue.TryPeek(out var next) ? ((next.DueNs > nowNs ? next.DueNs : nowNs + LookAgainNs) / NsPerMs) + 1 : long.MaxValue;
+
+    /// <summary>
+    /// Whether a write must wait: because the storage engine wants a pause, because there is no room, or because others already wait.
+    /// </summary>
+    public bool MustWait(long pauseNs, bool isFull) => isFull || pauseNs >= ShortestPauseNs || _queue.Count > 0;
+
+    /// <param name="dueNs">Since boot.</param>
+    public void Add(PendingWrite write, long dueNs) => _queue.Enqueue((dueNs, write));
+
+    /// <summary>
+    /// Takes the first write if it has waited for long enough. While the engine is full, no write has, for up to a second. After that the replica
+    /// refuses it.
+    /// </summary>
+    public bool TryTake(long nowNs, bool isFull, [NotNullWhen(true)] out PendingWrite? write)
+    {
+        write = null;
+        if (!_queue.TryPeek(out var next) || next.DueNs > nowNs - (isFull ? LongestOverdueNs : 0)) return false;
+        write = _queue.Dequeue().Write;
+        return true;
+    }
+}

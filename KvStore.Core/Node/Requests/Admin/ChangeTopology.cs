@@ -1,0 +1,28 @@
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Core.Node.Requests.Admin;
+
+/// <summary>
+/// Asks for a change of the cluster, or what it would lead to. Answered by a <see cref="ChangeReply"/>. It may be asked again if the answer was lost:
+/// it then finds what it began.
+/// </summary>
+public readonly ref struct ChangeTopology(ChangeRequest change) : IRequest<ChangeTopology>
+{
+    private readonly ChangeRequest _change = change;
+
+    public static bool IsWrite => true;
+
+    public static RequestKind? Kind => null;
+
+    public static ChangeTopology Of(ReadOnlySpan<byte> body) => new(ChangeRequest.Decode(body));
+
+    void IRequest<ChangeTopology>.Run(Coordinator coordinator, in RequestContext context)
+    {
+        var body = SpareBuffers.Rent();
+        _change.Encode(body);
+        coordinator.Route(new RoutedChange(coordinator, context, _change, body.Written));
+        SpareBuffers.Return(body);
+    }
+}

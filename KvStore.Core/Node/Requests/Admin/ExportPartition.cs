@@ -1,0 +1,54 @@
+using KvStore.Core.Node.Requests.Routing;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Requests.Admin;
+
+/// <summary>Reads all records of a partition as of one moment, one part at a time. Answered by an <see cref="ExportReply"/>.</summary>
+public readonly ref struct ExportPartition(ExportRequest export) : IRequest<ExportPartition>
+{
+    private readonly ExportRequest _export = export;
+
+    public static bool IsWrite => false;
+
+    public static RequestKind? Kind => null;
+
+    public static ExportPartition Of(ReadOnlySpan<byte> body) => new(ExportRequest.Decode(body));
+
+    void IRequest<ExportPartition>.Run(Coordinator coordinator, in RequestContext context)
+    {
+        if (_export.Check() is { } fault)
+        {
+            coordinator.Refuse<ExportPartition>(context, fault);
+            return;
+        }
+
+        if (!coordinator.HasPartition<ExportPartition>(_export.Partition, context)) return;
+        var self = coordinator.ThisNode.Self;
+        if (_export.Copy != 0 && _export.Node == self.Value)
+        {
+            coordinator.Exports.Continue(_export, context);
+            return;
+        }
+
+        var body = SpareBuffers.Rent();
+        _export.Encode(body);
+        coordinator.Route(_export.Copy == 0
+            ? new RoutedBeginning(coordinator, context, body.Written, new PartitionId(_export.Partition))
+            : new RequestToNode(coordinator, context, FrameType.Export, body.Written, new NodeId(_export.Node), isReplaceable: false));
+        SpareBuffers.Return(body);
+    }
+
+    /// <summary>Begins at the primary.</summary>
+    private sealed class RoutedBeginning(Coordinator coordinator, in RequestContext context, ReadOnlySpan<byte> body, PartitionId partition)
+        : ConfirmedRequest(coordinator, context, FrameType.Export, body, partition), IReplySink
+    {
+        public void Reply(ulong requestId, in Answer answer) => End(answer, answer.Type == FrameType.Error ? answer.Error.Code : KvError.None, Outcome.None);
+
+        protected override void OnConfirmed() =>
+            Coordinator.Exports.Begin(Partition, new RequestContext { Sink = this, Id = 0, DeadlineNs = DeadlineNs, Client = Client });
+    }
+}

@@ -1,0 +1,61 @@
+using KvStore.Core.Node.Requests.Routing;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Requests.Admin;
+
+/// <summary>Reads the journal of conflicts of a partition, from a place on. Answered by a <see cref="ConflictsReply"/>.</summary>
+public readonly ref struct ListConflicts(ConflictId from) : IRequest<ListConflicts>
+{
+    private readonly ConflictId _from = from;
+
+    public static bool IsWrite => false;
+
+    public static RequestKind? Kind => null;
+
+    public static ListConflicts Of(ReadOnlySpan<byte> body) => new(ConflictId.Decode(body));
+
+    void IRequest<ListConflicts>.Run(Coordinator coordinator, in RequestContext context)
+    {
+        if (!coordinator.HasPartition<ListConflicts>(_from.Partition, context)) return;
+        var body = SpareBuffers.Rent();
+        _from.Encode(body);
+        coordinator.Route(new RoutedList(coordinator, context, body.Written, _from));
+        SpareBuffers.Return(body);
+    }
+
+    private sealed class RoutedList(Coordinator coordinator, in RequestContext context, ReadOnlySpan<byte> body, ConflictId from)
+        : ConfirmedRequest(coordinator, context, FrameType.Conflicts, body, new PartitionId(from.Partition))
+    {
+        protected override void OnConfirmed()
+        {
+            if (!Coordinator.ThisNode.Scans.TryPost(Client, 0, Read, DeadlineNs)) EndWithError(KvError.Overloaded, Failure.DiskIsBusy);
+        }
+
+        private void Read()
+        {
+            if (Coordinator.ThisNode.NowNs >= DeadlineNs)
+            {
+                EndWithError(KvError.DeadlineExceeded, Failure.DiskWasLate);
+                return;
+            }
+
+            var reply = SpareBuffers.Rent();
+            try
+            {
+                using (var view = Coordinator.Reads.PinSystem(Partition)) ConflictJournal.ListFrom(view, from, Coordinator.ThisNode.Clock.WallMs).Encode(reply);
+                End(new Answer(FrameType.ConflictsReply, reply.Written), KvError.None, Outcome.None);
+            }
+            catch (Exception trouble)
+            {
+                Fail(trouble);
+            }
+
+            SpareBuffers.Return(reply);
+        }
+    }
+}

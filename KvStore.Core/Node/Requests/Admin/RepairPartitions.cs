@@ -1,0 +1,27 @@
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Requests.Admin;
+
+/// <summary>Lets this node compare the replicas of what it leads, and asks how far that is. Answered by a <see cref="RepairReply"/>.</summary>
+public readonly ref struct RepairPartitions(RepairRequest request) : IRequest<RepairPartitions>
+{
+    private const ulong MaxMs = int.MaxValue;
+
+    private readonly RepairRequest _request = request;
+
+    public static bool IsWrite => false;
+
+    public static RequestKind? Kind => null;
+
+    public static RepairPartitions Of(ReadOnlySpan<byte> body) => new(RepairRequest.Decode(body));
+
+    void IRequest<RepairPartitions>.Run(Coordinator coordinator, in RequestContext context)
+    {
+        var withinNs = (long)Math.Min(_request.WithinMs, MaxMs) * 1_000_000;
+        var reply = new RepairReply(coordinator.Scrubber.Hurry(withinNs, new NodeId(_request.Node))) { Events = coordinator.Scrubber.Events(withinNs) };
+        context.Reply(FrameType.RepairReply, reply.Encode);
+    }
+}

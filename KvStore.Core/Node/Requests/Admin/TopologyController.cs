@@ -1,0 +1,69 @@
+using KvStore.Core.Node.Cluster.Health;
+using KvStore.Core.Node.Replicas;
+using KvStore.Core.Primitives;
+using KvStore.Core.Ring;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Core.Node.Requests.Admin;
+
+/// <summary>
+/// What the cluster does with its topology by itself. Only the primary of the topology's record does it, and the next primary continues.
+/// </summary>
+internal sealed class TopologyController(Coordinator coordinator, HealthReporter health) : IReplySink
+{
+    private const long EveryNs = 1_000_000_000;
+
+    private readonly DowntimeTracker _absences = new();
+    private long _nextNs;
+
+    /// <summary>When the present hour of the trial of a newer release began.</summary>
+    private long _hourBeganNs;
+
+    /// <summary>For which document the last hour was counted, and when. It takes a moment until there is another one.</summary>
+    private (ulong Version, long AtNs) _counted;
+
+    /// <summary>Called on the heartbeats' thread, at every beat.</summary>
+    public void Tick()
+    {
+        var node = coordinator.ThisNode;
+        if (node.NowNs < _nextNs || !coordinator.Heartbeats.KnowsWhoIsDown) return;
+        _nextNs = node.NowNs + EveryNs;
+        if (_hourBeganNs == 0) _hourBeganNs = node.NowNs;
+        var away = Away();
+        if (coordinator.Heartbeats.LeaderHint(TopologyRecord.Partition) != node.Self)
+        {
+            _hourBeganNs = node.NowNs;
+            return;
+        }
+
+        var topology = node.Topology;
+        var sight = health.Sight(topology);
+        var change = Change.Finish(topology, sight) != topology ? new ChangeRequest.Finish()
+            : DeadNodePolicy.Next(topology, sight, away, (ulong)node.Options.DeadNodeTimeoutMs) ?? TrialOf(topology, sight);
+        if (change is null) return;
+        coordinator.Submit(new ChangeTopology(change), new RequestContext { Sink = this, Id = 0, DeadlineNs = node.NowNs + (2 * RoutedChange.TimeoutNs) });
+    }
+
+    /// <summary>An hour in which a member was away begins again.</summary>
+    private ChangeRequest.CountTrial? TrialOf(Topology topology, ClusterView sight)
+    {
+        var now = coordinator.ThisNode.NowNs;
+        if (sight.LevelOfAll(topology) is null) _hourBeganNs = now;
+        if (topology.Version == _counted.Version && now - _counted.AtNs < 2 * RoutedChange.TimeoutNs) return null;
+        if (!Upgrade.HasNews(topology, sight, (now - _hourBeganNs) / 1_000_000, coordinator.ThisNode.Options.TrialHourMs)) return null;
+        _hourBeganNs = now;
+        _counted = (topology.Version, now);
+        return new ChangeRequest.CountTrial();
+    }
+
+    private Dictionary<NodeId, ulong> Away()
+    {
+        var peers = coordinator.Heartbeats.Peers.ToList();
+        return _absences.Look(peers.Select(peer => (peer.Id, peer.Alive || peers.Exists(other => other.Alive && other.Hears(peer.Id)))), coordinator.ThisNode.Clock.BootTimeNs);
+    }
+
+    /// <summary>Whatever came of it, the next look shows what is left to do.</summary>
+    public void Reply(ulong requestId, in Answer answer)
+    {
+    }
+}

@@ -1,0 +1,233 @@
+using KvStore.Core.Node.Requests.Routing;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Requests.Data;
+
+/// <summary>
+/// One page of a scan: the shares of all nodes, merged in key order when the last one is there. A share that fails fails the page. While a
+/// partition may soon have another primary, the page is asked for anew. One that can do without primaries has some patience, no more.
+/// </summary>
+internal sealed class GatheredPage : ScatterGather
+{
+    private const long PauseNs = 20_000_000;
+
+    /// <summary>What each node may read for a page, however many nodes there are.</summary>
+    private const uint MinRecords = 100;
+
+    /// <inheritdoc cref="MinRecords"/>
+    private const uint MinBytes = 64 << 10;
+
+    /// <summary>Few records are larger. Of those the nodes read none in advance, because most would not be in the page.</summary>
+    private const long LikelyRecordBytes = 1 << 20;
+
+    private static readonly Comparer<ReadOnlyMemory<byte>> s_byBytes = Comparer<ReadOnlyMemory<byte>>.Create((a, b) => a.Span.SequenceCompareTo(b.Span));
+
+    private readonly ScanRequest _scan;
+    private readonly long _startedNs;
+    private ScanRange _range;
+
+    /// <summary>The only partition that can have such keys. Null if all can.</summary>
+    private PartitionId? _only;
+    private ReadConsistency _consistency;
+    private ScanPage?[] _shares = [];
+
+    /// <summary>The shares from which it is known that a record is the first, without their records.</summary>
+    private ScanPage[] _earlier = [];
+
+    /// <summary>The first record of the page, if it is read alone.</summary>
+    private ReadOnlyMemory<byte>? _end;
+    private ErrorReply? _error;
+
+    private GatheredPage(Coordinator coordinator, in RequestContext context, ScanRequest scan, ScanRange range)
+        : base(coordinator, context)
+    {
+        _scan = scan;
+        _range = range;
+        _startedNs = coordinator.ThisNode.NowNs;
+        _only = KeyPartition.TagOf(scan.Prefix.Span).Length < scan.Prefix.Length ? ThisNode.Topology.PartitionOf(scan.Prefix.Span) : null;
+    }
+
+    public static void Start(Coordinator coordinator, in RequestContext context, ScanRequest scan, ScanRange range) =>
+        new GatheredPage(coordinator, context, scan, range).Begin();
+
+    /// <summary>One node's share.</summary>
+    protected override void Take(int position, in Answer answer)
+    {
+        var refusal = Keep(answer);
+        if (refusal is null && answer.TryRead(FrameType.ScanReply, ScanReply.Decode, out var share) && (!share.More || !share.Cursor.IsEmpty)) _shares[position] = share;
+        else Interlocked.CompareExchange(ref _error, refusal ?? answer.Error, null);
+    }
+
+    private void Begin()
+    {
+        var doesWithoutPrimaries = _scan.Consistency == ReadConsistency.Local && Coordinator.HasWaitedLong(_startedNs);
+        Ask(doesWithoutPrimaries ? ReadConsistency.Nearest : _scan.Consistency);
+    }
+
+    private void Ask(ReadConsistency consistency)
+    {
+        var shares = Assign(consistency, out var orphan);
+        var isLost = orphan is { } lost ? !Coordinator.MayHavePrimarySoon(lost) : _error?.Code == KvError.Unavailable && shares.Keys.Any(node => Coordinator.Heartbeats.IsSilent(node));
+        if (consistency == ReadConsistency.Local && isLost)
+        {
+            Ask(ReadConsistency.Nearest);
+            return;
+        }
+
+        _consistency = consistency;
+        _error = orphan is not { } partition ? null : ErrorReply.Refusal(
+            consistency == ReadConsistency.Quorum && !Coordinator.MayHavePrimarySoon(partition) ? KvError.NoQuorum : KvError.Unavailable,
+            $"no node can answer for partition {partition} now, and a scan leaves nothing out", isWrite: false);
+        if (_error is null) Send(shares);
+        else End();
+    }
+
+    private void Send(Dictionary<NodeId, PartitionSet> shares)
+    {
+        _shares = new ScanPage?[shares.Count];
+        Expect(shares.Count);
+        var body = SpareBuffers.Rent();
+        var position = 0;
+        foreach (var (node, partitions) in shares)
+        {
+            body.Clear();
+            (_scan with
+            {
+                Consistency = _consistency,
+                Prefix = default,
+                Start = _range.Start,
+                End = _range.End,
+                Cursor = partitions.Bits,
+                LimitRecords = _end is null ? ShareOf(_scan.LimitRecords, MinRecords, shares.Count) : 1,
+                LimitBytes = _end is null ? ShareOf((uint)Math.Min(_scan.LimitBytes, _scan.LimitRecords * LikelyRecordBytes), MinBytes, shares.Count) : Limits.ReplyBytes,
+            }).Encode(body);
+            Coordinator.Route(new RequestToNode(
+                Coordinator, ContextOf(position++), FrameType.Scan, body.Written, node, isReplaceable: _consistency != ReadConsistency.Quorum));
+        }
+
+        SpareBuffers.Return(body);
+    }
+
+    /// <summary>
+    /// Keys are spread evenly. So of a large page each node needs to read little more than its part: the rest would be read again for the next page.
+    /// </summary>
+    private static uint ShareOf(uint limit, uint least, int shares) => Math.Min(limit, Math.Max(least, (uint)(limit * 5L / 4 / shares)));
+
+    protected override void End()
+    {
+        ForgetAnswers();
+        var mayPass = MayPass(_error);
+
+        // A client that hears 'stopping' asks another node.
+        var error = mayPass && Coordinator.IsLeaving ? ErrorReply.Refusal(KvError.ShuttingDown, Failure.IsStopping, isWrite: false) : _error;
+        if (mayPass && !Coordinator.IsLeaving && IsOpen && ThisNode.NowNs + PauseNs < Context.DeadlineNs)
+        {
+            _shares = [];
+            Continue(PauseNs, Begin);
+            return;
+        }
+
+        if (error is null)
+        {
+            ScanPage[] shares = [.. _earlier, .. _shares.Select(share => share!)];
+            var cut = shares.Where(share => share.More).MinBy(share => share.Cursor, s_byBytes);
+            var page = Merge(shares, cut is null ? _end : cut.Cursor);
+            if (page.Records.Count == 0 && cut is { IsTooLarge: true })
+            {
+                ReadAlone(cut.Cursor, shares);
+                return;
+            }
+
+            var buffer = SpareBuffers.Rent();
+            ScanReply.Encode(buffer, page);
+            Context.Reply(FrameType.ScanReply, buffer.Written);
+            SpareBuffers.Return(buffer);
+        }
+        else Context.Reply(error);
+
+        ThisNode.Observe(RequestKind.Scan, _scan.Consistency == ReadConsistency.Quorum, error?.Code ?? KvError.None, Outcome.None, _startedNs);
+    }
+
+    /// <summary>Whether an error has a cause that may soon be over.</summary>
+    private bool MayPass(ErrorReply? error) => error?.Code switch
+    {
+        null or KvError.Overloaded => false,
+        KvError.NotLeader => true,
+        KvError.NoQuorum => _consistency == ReadConsistency.Local,
+        _ => error.Retryable,
+    };
+
+    /// <summary>Who answers for which partitions of a scan.</summary>
+    /// <param name="orphan">A partition for which no node can answer. The result is then useless.</param>
+    private Dictionary<NodeId, PartitionSet> Assign(ReadConsistency consistency, out PartitionId? orphan)
+    {
+        orphan = null;
+        var shares = new Dictionary<NodeId, PartitionSet>();
+        for (var i = 0; i < ThisNode.Topology.PartitionCount; i++)
+        {
+            var partition = new PartitionId((ushort)i);
+            if (_only is { } single && single != partition) continue;
+            var node = consistency == ReadConsistency.Nearest ? Coordinator.Reads.NearestHolder(partition) : Coordinator.Heartbeats.LeaderHint(partition);
+            if (node.IsNone)
+            {
+                orphan = partition;
+                return shares;
+            }
+
+            if (!shares.TryGetValue(node, out var share)) shares[node] = share = new PartitionSet(ThisNode.Topology.PartitionCount);
+            share.Add(partition);
+        }
+
+        return shares;
+    }
+
+    /// <summary>
+    /// The first record is too large for a share. Now that it is known to be the first, its node reads it. The node begins where the page does, because
+    /// a page shows each partition as of one moment.
+    /// </summary>
+    private void ReadAlone(ReadOnlyMemory<byte> key, ScanPage[] shares)
+    {
+        _earlier = [.. shares.Select(share => share with { Records = [], More = false, Cursor = default })];
+        _end = key;
+        _range = _range with { End = [.. key.Span, 0] };
+        _only = ThisNode.Topology.PartitionOf(key.Span);
+        Begin();
+    }
+
+    /// <param name="shares">Of all nodes.</param>
+    /// <param name="end">Where a share was cut short, if one was. Nothing is known beyond it, so the page ends there at the latest.</param>
+    private ScanPage Merge(ScanPage[] shares, ReadOnlyMemory<byte>? end)
+    {
+        var records = shares.SelectMany(share => share.Records).ToList();
+        records.Sort((a, b) => s_byBytes.Compare(a.Key, b.Key));
+        long bytes = 0;
+        var count = 0;
+        foreach (var record in records)
+        {
+            bytes += record.Key.Length + record.Value.Length;
+            if (end is { } last && s_byBytes.Compare(record.Key, last) > 0) break;
+            if (count > 0 && (count >= _scan.LimitRecords || bytes > _scan.LimitBytes))
+            {
+                end = records[count - 1].Key;
+                break;
+            }
+
+            count++;
+        }
+
+        return new ScanPage
+        {
+            Records = records.GetRange(0, count),
+            More = end is not null,
+            Achieved = shares.Any(share => share.Achieved == ReadConsistency.Nearest) ? ReadConsistency.Nearest : _scan.Consistency,
+            Detached = shares.Any(share => share.Detached),
+            StalenessMs = shares.Any(share => share.StalenessMs is null) ? null : shares.Max(share => share.StalenessMs),
+            Served = [.. shares.SelectMany(share => share.Served).DistinctBy(server => server.Node)],
+            Cursor = end is { } key ? ScanCursor.After(_scan, count > 0 ? records[count - 1].Key.Span : key.Span) : default(ReadOnlyMemory<byte>),
+        };
+    }
+}

@@ -1,0 +1,78 @@
+using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Requests.Data;
+
+/// <summary>Reads one or several keys. Answered by a <see cref="GetReply"/>.</summary>
+public readonly ref struct GetKeys(GetRequestView view) : IRequest<GetKeys>
+{
+    private readonly GetRequestView _view = view;
+
+    public static bool IsWrite => false;
+
+    public static RequestKind? Kind => RequestKind.Get;
+
+    public static GetKeys Of(ReadOnlySpan<byte> body) => new(GetRequestView.Decode(body));
+
+    /// <summary>Makes a request from keys that are not encoded yet. Encodes them into the buffer.</summary>
+    public static GetKeys Of(ByteBuffer buffer, ReadConsistency consistency, ReadOnlySpan<GetKey> keys)
+    {
+        buffer.Clear();
+        GetRequest.Encode(buffer, consistency, keys);
+        return Of(buffer.Written);
+    }
+
+    void IRequest<GetKeys>.Run(Coordinator coordinator, in RequestContext context)
+    {
+        if (_view.Check() is { } fault) coordinator.Refuse<GetKeys>(context, fault);
+        else if (_view.Count == 1) GetOne(coordinator, context);
+        else if (context.By == Identity.Node || CanAnswerAll(coordinator)) GetShare.Start(coordinator, context, _view);
+        else GatheredGet.Start(coordinator, context, _view);
+    }
+
+    /// <summary>Answers at once if the answer is in memory here, and small. Otherwise another thread or another node answers, because this thread also serves other connections and shards.</summary>
+    private void GetOne(Coordinator coordinator, in RequestContext context)
+    {
+        var key = _view.First;
+        var partition = coordinator.ThisNode.Topology.PartitionOf(key.Key);
+        if (!coordinator.Reads.CanAnswer(_view.Consistency, partition, key.AtLeast))
+        {
+            coordinator.Route(new RoutedGet(coordinator, context, partition, _view));
+            return;
+        }
+
+        var started = coordinator.ThisNode.NowNs;
+        var buffer = SpareBuffers.Rent();
+        try
+        {
+            if (coordinator.Reads.TryGetFromMemory(buffer, partition, key.Key, _view.Consistency, key.AtLeast, out var largeBytes))
+            {
+                context.Reply(FrameType.GetReply, buffer.Written);
+                coordinator.ThisNode.Observe(RequestKind.Get, false, KvError.None, Outcome.None, started);
+                return;
+            }
+
+            if (largeBytes > 0) context.Sink.Announce(largeBytes);
+            new RoutedGet(coordinator, context, partition, _view).AnswerFromDisk(partition, _view.Consistency);
+        }
+        catch (ReplicaGoneException)
+        {
+            // Other nodes have the partition.
+            coordinator.Route(new RoutedGet(coordinator, context, partition, _view));
+        }
+        finally
+        {
+            SpareBuffers.Return(buffer);
+        }
+    }
+
+    private bool CanAnswerAll(Coordinator coordinator)
+    {
+        foreach (var key in _view)
+            if (!coordinator.Reads.CanAnswer(_view.Consistency, coordinator.ThisNode.Topology.PartitionOf(key.Key), key.AtLeast)) return false;
+        return true;
+    }
+}

@@ -1,0 +1,222 @@
+using KvStore.Core.Node.Cluster.FailureDetection;
+using KvStore.Core.Node.Cluster.Leadership;
+using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Reads;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
+using KvStore.Core.Raft;
+using KvStore.Core.Storage;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Requests.Data;
+
+/// <summary>What became of a read.</summary>
+internal enum ReadEnd
+{
+    Answered,
+
+    /// <summary>There is a value, but no room for it.</summary>
+    NoRoom,
+
+    /// <summary>This replica shows neither the write that the reader names, nor what beat it.</summary>
+    NotReached,
+}
+
+/// <summary>Reads of the replicas on this node, on the caller's thread: pinned views, no queue.</summary>
+internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Heartbeats heartbeats)
+{
+    /// <summary>Whether this node has a replica that may answer reads.</summary>
+    public bool Holds(PartitionId partition) => replicaMap.Find(partition) is { HasData: true };
+
+    public PartitionStore? StoreOf(PartitionId partition) => replicaMap.Find(partition)?.Store;
+
+    public ReplicaStatus? Status(PartitionId partition) => replicaMap.Find(partition)?.Status;
+
+    /// <summary>What a replica has, whatever that is. It may still lack most records.</summary>
+    /// <exception cref="ReplicaGoneException">It was here a moment ago.</exception>
+    public ReadView PinAny(PartitionId partition) => Pin(replicaMap.Find(partition) ?? throw new ReplicaGoneException(partition));
+
+    /// <summary>For a range of keys. Throws as <see cref="ReplicaMap.Readable"/>.</summary>
+    public PartitionScan OpenScan(PartitionId partition, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool showsOverlay)
+    {
+        var held = replicaMap.Readable(partition);
+        return replicaMap.StillHeld(held, held.Store.OpenScan(start, end, showsOverlay, context.Clock.WallMs));
+    }
+
+    /// <summary>For the records that the cluster keeps for itself. Throws as <see cref="ReplicaMap.Readable"/>.</summary>
+    public ReadView PinSystem(PartitionId partition)
+    {
+        var held = replicaMap.Readable(partition);
+        return replicaMap.StillHeld(held, held.Store.PinSystem());
+    }
+
+    /// <summary>
+    /// Whether this node may answer a read at once. A local one needs a primary that knows of everything acknowledged before it was elected:
+    /// until then it may be as old as any replica.
+    /// </summary>
+    public bool CanAnswer(ReadConsistency consistency, PartitionId partition, in WireRevision atLeast) =>
+        replicaMap.Find(partition) is { HasData: true } held
+        && (consistency == ReadConsistency.Nearest || (consistency == ReadConsistency.Local && held.Status.Read().HoldsAllAcknowledged))
+        && (IsDetached(atLeast) ? held.Store.ShowsDetached && atLeast.Node == context.Self.Value : atLeast.IsNone || held.Store.Applied.Index >= new LogIndex(atLeast.Index));
+
+    /// <summary>Whether a revision is that of a write without a primary: it has a time, and no place in the log.</summary>
+    public static bool IsDetached(in WireRevision revision) => revision is { Index: 0, Ticks: not 0 };
+
+    /// <summary>The nodes that have a replica, including learners if this node knows them, in the order of preference.</summary>
+    public NodeId[] HoldersOf(PartitionId partition) =>
+        InOrder(partition, Status(partition)?.Configuration.Members.Select(member => member.Node) ?? VotersOf(partition));
+
+    /// <summary>How many of the nodes that vote in a partition's group can be reached.</summary>
+    public ReachableVoters ReachOf(PartitionId partition, Func<NodeId, bool> isReachable) => Status(partition)?.Configuration is { } group
+        ? ReachableVoters.Of(group, isReachable)
+        : ReachableVoters.Of(VotersOf(partition), isReachable);
+
+    /// <summary>The bound of a replica's staleness in ms, and whether no primary is reachable from here.</summary>
+    public (long? BoundMs, bool Detached, bool IsPrimary) Origin(PartitionId partition, long baseNs)
+    {
+        var leads = Status(partition)?.Role == RaftRole.Leader;
+        return (Staleness.BoundMs(baseNs, context.Clock.BootTimeNs), !leads && heartbeats.LeaderHint(partition).IsNone, leads);
+    }
+
+    /// <summary>Read this before the view is pinned. Otherwise the bound could be newer than the returned state.</summary>
+    public long BaseNs(PartitionId partition) => Status(partition)?.BaseNs() ?? 0;
+
+    /// <summary>Writes the reply to a get of one key. There is none if the read did not end with <see cref="ReadEnd.Answered"/>.</summary>
+    public ReadEnd Get(ByteBuffer reply, PartitionId partition, ReadOnlySpan<byte> key, ReadConsistency consistency, in WireRevision atLeast, int capacityBytes)
+    {
+        var writer = GetReply.Begin(reply, 1);
+        var end = Append(ref writer, partition, key, consistency, atLeast, capacityBytes, out _);
+        if (end == ReadEnd.Answered) writer.Complete();
+        return end;
+    }
+
+    /// <summary>As <see cref="Get"/>, for a thread that many wait for: false, and no reply, if only the disk can tell, or if the value is large.</summary>
+    /// <param name="largeBytes">The size of the value, if that is the reason.</param>
+    public bool TryGetFromMemory(
+        ByteBuffer reply, PartitionId partition, ReadOnlySpan<byte> key, ReadConsistency consistency, in WireRevision atLeast, out int largeBytes)
+    {
+        var writer = GetReply.Begin(reply, 1);
+        if (!TryAppendFromMemory(ref writer, partition, key, consistency, atLeast, out largeBytes)) return false;
+        writer.Complete();
+        return true;
+    }
+
+    /// <summary>Reads one key, and adds the answer to a reply if there is one. May wait for the disk.</summary>
+    /// <param name="atLeast">Checked here if it is that of a write without a primary. For others, <see cref="CanAnswer"/> is enough.</param>
+    /// <param name="capacityBytes">A larger value is not read.</param>
+    /// <param name="valueBytes">What the value took of it.</param>
+    public ReadEnd Append(
+        ref WireWriter writer, PartitionId partition, ReadOnlySpan<byte> key, ReadConsistency consistency, in WireRevision atLeast, int capacityBytes, out int valueBytes)
+    {
+        valueBytes = 0;
+        var isMerged = !MustShow(atLeast, consistency) || IsMerged(partition, atLeast);
+        var baseNs = BaseNs(partition);
+        using var view = Pin(replicaMap.Readable(partition));
+        if (!isMerged && !Shows(view, atLeast)) return ReadEnd.NotReached;
+        var lookup = view.Find(key, ShowsOverlay(consistency), capacityBytes, out var info, out var value);
+        return Append(ref writer, partition, consistency, baseNs, view.LogTime, lookup, info, value, out valueBytes);
+    }
+
+    /// <summary>As <see cref="Append"/>, for one key and a thread that many wait for: false, and nothing is added, if the answer takes long.</summary>
+    private bool TryAppendFromMemory(
+        ref WireWriter writer, PartitionId partition, ReadOnlySpan<byte> key, ReadConsistency consistency, in WireRevision atLeast, out int largeBytes)
+    {
+        largeBytes = 0;
+        var baseNs = BaseNs(partition);
+        using var view = Pin(replicaMap.Readable(partition));
+        if (MustShow(atLeast, consistency) && !Shows(view, atLeast)) return false;
+        var lookup = view.FindInMemory(key, ShowsOverlay(consistency), out var info, out var value);
+        if (value.Length > NodeContext.MaxBytesNow) largeBytes = value.Length;
+        if (lookup == Lookup.NeedsDisk || largeBytes > 0) return false;
+        Append(ref writer, partition, consistency, baseNs, view.LogTime, lookup, info, value, out _);
+        return true;
+    }
+
+    /// <summary>Whether a read must see a write without a primary, or what beat it. A quorum read sees what the primary has.</summary>
+    private static bool MustShow(in WireRevision atLeast, ReadConsistency consistency) => IsDetached(atLeast) && consistency != ReadConsistency.Quorum;
+
+    /// <summary>The pinned state decides, not the present one: the first entry of a new primary hides all such writes.</summary>
+    private bool Shows(in ReadView view, in WireRevision detached) => view.ShowsDetached && detached.Node == context.Self.Value;
+
+    /// <summary>Whether all states from now on have the write, or what beat it. May wait for the disk.</summary>
+    private bool IsMerged(PartitionId partition, in WireRevision detached) =>
+        replicaMap.Find(partition) is { } held && MergeMark.Of(held.Store, new NodeId(detached.Node)) >= detached.Ticks;
+
+    private ReadView Pin(LocalReplica held) => replicaMap.StillHeld(held, held.Store.Pin());
+
+    /// <summary>Quorum reads must not show the overlay, because a new primary may still cut those writes.</summary>
+    private static bool ShowsOverlay(ReadConsistency consistency) => consistency is not ReadConsistency.Quorum;
+
+    private ReadEnd Append(
+        ref WireWriter writer, PartitionId partition, ReadConsistency consistency, long baseNs, ulong logTime, Lookup lookup, in RecordInfo info,
+        ReadOnlySpan<byte> value, out int valueBytes)
+    {
+        valueBytes = 0;
+        var found = lookup != Lookup.Absent;
+
+        // Most records do not expire, so nobody need ask the clock.
+        var live = found && !info.IsTombstone && (info.ExpiresAtMs == 0 || !info.IsDead(context.Clock.ExpiryNowMs(logTime)));
+        if (live && lookup == Lookup.ValueTooLarge) return ReadEnd.NoRoom;
+        var (boundMs, detached, isPrimary) = Origin(partition, baseNs);
+        var result = new ReadResult
+        {
+            Found = live,
+            Revision = found ? info.Revision.ToWire() : WireRevision.None,
+            ExpiresAtMs = live && info.ExpiresAtMs != 0 ? (ulong)info.ExpiresAtMs : null,
+            Achieved = consistency,
+            ServedBy = context.Self.Value,
+            Partition = partition.Value,
+            FromPrimary = isPrimary || consistency == ReadConsistency.Quorum,
+            Detached = detached && consistency != ReadConsistency.Quorum,
+            StalenessMs = consistency == ReadConsistency.Quorum ? 0 : (ulong?)boundMs,
+        };
+        if (live) valueBytes = value.Length;
+        GetReply.Append(ref writer, result, live ? value : default);
+        return ReadEnd.Answered;
+    }
+
+    /// <summary>A live node that holds a partition; one that has been heard lately, if there is one.</summary>
+    public NodeId NearestHolder(PartitionId partition)
+    {
+        if (Holds(partition)) return context.Self;
+        var silent = default(NodeId);
+        foreach (var node in VotersOf(partition))
+        {
+            if (node == context.Self || !heartbeats.IsReachable(node)) continue;
+            if (!heartbeats.IsSilent(node)) return node;
+            if (silent.IsNone) silent = node;
+        }
+
+        return silent;
+    }
+
+    /// <summary>
+    /// The nodes that have all data of a partition: as its group says if a replica is here, or as its primary said last, or a replica if there is none, or
+    /// as the document wants.
+    /// </summary>
+    private NodeId[] VotersOf(PartitionId partition)
+    {
+        if (Status(partition)?.Configuration is { IsEmpty: false } group) return InOrder(partition, group.Voters.Select(voter => voter.Node));
+        var leader = heartbeats.LeaderHint(partition);
+        var move = leader.IsNone ? heartbeats.Peers.Select(peer => MoveOf(partition, peer)).MaxBy(move => move?.VotersIndex) : MoveOf(partition, heartbeats.Find(leader));
+        return move is null ? Named(partition) : InOrder(partition, move.Voters.Select(voter => new NodeId(voter)));
+    }
+
+    private static PartitionMove? MoveOf(PartitionId partition, PeerState? peer)
+    {
+        foreach (var move in peer?.Report?.Moves ?? [])
+            if (move.Partition == partition.Value) return move;
+        return null;
+    }
+
+    private NodeId[] InOrder(PartitionId partition, IEnumerable<NodeId> nodes)
+    {
+        var holders = nodes.ToList();
+        return [.. Named(partition).Intersect(holders).Union(holders)];
+    }
+
+    private NodeId[] Named(PartitionId partition) => [.. context.Topology.ReplicasOf(partition)];
+}

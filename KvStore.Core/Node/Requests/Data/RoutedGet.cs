@@ -1,0 +1,201 @@
+using KvStore.Core.Io;
+using KvStore.Core.Node.Cluster.FailureDetection;
+using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Reads;
+using KvStore.Core.Node.Requests.Routing;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Requests.Data;
+
+/// <summary>
+/// A get of one key that this node could not answer at once: the primary must, or a replica that has reached the revision that the get names.
+/// </summary>
+internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
+{
+    /// <summary>More than there are threads that read at the same time. None takes more than such a part of the room, so that there is enough for all.</summary>
+    private const int MaxAtOnce = 64;
+
+    private const long ShortestPauseNs = 10_000_000;
+
+    private readonly byte[] _key;
+    private readonly WireRevision _atLeast;
+    private readonly ReadConsistency _consistency;
+    private volatile bool _hasMetCorruption;
+
+    public RoutedGet(Coordinator coordinator, in RequestContext context, PartitionId partition, in GetRequestView view)
+        : base(coordinator, context, FrameType.Get, view.Encoded, partition)
+    {
+        var key = view.First;
+        _key = key.Key.ToArray();
+        _atLeast = key.AtLeast;
+        _consistency = view.Consistency;
+    }
+
+    public override RequestKind Kind => RequestKind.Get;
+
+    public override bool NeedsMajority => _consistency == ReadConsistency.Quorum;
+
+    public override bool MayActAlone => !NeedsMajority
+        && (Coordinator.Reads.Holds(Partition)
+            ? Coordinator.Reads.CanAnswer(ReadConsistency.Nearest, Partition, _atLeast)
+            : !Coordinator.Reads.NearestHolder(Partition).IsNone);
+
+    /// <summary>The primary is well and waits, too: for an entry that may never come.</summary>
+    public override string WhyLate => _atLeast.IsNone || NeedsMajority ? base.WhyLate : $"no replica is known to have reached {_atLeast.VersionText} in time";
+
+    /// <summary>If anybody has reached the revision that is asked for, it is the primary.</summary>
+    public static NodeId TargetOf(Coordinator coordinator, PartitionId partition, ReadConsistency consistency, in WireRevision atLeast) =>
+        consistency == ReadConsistency.Nearest && atLeast.IsNone ? coordinator.Reads.NearestHolder(partition) : coordinator.Heartbeats.LeaderHint(partition);
+
+    public override NodeId TargetOf(Heartbeats heartbeats) =>
+        _hasMetCorruption ? heartbeats.LeaderHint(Partition) : TargetOf(Coordinator, Partition, _consistency, _atLeast);
+
+    /// <summary>Any live replica answers, and says so: here, or on another node.</summary>
+    public override void ActAlone()
+    {
+        if (Coordinator.Reads.Holds(Partition))
+        {
+            AnswerHere(Partition, ReadConsistency.Nearest);
+            return;
+        }
+
+        var body = SpareBuffers.Rent();
+        GetRequest.Encode(body, ReadConsistency.Nearest, _key, _atLeast);
+        var context = new RequestContext { Sink = this, Id = 0, DeadlineNs = DeadlineNs, Client = Client };
+        Coordinator.Route(new RequestToNode(Coordinator, context, FrameType.Get, body.Written, Coordinator.Reads.NearestHolder(Partition), isReplaceable: true));
+        SpareBuffers.Return(body);
+    }
+
+    /// <summary>Reads it on a thread that may take long.</summary>
+    /// <param name="isLarge">The value may take all room, so it is read when no other large one is.</param>
+    public void AnswerFromDisk(PartitionId partition, ReadConsistency consistency, bool isLarge = false)
+    {
+        if (!IsKept)
+        {
+            EndWithError(KvError.Overloaded, Failure.TooMuchWaits);
+            return;
+        }
+
+        var reads = isLarge ? Coordinator.ThisNode.LargeReads : Coordinator.ThisNode.ClientReads;
+        var isPosted = reads.TryPost(Client, _key.Length, () =>
+        {
+            BegunNs = Coordinator.ThisNode.NowNs;
+            if (IsPointless) GiveUp();
+            else if (BegunNs >= DeadlineNs) EndWithError(KvError.DeadlineExceeded, Failure.DiskWasLate);
+            else if (!TryReply(partition, consistency, isLarge ? CapacityBytes : CapacityBytes / MaxAtOnce))
+            {
+                if (isLarge) AwaitCapacity(0, () => AnswerFromDisk(partition, consistency, isLarge: true));
+                else AnswerFromDisk(partition, consistency, isLarge: true);
+            }
+        }, DeadlineNs);
+        if (!isPosted) EndWithError(KvError.Overloaded, Failure.DiskIsBusy);
+    }
+
+    /// <summary>The primary does not know how much room there is here. If there is too little, it has to answer again.</summary>
+    public override void OnAnswered(in Answer answer, ErrorReply? error)
+    {
+        var bytes = answer.Body.Length;
+        if (bytes > NodeContext.MaxBytesNow && FreesCapacity && bytes > CapacityBytes) AwaitCapacity(bytes, () => Coordinator.Route(this));
+        else base.OnAnswered(answer, error);
+    }
+
+    /// <summary>Another replica has answered for the primary. If it has not reached the revision, the request waits for the primary again.</summary>
+    public void Reply(ulong requestId, in Answer answer)
+    {
+        var error = answer.Type == FrameType.Error ? answer.Error.Code : KvError.None;
+        if (error == KvError.NotLeader) Coordinator.Park(this);
+        else End(answer, error, Outcome.None);
+    }
+
+    public void OnBarrier(PartitionId partition, BarrierVerdict verdict, NodeId leader)
+    {
+        ConfirmedNs = Coordinator.ThisNode.NowNs;
+        if (verdict == BarrierVerdict.Ready) AnswerHere(partition, _consistency);
+        else if (verdict == BarrierVerdict.NotPrimary) OnNotPrimary(leader);
+        else if (IsPointless) GiveUp();
+        else if (Coordinator.ThisNode.NowNs < DeadlineNs && MayActAlone) ActAlone();
+        else EndWithError(KvError.DeadlineExceeded, _atLeast.IsNone || NeedsMajority ? "a majority did not confirm the primary in time" : WhyLate);
+    }
+
+    protected override TimesRequest IdOf(in Answer answer) => TimesRequest.OfGet(Partition.Value, _key);
+
+    protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body) => shard.TryPostRead(new ReadBarrier
+    {
+        Partition = Partition,
+        DeadlineNs = MayActAlone ? Math.Min(DeadlineNs, Coordinator.TimeoutEndsNs) : DeadlineNs,
+        Completion = this,
+        Consistency = _consistency,
+        AtLeast = NeedsMajority ? default : _atLeast.FromWire().Version,
+    });
+
+    /// <summary>This may be the shard's thread, which must not wait for a slow disk, nor copy a large value. A later read shows at least what was confirmed.</summary>
+    private void AnswerHere(PartitionId partition, ReadConsistency consistency)
+    {
+        if (!TryReply(partition, consistency)) AnswerFromDisk(partition, consistency);
+    }
+
+    /// <summary>The client has other answers to read first. The longer the request has waited, the later it looks again.</summary>
+    /// <param name="bytes">Of the answer, as far as is known.</param>
+    /// <param name="next">What to do when there is room for them.</param>
+    private void AwaitCapacity(int bytes, Action next)
+    {
+        var now = Coordinator.ThisNode.NowNs;
+        var pauseNs = Math.Max(ShortestPauseNs, (now - StartedNs) / 8);
+        if (IsPointless) GiveUp();
+        else if (Coordinator.IsLeaving) EndWithError(KvError.ShuttingDown, Failure.IsStopping);
+        else if (!FreesCapacity || now + pauseNs >= DeadlineNs) EndWithError(KvError.Overloaded, Failure.AnswersWait);
+        else Coordinator.ThisNode.Scheduler.PostAfter(pauseNs, new WorkItem(() =>
+        {
+            if (CapacityBytes >= bytes) next();
+            else AwaitCapacity(bytes, next);
+        }));
+    }
+
+    /// <summary>The longer the request has waited, the later it looks again.</summary>
+    private void LookAgain()
+    {
+        var now = Coordinator.ThisNode.NowNs;
+        DueNs = Math.Min(DeadlineNs, now + ((now - StartedNs) / 8));
+        Coordinator.Park(this);
+    }
+
+    /// <summary>False if the value is larger than allowed, or if only the disk can tell, and it may not be asked.</summary>
+    /// <param name="maxBytes">Null: the disk may not be asked, and a large value is not copied.</param>
+    private bool TryReply(PartitionId partition, ReadConsistency consistency, int? maxBytes = null)
+    {
+        var buffer = SpareBuffers.Rent();
+        var answered = true;
+        try
+        {
+            var end = ReadEnd.Answered;
+            if (maxBytes is { } most) end = Coordinator.Reads.Get(buffer, partition, _key, consistency, _atLeast, most);
+            else answered = Coordinator.Reads.TryGetFromMemory(buffer, partition, _key, consistency, _atLeast, out _);
+            if (maxBytes is not null && Coordinator.IsStopping) EndWithError(KvError.ShuttingDown, Failure.IsStopping);
+            else if (end == ReadEnd.NotReached) LookAgain(); // The write is on its way from the node that took it. Most come soon, and some never do.
+            else if (end == ReadEnd.NoRoom) answered = false;
+            else if (answered) End(new Answer(FrameType.GetReply, buffer.Written), KvError.None, Outcome.None);
+        }
+        catch (CorruptionException) when (!Coordinator.HasWaitedLong(StartedNs))
+        {
+            // A sound replica takes over from a damaged primary within moments, and then replaces the damaged one.
+            _hasMetCorruption = true;
+            Coordinator.Park(this);
+        }
+        catch (ReplicaGoneException)
+        {
+            // Other nodes have the partition.
+            OnNotPrimary(leader: default);
+        }
+        catch (Exception cause)
+        {
+            EndWithError(Failure.Of(cause, Coordinator.ThisNode.Log));
+        }
+
+        SpareBuffers.Return(buffer);
+        return answered;
+    }
+}

@@ -1,0 +1,105 @@
+using System.Buffers.Binary;
+using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Writes;
+using KvStore.Core.Node.Requests.Admin;
+using KvStore.Core.Node.Requests.Routing;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Requests.Data;
+
+/// <summary>A write of one partition: becomes one log entry at the primary.</summary>
+internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext context, PartitionId partition, in WriteRequestView view)
+    : RoutedEntry(coordinator, context, FrameType.Write, view.Encoded, partition)
+{
+    private readonly WriteMode _mode = view.Mode;
+    private readonly int _operations = view.Count;
+    private bool _isDetached;
+
+    public override RequestKind Kind { get; } = view.Count > 1 ? RequestKind.Batch : view.First.Kind == WriteKind.Delete ? RequestKind.Delete : RequestKind.Put;
+
+    public override bool NeedsMajority => _mode == WriteMode.Strong;
+
+    public override bool HasId { get; } = view.RequestId.Length > 0;
+
+    /// <summary>Waits a second if other nodes still reach a majority. They may name a primary soon, and a detached write stays here until the links are mended.</summary>
+    public override bool MayActAlone => WillActAlone && Coordinator.IsCutOff(Partition)
+        && (Forwarded || !Coordinator.MayHavePrimarySoon(Partition) || Coordinator.HasWaitedLong(StartedNs));
+
+    public override bool WillActAlone => _mode == WriteMode.Fast && (Forwarded ? Coordinator.Reads.Holds(Partition) : !Coordinator.Reads.NearestHolder(Partition).IsNone);
+
+    /// <summary>The replica here takes the write, to be merged when there is a primary again. If there is no replica here, the write goes to a node that has one.</summary>
+    public override void ActAlone()
+    {
+        if (Coordinator.IsLockedOut)
+        {
+            EndWithError(KvError.Unavailable, Explanation.LockedOut);
+            return;
+        }
+
+        if (!Coordinator.Reads.Holds(Partition))
+        {
+            Coordinator.PassTo(Coordinator.Reads.NearestHolder(Partition), this);
+            return;
+        }
+
+        _isDetached = true;
+        if (!TryRunHere(Coordinator.ShardOf(Partition))) EndWithError(KvError.Overloaded, "too many requests are waiting on this node");
+        _isDetached = false;
+    }
+
+    protected override TimesRequest IdOf(in Answer answer) => TimesRequest.OfWrite(Partition.Value, WriteReply.FirstIndex(answer.Body));
+
+    protected override void OnConditionFailed(in WriteEnd end)
+    {
+        var message = end.Revision.IsNone ? "there is no record" : $"the record's revision is {end.Revision}";
+        End(Failure.Refusal(KvError.ConditionFailed, message, isWrite: true, Partition) with { CurrentRevision = end.Revision.ToWire(), Operation = (ushort)end.FailedAt });
+    }
+
+    /// <summary>The request's operations are the entry's, byte by byte; the primary fills in the header.</summary>
+    protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body)
+    {
+        var view = WriteRequestView.Decode(body);
+        var encoded = view.Operations;
+        var start = EntryOperations.Start + EntryId.SizeFor(view.RequestId);
+        var write = new PendingWrite(start + encoded.Length)
+        {
+            Partition = Partition,
+            Fast = _mode == WriteMode.Fast,
+            IsDetached = _isDetached,
+            DeadlineNs = DeadlineNs,
+            Completion = this,
+        };
+        if (HasId) new EntryId(view.RequestId, StableHash.Of(encoded)).Write(write.Payload);
+        BinaryPrimitives.WriteUInt16LittleEndian(write.Payload[(start - sizeof(ushort))..], (ushort)_operations);
+        encoded.CopyTo(write.Payload[start..]);
+        if (shard.TryPostWrite(write)) return true;
+        write.Release();
+        return false;
+    }
+
+    protected override void OnApplied(in WriteEnd end)
+    {
+        var isDetached = end.Revision.Version.Index == LogIndex.Zero;
+        var result = new WriteResult
+        {
+            Outcome = Outcome.Applied,
+            Requested = _mode,
+            Achieved = _mode,
+            Revision = end.Revision.ToWire(),
+            Partition = Partition.Value,
+            Primary = isDetached ? (ushort)0 : Coordinator.ThisNode.Self.Value,
+            Detached = isDetached,
+            AckedBy = end.AckedBy,
+            Existed = end.Existed,
+        };
+        var buffer = SpareBuffers.Rent();
+        WriteReply.Encode(buffer, result, _operations);
+        End(new Answer(FrameType.WriteReply, buffer.Written), KvError.None, Outcome.Applied);
+        SpareBuffers.Return(buffer);
+    }
+}

@@ -1,0 +1,181 @@
+using KvStore.Core.Node.Replicas.Reads;
+using KvStore.Core.Node.Requests.Routing;
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Requests.Data;
+
+/// <summary>One node's share of a scan page: its partitions merged in key order. What this node may not answer at once for a partition waits for its primary first.</summary>
+internal sealed class ScanShare : IBarrierCompletion
+{
+    /// <summary>
+    /// How many records a page may look at. Others wait until it is read, and there may be any number of deleted records that no earlier scan has passed.
+    /// </summary>
+    private const int MaxLooks = Limits.ScanRecords;
+
+    /// <summary>Few pages are larger. If there is no room for so much, nothing is read.</summary>
+    private const int LikelyPageBytes = 1 << 20;
+
+    private readonly Coordinator _coordinator;
+    private readonly RequestContext _context;
+    private readonly ScanRequest _scan;
+    private readonly PartitionSet _partitions;
+    private int _left;
+    private int _failed;
+
+    /// <summary>Where a page ends.</summary>
+    /// <param name="More">There may be more records.</param>
+    /// <param name="Cursor">The key at which it has stopped: a record that did not fit, or the last of many deleted ones. No other node has that key.</param>
+    /// <param name="IsTooLarge">See <see cref="ScanPage.IsTooLarge"/>.</param>
+    private readonly record struct PageEnd(bool More, byte[] Cursor, bool IsTooLarge = false);
+
+    private ScanShare(Coordinator coordinator, in RequestContext context, ScanRequest scan, PartitionSet partitions)
+    {
+        _coordinator = coordinator;
+        _context = context;
+        _scan = scan;
+        _partitions = partitions;
+    }
+
+    public static void Start(Coordinator coordinator, in RequestContext context, ScanRequest scan, PartitionSet partitions)
+    {
+        var share = new ScanShare(coordinator, context, scan, partitions);
+        foreach (var partition in partitions.Members())
+        {
+            if (coordinator.Reads.Holds(partition)) continue;
+            share.Fail(KvError.NotLeader, $"this node does not hold partition {partition}");
+            return;
+        }
+
+        var waiting = partitions.Members().Where(partition => !coordinator.Reads.CanAnswer(scan.Consistency, partition, default)).ToList();
+        if (waiting.Count == 0)
+        {
+            share.RunElsewhere();
+            return;
+        }
+
+        share._left = waiting.Count;
+        var deadlineNs = scan.Consistency == ReadConsistency.Quorum ? context.DeadlineNs : Math.Min(context.DeadlineNs, coordinator.TimeoutEndsNs);
+        foreach (var partition in waiting)
+        {
+            var barrier = new ReadBarrier { Partition = partition, DeadlineNs = deadlineNs, Completion = share, Consistency = scan.Consistency };
+            if (!coordinator.ShardOf(partition).TryPostRead(barrier)) share.OnBarrier(partition, BarrierVerdict.Expired, default);
+        }
+    }
+
+    public void OnBarrier(PartitionId partition, BarrierVerdict verdict, NodeId leader)
+    {
+        if (verdict != BarrierVerdict.Ready) Interlocked.CompareExchange(ref _failed, verdict == BarrierVerdict.NotPrimary ? 1 : 2, 0);
+        if (Interlocked.Decrement(ref _left) > 0) return;
+        if (_failed == 0) RunElsewhere();
+        else if (_failed == 1) Fail(KvError.NotLeader, "a partition's primary changed during the scan");
+        else Fail(KvError.DeadlineExceeded, "a partition's primary was not confirmed in time");
+    }
+
+    /// <summary>Not here: a scan may read much, and this thread serves connections and shards.</summary>
+    private void RunElsewhere()
+    {
+        if (!_coordinator.ThisNode.Scans.TryPost(_context.Client, _scan.Start.Length + _scan.End.Length, Run, _context.DeadlineNs)) Fail(KvError.Overloaded, "too many scans wait on this node");
+    }
+
+    private void Run()
+    {
+        try
+        {
+            if (_coordinator.IsStopping) Fail(KvError.ShuttingDown, Failure.IsStopping);
+            else if (!_context.Sink.IsOpen) Fail(KvError.Unavailable, Failure.ClientHasLeft);
+            else if (_context.Sink.CapacityBytes < Math.Min(_scan.LimitBytes, LikelyPageBytes)) Fail(KvError.Overloaded, Failure.AnswersWait);
+            else ReplyWithRecords();
+        }
+        catch (Exception cause)
+        {
+            var fault = Failure.Of(cause, _coordinator.ThisNode.Log);
+            Fail(fault.Code, fault.Message);
+        }
+    }
+
+    private void ReplyWithRecords()
+    {
+        var showsOverlay = _scan.Consistency != ReadConsistency.Quorum;
+        using var merge = new ScanMerge();
+        var served = new List<(PartitionId Partition, long BaseNs)>();
+        foreach (var partition in _partitions.Members())
+        {
+            // To open the first scan after many writes takes long, because it sorts their keys.
+            if (_coordinator.ThisNode.NowNs >= _context.DeadlineNs)
+            {
+                Fail(KvError.DeadlineExceeded, "the scan came to no record in time: many scans wait on this node, its disk is slow, or much was written since the last scan");
+                return;
+            }
+
+            served.Add((partition, _coordinator.Reads.BaseNs(partition)));
+            merge.Add(_coordinator.Reads.OpenScan(partition, _scan.Start.Span, _scan.End.Span, showsOverlay));
+        }
+
+        var buffer = SpareBuffers.Rent();
+        var writer = new WireWriter(buffer);
+        var end = AppendRecords(ref writer, merge);
+        ScanReply.End(ref writer, Summary(end, served));
+        writer.Complete();
+        if (_coordinator.IsStopping) Fail(KvError.ShuttingDown, Failure.IsStopping);
+        else _context.Reply(FrameType.ScanReply, buffer.Written);
+        SpareBuffers.Return(buffer);
+    }
+
+    private PageEnd AppendRecords(ref WireWriter writer, ScanMerge merge)
+    {
+        var records = 0;
+        long bytes = 0;
+        for (var looks = 1; merge.MoveNext(); looks++)
+        {
+            var info = merge.Info;
+            if (!info.IsDead(_coordinator.ThisNode.Clock.ExpiryNowMs(merge.LogTime)))
+            {
+                // A value that may not be in the page is not read. The first key is not counted, so that the largest value fits into the largest page.
+                var valueBytes = _scan.KeysOnly ? 0 : merge.ValueBytes;
+                if (bytes + valueBytes > _scan.LimitBytes) return new PageEnd(More: true, merge.Key.ToArray(), IsTooLarge: records == 0);
+                if (records == _scan.LimitRecords) return new PageEnd(More: true, merge.Key.ToArray());
+                ScanReply.AppendRecord(ref writer, merge.Key, _scan.KeysOnly ? default : merge.Value, info.Revision.ToWire(), info.ExpiresAtMs == 0 ? null : (ulong)info.ExpiresAtMs);
+                bytes += merge.Key.Length + valueBytes;
+                records++;
+            }
+
+            if (looks == MaxLooks) return new PageEnd(More: true, merge.Key.ToArray());
+        }
+
+        return new PageEnd(More: false, []);
+    }
+
+    private ScanPage Summary(in PageEnd end, List<(PartitionId Partition, long BaseNs)> served)
+    {
+        long? oldest = 0;
+        var detached = false;
+        foreach (var (partition, baseNs) in served)
+        {
+            var origin = _coordinator.Reads.Origin(partition, baseNs);
+            oldest = oldest is null || origin.BoundMs is null ? null : Math.Max(oldest.Value, origin.BoundMs.Value);
+            detached |= origin.Detached;
+        }
+
+        var quorum = _scan.Consistency == ReadConsistency.Quorum;
+        return new ScanPage
+        {
+            Records = [],
+            More = end.More,
+            Cursor = end.Cursor,
+            IsTooLarge = end.IsTooLarge,
+            Achieved = _scan.Consistency,
+            Detached = detached && !quorum,
+            StalenessMs = quorum ? 0 : (ulong?)oldest,
+            Served = [new ScanServer(_coordinator.ThisNode.Self.Value, (ushort)served.Count)],
+        };
+    }
+
+    private void Fail(KvError code, string message)
+    {
+        _coordinator.ThisNode.NoteRefusal(code, message);
+        _context.Reply(ErrorReply.Refusal(code, message, isWrite: false));
+    }
+}

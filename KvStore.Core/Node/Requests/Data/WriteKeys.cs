@@ -1,0 +1,55 @@
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Core.Node.Requests.Data;
+
+/// <summary>Puts and deletes: one operation, an atomic batch, or a batch whose parts may end differently. Answered by a <see cref="WriteReply"/>.</summary>
+public readonly ref struct WriteKeys(WriteRequestView view) : IRequest<WriteKeys>
+{
+    private readonly WriteRequestView _view = view;
+
+    public static bool IsWrite => true;
+
+    public static RequestKind? Kind => RequestKind.Put;
+
+    public static WriteKeys Of(ReadOnlySpan<byte> body) => new(WriteRequestView.Decode(body));
+
+    /// <summary>For callers that have the operations in another form. The buffer gets them in the form that logs and other nodes use.</summary>
+    public static WriteKeys Of(ByteBuffer buffer, WriteMode mode, ReadOnlySpan<WriteOperation> operations, bool perPartition = false)
+    {
+        buffer.Clear();
+        WriteRequest.Encode(buffer, mode, operations, perPartition);
+        return Of(buffer.Written);
+    }
+
+    void IRequest<WriteKeys>.Run(Coordinator coordinator, in RequestContext context)
+    {
+        if ((_view.Check() ?? CheckHere(coordinator)) is { } fault) coordinator.Refuse<WriteKeys>(context, fault);
+        else if (_view.PerPartition && _view.Count > 1) GatheredBatch.Start(coordinator, context, _view);
+        else coordinator.Route(new RoutedWrite(coordinator, context, coordinator.ThisNode.Topology.PartitionOf(_view.First.Key), _view));
+    }
+
+    /// <summary>What depends on the cluster: its time, and what can be atomic in it.</summary>
+    private RequestFault? CheckHere(Coordinator coordinator)
+    {
+        if (_view.RequestId.Length > 0 && EndsTooLate(IdempotencyId.EndOf(_view.RequestId), coordinator))
+            return new RequestFault(KvError.InvalidRequest, "the idempotency id ends more than a day from now: the cluster would have to remember it until then");
+        if (_view.PerPartition || _view.Count == 1) return null;
+        var topology = coordinator.ThisNode.Topology;
+        var partition = topology.PartitionOf(_view.First.Key);
+        var position = 0;
+        foreach (var operation in _view)
+        {
+            if (topology.PartitionOf(operation.Key) != partition)
+                return new RequestFault(KvError.InvalidRequest, "the keys lie in several partitions, and a batch is atomic only within one: give them a common {hash tag}, or let each partition have its own outcome (--per-partition)", position);
+            position++;
+        }
+
+        return null;
+    }
+
+    /// <summary>This node's own time nearly always answers that, so the logs are rarely asked.</summary>
+    private static bool EndsTooLate(ulong endMs, Coordinator coordinator) =>
+        endMs > coordinator.ThisNode.TimeMs + IdempotencyId.LongestTakenMs && endMs > coordinator.TimeMs + IdempotencyId.LongestTakenMs;
+}

@@ -1,0 +1,32 @@
+using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Reads;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Requests.Routing;
+
+/// <summary>A request that the primary of a partition answers as soon as a majority has confirmed that it still is the primary.</summary>
+internal abstract class ConfirmedRequest(Coordinator coordinator, in RequestContext context, FrameType type, ReadOnlySpan<byte> body, PartitionId partition)
+    : RoutedRequest(coordinator, context, type, body, partition), IBarrierCompletion
+{
+    public override RequestKind Kind => RequestKind.Scan;
+
+    public override bool NeedsMajority => true;
+
+    protected override bool IsObserved => false;
+
+    public void OnBarrier(PartitionId partition, BarrierVerdict verdict, NodeId leader)
+    {
+        if (verdict == BarrierVerdict.Ready) OnConfirmed();
+        else if (verdict == BarrierVerdict.NotPrimary) OnNotPrimary(leader);
+        else EndWithError(KvError.DeadlineExceeded, "a majority did not confirm the primary in time");
+    }
+
+    /// <summary>On the shard's thread, which must not wait for the disk.</summary>
+    protected abstract void OnConfirmed();
+
+    protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body) =>
+        shard.TryPostRead(new ReadBarrier { Partition = Partition, DeadlineNs = DeadlineNs, Completion = this });
+}

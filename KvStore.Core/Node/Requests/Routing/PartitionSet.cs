@@ -1,0 +1,32 @@
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Requests.Routing;
+
+/// <summary>A set of partitions as a bit map; between nodes it travels in the cursor field of a scan request.</summary>
+internal sealed class PartitionSet(int partitionCount)
+{
+    private readonly byte[] _bits = new byte[partitionCount / 8];
+
+    public ReadOnlyMemory<byte> Bits => _bits;
+
+    public void Add(PartitionId partition) => _bits[partition.Value / 8] |= (byte)(1 << (partition.Value % 8));
+
+    public bool Contains(PartitionId partition) => (_bits[partition.Value / 8] & (1 << (partition.Value % 8))) != 0;
+
+    /// <exception cref="WireException">Of another length than the partitions need.</exception>
+    public static PartitionSet Read(ReadOnlySpan<byte> bits, int partitionCount)
+    {
+        if (bits.Length != partitionCount / 8) throw new WireException(WireError.Malformed, "a share of a scan without its partitions");
+        var set = new PartitionSet(partitionCount);
+        for (var i = 0; i < partitionCount; i++)
+            if ((bits[i / 8] & (1 << (i % 8))) != 0) set.Add(new PartitionId((ushort)i));
+        return set;
+    }
+
+    public IEnumerable<PartitionId> Members()
+    {
+        for (var i = 0; i < _bits.Length * 8; i++)
+            if (Contains(new PartitionId((ushort)i))) yield return new PartitionId((ushort)i);
+    }
+}

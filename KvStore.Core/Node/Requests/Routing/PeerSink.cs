@@ -1,0 +1,48 @@
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Requests.Routing;
+
+/// <summary>Carries an answer back to the node that forwarded the request of a client.</summary>
+internal sealed class PeerSink(NodeContext node, NodeId peer, ClientAddress client) : IReplySink
+{
+    public int CapacityBytes => node.Fragments.CapacityFor(peer, client);
+
+    public bool TryKeep(int bytes) => node.PassedOn.TryTake(client.Host, bytes);
+
+    public void Forget(int bytes) => node.PassedOn.Return(client.Host, bytes);
+
+    /// <summary>
+    /// Answers to reads may be large, and many. They wait behind those of the same client. All others are small, and must not be overtaken: a node that
+    /// stops says on the same lane that it has answered everything.
+    /// </summary>
+    public void Reply(ulong requestId, in Answer answer)
+    {
+        var buffer = SpareBuffers.Rent();
+        ForwardCodec.WriteReply(buffer, answer.Type, answer.Body);
+
+        // The answer to a write must not become a refusal, because the write may have an effect. Only a broken connection can stop it.
+        var refusal = KvError.None;
+        if (answer.Type is FrameType.GetReply or FrameType.ScanReply or FrameType.ExportReply or FrameType.ConflictsReply)
+            refusal = node.Fragments.Send(peer, PeerFrame.ForwardReply, requestId, buffer, client);
+        else
+            node.Fragments.TrySend(peer, PeerFrame.ForwardReply, requestId, buffer);
+        SpareBuffers.Return(buffer);
+        if (refusal != KvError.None) Refuse(requestId, refusal);
+    }
+
+    private void Refuse(ulong requestId, KvError code)
+    {
+        var reason = code switch
+        {
+            KvError.TooLarge => "the answer is larger than a frame may be",
+            KvError.Overloaded => "too many large answers wait for the connection between two nodes",
+            _ => "the connection for large answers between two nodes is down",
+        };
+        node.NoteRefusal(code, reason);
+        ((IReplySink)this).Reply(requestId, ErrorReply.Refusal(code, reason, isWrite: false));
+    }
+}

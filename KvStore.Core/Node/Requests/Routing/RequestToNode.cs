@@ -1,0 +1,46 @@
+using KvStore.Core.Node.Cluster.FailureDetection;
+using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Requests.Routing;
+
+/// <summary>
+/// What one certain node answers: its share of a scan page or of a get, what it knows of a key, or the next part
+/// of a copy; or any request of another node, which does not hear the one that must answer.
+/// </summary>
+/// <param name="isReplaceable">Whether the caller can ask another node instead. It then gets an error as soon as this node is silent.</param>
+internal sealed class RequestToNode(Coordinator coordinator, in RequestContext context, FrameType type, ReadOnlySpan<byte> body, NodeId node, bool isReplaceable)
+    : RoutedRequest(coordinator, context, type, body, default), IReplySink
+{
+    public override RequestKind Kind => RequestKind.Scan;
+
+    public override bool NeedsMajority => false;
+
+    public override bool MayWait => false;
+
+    public override bool MayActAlone => isReplaceable;
+
+    protected override bool IsObserved => false;
+
+    protected override PartitionId? Concerns => null;
+
+    public override NodeId TargetOf(Heartbeats heartbeats) => node;
+
+    /// <summary>A request that another node sent through this one goes to its target, and nowhere else.</summary>
+    public override NodeId NextTo(NodeId target, Heartbeats heartbeats) =>
+        !Forwarded ? base.NextTo(target, heartbeats) : heartbeats.IsInTouch(target) ? target : default;
+
+    public override void ActAlone() => EndWithError(KvError.Unavailable, "the node that was asked has gone silent");
+
+    public void Reply(ulong requestId, in Answer answer) => End(answer, KvError.None, Outcome.None);
+
+    protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body)
+    {
+        var context = new RequestContext { Sink = this, Id = 0, DeadlineNs = DeadlineNs, By = Identity.Node, Client = Client };
+        new RequestFrame { Type = Type, Body = body, Context = context }.SubmitTo(Coordinator);
+        return true;
+    }
+}

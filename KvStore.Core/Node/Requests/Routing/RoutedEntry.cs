@@ -1,0 +1,119 @@
+using System.Buffers.Binary;
+using KvStore.Core.Node.Replicas.Writes;
+using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Requests.Routing;
+
+/// <summary>A request that becomes one entry in the log of a partition.</summary>
+internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext context, FrameType type, ReadOnlySpan<byte> body, PartitionId partition)
+    : RoutedRequest(coordinator, context, type, body, partition), IWriteCompletion
+{
+    private string NodeName => Coordinator.ThisNode.Member.Name;
+
+    /// <summary>Called on the shard's thread, which must not end with the request.</summary>
+    public void Complete(PendingWrite write, in WriteEnd end)
+    {
+        write.Release();
+        (BegunNs, ConfirmedNs) = (write.LoggedNs, write.ConfirmedNs);
+        try
+        {
+            Take(write, end);
+        }
+        catch (Exception cause)
+        {
+            Fail(cause);
+        }
+    }
+
+    /// <summary>A strong write of a record that the cluster keeps for itself. This request is its completion.</summary>
+    protected PendingWrite SystemWrite(WriteKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in WriteCondition condition)
+    {
+        var operation = new ByteBuffer();
+        WriteRequest.Encode(operation, WriteMode.Strong, kind, key, value, condition: condition);
+        var encoded = WriteRequestView.Decode(operation.Written).Operations;
+        var write = new PendingWrite(EntryOperations.Start + encoded.Length)
+        {
+            Partition = Partition,
+            Fast = false,
+            IsSystem = true,
+            DeadlineNs = DeadlineNs,
+            Completion = this,
+        };
+        BinaryPrimitives.WriteUInt16LittleEndian(write.Payload[EntryHeader.Size..], 1);
+        encoded.CopyTo(write.Payload[EntryOperations.Start..]);
+        return write;
+    }
+
+    protected abstract void OnApplied(in WriteEnd end);
+
+    /// <summary>The entry is in the log, and has no effect.</summary>
+    protected abstract void OnConditionFailed(in WriteEnd end);
+
+    private void Take(PendingWrite write, in WriteEnd end)
+    {
+        switch (end.Verdict)
+        {
+            case WriteVerdict.Applied:
+                OnApplied(end);
+                break;
+            case WriteVerdict.ConditionFailed:
+                OnConditionFailed(end);
+                break;
+            case WriteVerdict.NotPrimary or WriteVerdict.Superseded:
+                OnNotPrimary(end.Leader);
+                break;
+            case WriteVerdict.IdExpired:
+                End(Failure.NoVerdict(KvError.IdExpired, "the time of the idempotency id is over: the cluster no longer knows whether an earlier attempt took effect", isWrite: true, Partition) with { CurrentRevision = end.Revision.ToWire() });
+                break;
+            case WriteVerdict.IdReused:
+                End(Failure.Refusal(KvError.IdReused, "the idempotency id belongs to another request", isWrite: true, Partition));
+                break;
+            case WriteVerdict.IdCancelled:
+                End(Failure.Refusal(KvError.NotFound, "the write has had no effect, and never will", isWrite: true, Partition));
+                break;
+            case WriteVerdict.IdTooLate:
+                End(Failure.Refusal(KvError.IdReused, "a question for its outcome has ended the write with this idempotency id: it never took effect, and never will", isWrite: true, Partition) with { Advice = "send it with a new id" });
+                break;
+            case WriteVerdict.Overloaded:
+                EndWithError(KvError.Overloaded, write.IsDetached ? $"too many fast writes on {NodeName} wait to be applied or merged" : "too much is waiting to be written");
+                break;
+            case WriteVerdict.NoMajority:
+                EndWithError(KvError.NoQuorum, "fewer than two of the partition's replicas can store writes");
+                break;
+            case WriteVerdict.TimeUnknown:
+                EndWithError(KvError.NoQuorum, $"{NodeName} has not reached the others since it started, so it cannot trust its clock, and takes no write with a time to live");
+                break;
+            case WriteVerdict.DiskFull:
+                EndWithError(KvError.DiskFull, write.IsDetached ? $"the disk of {NodeName} is full" : "the primary's disk is full");
+                break;
+            case WriteVerdict.Corrupt:
+                EndWithError(KvError.Internal, write.Records!.Corruption!.Message);
+                break;
+            case WriteVerdict.ShuttingDown:
+                EndWithError(KvError.ShuttingDown, "the primary is stopping");
+                break;
+            case WriteVerdict.Expired:
+                EndWithError(KvError.DeadlineExceeded, "the deadline passed before the write was begun");
+                break;
+            case WriteVerdict.TakenOver:
+                OnLost(KvError.Unavailable, "another node took over from the primary before it could confirm the write");
+                break;
+            case WriteVerdict.Unknown when Coordinator.IsLeaving:
+                OnLost(KvError.ShuttingDown, "the node stopped after logging the write, before a majority confirmed it");
+                break;
+            case WriteVerdict.Unknown when Coordinator.ThisNode.NowNs < DeadlineNs:
+                OnLost(KvError.DeadlineExceeded, "the primary logged the write, but lost the partition before it could confirm the write");
+                break;
+            case WriteVerdict.Unknown when write.Fast:
+                OnLost(KvError.DeadlineExceeded, $"the disk of {NodeName} did not sync the write in time");
+                break;
+            default:
+                OnLost(KvError.DeadlineExceeded, "the primary logged the write, but no majority confirmed it in time");
+                break;
+        }
+    }
+}

@@ -1,0 +1,277 @@
+using KvStore.Core.Node.Cluster.FailureDetection;
+using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Requests.Routing;
+
+/// <summary>
+/// A request that belongs to one partition's primary: a write, or a read that needs it. It finds the primary, here or one hop away,
+/// waits while there is none, and ends with exactly one reply.
+/// </summary>
+/// <remarks>
+/// A write with an idempotency id may always be sent again, and so may reads, and changes of the cluster. Any other write is sent again only if it certainly
+/// had no effect: it never left this node, the primary refused it, or the peer said Goodbye without an answer to it. If its connection died, its outcome is
+/// unknown.
+/// </remarks>
+internal abstract class RoutedRequest
+{
+    /// <summary>Of a request, beside its body.</summary>
+    private const int Overhead = 512;
+
+    private readonly IReplySink _sink;
+    private readonly ulong _requestId;
+    private readonly PooledBytes _body;
+    private readonly Lock _gate = new();
+    private bool _ended;
+
+    /// <summary>What is known of the effect of the attempts that have ended.</summary>
+    private volatile Outcome _known;
+
+    /// <param name="coordinator">Finds the node that must answer.</param>
+    /// <param name="context">Of the request.</param>
+    /// <param name="type">Of the frame that takes it to another node.</param>
+    /// <param name="body">Of that frame.</param>
+    /// <param name="partition">That it is about.</param>
+    protected RoutedRequest(Coordinator coordinator, in RequestContext context, FrameType type, ReadOnlySpan<byte> body, PartitionId partition)
+    {
+        Coordinator = coordinator;
+        _sink = context.Sink;
+        _requestId = context.Id;
+        Type = type;
+        _known = Outcomes.AtFirst(type.HasEffect());
+        DeadlineNs = context.DeadlineNs;
+        Client = context.Client;
+        Forwarded = context.By == Identity.Node;
+        Partition = partition;
+        StartedNs = coordinator.ThisNode.NowNs;
+        IsKept = _sink.TryKeep(body.Length + Overhead);
+        _body = PooledBytes.CopyOf(IsKept ? body : default);
+    }
+
+    /// <inheritdoc cref="IReplySink.CapacityBytes"/>
+    public int CapacityBytes => _sink.CapacityBytes;
+
+    /// <inheritdoc cref="IReplySink.FreesCapacity"/>
+    public bool FreesCapacity => _sink.FreesCapacity;
+
+    /// <summary>Whether there is memory for the request. If not, it must be refused.</summary>
+    public bool IsKept { get; }
+
+    public PartitionId Partition { get; }
+
+    /// <summary>The partition that its errors name; null if it is not about a single one.</summary>
+    protected virtual PartitionId? Concerns => Partition;
+
+    public FrameType Type { get; }
+
+    /// <inheritdoc cref="RequestContext.Client"/>
+    public ClientAddress Client { get; }
+
+    /// <inheritdoc cref="IReplySink.IsOpen"/>
+    public bool IsOpen => _sink.IsOpen;
+
+    /// <summary>It has no effect, and the client has left.</summary>
+    public bool IsPointless => !Type.HasEffect() && !IsOpen;
+
+    /// <summary>When it must be answered (ns since boot).</summary>
+    public long DeadlineNs { get; }
+
+    public long StartedNs { get; }
+
+    /// <summary>When it was last passed on, or given to the shard here (ns since boot).</summary>
+    public long RoutedNs { get; set; }
+
+    /// <summary>When it is to be tried again (ns since boot), if it waits, and there is no news of its primary.</summary>
+    public long DueNs { get; protected set; }
+
+    /// <summary>The node that was to answer, when somebody looked last.</summary>
+    public NodeId Asked { get; set; }
+
+    /// <summary>Whether the request came from another node. Then this node answers it, or passes it on once.</summary>
+    public bool Forwarded { get; }
+
+    /// <summary>Puts and deletes. Only one that <see cref="HasId"/> may be sent twice.</summary>
+    public bool IsWrite => Type == FrameType.Write;
+
+    /// <summary>A write with an idempotency id: whoever leads next knows what became of it.</summary>
+    public virtual bool HasId => false;
+
+    public abstract RequestKind Kind { get; }
+
+    /// <summary>Needs two of three replicas: a strong write or a quorum read.</summary>
+    public abstract bool NeedsMajority { get; }
+
+    /// <summary>Waits, until its deadline, for a node that can answer; otherwise it is refused at once when there is none.</summary>
+    public virtual bool MayWait => true;
+
+    /// <summary>Whether a node that is not the primary may answer now.</summary>
+    public virtual bool MayActAlone => false;
+
+    /// <summary>Whether <see cref="MayActAlone"/> will be true if there is still no primary after a while.</summary>
+    public virtual bool WillActAlone => false;
+
+    /// <summary>What it means if another node does not answer by the deadline.</summary>
+    public virtual string WhyLate => "the primary did not answer in time";
+
+    /// <summary>Counts as a request of its own in the metrics.</summary>
+    protected virtual bool IsObserved => true;
+
+    protected Coordinator Coordinator { get; }
+
+    /// <inheritdoc cref="NodeTimes.Begun"/>
+    protected long BegunNs { get; set; }
+
+    /// <inheritdoc cref="NodeTimes.Confirmed"/>
+    protected long ConfirmedNs { get; set; }
+
+    /// <summary>The node that must answer, as far as is known now; None if nobody can.</summary>
+    public virtual NodeId TargetOf(Heartbeats heartbeats) => heartbeats.LeaderHint(Partition);
+
+    /// <summary>The next node on the way to the one that must answer. None if there is no way, or if another node has passed the request on already.</summary>
+    public virtual NodeId NextTo(NodeId target, Heartbeats heartbeats) => Forwarded ? default : heartbeats.WayTo(target);
+
+    /// <summary>It waits, and another attempt will follow. How far this one got does not count any more.</summary>
+    public void OnParked() => (RoutedNs, BegunNs, ConfirmedNs) = (0, 0, 0);
+
+    /// <summary>Hands it to the primary on this node. False when the shard's queue is full.</summary>
+    public bool TryRunHere(Shard shard)
+    {
+        // The gate keeps the body alive: a deadline may end the request on another thread meanwhile.
+        lock (_gate) return _ended || RunHere(shard, _body.Span);
+    }
+
+    /// <summary>Hands it to the connection to another node. False when not a byte of it was or will be sent.</summary>
+    /// <param name="to">Must answer.</param>
+    /// <param name="next">Gets it: that node, or one that passes it on.</param>
+    public bool TryForward(FragmentSender sender, NodeId to, NodeId next, ulong id, long nowNs)
+    {
+        lock (_gate)
+        {
+            if (_ended) return true;
+            var buffer = SpareBuffers.Rent();
+            ForwardCodec.WriteRequest(buffer, to, Type, DeadlineNs - nowNs, Client, _body.Span);
+            var sent = sender.Send(next, PeerFrame.Forward, id, buffer, Client) == KvError.None;
+            SpareBuffers.Return(buffer);
+            if (sent) RoutedNs = nowNs;
+            return sent;
+        }
+    }
+
+    /// <summary>Refused, without effect, because the node that was asked is not the primary: it may be sent elsewhere.</summary>
+    public void OnNotPrimary(NodeId leader)
+    {
+        if (Forwarded) EndWithError(KvError.NotLeader, "this node is not the partition's primary", leader: leader);
+        else Coordinator.WaitForPrimary(this);
+    }
+
+    /// <summary>Goes on without the primary, which cannot be reached. Only if <see cref="MayActAlone"/>.</summary>
+    public virtual void ActAlone() => throw new InvalidOperationException($"{Kind} needs the primary");
+
+    /// <summary>This attempt had no effect. If an earlier one may have had one, the outcome is unknown.</summary>
+    public void EndWithError(KvError code, string message, IReadOnlyList<MissingNode>? missing = null, NodeId leader = default)
+    {
+        Coordinator.ThisNode.NoteRefusal(code, message);
+        if (_known == Outcome.Unknown) EndUnknown(code, message);
+        else End(Failure.Refusal(code, message, Type.HasEffect(), Concerns, missing, leader));
+    }
+
+    /// <inheritdoc cref="EndWithError(KvError, string, IReadOnlyList{MissingNode}?, NodeId)"/>
+    public void EndWithError(in RequestFault fault) => EndWithError(fault.Code, fault.Message);
+
+    /// <summary>Ends a request that <see cref="IsPointless"/>: it would keep its memory until the deadline.</summary>
+    public void GiveUp() => EndWithError(KvError.Unavailable, Failure.ClientHasLeft);
+
+    /// <summary>No verdict: a write may be in effect, or come to be.</summary>
+    public void EndUnknown(KvError code, string message) => End(Failure.NoVerdict(code, message, Type.HasEffect(), Concerns));
+
+    /// <summary>The outcome of the write is not known. If it has an id, the next primary is asked.</summary>
+    public void OnLost(KvError code, string message)
+    {
+        if (!HasId || Forwarded || Coordinator.ThisNode.NowNs >= DeadlineNs)
+        {
+            EndUnknown(code, message);
+            return;
+        }
+
+        OnAttempt(Outcome.Unknown);
+        Coordinator.WaitForPrimary(this);
+    }
+
+    /// <summary>An attempt has failed.</summary>
+    /// <param name="told">What is known of its effect.</param>
+    /// <param name="code">Why, if another node says so.</param>
+    public void OnAttempt(Outcome told, KvError code = KvError.None) => _known = _known.After(told, HasId && code.IsVerdict());
+
+    /// <summary>The answer of the primary on another node. If it is an error, <see cref="OnAttempt"/> has heard of it.</summary>
+    public virtual void OnAnswered(in Answer answer, ErrorReply? error)
+    {
+        if (error is { Outcome: Outcome.NotApplied } && _known == Outcome.Unknown) EndUnknown(error.Code, error.Message);
+        else End(answer, error?.Code ?? KvError.None, error?.Outcome ?? Outcome.Applied);
+    }
+
+    /// <summary>An unexpected error ends this request only. Its outcome is unknown.</summary>
+    public void Fail(Exception cause)
+    {
+        var fault = Failure.Of(cause, Coordinator.ThisNode.Log);
+        EndUnknown(fault.Code, fault.Message);
+    }
+
+    /// <summary>The answer, made here or passed on from the primary as it is. Shards, heartbeats and timers call this, and must not end with the request.</summary>
+    public void End(in Answer answer, KvError error, Outcome outcome)
+    {
+        if (!TryEnd()) return;
+
+        // Before the reply, because whoever gets it may ask at once where the time went.
+        var times = IsObserved ? Note(answer, error, outcome) : default;
+        try
+        {
+            _sink.Reply(_requestId, answer);
+            if (IsObserved && !Forwarded) Coordinator.SlowRequests.LookAt(this, times, error);
+        }
+        catch (Exception cause)
+        {
+            Failure.Of(cause, Coordinator.ThisNode.Log);
+        }
+    }
+
+    protected abstract bool RunHere(Shard shard, ReadOnlySpan<byte> body);
+
+    /// <summary>By what the nodes remember the request, now that it is done.</summary>
+    protected virtual TimesRequest IdOf(in Answer answer) => default;
+
+    protected void End(ErrorReply error)
+    {
+        using var body = new FrameBuffer();
+        error.Encode(body);
+        End(new Answer(FrameType.Error, body.Written), error.Code, error.Outcome);
+    }
+
+    private RequestTimes Note(in Answer answer, KvError error, Outcome outcome)
+    {
+        var node = Coordinator.ThisNode;
+        var answeredNs = node.NowNs;
+        node.Observer.OnRequest(Kind, NeedsMajority, error, outcome, answeredNs - StartedNs);
+        var isDoneHere = Asked == node.Self || BegunNs != 0 || ConfirmedNs != 0;
+        var times = new RequestTimes(error == KvError.None ? IdOf(answer) : default, isDoneHere ? default : Asked, StartedNs, RoutedNs, BegunNs, ConfirmedNs, answeredNs);
+        if (error == KvError.None) Coordinator.ShardOf(Partition).Latest.Add(times);
+        return times;
+    }
+
+    /// <summary>False if it has ended already.</summary>
+    private bool TryEnd()
+    {
+        lock (_gate)
+        {
+            if (_ended) return false;
+            _ended = true;
+            _body.Release();
+        }
+
+        if (IsKept) _sink.Forget(_body.Length + Overhead);
+        return true;
+    }
+}

@@ -1,0 +1,117 @@
+using KvStore.Core.Io;
+using KvStore.Core.Node.Runtime;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Core.Node.Requests.Routing;
+
+/// <summary>A request that becomes several, each for one key, partition or node. It is answered once, when the last of them is.</summary>
+internal abstract class ScatterGather(Coordinator coordinator, in RequestContext context) : IReplySink
+{
+    private readonly RequestContext _context = context;
+    private int _left;
+    private int _failed;
+    private long _bytes;
+    private int _kept;
+
+    /// <summary>Whether its parts may have had an effect.</summary>
+    protected virtual bool IsWrite => false;
+
+    protected Coordinator Coordinator => coordinator;
+
+    protected NodeContext ThisNode => coordinator.ThisNode;
+
+    /// <summary>Of the request.</summary>
+    protected ref readonly RequestContext Context => ref _context;
+
+    /// <summary>One part's answer; its request id is its position.</summary>
+    public void Reply(ulong requestId, in Answer answer)
+    {
+        try
+        {
+            Interlocked.Add(ref _bytes, answer.Body.Length);
+            Take((int)requestId, answer);
+            OnPart();
+        }
+        catch (Exception cause)
+        {
+            Fail(cause);
+        }
+    }
+
+    public bool IsOpen => _context.Sink.IsOpen;
+
+    public int CapacityBytes => _context.Sink.CapacityBytes;
+
+    public bool FreesCapacity => false;
+
+    public bool TryKeep(int bytes) => _context.Sink.TryKeep(bytes);
+
+    public void Forget(int bytes) => _context.Sink.Forget(bytes);
+
+    /// <summary>Before the first part is sent: its answer may come at once.</summary>
+    protected void Expect(int parts) => _left = parts;
+
+    /// <summary>While a part is being taken, or before the first one is sent.</summary>
+    protected void ExpectMore(int parts) => Interlocked.Add(ref _left, parts);
+
+    /// <summary>
+    /// One that was expected is done. To put much together takes long, so another thread does it: many wait for this one if it serves the network or a shard,
+    /// or sends the heartbeats.
+    /// </summary>
+    protected void OnPart()
+    {
+        if (Interlocked.Decrement(ref _left) > 0) return;
+        if (Interlocked.Read(ref _bytes) <= NodeContext.MaxBytesNow) End();
+        else if (!ThisNode.LongWork.TryPost(_context.Client, 0, () => Run(End))) Continue(End);
+    }
+
+    /// <summary>Goes on in a moment, on another thread.</summary>
+    protected void Continue(Action step) => ThisNode.Scheduler.Post(new WorkItem(() => Run(step)));
+
+    /// <summary>Goes on after a pause.</summary>
+    protected void Continue(long pauseNs, Action step) => ThisNode.Scheduler.PostAfter(pauseNs, new WorkItem(() => Run(step)));
+
+    /// <summary>Takes memory for one part's answer until <see cref="ForgetAnswers"/>. The others may not be there before the deadline.</summary>
+    /// <returns>The refusal, if there is no memory for it. Null if there is.</returns>
+    protected ErrorReply? Keep(in Answer answer)
+    {
+        if (TryKeep(answer.Body.Length))
+        {
+            Interlocked.Add(ref _kept, answer.Body.Length);
+            return null;
+        }
+
+        ThisNode.NoteRefusal(KvError.Overloaded, Failure.TooMuchWaits);
+        return ErrorReply.Refusal(KvError.Overloaded, Failure.TooMuchWaits, isWrite: false);
+    }
+
+    /// <summary>The answers wait for no others any more.</summary>
+    protected void ForgetAnswers() => Forget(Interlocked.Exchange(ref _kept, 0));
+
+    protected RequestContext ContextOf(int position) => _context with { Sink = this, Id = (ulong)position };
+
+    /// <summary>Keeps one part's answer. Any thread, and several at a time, but each position once.</summary>
+    protected abstract void Take(int position, in Answer answer);
+
+    /// <summary>All answers are there.</summary>
+    protected abstract void End();
+
+    private void Run(Action step)
+    {
+        try
+        {
+            step();
+        }
+        catch (Exception cause)
+        {
+            Fail(cause);
+        }
+    }
+
+    /// <summary>Answers may come on the thread of a shard, which must not end with the request.</summary>
+    private void Fail(Exception cause)
+    {
+        var fault = Failure.Of(cause, ThisNode.Log, _context.Trace);
+        if (Interlocked.Exchange(ref _failed, 1) == 0) _context.Reply(Failure.NoVerdict(fault.Code, fault.Message, IsWrite, null));
+    }
+}

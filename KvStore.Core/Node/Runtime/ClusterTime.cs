@@ -1,0 +1,159 @@
+using KvStore.Core.Io;
+using KvStore.Core.Primitives;
+
+namespace KvStore.Core.Node.Runtime;
+
+/// <summary>
+/// The cluster's time: the median of the members' wall clocks. So no single clock moves it, however far that one is off. When most clocks jump,
+/// it follows them.
+/// </summary>
+/// <remarks>
+/// A peer's reading arrives with a delay, so it only bounds that peer's clock. If this node's clock lies within the bounds, the two count as equal.
+/// So on hosts with synchronized clocks, the cluster's time is exactly the host's.
+///
+/// An even number of clocks, for example on two of three nodes, has two medians. The time then stays as it was, while it lies between them. A node
+/// that has just started takes the earlier one, because a record that expires too early is lost. For the same reason, a time to live then counts
+/// from the later one.
+/// </remarks>
+/// <param name="clock">Of the host.</param>
+/// <param name="members">See <see cref="Follow"/>.</param>
+/// <param name="maxSkewMs">See <see cref="NodeOptions.MaxClockSkewMs"/>.</param>
+/// <param name="timeoutMs">See <see cref="NodeOptions.TimeoutMs"/>.</param>
+public sealed class ClusterTime(IClock clock, int members, int maxSkewMs, int timeoutMs = 1_000) : IClock
+{
+    private const long Unknown = long.MinValue;
+
+    /// <summary>Each reading of a clock is cut to whole milliseconds.</summary>
+    private const long RoundingMs = 2;
+
+    /// <summary>Two medians that differ by no more are no tie.</summary>
+    private const long TieMs = 100;
+
+    /// <summary>The greatest time that fits into a timestamp.</summary>
+    private const long LargestMs = (1L << 47) - 1;
+
+    /// <summary>After this time, every reachable node has been heard.</summary>
+    private readonly long _waitNs = 2_000_000L * Math.Max(timeoutMs, 1_000);
+
+    /// <summary>Null for a peer that is down.</summary>
+    private readonly Dictionary<NodeId, Reading?> _peers = [];
+    private long _offsetMs = Unknown;
+    private long _earliestMs = long.MaxValue;
+    private long _waitsSinceNs = long.MaxValue;
+    private int _members = members;
+
+    /// <summary>The latest clock that a peer has told. It counts until <see cref="_isConfirmed"/>.</summary>
+    private long _latestMs = Unknown;
+
+    /// <summary>Whether the known clocks were without a tie, at least once since the start. In a tie, either half may be right.</summary>
+    private volatile bool _isConfirmed;
+
+    public long BootTimeNs => clock.BootTimeNs;
+
+    /// <summary>Until most clocks are known, this is the earliest time of those that are.</summary>
+    public long WallMs
+    {
+        get
+        {
+            var offset = Volatile.Read(ref _offsetMs);
+            return BootMs + (offset == Unknown ? Math.Min(clock.WallMs - BootMs, Volatile.Read(ref _earliestMs)) : offset);
+        }
+    }
+
+    /// <summary>The time of the host's own clock, for peers.</summary>
+    public long OwnWallMs => clock.WallMs;
+
+    /// <summary>How far the host's clock is ahead of the median. Any thread.</summary>
+    public long SkewMs => clock.WallMs - WallMs;
+
+    /// <summary>Whether most clocks are known. Any thread.</summary>
+    public bool IsAgreed => Volatile.Read(ref _offsetMs) != Unknown;
+
+    /// <summary>
+    /// Whether waiting for more clocks is over: most are known without a tie, or there was enough time to hear them. A node can be elected before that.
+    /// A wrong clock would then leave wrong times in the log. Any thread.
+    /// </summary>
+    public bool IsKnown => _isConfirmed || clock.BootTimeNs - _waitNs > Volatile.Read(ref _waitsSinceNs);
+
+    /// <summary>
+    /// Whether the host's clock is off by more than max_clock_skew. A few early readings prove nothing: if they did, nodes that start together
+    /// would not listen to each other. Any thread.
+    /// </summary>
+    public bool IsContradicted => IsAgreed && Math.Abs(SkewMs) > maxSkewMs;
+
+    private long BootMs => clock.BootTimeNs / 1_000_000;
+
+    /// <summary>The time by which expiry is judged, in ms since the Unix epoch: that of a partition's log or of the clock, whichever is later. Any thread.</summary>
+    public long ExpiryNowMs(ulong logTime) => Math.Max((long)(logTime >> 16), WallMs);
+
+    /// <summary>From when a time to live counts: the latest time that may be right. Any thread.</summary>
+    public long TtlBeginsMs(ulong logTime) =>
+        _isConfirmed ? ExpiryNowMs(logTime) : Math.Max(ExpiryNowMs(logTime), Math.Max(clock.WallMs, BootMs + Volatile.Read(ref _latestMs)));
+
+    /// <summary>Members came or went: from now on only the clocks of these count. On the thread of <see cref="Hear"/>.</summary>
+    /// <param name="members">How many nodes the cluster has: a majority of their clocks must be known.</param>
+    /// <param name="isMember">Whether a node is one of them.</param>
+    public void Follow(int members, Predicate<NodeId> isMember)
+    {
+        _members = members;
+        foreach (var gone in _peers.Keys.Where(peer => !isMember(peer)).ToList()) _peers.Remove(gone);
+    }
+
+    /// <summary>A peer is connected, and says in a moment what its clock reads. A node that was alone until now waits for that. Any thread.</summary>
+    public void Meet()
+    {
+        if (!IsAgreed && _peers.Count == 0) Volatile.Write(ref _waitsSinceNs, clock.BootTimeNs);
+    }
+
+    /// <summary>A peer's clock read this, at most <paramref name="maxDelayMs"/> ago.</summary>
+    /// <param name="isContradicted">Whether that peer's own peers contradict it: a node that has just started does not begin with it.</param>
+    /// <param name="maxDelayMs">Null if nothing bounds the delay. Such a reading only shows a difference above max_clock_skew.</param>
+    public void Hear(NodeId peer, long wallMs, bool isContradicted, long? maxDelayMs = 0)
+    {
+        var reading = new Reading(Math.Clamp(wallMs, 0, LargestMs) - BootMs, Math.Clamp(maxDelayMs ?? maxSkewMs, 0, maxSkewMs));
+        Volatile.Write(ref _latestMs, Math.Max(_latestMs, reading.AheadMs));
+        if (isContradicted && !IsAgreed) return;
+        if (maxDelayMs is not null) _peers[peer] = reading;
+        else if (!reading.Allows(clock.WallMs - BootMs)) Volatile.Write(ref _earliestMs, Math.Min(_earliestMs, reading.AheadMs));
+        Look();
+    }
+
+    /// <summary>
+    /// A peer is down. Its clock may have been wrong, so its last reading no longer counts: until it returns, it sides with the cluster's time as that
+    /// is. On the thread of <see cref="Hear"/>.
+    /// </summary>
+    public void OnDown(NodeId peer)
+    {
+        if (_isConfirmed && _peers.ContainsKey(peer)) _peers[peer] = null;
+        else _peers.Remove(peer);
+    }
+
+    /// <summary>Compares the host's clock with the others. On the thread of <see cref="Hear"/>.</summary>
+    public void Look()
+    {
+        if (_waitsSinceNs == long.MaxValue) Volatile.Write(ref _waitsSinceNs, clock.BootTimeNs);
+        var own = clock.WallMs - BootMs;
+        Span<long> clocks = stackalloc long[1 + _peers.Count];
+        var count = 0;
+        foreach (var reading in _peers.Values) clocks[count++] = reading?.Estimate(own) ?? _offsetMs;
+        clocks[count] = own;
+        clocks.Sort();
+        if (clocks.Length <= _members / 2)
+        {
+            if (_peers.Count > 0) Volatile.Write(ref _earliestMs, clocks[0] == own ? long.MaxValue : clocks[0]);
+            return;
+        }
+
+        var (lower, upper) = (clocks[(clocks.Length - 1) / 2], clocks[clocks.Length / 2]);
+        Volatile.Write(ref _offsetMs, Math.Clamp(_offsetMs, lower, upper));
+        if (upper - lower <= TieMs) _isConfirmed = true;
+    }
+
+    /// <summary>A peer's clock is this far ahead of this node's monotonic clock, plus the delay of the reading. So it stays true while time passes.</summary>
+    private readonly record struct Reading(long AheadMs, long MaxDelayMs)
+    {
+        public bool Allows(long aheadMs) => aheadMs >= AheadMs - RoundingMs && aheadMs <= AheadMs + MaxDelayMs + RoundingMs;
+
+        public long Estimate(long ownMs) => Allows(ownMs) ? ownMs : AheadMs + (MaxDelayMs / 2);
+    }
+}

@@ -1,0 +1,85 @@
+using KvStore.Core.Io;
+using KvStore.Core.Storage;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Core.Node.Runtime;
+
+/// <summary>The settings of a node. Times are in milliseconds, sizes in bytes.</summary>
+public sealed record NodeOptions
+{
+    public static readonly NodeOptions Default = new();
+
+    /// <summary>How often nodes send heartbeats to each other.</summary>
+    public int HeartbeatMs { get; init; } = 100;
+
+    public long HeartbeatNs => HeartbeatMs * 1_000_000L;
+
+    /// <summary>A node counts as down if it was silent for this long.</summary>
+    public int TimeoutMs { get; init; } = 1_000;
+
+    public long TimeoutNs => TimeoutMs * 1_000_000L;
+
+    /// <summary>How many shards own the partitions, each with an event loop.</summary>
+    public int Shards { get; init; } = EventLoops.CountFor(Environment.ProcessorCount);
+
+    /// <summary>The memory for writes that are not in tables yet.</summary>
+    public long MemTableBytes { get; init; } = 64L << 20;
+
+    public long BlockCacheBytes { get; init; } = 128L << 20;
+
+    /// <summary>Details of the storage engine. Its budgets and its reserve follow from the other options.</summary>
+    public StorageOptions Storage { get; init; } = new();
+
+    public int WalSegmentBytes { get; init; } = 64 << 20;
+
+    /// <summary>How much log is kept for replicas that were away, for all partitions together.</summary>
+    public long WalRetentionBytes { get; init; } = 1L << 30;
+
+    /// <summary>
+    /// The size of entries of one partition that may wait for a majority. Beyond it, writes are refused as overloaded. The largest entry leaves room
+    /// for others.
+    /// </summary>
+    public int MaxGroupUncommittedBytes { get; init; } = 32 << 20;
+
+    /// <summary>The same for all partitions of the node together.</summary>
+    public long MaxNodeUncommittedBytes { get; init; } = 128L << 20;
+
+    /// <summary>
+    /// The size of log entries that go to a follower together. A larger entry goes alone. Above twice this size it goes in pieces, so that others can
+    /// pass it.
+    /// </summary>
+    public int MaxAppendBytes { get; init; } = 256 << 10;
+
+    /// <summary>How many bytes of copies of partitions a node sends, and how many it receives, in a second.</summary>
+    public long MoveRate { get; init; } = 64L << 20;
+
+    /// <summary>How often all replicas of a partition are read and compared.</summary>
+    public long ScrubIntervalMs { get; init; } = 7 * 24 * 3_600_000;
+
+    /// <summary>How many bytes a node reads for that in a second.</summary>
+    public long ScrubRate { get; init; } = 16L << 20;
+
+    /// <summary>Others take the places of a member that nobody has heard for so long. 0 = never.</summary>
+    public long DeadNodeTimeoutMs { get; init; } = 30 * 60_000;
+
+    /// <summary>How often a floor rises, if something was deleted or may expire. Compaction then drops what is dead below it.</summary>
+    public int GcHorizonIntervalMs { get; init; } = 10 * 60_000;
+
+    /// <summary>
+    /// A node that was silent for longer no longer keeps a floor from rising. New keys that it took meanwhile lose when it returns, because they may have been
+    /// deleted long ago.
+    /// </summary>
+    public long TombstoneMs { get; init; } = 7 * 24 * 3_600_000;
+
+    /// <summary>The highest feature level of the program. Only simulations have others than its newest.</summary>
+    public byte FeatureLevel { get; init; } = Protocol.Messages.FeatureLevel.Newest.Number;
+
+    /// <summary>How long an hour of a trial takes (<see cref="KvStore.Core.Ring.Upgrade"/>). In simulations it is shorter.</summary>
+    public long TrialHourMs { get; init; } = 3_600_000;
+
+    /// <summary>The log says where the time of a request went that took longer. 0 = never.</summary>
+    public long SlowRequestMs { get; init; } = 100;
+
+    /// <summary>How far a clock may differ from most others before it counts as wrong. Timestamps from further in the future are refused.</summary>
+    public int MaxClockSkewMs { get; init; } = 10_000;
+}

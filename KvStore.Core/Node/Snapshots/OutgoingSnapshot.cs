@@ -1,0 +1,103 @@
+using System.Buffers.Binary;
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
+using KvStore.Core.Storage;
+
+namespace KvStore.Core.Node.Snapshots;
+
+/// <summary>A copy of a partition that waits for its receiver, or is on its way there. The frames are those of <see cref="SnapshotTransfer"/>.</summary>
+internal sealed class OutgoingSnapshot
+{
+    /// <summary>A larger chunk, which has one large value, goes in several parts. So no stream is silent for long, however slow the copies are.</summary>
+    private const int PartBytes = 256 << 10;
+
+    /// <summary>With its last key, a chunk still fits into a part.</summary>
+    private const int ChunkBytes = PartBytes - (8 << 10);
+
+    private readonly ByteBuffer _block = new();
+    private int _blockSent;
+    private bool _hasMore = true;
+
+    public required PartitionStore Store { get; init; }
+
+    public required NodeId Node { get; init; }
+
+    public required ReplicaId To { get; init; }
+
+    /// <summary>If the replica has applied this entry, it needs no copy. Null: it is damaged, and needs one unless it has applied more than the one here.</summary>
+    public required LogIndex? Needed { get; set; }
+
+    public PartitionId Partition => Store.Id;
+
+    public (PartitionId, NodeId) Key => (Store.Id, Node);
+
+    /// <summary>When the receiver may be asked, in ns since boot.</summary>
+    public long NotBeforeNs { get; set; }
+
+    public ulong Stream { get; private set; }
+
+    public long LastAckNs { get; set; }
+
+    /// <summary>What the replica has applied when the copy has ended well.</summary>
+    public LogIndex Index { get; private set; }
+
+    /// <summary>Null until the receiver has agreed.</summary>
+    public PartitionExport? Export { get; private set; }
+
+    /// <summary>How many parts were sent.</summary>
+    public uint Sent { get; private set; }
+
+    /// <summary>The number of the part that the receiver wants next.</summary>
+    public uint Wanted { get; set; }
+
+    public bool IsPaused { get; set; }
+
+    /// <summary>All of it was sent, or nothing more will be.</summary>
+    public bool HasEnded { get; set; }
+
+    /// <summary>Makes the question to the receiver.</summary>
+    public void WriteBegin(ulong stream, Span<byte> question)
+    {
+        Stream = stream;
+        Index = Needed ?? Store.Applied.Index;
+        BinaryPrimitives.WriteUInt16LittleEndian(question, Partition.Value);
+        BinaryPrimitives.WriteUInt64LittleEndian(question[2..], To.Value);
+        BinaryPrimitives.WriteUInt64LittleEndian(question[10..], Index.Value);
+        BinaryPrimitives.WriteInt64LittleEndian(question[18..], Store.EstimateBytes());
+    }
+
+    /// <summary>Pins the state, which is the first block.</summary>
+    public void Open()
+    {
+        Export = Store.BeginExport();
+        var state = Export.State;
+        Index = state.Index;
+        var head = _block.Take(SnapshotTransfer.StateBytes);
+        BinaryPrimitives.WriteUInt64LittleEndian(head, state.Index.Value);
+        BinaryPrimitives.WriteUInt64LittleEndian(head[8..], state.Term.Value);
+        BinaryPrimitives.WriteUInt64LittleEndian(head[16..], state.LogTime);
+        _block.Append(Export.Configuration);
+    }
+
+    /// <summary>Makes the next part. Returns how many bytes of the copy are in it. May read the disk.</summary>
+    public int WritePart(ByteBuffer frame)
+    {
+        if (_blockSent == _block.Length)
+        {
+            _block.Clear();
+            _blockSent = 0;
+            _hasMore = Export!.Read(_block, ChunkBytes);
+        }
+
+        var part = _block.Written[_blockSent..];
+        if (part.Length > PartBytes) part = part[..PartBytes];
+        _blockSent += part.Length;
+        var isEnd = _blockSent == _block.Length;
+        HasEnded = isEnd && !_hasMore;
+        var head = frame.Take(SnapshotTransfer.PartHeadBytes);
+        BinaryPrimitives.WriteUInt32LittleEndian(head, Sent++);
+        head[4] = isEnd ? SnapshotTransfer.EndOfBlock : (byte)0;
+        frame.Append(part);
+        return part.Length;
+    }
+}

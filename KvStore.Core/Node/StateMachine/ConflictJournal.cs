@@ -1,0 +1,66 @@
+using System.Buffers.Binary;
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
+using KvStore.Core.Storage;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Core.Node.StateMachine;
+
+/// <summary>Writes that lost against another one of their key: records that the cluster keeps for itself, beside the others of the partition.</summary>
+internal static class ConflictJournal
+{
+    private const byte Prefix = (byte)'c';
+
+    /// <summary>How long it keeps a conflict.</summary>
+    private const ulong KeptMs = 30UL * 24 * 60 * 60 * 1_000;
+
+    /// <summary>The size of an answer, unless its first conflict is larger.</summary>
+    private const int AnswerBytes = 1 << 20;
+
+    /// <param name="store">The partition's.</param>
+    /// <param name="entry">The revision of the Merge that found the conflict.</param>
+    /// <param name="operation">Which operation of it, from 0.</param>
+    /// <param name="conflict">It.</param>
+    public static void Add(PartitionStore store, Revision entry, int operation, Conflict conflict)
+    {
+        var value = new ByteBuffer();
+        conflict.Encode(value);
+        var untilMs = (long)((entry.Timestamp.Ticks >> 16) + KeptMs);
+        store.PutSystem(entry.Version.Index, KeyOf(entry.Version.Index.Value, (ushort)operation), value.Written, new RecordInfo(entry, untilMs, false));
+    }
+
+    /// <summary>u8 'c', u64 index of the entry and u16 position in it, both big-endian, so that older conflicts come first.</summary>
+    public static byte[] KeyOf(ulong index, ushort operation)
+    {
+        var key = new byte[11];
+        key[0] = Prefix;
+        BinaryPrimitives.WriteUInt64BigEndian(key.AsSpan(1), index);
+        BinaryPrimitives.WriteUInt16BigEndian(key.AsSpan(9), operation);
+        return key;
+    }
+
+    /// <summary>The conflicts from a place on, as many as fit into an answer. May wait for the disk.</summary>
+    /// <param name="view">Of what the cluster keeps for itself in the partition.</param>
+    /// <param name="from">The first place.</param>
+    /// <param name="nowMs">By which records expire.</param>
+    /// <exception cref="KvStore.Core.Io.CorruptionException">The journal is damaged on this node.</exception>
+    public static ConflictsReply ListFrom(in ReadView view, ConflictId from, long nowMs)
+    {
+        var found = new List<KeptConflict>();
+        var bytes = 0L;
+        var records = view.Scan(KeyOf(from.Index, from.Operation), [Prefix + 1], includeOverlay: false);
+        while (records.MoveNext())
+        {
+            if (records.Info.IsDead(nowMs)) continue;
+            var value = records.Value;
+            bytes += value.Length;
+            if (found.Count == ConflictsReply.MostConflicts || (found.Count > 0 && bytes > AnswerBytes)) return new ConflictsReply(More: true, found);
+            found.Add(new KeptConflict(PlaceOf(from.Partition, records.Key), Conflict.Decode(value)));
+        }
+
+        return new ConflictsReply(More: false, found);
+    }
+
+    private static ConflictId PlaceOf(ushort partition, ReadOnlySpan<byte> key) =>
+        new(partition, BinaryPrimitives.ReadUInt64BigEndian(key[1..]), BinaryPrimitives.ReadUInt16BigEndian(key[9..]));
+}

@@ -1,0 +1,111 @@
+using System.Buffers.Binary;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Core.Node.StateMachine;
+
+/// <summary>
+/// What the state machine must do with an entry of a partition's log. A replica halts at any other kind (<see cref="EntryCheck.UnknownOf"/>).
+/// </summary>
+public enum EntryKind : byte
+{
+    /// <summary>Nothing. A new leader appends such an entry to commit earlier ones (Raft, section 5.4.2). It also has log time.</summary>
+    NoOp = 0,
+
+    /// <summary>One or more record operations, all or nothing.</summary>
+    Write = 1,
+
+    /// <summary>A Raft configuration of the partition.</summary>
+    Configuration = 2,
+
+    /// <summary>A fast write that a node had acknowledged, and that had not come into the log (<see cref="MergeHead"/>).</summary>
+    Merge = 3,
+
+    /// <summary>What is dead at or below an index counts as if it had never been there, from this entry on (<see cref="GcHorizonEntry"/>).</summary>
+    GcHorizon = 4,
+
+    /// <summary>Changes nothing. The node that proposed it compares the replicas as they are after this entry.</summary>
+    Hash = 5,
+}
+
+/// <summary>The fixed part of every entry payload: kind, flags, the node that proposed the entry, and its hybrid timestamp.</summary>
+/// <remarks>
+/// Layout, little-endian: u8 kind, u8 flags (1: acknowledged by the primary alone, "fast"; 2: an <see cref="EntryId"/> follows; 4: its records are the
+/// cluster's own), u16 origin node, u64 timestamp ticks. Then a Write has its operations (<see cref="EntryOperations"/>), a Merge has its
+/// <see cref="MergeHead"/> and operations, a Configuration has its encoding, and a Floor its index. The entry has the same bytes in the WAL, on the wire to
+/// the followers, and in memory.
+/// </remarks>
+public readonly record struct EntryHeader(EntryKind Kind, bool Fast, NodeId Origin, ulong Ticks)
+{
+    public const int Size = 12;
+    internal const int FastFlag = 1;
+    internal const int IdFlag = 2;
+    internal const int SystemFlag = 4;
+
+    /// <summary>A Write of records that the cluster keeps for itself, which users do not see.</summary>
+    public bool IsSystem { get; init; }
+
+    /// <summary>A Write with an idempotency id (<see cref="EntryId"/>).</summary>
+    public bool HasId { get; init; }
+
+    public HybridTimestamp Timestamp => new(Ticks, Origin);
+
+    /// <summary><see cref="HasId"/> of a payload, whose header may still be empty otherwise.</summary>
+    internal static bool MarksId(ReadOnlySpan<byte> payload) => (payload[1] & IdFlag) != 0;
+
+    internal static void MarkId(Span<byte> payload) => payload[1] |= IdFlag;
+
+    public void Write(Span<byte> destination)
+    {
+        destination[0] = (byte)Kind;
+        destination[1] = (byte)((Fast ? FastFlag : 0) | (HasId ? IdFlag : 0) | (IsSystem ? SystemFlag : 0));
+        BinaryPrimitives.WriteUInt16LittleEndian(destination[2..], Origin.Value);
+        BinaryPrimitives.WriteUInt64LittleEndian(destination[4..], Ticks);
+    }
+
+    /// <exception cref="InvariantException">The payload is shorter than a header. Entries have checksums wherever they are kept, so this is a bug.</exception>
+    public static EntryHeader Read(ReadOnlySpan<byte> payload)
+    {
+        Invariant.Check(payload.Length >= Size);
+        return new EntryHeader(
+            (EntryKind)payload[0],
+            (payload[1] & FastFlag) != 0,
+            new NodeId(BinaryPrimitives.ReadUInt16LittleEndian(payload[2..])),
+            BinaryPrimitives.ReadUInt64LittleEndian(payload[4..]))
+        {
+            IsSystem = (payload[1] & SystemFlag) != 0,
+            HasId = MarksId(payload),
+        };
+    }
+}
+
+/// <summary>
+/// The last part of a Write or Merge entry: a u16 count, then the operations as the client sent them, except that expiries are points in time.
+/// </summary>
+public static class EntryOperations
+{
+    /// <summary>Where the operations of a Write without an id begin in the payload.</summary>
+    public const int Start = EntryHeader.Size + sizeof(ushort);
+
+    /// <summary>Where the operations begin in the payload of a Write. Its header may still be empty.</summary>
+    public static int StartOf(ReadOnlySpan<byte> payload) => Start + EntryId.SizeIn(payload);
+
+    /// <param name="payload">Of a Write. Its header may still be empty.</param>
+    public static WriteOperations Of(ReadOnlySpan<byte> payload) => In(payload, StartOf(payload));
+
+    /// <param name="payload">Of a Merge.</param>
+    public static WriteOperations OfMerge(ReadOnlySpan<byte> payload) => In(payload, MergeHead.OperationsAt);
+
+    /// <param name="operations">A count, then the operations.</param>
+    public static WriteOperations InCounted(ReadOnlySpan<byte> operations) => In(operations, sizeof(ushort));
+
+    /// <param name="payload">A whole payload.</param>
+    /// <param name="start">Where its operations begin. Their number stands in front of them.</param>
+    internal static int CountIn(ReadOnlySpan<byte> payload, int start)
+    {
+        Invariant.Check(payload.Length >= start);
+        return BinaryPrimitives.ReadUInt16LittleEndian(payload[(start - sizeof(ushort))..]);
+    }
+
+    private static WriteOperations In(ReadOnlySpan<byte> payload, int start) => new(CountIn(payload, start), payload[start..]);
+}

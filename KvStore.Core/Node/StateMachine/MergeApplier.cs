@@ -1,0 +1,104 @@
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
+using KvStore.Core.Storage;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Core.Node.StateMachine;
+
+/// <summary>What became of a detached write.</summary>
+public enum MergeResult : byte
+{
+    /// <summary>The entry was no merge.</summary>
+    None,
+
+    /// <summary>Its keys have its values.</summary>
+    Merged,
+
+    /// <summary>It lost, and is in the journal.</summary>
+    Superseded,
+
+    /// <summary>It had been merged before.</summary>
+    Repeat,
+}
+
+/// <summary>Applies Merge entries. As deterministic as the rest of the <see cref="PartitionStateMachine"/>.</summary>
+internal static class MergeApplier
+{
+    /// <summary>Writes everything that the entry leads to. The caller publishes it.</summary>
+    /// <param name="store">At the entry before.</param>
+    /// <param name="version">The entry's.</param>
+    /// <param name="header">The entry's.</param>
+    /// <param name="payload">The entry.</param>
+    /// <param name="logTime">Hybrid clock ticks.</param>
+    /// <param name="records">What it depends on.</param>
+    public static MergeResult Apply(
+        PartitionStore store, Primitives.Version version, in EntryHeader header, ReadOnlySpan<byte> payload, ulong logTime, MergeRecords records)
+    {
+        var write = MergeHead.Read(payload);
+        if (write.Time <= records.Mark) return MergeResult.Repeat;
+        var entry = new Revision(version, header.Timestamp);
+        store.PutSystem(version.Index, MergeMark.KeyOf(write.Node), MergeMark.ValueOf(write.Time), new RecordInfo(entry, 0, false));
+
+        // A node whose clock ran ahead would otherwise win for as long as it was ahead, also against those who have seen its write.
+        var merged = new Revision(version, write.Timestamp with { Ticks = Math.Min(write.Time, header.Ticks) });
+        var (gcHorizon, nowMs) = (store.GcHorizon, (long)(logTime >> 16));
+        var reason = ReasonAgainst(merged.Timestamp, write.Seen, gcHorizon, payload, records);
+        var position = 0;
+        foreach (var operation in EntryOperations.OfMerge(payload))
+        {
+            var at = position++;
+            var before = records.Of(at);
+            if (reason == ConflictReason.None)
+            {
+                var info = new RecordInfo(merged, (long)operation.ExpiryMs, operation.Kind == WriteKind.Delete).MergedOver(before?.Base ?? gcHorizon);
+                if (before is { } rival && ConflictRule.IsRival(rival, write) && !IsOver(rival.ExpiresAtMs, nowMs))
+                    ConflictJournal.Add(store, entry, at, LoserOf(rival, operation.Key, records.ValueOf(at), WinnerOf(info, nowMs)));
+                store.Put(version.Index, operation.Key, operation.Value, info);
+            }
+            else if (before?.Revision.Timestamp != write.Timestamp && !IsOver((long)operation.ExpiryMs, nowMs))
+            {
+                ConflictJournal.Add(store, entry, at, LoserOf(write, operation, reason, WinnerOf(before, nowMs)));
+            }
+        }
+
+        return reason == ConflictReason.None ? MergeResult.Merged : MergeResult.Superseded;
+    }
+
+    /// <summary>A batch wins or loses as a whole.</summary>
+    private static ConflictReason ReasonAgainst(
+        HybridTimestamp write, LogIndex seen, LogIndex gcHorizon, ReadOnlySpan<byte> payload, MergeRecords records)
+    {
+        for (var i = 0; i < EntryOperations.CountIn(payload, MergeHead.OperationsAt); i++)
+            if (ConflictRule.Judge(records.Of(i), write, seen, gcHorizon) is not ConflictReason.None and var reason) return reason;
+        return records.ReplacesTooMuch ? ConflictReason.ReplacesTooMuch : ConflictReason.None;
+    }
+
+    private static bool IsOver(long expiresAtMs, long nowMs) => expiresAtMs != 0 && expiresAtMs <= nowMs;
+
+    /// <summary>What the journal names. That is nothing if the key is absent now: the record of a deletion goes away long before the conflict does.</summary>
+    private static Revision WinnerOf(in RecordInfo? record, long nowMs) => record is { } winner && !winner.IsDead(nowMs) ? winner.Revision : Revision.None;
+
+    private static Conflict LoserOf(in MergeHead write, in WriteOperationView operation, ConflictReason reason, Revision winner) => new()
+    {
+        Reason = reason,
+        Ticks = write.Time,
+        Node = write.Node.Value,
+        IsDeletion = operation.Kind == WriteKind.Delete,
+        ExpiresAtMs = operation.ExpiryMs,
+        Winner = winner.ToWire(),
+        Key = operation.Key.ToArray(),
+        Value = operation.Value.ToArray(),
+    };
+
+    private static Conflict LoserOf(in RecordInfo rival, ReadOnlySpan<byte> key, byte[]? value, Revision winner) => new()
+    {
+        Reason = ConflictReason.LaterWrite,
+        Ticks = rival.Revision.Timestamp.Ticks,
+        Node = rival.Revision.Timestamp.Node.Value,
+        IsDeletion = rival.IsTombstone,
+        ExpiresAtMs = (ulong)rival.ExpiresAtMs,
+        Winner = winner.ToWire(),
+        Key = key.ToArray(),
+        Value = value,
+    };
+}

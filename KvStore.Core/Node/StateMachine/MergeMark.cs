@@ -1,0 +1,37 @@
+using System.Buffers.Binary;
+using KvStore.Core.Io;
+using KvStore.Core.Primitives;
+using KvStore.Core.Storage;
+
+namespace KvStore.Core.Node.StateMachine;
+
+/// <summary>
+/// Up to which time the detached writes of a node are merged: a record that the cluster keeps for itself. A write at or below the mark is a repeat.
+/// </summary>
+public static class MergeMark
+{
+    public static byte[] KeyOf(NodeId node) => [(byte)'m', (byte)(node.Value >> 8), (byte)node.Value];
+
+    /// <summary>The mark of a node as applied here. 0 if there is none, or if it cannot be read. May wait for the disk.</summary>
+    public static ulong Of(PartitionStore store, NodeId node)
+    {
+        try
+        {
+            using var records = store.PinSystem();
+            return records.TryGet(KeyOf(node), includeOverlay: false, out _, out var value) ? TimeIn(value) : 0;
+        }
+        catch (IOException corruption) when (corruption is CorruptionException or DiskException)
+        {
+            return 0;
+        }
+    }
+
+    internal static ulong TimeIn(ReadOnlySpan<byte> value) => BinaryPrimitives.ReadUInt64LittleEndian(value);
+
+    internal static byte[] ValueOf(ulong time)
+    {
+        var value = new byte[sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64LittleEndian(value, time);
+        return value;
+    }
+}

@@ -1,0 +1,85 @@
+using KvStore.Core.Storage;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.StateMachine;
+
+/// <summary>What a merge depends on, as of the entry before it: how far its node's writes are merged, and the records of its keys.</summary>
+internal sealed class MergeRecords
+{
+    private readonly MergeHead _write;
+    private readonly ulong _entryTicks;
+    private readonly List<byte[]> _keys = [];
+    private readonly RecordInfo?[] _found;
+    private readonly byte[]?[] _values;
+
+    /// <param name="payload">A Merge.</param>
+    public MergeRecords(ReadOnlySpan<byte> payload)
+    {
+        _write = MergeHead.Read(payload);
+        _entryTicks = EntryHeader.Read(payload).Ticks;
+        foreach (var operation in EntryOperations.OfMerge(payload)) _keys.Add(operation.Key.ToArray());
+        _found = new RecordInfo?[_keys.Count];
+        _values = new byte[]?[_keys.Count];
+    }
+
+    /// <summary>The <see cref="MergeMark"/> of the write's node.</summary>
+    public ulong Mark { get; private set; }
+
+    /// <summary>
+    /// Whether a batch would bring more bytes of other nodes' values into the journal than one value may have. An entry is applied as a whole, in memory, and
+    /// its batch may be small while each of these values is large.
+    /// </summary>
+    public bool ReplacesTooMuch { get; private set; }
+
+    /// <summary>Null if they are not all in memory.</summary>
+    public static MergeRecords? FromMemory(PartitionStore store, ReadOnlySpan<byte> payload)
+    {
+        var records = new MergeRecords(payload);
+        return records.TryRead(store, mayWait: false) ? records : null;
+    }
+
+    /// <summary>False if only the disk has them, and the caller may not wait for it.</summary>
+    public bool TryRead(PartitionStore store, bool mayWait)
+    {
+        using (var marks = store.PinSystem())
+        {
+            var lookup = Find(marks, MergeMark.KeyOf(_write.Node), withValue: true, mayWait, out _, out var value);
+            if (lookup == Lookup.NeedsDisk) return false;
+            Mark = lookup == Lookup.Found ? MergeMark.TimeIn(value) : 0;
+        }
+
+        using var view = store.Pin();
+        var nowMs = (long)(Math.Max(view.LogTime, _entryTicks) >> 16);
+        var capacity = Limits.ValueBytes;
+        ReplacesTooMuch = false;
+        for (var i = 0; i < _found.Length; i++)
+        {
+            var lookup = Find(view, _keys[i], withValue: false, mayWait, out var info, out _);
+            if (lookup == Lookup.NeedsDisk) return false;
+            _found[i] = lookup == Lookup.Absent ? null : info;
+            if (lookup == Lookup.Absent || ReplacesTooMuch || !ConflictRule.IsRival(info, _write) || info.IsDead(nowMs)) continue;
+            if (Find(view, _keys[i], withValue: true, mayWait, out _, out var value) == Lookup.NeedsDisk) return false;
+            capacity -= value.Length;
+            ReplacesTooMuch = capacity < 0;
+            _values[i] = ReplacesTooMuch ? null : value.ToArray();
+        }
+
+        return true;
+    }
+
+    /// <summary>The record with the key of an operation. This may be a tombstone. Null if there is none.</summary>
+    /// <param name="operation">Its position in the entry, from 0.</param>
+    public RecordInfo? Of(int operation) => _found[operation];
+
+    /// <summary>The value of such a record, if it is a rival's.</summary>
+    public byte[]? ValueOf(int operation) => _values[operation];
+
+    private static Lookup Find(
+        in ReadView view, ReadOnlySpan<byte> key, bool withValue, bool mayWait, out RecordInfo info, out ReadOnlySpan<byte> value)
+    {
+        if (mayWait) return view.Find(key, includeOverlay: false, withValue ? int.MaxValue : 0, out info, out value);
+        if (withValue) return view.FindInMemory(key, includeOverlay: false, out info, out value);
+        value = default;
+        return view.FindInMemory(key, includeOverlay: false, out info);
+    }
+}

@@ -1,0 +1,111 @@
+using KvStore.Core.Node.Runtime;
+
+namespace KvStore.Core.Node.Transport;
+
+/// <summary>
+/// The frames that go to one peer in pieces: those that wait, and those whose pieces are under way, one behind the other. The node's own frames and those
+/// of clients take turns, and so do the clients. One thread at a time.
+/// </summary>
+/// <param name="firstNumber">Greater than the numbers of earlier starts.</param>
+internal sealed class FragmentQueue(ulong firstNumber)
+{
+    /// <summary>How much of the clients' frames may be here. Their hosts share it. The node's own may take as much again.</summary>
+    public const long MaxBytes = 64L << 20;
+
+    private const ulong Own = 0;
+    private const ulong Clients = 1;
+
+    private readonly FairQueue _waiting = new();
+    private readonly FairShares _capacity = new(MaxBytes);
+    private readonly Queue<FragmentedFrame> _begun = new();
+
+    /// <summary>Of all frames here.</summary>
+    private readonly HashSet<(PeerFrame Type, ulong RequestId)> _names = [];
+    private FragmentedFrame? _newest;
+    private ulong _nextNumber = firstNumber;
+    private long _ownBytes;
+
+    public bool IsEmpty => _names.Count == 0;
+
+    /// <summary>Sent, as far as is known not arrived.</summary>
+    public int BytesUnderWay { get; private set; }
+
+    /// <summary>When the peer last said that something has arrived, or the first frame was sent (ns since boot).</summary>
+    public long LastProgressNs { get; set; }
+
+    public bool Holds(PeerFrame type, ulong requestId) => _names.Contains((type, requestId));
+
+    public long CapacityFor(in ClientAddress client) => _capacity.CapacityOf(client.Host);
+
+    /// <summary>False if too much waits.</summary>
+    public bool TryAdd(FragmentedFrame frame)
+    {
+        if (frame.Client is { } client)
+        {
+            if (!_capacity.TryTake(client.Host, frame.Length)) return false;
+            _waiting.Add(() => Begin(frame), long.MaxValue, Clients, client.Host, client.Port);
+        }
+        else
+        {
+            if (_ownBytes + frame.Length > MaxBytes) return false;
+            _ownBytes += frame.Length;
+            _waiting.Add(() => Begin(frame), long.MaxValue, Own);
+        }
+
+        _names.Add(frame.Name);
+        return true;
+    }
+
+    /// <summary>The frame that the next piece belongs to. Null if all are sent.</summary>
+    public FragmentedFrame? Next()
+    {
+        if (_newest is { IsSent: false }) return _newest;
+        if (_begun.Count == _names.Count) return null;
+        _waiting.Take()();
+        return _newest;
+    }
+
+    /// <summary>So many more bytes of it were sent.</summary>
+    public void OnSent(FragmentedFrame frame, int bytes)
+    {
+        frame.Sent += bytes;
+        BytesUnderWay += bytes;
+    }
+
+    /// <summary>The peer has the first bytes of a frame. False if that is nothing new.</summary>
+    public bool OnArrived(ulong number, uint received)
+    {
+        if (!_begun.TryPeek(out var frame) || frame.Number != number || received <= frame.Received || received > frame.Sent) return false;
+        BytesUnderWay -= (int)received - frame.Received;
+        frame.Received = (int)received;
+        if (frame.Received == frame.Length) End(_begun.Dequeue());
+        return true;
+    }
+
+    /// <summary>Empties the line.</summary>
+    /// <returns>What was in it.</returns>
+    public List<(PeerFrame Type, ulong RequestId)> LoseAll()
+    {
+        while (_begun.Count < _names.Count) _waiting.Take()();
+        List<(PeerFrame, ulong)> lost = [.. _begun.Select(frame => frame.Name)];
+        while (_begun.TryDequeue(out var frame)) End(frame);
+        BytesUnderWay = 0;
+        return lost;
+    }
+
+    private void Begin(FragmentedFrame frame)
+    {
+        frame.Number = _nextNumber++;
+        _begun.Enqueue(frame);
+        _newest = frame;
+    }
+
+    private void End(FragmentedFrame frame)
+    {
+        _names.Remove(frame.Name);
+        if (frame.Client is { } client) _capacity.Return(client.Host, frame.Length);
+        else _ownBytes -= frame.Length;
+        if (frame == _newest) _newest = null;
+        frame.Release();
+    }
+}

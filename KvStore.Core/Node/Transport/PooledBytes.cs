@@ -1,0 +1,42 @@
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Transport;
+
+/// <summary>
+/// Bytes that live longer than the call that brought them. They are in a rented array (<see cref="FrameMemory"/>), or in one that belongs to them. Whoever
+/// handles the event releases them, once.
+/// </summary>
+public sealed class PooledBytes
+{
+    private readonly byte[] _array;
+    private readonly bool _isRented;
+
+    private PooledBytes(byte[] array, int length, bool isRented) => (_array, Length, _isRented) = (array, length, isRented);
+
+    public ReadOnlySpan<byte> Span => _array.AsSpan(0, Length);
+
+    public ReadOnlyMemory<byte> Memory => _array.AsMemory(0, Length);
+
+    public int Length { get; }
+
+    /// <summary>The array that they are the start of, for whoever wants to keep it; null if it is rented.</summary>
+    public byte[]? OwnArray => _isRented ? null : _array;
+
+    /// <summary>Takes over an array for good, of which the first <paramref name="length"/> bytes count.</summary>
+    public static PooledBytes Of(byte[] array, int length) => new(array, length, isRented: false);
+
+    /// <summary>Takes over an array of <see cref="FrameMemory.Rent"/>.</summary>
+    public static PooledBytes Rented(byte[] array, int length) => new(array, length, isRented: true);
+
+    public static PooledBytes CopyOf(ReadOnlySpan<byte> bytes)
+    {
+        var array = FrameMemory.Rent(Math.Max(bytes.Length, 1));
+        bytes.CopyTo(array);
+        return Rented(array, bytes.Length);
+    }
+
+    public void Release()
+    {
+        if (_isRented) FrameMemory.Return(_array);
+    }
+}

@@ -1,0 +1,46 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Input;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Commands.Cluster;
+
+/// <summary>`cluster join`: the node on this host joins a cluster.</summary>
+internal sealed class ClusterJoinCommand : CtlCommand
+{
+    private const int MaxInvitationBytes = 1000;
+
+    private readonly Argument<string?> _invitation = Parameters.OptionalOperand(
+        "INVITATION", "the line that 'cluster init' or 'cluster invite' printed; if left out, it is read from standard input, where other users of this host cannot see it");
+
+    private readonly Option<string?> _address = MembershipCall.AddressOption();
+
+    private readonly Option<bool> _detach = Parameters.Flag("--detach", "do not wait until the node has its share of the data");
+
+    public ClusterJoinCommand() : base("join", "join a cluster with an invitation", "sudo kvctl cluster join")
+    {
+        Arguments.Add(_invitation);
+        Options.Add(_address);
+        Options.Add(_detach);
+    }
+
+    public override bool IsForOwnNode(ParseResult parse) => true;
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var request = new JoinRequest { Invitation = parse.GetValue(_invitation) ?? await ReadAsync(context), Address = parse.GetValue(_address) ?? "" };
+        return await MembershipCall.RunAsync(context, client => client.JoinAsync(request, cancellation: context.Interrupted), awaitsData: !parse.GetValue(_detach));
+    }
+
+    private static async Task<string> ReadAsync(CtlContext context)
+    {
+        if (context.Streams.InIsTerminal) context.Say("Paste the line that 'kvctl cluster init' or 'kvctl cluster invite' printed:");
+        using var input = new ShortInput(context, "the line that 'kvctl cluster invite' prints");
+        var line = await input.NextLineAsync();
+
+        // All that 'cluster invite' printed may come through a pipe.
+        while (!context.Streams.InIsTerminal && line?.Contains(JoinRequest.InvitationScheme, StringComparison.Ordinal) == false
+            && await input.NextLineAsync() is { } next) line = next;
+        return string.IsNullOrWhiteSpace(line) ? throw new UsageException("there is no invitation, neither as an argument nor on standard input") : line[..Math.Min(line.Length, MaxInvitationBytes)];
+    }
+}

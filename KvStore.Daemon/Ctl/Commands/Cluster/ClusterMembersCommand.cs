@@ -1,0 +1,16 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Documents;
+
+namespace KvStore.Daemon.Ctl.Commands.Cluster;
+
+/// <summary>`cluster members`: who belongs to the cluster.</summary>
+internal sealed class ClusterMembersCommand() : CtlCommand("members", "list the members of the cluster", "kvctl cluster members")
+{
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        await using var client = await context.ConnectAsync();
+        var topology = await client.TopologyAsync(cancellation: context.Interrupted);
+        context.Print(MembersDocument.Json(topology), MembersDocument.Text(topology));
+        return ExitCode.Done;
+    }
+}

@@ -1,0 +1,92 @@
+using System.CommandLine;
+using System.Diagnostics;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Input;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Ctl.Commands.Data;
+
+/// <summary>`batch -|@FILE`: puts and deletes that take effect together. Speaks JSON lines on both sides.</summary>
+internal sealed class BatchCommand : CtlCommand
+{
+    private readonly Argument<string> _source = Parameters.Operand("-|@FILE", "standard input or a file, with JSON operations: lines or an array");
+    private readonly WriteModeOptions _mode = new();
+    private readonly Option<bool> _perPartition = Parameters.Flag("--per-partition", "allow keys of several partitions; each partition is atomic and has its own outcome");
+
+    public BatchCommand() : base("batch", "put and delete several keys at once, all or nothing", "kvctl batch @operations.jsonl")
+    {
+        Arguments.Add(_source);
+        foreach (Option option in (Option[])[_mode.Strong, _mode.Fast, _mode.RequestId, _perPartition]) Options.Add(option);
+        Exclusive(_mode.Strong, _mode.Fast);
+    }
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var source = parse.GetRequiredValue(_source);
+        if (!ValueSource.IsStream(source)) throw new UsageException($"'{source}': the operations come from - or @FILE");
+        await using var input = ValueSource.OpenStream(source, context.Streams.OpenInput);
+        var operations = (await BatchOperations.ReadAsync(input, context.Interrupted))?.ToArray();
+        context = context.WithJson().ToTheEnd();
+        if (operations is null)
+            return context.Fail(TooLarge($"a batch has at most {Limits.BatchOperations} operations and {Limits.BatchBytes >> 20} MiB, and the input has more"));
+        if (operations.Length == 0) return ExitCode.Done;
+        var conditional = operations.Any(operation => operation.Condition.Kind != ConditionKind.None);
+        var options = new WriteOptions(_mode.Mode(parse, context.Settings.Write, conditional), RequestId: _mode.IdOf(parse));
+        return await SendAsync(operations, options, parse.GetValue(_perPartition), context);
+    }
+
+    private static async Task<int> SendAsync(WriteOperation[] operations, WriteOptions options, bool perPartition, CtlContext context)
+    {
+        try
+        {
+            await using var client = await context.ConnectAsync(options.RequestId);
+            using var names = new NamesRequest(client);
+            var start = Stopwatch.GetTimestamp();
+            try
+            {
+                var results = await client.BatchAsync(operations, options, perPartition, context.Interrupted);
+                var elapsedUs = (long)Stopwatch.GetElapsedTime(start).TotalMicroseconds;
+                return Print(operations, results, options, await names.GetAsync(), elapsedUs, context);
+            }
+            catch (KvException e)
+            {
+                return FailAll(operations, e, options.Mode, await names.GetAsync(), context);
+            }
+        }
+        catch (KvException e)
+        {
+            return FailAll(operations, e, options.Mode, NodeNames.Numbers, context);
+        }
+    }
+
+    /// <summary>One error for all. Only the operation at which the batch failed has a record to tell of.</summary>
+    private static int FailAll(WriteOperation[] operations, KvException e, WriteMode mode, NodeNames names, CtlContext context)
+    {
+        var error = CtlError.Of(e);
+        if (error.Outcome == Outcome.None) error = error with { Outcome = Outcome.NotApplied }; // it was refused before anything was sent
+        for (var i = 0; i < operations.Length; i++)
+            context.Fail(i == (e.Operation ?? 0) ? error : error with { Current = null }, operations[i].Key.ToArray(), mode.Name(), names);
+        return error.ExitCode;
+    }
+
+    private static int Print(WriteOperation[] operations, WriteResult[] results, WriteOptions options, NodeNames names, long elapsedUs, CtlContext context)
+    {
+        int? code = null;
+        for (var i = 0; i < results.Length; i++)
+        {
+            var key = operations[i].Key.ToArray();
+            if (results[i].Error == KvError.None) context.Print(WriteDocument.Json(key, operations[i].Kind, results[i], names, elapsedUs, options.RequestId));
+            code = ExitCode.Combine(code, results[i].Error == KvError.None ? ExitCode.Done : context.Fail(CtlError.Of(results[i]), key, options.Mode.Name(), names));
+        }
+
+        return code!.Value;
+    }
+
+    private static CtlError TooLarge(string message) => new(KvError.TooLarge, message, Outcome.NotApplied)
+    {
+        Advice = "split the input, for example with 'split -l 1000', and send each file as a batch of its own",
+    };
+}

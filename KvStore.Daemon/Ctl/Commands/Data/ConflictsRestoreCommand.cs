@@ -1,0 +1,47 @@
+using System.Diagnostics;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Commands.Data;
+
+/// <summary>`conflicts restore`: writes what lost again, unless the key has changed since.</summary>
+internal sealed class ConflictsRestoreCommand() : ConflictCommand("restore", "write what lost again, unless the key has changed since", "kvctl conflicts restore 17.318.0")
+{
+    protected override async Task<int> RunAsync(KvClient client, KeptConflict kept, ReadResult now, NodeNames names, CtlContext context)
+    {
+        var conflict = kept.Conflict;
+        var key = conflict.Key.ToArray();
+        var restMs = (long)conflict.ExpiresAtMs - DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+        if (conflict.ExpiresAtMs != 0 && restMs <= 0) return Missing(context, "the value that lost has expired since");
+        if (!conflict.IsWinner(now))
+        {
+            var changed = new CtlError(KvError.ConditionFailed, "the key has changed since", Outcome.NotApplied)
+            {
+                Current = now.Revision,
+                Advice = $"look at both values with 'kvctl conflicts show {kept.Id}'",
+            };
+            return context.Fail(changed, key, WriteMode.Strong.Name(), names);
+        }
+
+        var start = Stopwatch.GetTimestamp();
+        var options = new WriteOptions(
+            TtlMs: conflict.ExpiresAtMs == 0 ? 0 : (ulong)restMs,
+            Condition: now.Found ? WriteCondition.IfRevision(now.Revision) : WriteCondition.IfAbsent);
+        var kind = conflict.IsDeletion ? WriteKind.Delete : WriteKind.Put;
+        var result = conflict.IsDeletion
+            ? await client.DeleteAsync(key, options, context.Interrupted)
+            : await client.PutAsync(key, conflict.Value, options, context.Interrupted);
+        context.Print(WriteDocument.Json(key, kind, result, names, (long)Stopwatch.GetElapsedTime(start).TotalMicroseconds), WriteDocument.Text(key, kind, result, names, namesKey: true));
+        try
+        {
+            await client.EndConflictAsync(kept.Id);
+        }
+        catch (KvException e)
+        {
+            context.Say($"kvctl: the conflict is still in the journal: {e.Message}");
+        }
+
+        return ExitCode.Done;
+    }
+}

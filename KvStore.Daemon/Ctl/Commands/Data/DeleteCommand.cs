@@ -1,0 +1,49 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Commands.Data;
+
+/// <summary>`delete KEY...` and `delete --prefix PREFIX`: deletes keys. That one is absent is not an error.</summary>
+internal sealed class DeleteCommand : CtlCommand
+{
+    private readonly Argument<string[]> _keys = Parameters.OptionalOperands("KEY", "the keys");
+    private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "instead of KEY: all keys that begin with this; prints how many there were");
+    private readonly WriteModeOptions _mode = new();
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "every KEY, or PREFIX, is in base64");
+
+    public DeleteCommand() : base("delete", "delete keys; deleting an absent key succeeds", "kvctl delete user/42 user/43")
+    {
+        Arguments.Add(_keys);
+        foreach (Option option in (Option[])[_prefix, _mode.Strong, _mode.Fast, _mode.IfVersion, _mode.RequestId, _keyBase64]) Options.Add(option);
+        Exclusive(_mode.Strong, _mode.Fast);
+        Exclusive(_prefix, _mode.IfVersion);
+        Exclusive(_prefix, _mode.RequestId);
+    }
+
+    public override bool KnowsTrace => true;
+
+    public override bool WritesArguments => true;
+
+    public override Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var keys = Array.ConvertAll(parse.GetValue(_keys) ?? [], key => ValueSource.Key(key, parse.GetValue(_keyBase64)));
+        if (parse.GetValue(_prefix) is { } prefix)
+        {
+            if (keys.Length > 0) throw new UsageException("KEY and --prefix cannot be used together");
+            if (context.Settings.Trace) throw new UsageException("--trace and --prefix cannot be used together");
+            var bytes = ValueSource.Text(prefix, parse.GetValue(_keyBase64));
+            if (bytes.Length == 0) throw new UsageException("--prefix is empty, which would delete all keys: give at least one byte");
+            return PrefixDeletion.RunAsync(bytes, _mode.Mode(parse, context.Settings.Write, conditional: false), context.ToTheEnd());
+        }
+
+        if (keys.Length == 0) throw new UsageException("'delete' needs KEY... or --prefix");
+        var condition = _mode.Condition(parse);
+        if (condition is not null && keys.Length > 1) throw new UsageException("--if-version works with one key only");
+        if (!_mode.IdOf(parse).IsNone && keys.Length > 1) throw new UsageException("--request-id works with one key only: each delete needs its own");
+        var options = new WriteOptions(
+            _mode.Mode(parse, context.Settings.Write, condition is not null), Condition: condition ?? WriteCondition.None, RequestId: _mode.IdOf(parse));
+        return new WriteRun(context.ToTheEnd(), WriteKind.Delete, options).RunAsync(keys, default);
+    }
+}

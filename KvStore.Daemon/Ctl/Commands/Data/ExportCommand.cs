@@ -1,0 +1,65 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Operations;
+using KvStore.Daemon.Ctl.Output;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Ctl.Commands.Data;
+
+/// <summary>`export [PREFIX]`: records as JSON lines, in key order.</summary>
+internal sealed class ExportCommand : CtlCommand
+{
+    private const uint PageBytes = 4 << 20;
+
+    private readonly Argument<string?> _prefix = Parameters.OptionalOperand("PREFIX", "only keys with this prefix");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "PREFIX is in base64");
+    private readonly Option<bool> _local = Parameters.Flag("--local", "needs no majority: where there is no primary, any replica answers, and may be old");
+
+    public ExportCommand() : base("export", "print records as JSON lines", "kvctl export user/")
+    {
+        Arguments.Add(_prefix);
+        Options.Add(_keyBase64);
+        Options.Add(_local);
+    }
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var prefix = parse.GetValue(_prefix) is { } word ? ValueSource.Text(word, parse.GetValue(_keyBase64)) : [];
+        var consistency = parse.GetValue(_local) ? ReadConsistency.Local : ReadConsistency.Quorum;
+        var request = new ScanRequest { Consistency = consistency, Prefix = prefix, LimitRecords = Limits.ScanRecords, LimitBytes = PageBytes };
+        await using var client = await context.ConnectToAllAsync();
+        if (consistency == ReadConsistency.Quorum) await ClusterSurvey.AwaitMergesAsync(client, context);
+        var achieved = await PrintAsync(client, request, context);
+        if (ReadModeOptions.Warning(consistency, achieved, stalenessMs: null) is { } warning) context.Say($"kvctl: {warning}");
+        return ExitCode.Done;
+    }
+
+    /// <summary>The next page is on its way while one is printed.</summary>
+    /// <returns>The least that a page has achieved.</returns>
+    private static async Task<ReadConsistency> PrintAsync(KvClient client, ScanRequest request, CtlContext context)
+    {
+        var achieved = request.Consistency;
+        var bytes = 0L;
+        // On a terminal the records themselves are there to be seen.
+        using var progress = context.Streams.OutIsTerminal || context.Settings.Json ? null : new Progress(context, "exporting", () => (Interlocked.Read(ref bytes), null));
+        for (var pending = ReadAsync(request); ;)
+        {
+            var page = await pending;
+            if (page.Achieved == ReadConsistency.Nearest) achieved = page.Achieved;
+            request = request with { Cursor = page.Cursor };
+            if (page.More) pending = ReadAsync(request);
+            foreach (var record in page.Records)
+            {
+                context.Print(RecordDocument.Json(record.Key.Span, record.Value.Span, record.ExpiresAtMs));
+                Interlocked.Add(ref bytes, record.Key.Length + record.Value.Length);
+            }
+
+            if (!page.More) return achieved;
+        }
+
+        Task<ScanPage> ReadAsync(ScanRequest page) => context.Retry.RunAsync(async _ => await client.ScanPageAsync(page, cancellation: context.Interrupted), context.Interrupted);
+    }
+}

@@ -1,0 +1,123 @@
+using System.CommandLine;
+using System.Diagnostics;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Operations;
+using KvStore.Daemon.Ctl.Output;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Tracing;
+
+namespace KvStore.Daemon.Ctl.Commands.Data;
+
+/// <summary>`get KEY...`: reads values.</summary>
+internal sealed class GetCommand : CtlCommand
+{
+    /// <summary>How many keys are read at once. Each value may have 16 MiB.</summary>
+    private const int AtOnce = 32;
+
+    private readonly Argument<string[]> _keys = Parameters.Operands("KEY", "the keys");
+    private readonly ReadModeOptions _mode = new();
+    private readonly Option<bool> _raw = Parameters.Flag("--raw", "print exactly the bytes of the values, without line feeds, also on a terminal");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "every KEY is in base64");
+
+    private readonly Option<WireRevision?> _atLeast = Parameters.Word<WireRevision?>(
+        "--at-least", "REVISION", "see at least the write that returned this revision",
+        "a revision (term.index@ms.counter.nID)",
+        (string word, out WireRevision? value) =>
+        {
+            var ok = WireRevision.TryParse(word, out var revision);
+            value = revision;
+            return ok;
+        },
+        otherwise: null);
+
+    public GetCommand() : base("get", "read values", "kvctl get user/42 --quorum")
+    {
+        Arguments.Add(_keys);
+        foreach (Option option in (Option[])[.. _mode.All, _atLeast, _raw, _keyBase64]) Options.Add(option);
+        Exclusive(_mode.All);
+    }
+
+    public override bool KnowsTrace => true;
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var keys = Array.ConvertAll(parse.GetRequiredValue(_keys), key => ValueSource.Key(key, parse.GetValue(_keyBase64)));
+        var atLeast = parse.GetValue(_atLeast);
+        if (atLeast is not null && keys.Length > 1) throw new UsageException("--at-least works with one key only, because a revision belongs to one partition");
+        var options = new ReadOptions(_mode.Consistency(parse, context.Settings.Read), atLeast ?? WireRevision.None);
+        KvClient client;
+        try
+        {
+            client = await context.ConnectAsync();
+        }
+        catch (KvException e)
+        {
+            var error = CtlError.Of(e);
+            foreach (var key in keys) context.Fail(error, key, options.Consistency.Name());
+            return error.ExitCode;
+        }
+
+        await using (client)
+        {
+            using var names = new NamesRequest(client);
+            var print = new Printer(context, options.Consistency, parse.GetValue(_raw));
+            int? code = null;
+            foreach (var some in keys.Chunk(AtOnce))
+            {
+                var reads = Array.ConvertAll(some, key => ReadAsync(client, key, options, context));
+                for (var i = 0; i < some.Length; i++) code = ExitCode.Combine(code, print.Print(some[i], await reads[i], await names.GetAsync()));
+            }
+
+            return context.Interrupted.IsCancellationRequested ? ExitCode.Interrupted : code!.Value;
+        }
+    }
+
+    /// <summary>Each key has a request of its own, because the answer to many has no room for all that an error says.</summary>
+    private static async Task<Answer> ReadAsync(KvClient client, byte[] key, ReadOptions options, CtlContext context)
+    {
+        var start = Stopwatch.GetTimestamp();
+        try
+        {
+            var result = await client.GetAsync(key, options, context.Interrupted);
+            var elapsedUs = (long)Stopwatch.GetElapsedTime(start).TotalMicroseconds;
+            return new Answer(result, null, elapsedUs, await RequestTrace.AskAsync(client, TimesRequest.OfGet(result.Partition, key), start, context));
+        }
+        catch (KvException e)
+        {
+            return new Answer(default, CtlError.Of(e), 0, null);
+        }
+    }
+
+    private readonly record struct Answer(ReadResult Result, CtlError? Error, long ElapsedUs, IReadOnlyList<TimelineStep>? Steps);
+
+    private sealed class Printer(CtlContext context, ReadConsistency requested, bool raw)
+    {
+        public int Print(byte[] key, in Answer answer, NodeNames names)
+        {
+            if (answer.Error is { } error) return context.Fail(error, key, requested.Name(), names);
+            var result = answer.Result;
+            if (context.Settings.Json)
+            {
+                context.Print(ReadDocument.Json(key, result, requested, names, answer.ElapsedUs).Trace(answer.Steps, names));
+                return result.Found ? ExitCode.Done : ExitCode.NotFound;
+            }
+
+            if (ReadModeOptions.Warning(requested, result.Achieved, result.StalenessMs) is { } warning) context.Say($"kvctl: {KeyText.Display(key)}: {warning}");
+            if (result.Found)
+            {
+                if (context.Streams.OutIsTerminal && !raw) context.Print(KeyText.DisplayLines(result.Value.Span));
+                else context.Print(result.Value.Span);
+                if (!raw) context.Print("\n"u8);
+            }
+            else
+            {
+                context.Say($"kvctl: {KeyText.Display(key)}: not found");
+            }
+
+            RequestTrace.Say(answer.Steps, names, answer.ElapsedUs, context);
+            return result.Found ? ExitCode.Done : ExitCode.NotFound;
+        }
+    }
+}

@@ -1,0 +1,48 @@
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Ctl.Commands.Data;
+
+/// <summary>`delete --prefix`: scans the keys, and deletes them in batches. It is not atomic, because the keys are in many partitions.</summary>
+internal static class PrefixDeletion
+{
+    public static async Task<int> RunAsync(byte[] prefix, WriteMode mode, CtlContext context)
+    {
+        BulkWriter? writer = null;
+        try
+        {
+            await using var client = await context.ConnectToAllAsync();
+            var partitions = client.KnownTopology!.PartitionCount;
+            await using (writer = new BulkWriter(client, partitions, mode, keepsExisting: false, context.Retry, context.Interrupted))
+                await DeleteAsync(client, prefix, mode == WriteMode.Strong ? ReadConsistency.Quorum : ReadConsistency.Local, writer, context);
+            context.Print(DeleteDocument.Json(prefix, writer.Written), DeleteDocument.Text(writer.Written));
+            if (writer.Written == 0 && prefix[^1] == '*') context.Say("kvctl: a prefix is no pattern: leave out the *");
+            return ExitCode.Done;
+        }
+        catch (Exception stopped) when (stopped is KvException or OperationCanceledException)
+        {
+            var isHalfDone = writer is { HasWritten: true };
+            var code = stopped is KvException failure ? context.Fail(CtlError.Of(failure, isHalfDone), requested: mode.Name()) : ExitCode.Interrupted;
+            if (isHalfDone) context.Say($"kvctl: records deleted: at least {HumanText.Count(writer!.Written)}; repeat the command to delete the rest");
+            return code;
+        }
+    }
+
+    private static async Task DeleteAsync(KvClient client, byte[] prefix, ReadConsistency consistency, BulkWriter writer, CtlContext context)
+    {
+        var request = new ScanRequest { Consistency = consistency, Prefix = prefix, KeysOnly = true, LimitRecords = Limits.ScanRecords };
+        ScanPage page;
+        do
+        {
+            page = await context.Retry.RunAsync(async _ => await client.ScanPageAsync(request, cancellation: context.Interrupted), context.Interrupted);
+            foreach (var record in page.Records) await writer.AddAsync(new WriteOperation(WriteKind.Delete, record.Key), position: 0);
+            request = request with { Cursor = page.Cursor };
+        }
+        while (page.More);
+        await writer.CompleteAsync();
+    }
+}

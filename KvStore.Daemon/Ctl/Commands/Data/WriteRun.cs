@@ -1,0 +1,90 @@
+using System.Diagnostics;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Operations;
+using KvStore.Daemon.Ctl.Output;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Tracing;
+
+namespace KvStore.Daemon.Ctl.Commands.Data;
+
+/// <summary>Sends one write for each key and prints how each ended: what put and delete have in common.</summary>
+/// <param name="context">From <see cref="CtlContext.ToTheEnd"/>, because all of the writes were asked for.</param>
+internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions options)
+{
+    /// <summary>How many deletes are under way at once.</summary>
+    private const int AtOnce = 128;
+
+    /// <param name="value">What to put; empty for deletes.</param>
+    public async Task<int> RunAsync(byte[][] keys, ReadOnlyMemory<byte> value)
+    {
+        KvClient client;
+        try
+        {
+            client = await context.ConnectAsync(options.RequestId);
+        }
+        catch (KvException e)
+        {
+            // Nothing was sent, so the write is as certain not to happen as can be.
+            return FailAll(keys, CtlError.Of(e) with { Outcome = Outcome.NotApplied });
+        }
+
+        await using (client)
+        {
+            using var names = new NamesRequest(client);
+            int? code = null;
+            foreach (var some in keys.Chunk(AtOnce))
+            {
+                var writes = Array.ConvertAll(some, key => WriteAsync(client, key, value));
+                for (var i = 0; i < writes.Length; i++)
+                    code = ExitCode.Combine(code, Print(some[i], await writes[i], await names.GetAsync(), keys.Length > 1));
+            }
+
+            return context.Interrupted.IsCancellationRequested ? ExitCode.Interrupted : code ?? ExitCode.Done;
+        }
+    }
+
+    private async Task<Answer> WriteAsync(KvClient client, byte[] key, ReadOnlyMemory<byte> value)
+    {
+        var start = Stopwatch.GetTimestamp();
+        try
+        {
+            var result = kind == WriteKind.Put
+                ? await client.PutAsync(key, value, options, context.Interrupted)
+                : await client.DeleteAsync(key, options, context.Interrupted);
+            var elapsedUs = ElapsedUs(start);
+            return new Answer(result, null, elapsedUs, await RequestTrace.AskAsync(client, TimesRequest.OfWrite(result.Partition, result.Revision.Index), start, context));
+        }
+        catch (KvException e)
+        {
+            return new Answer(default, CtlError.Of(e), 0, null);
+        }
+    }
+
+    private int Print(byte[] key, in Answer write, NodeNames names, bool namesKey)
+    {
+        if (write.Error is { } error)
+        {
+            if (error.Outcome == Outcome.Unknown && error.Code != KvError.IdExpired && !options.RequestId.IsNone)
+                error = error with { Advice = $"repeat the command, or ask what became of the write: kvctl outcome {options.RequestId} --key {KeyText.Display(key)}" };
+            return context.Fail(error, key, options.Mode.Name(), names);
+        }
+
+        context.Print(WriteDocument.Json(key, kind, write.Result, names, write.ElapsedUs, options.RequestId).Trace(write.Steps, names), WriteDocument.Text(key, kind, write.Result, names, namesKey));
+        if (!context.Settings.Json) RequestTrace.Say(write.Steps, names, write.ElapsedUs, context);
+        if (kind == WriteKind.Delete && !write.Result.Existed && key[^1] == '*' && !context.Settings.Json)
+            context.Say("kvctl: a key is no pattern; to delete all keys with the same beginning, use --prefix");
+        return ExitCode.Done;
+    }
+
+    private int FailAll(byte[][] keys, CtlError error)
+    {
+        foreach (var key in keys) context.Fail(error, key, options.Mode.Name());
+        return error.ExitCode;
+    }
+
+    /// <param name="Steps">Null without --trace.</param>
+    private readonly record struct Answer(WriteResult Result, CtlError? Error, long ElapsedUs, IReadOnlyList<TimelineStep>? Steps);
+
+    private static long ElapsedUs(long start) => (long)Stopwatch.GetElapsedTime(start).TotalMicroseconds;
+}

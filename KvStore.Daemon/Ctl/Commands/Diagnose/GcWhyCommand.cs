@@ -1,0 +1,62 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Operations;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Ctl.Commands.Diagnose;
+
+/// <summary>`gc why`: what keeps the space of deleted records.</summary>
+internal sealed class GcWhyCommand : CtlCommand
+{
+    private readonly Argument<string?> _key = Parameters.OptionalOperand("KEY", "only the partition of this key");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is in base64");
+    private readonly Option<long?> _partition = Parameters.Number("--partition", "N", "only this partition", 0, ushort.MaxValue);
+
+    public GcWhyCommand() : base("why", "show what keeps the space of deleted records", "kvctl gc why")
+    {
+        Arguments.Add(_key);
+        Options.Add(_keyBase64);
+        Options.Add(_partition);
+    }
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var key = parse.GetValue(_key) is { } word ? ValueSource.Key(word, parse.GetValue(_keyBase64)) : null;
+        var partition = parse.GetValue(_partition);
+        if (key is not null && partition is not null) throw new UsageException("name a key or a partition, not both");
+        try
+        {
+            await using var client = await context.ConnectAsync();
+            var topology = await client.TopologyAsync(cancellation: context.Interrupted);
+            if (partition >= topology.PartitionCount) throw new UsageException($"there is no partition {partition}: the cluster has {topology.PartitionCount}, from 0 on");
+            ushort[] partitions = key is not null ? [KeyPartition.Of(key, topology.PartitionCount)]
+                : partition is { } one ? [(ushort)one]
+                : [.. Enumerable.Range(0, topology.PartitionCount).Select(i => (ushort)i)];
+            var answers = await Task.WhenAll(topology.Members.Select(member => AskAsync(client, member.Address, context.Interrupted)));
+            var report = GcReport.Of(partitions, answers.OfType<FloorsReply>());
+            var (names, nowMs) = (new NodeNames(topology), DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+            context.Print(GcDocument.Json(report, names, nowMs), GcDocument.Text(report, names, nowMs));
+            return report.Unanswered == 0 ? ExitCode.Done : ExitCode.Partial;
+        }
+        catch (KvException e)
+        {
+            return context.Fail(CtlError.Of(e), key);
+        }
+    }
+
+    /// <summary>Null if the node does not answer.</summary>
+    private static async Task<FloorsReply?> AskAsync(KvClient client, string address, CancellationToken interrupted)
+    {
+        try
+        {
+            return await client.FloorsAsync(address, cancellation: interrupted);
+        }
+        catch (KvException e) when (e.Code is not (KvError.Cancelled or KvError.Unauthorized))
+        {
+            return null;
+        }
+    }
+}

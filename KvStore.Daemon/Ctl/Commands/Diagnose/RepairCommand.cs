@@ -1,0 +1,86 @@
+using System.CommandLine;
+using System.Diagnostics;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Operations;
+using KvStore.Daemon.Ctl.Output;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Commands.Diagnose;
+
+/// <summary>`repair`: the nodes compare all copies of the data now, and replace what is damaged. They would do it anyway, but later.</summary>
+internal sealed class RepairCommand : CtlCommand
+{
+    private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
+
+    /// <summary>A request may take longer than the one before it. The first has no slack, so that the nodes read everything again.</summary>
+    private static readonly TimeSpan s_slack = TimeSpan.FromSeconds(1);
+
+    private readonly Argument<string?> _node = Parameters.OptionalOperand("NODE", "compare only what this node holds");
+
+    public RepairCommand() : base("repair", "compare all copies of the data now, and replace damaged ones", "kvctl repair") => Arguments.Add(_node);
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        context = context.ToTheEnd();
+        await using var client = await context.ConnectAsync();
+        var end = await FollowAsync(context, client, parse.GetValue(_node));
+        if (!context.Settings.Json) context.Print(RepairDocument.Text(end));
+        return end.WithoutMajority.Count == 0 ? ExitCode.Done : ExitCode.Partial;
+    }
+
+    private static async Task<RepairProgress> FollowAsync(CtlContext context, KvClient client, string? name)
+    {
+        var start = Stopwatch.GetTimestamp();
+        var (isTold, last, slack) = (false, "", TimeSpan.Zero);
+        var findings = new HashSet<RepairFinding>();
+        while (true)
+        {
+            // Nodes may join, leave or restart meanwhile.
+            var topology = await context.Retry.RunAsync(_ => client.TopologyAsync(cancellation: context.Interrupted).AsTask(), context.Interrupted);
+            var node = name is null ? (ushort)0 : ClusterSurvey.Find(topology, name).Node;
+            int[] partitions = [.. Enumerable.Range(0, topology.PartitionCount).Where(partition => node == 0 || topology.ReplicasOf(partition).Contains(node))];
+            var request = new RepairRequest((ulong)(Stopwatch.GetElapsedTime(start) + slack).TotalMilliseconds, node);
+            slack = s_slack;
+            var answers = await Task.WhenAll(topology.Members.Select(member => AskAsync(client, member.Address, request, context.Interrupted)));
+
+            // A node that restarts forgets its events, so they are collected here.
+            var (names, elapsed) = (new NodeNames(topology), Stopwatch.GetElapsedTime(start));
+            foreach (var (member, answer) in topology.Members.Zip(answers)) findings.UnionWith(RepairFinding.Of(names[member.Node]!, answer, elapsed));
+            var progress = RepairProgress.Of(partitions, answers.OfType<RepairReply>()) with { Findings = [.. findings] };
+            if ($"{progress} {findings.Count}" is var now && now != last) Show(context, progress);
+            last = now;
+            if (progress.IsDone) return progress;
+            if (progress.IsStuck && !isTold) context.Say($"{(progress.Incomplete == 1 ? "1 partition waits" : $"{progress.Incomplete} partitions wait")}, because a node is away or data is moving: see 'kvctl cluster status'");
+            isTold |= progress.IsStuck;
+            await Task.Delay(s_interval, context.Interrupted);
+        }
+    }
+
+    private static void Show(CtlContext context, RepairProgress progress)
+    {
+        if (context.Settings.Json)
+        {
+            context.Print(RepairDocument.Json(progress));
+            context.Flush();
+        }
+        else if (context.Streams.ErrorIsTerminal)
+        {
+            context.Streams.Error.Write(Progress.ClearLine + (progress.IsDone ? "" : RepairDocument.Line(progress)));
+        }
+    }
+
+    /// <summary>Null if the node does not answer soon. Others may lead its partitions by then.</summary>
+    private static async Task<RepairReply?> AskAsync(KvClient client, string address, RepairRequest request, CancellationToken interrupted)
+    {
+        try
+        {
+            return await client.RepairAsync(address, request, s_interval, interrupted);
+        }
+        catch (KvException e) when (e.Code is not (KvError.Cancelled or KvError.Unauthorized))
+        {
+            return null;
+        }
+    }
+}

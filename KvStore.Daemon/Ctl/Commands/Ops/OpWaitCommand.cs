@@ -1,0 +1,18 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Operations;
+
+namespace KvStore.Daemon.Ctl.Commands.Ops;
+
+/// <summary>`op wait`: waits until an operation has ended.</summary>
+internal sealed class OpWaitCommand : CtlCommand
+{
+    private readonly Argument<ulong> _id = Id();
+
+    public OpWaitCommand() : base("wait", "wait for the end of an operation", "kvctl op wait 12") => Arguments.Add(_id);
+
+    /// <summary>The argument of all verbs about one operation.</summary>
+    public static Argument<ulong> Id() => Parameters.Operand<ulong>("ID", "its number, as 'kvctl op list' shows it", "the number of an operation", ulong.TryParse);
+
+    public override Task<int> RunAsync(ParseResult parse, CtlContext context) => OperationWait.RunAsync(context.ToTheEnd(), parse.GetValue(_id), []);
+}

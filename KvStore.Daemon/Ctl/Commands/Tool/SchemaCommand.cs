@@ -1,0 +1,26 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Documents;
+
+namespace KvStore.Daemon.Ctl.Commands.Tool;
+
+/// <summary>`schema NAME`: the JSON Schema of one kind of document.</summary>
+internal sealed class SchemaCommand : CtlCommand
+{
+    private readonly Argument<string> _name = Parameters.Operand("NAME", $"one of: {string.Join(", ", Schemas.Names)}");
+
+    public SchemaCommand() : base("schema", "show the JSON Schema of a document that --json prints", "kvctl schema write")
+    {
+        _name.CompletionSources.Add([.. Schemas.Names]);
+        Arguments.Add(_name);
+    }
+
+    public override Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var name = parse.GetRequiredValue(_name);
+        var schema = Schemas.Find(name)
+            ?? throw new UsageException($"unknown schema '{name}'; there are {string.Join(", ", Schemas.Names)}");
+        context.Print(schema);
+        return Task.FromResult(ExitCode.Done);
+    }
+}

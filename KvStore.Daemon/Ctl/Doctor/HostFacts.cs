@@ -1,0 +1,90 @@
+using System.Globalization;
+using System.Runtime.InteropServices;
+using KvStore.Daemon.Config;
+
+namespace KvStore.Daemon.Ctl.Doctor;
+
+/// <summary>How kvd lives on this host. What this user may not see is as it should be.</summary>
+internal sealed partial record HostFacts
+{
+    /// <summary>Where the package has the unit, and where an operator puts it.</summary>
+    private static readonly string[] s_units = ["lib/systemd/system/kvd.service", "etc/systemd/system/kvd.service"];
+
+    private const int ClockStateBytes = 256;
+
+    /// <summary>The place of `maxerror` in the kernel's struct timex, and the value from which on nobody sets the clock, in microseconds.</summary>
+    private const int ClockErrorOffset = 24;
+    private const long UnknownClockErrorUs = 16_000_000;
+
+    /// <summary>The package is installed here.</summary>
+    public bool HasService { get; init; } = true;
+
+    public bool StartsAtBoot { get; init; } = true;
+
+    /// <summary>The service could start with its present configuration.</summary>
+    public bool IsConfigurationValid { get; init; } = true;
+
+    public string DataDirectory { get; init; } = "";
+
+    /// <summary>The type of the file system under it: ext4, xfs ...</summary>
+    public string FileSystem { get; init; } = "";
+
+    public bool IsClockSet { get; init; } = true;
+
+    public long MemoryBytes { get; init; } = long.MaxValue;
+
+    /// <summary>The node that runs. Null if none does.</summary>
+    public NodeProcess? Node { get; init; }
+
+    /// <param name="root">Where the system's files are. `/` but for tests.</param>
+    public static HostFacts Read(string root = "/")
+    {
+        if (!Array.Exists(s_units, unit => File.Exists(Path.Combine(root, unit)))) return new HostFacts { HasService = false };
+        var config = Configuration(root);
+        return new HostFacts
+        {
+            StartsAtBoot = new FileInfo(Path.Combine(root, "etc/systemd/system/multi-user.target.wants/kvd.service")).LinkTarget is not null,
+            IsConfigurationValid = config is not null,
+            DataDirectory = config?.DataDirectory ?? "",
+            FileSystem = config is null ? "" : FileSystemOf(config.DataDirectory, InputFile.ReadLines(Path.Combine(root, "proc/mounts"))),
+            IsClockSet = IsSet(),
+            MemoryBytes = Kilobytes(InputFile.ReadLines(Path.Combine(root, "proc/meminfo")), "MemTotal:") ?? long.MaxValue,
+            Node = NodeProcess.Find(root),
+        };
+    }
+
+    /// <summary>The type of the file system that holds a directory, by the lines of /proc/mounts. The last one that fits counts, because it covers the others.</summary>
+    public static string FileSystemOf(string directory, IEnumerable<string> mounts) => mounts
+        .Select(line => line.Split(' '))
+        .Where(mount => mount.Length > 2 && $"{directory}/".StartsWith(mount[1].EndsWith('/') ? mount[1] : $"{mount[1]}/", StringComparison.Ordinal))
+        .OrderBy(mount => mount[1].Length).LastOrDefault()?[2] ?? "";
+
+    /// <summary>The bytes of a line such as `VmSwap:  12 kB`.</summary>
+    public static long? Kilobytes(IEnumerable<string> lines, string name) =>
+        lines.FirstOrDefault(line => line.StartsWith(name, StringComparison.Ordinal))?.Split(' ', StringSplitOptions.RemoveEmptyEntries) is [_, var number, ..]
+            ? long.Parse(number, CultureInfo.InvariantCulture) * 1024 : null;
+
+    /// <summary>Null if it is wrong.</summary>
+    private static KvdConfig? Configuration(string root)
+    {
+        try
+        {
+            return KvdConfig.Load(new ConfigSources { DefaultFile = Path.Combine(root, "etc/kvd/kvd.conf"), EnvironmentFile = Path.Combine(root, "etc/default/kvd") });
+        }
+        catch (Exception e) when (e is ConfigException or AddressException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Whether something sets the clock: what timedatectl calls synchronized.</summary>
+    private static bool IsSet()
+    {
+        Span<byte> state = stackalloc byte[ClockStateBytes];
+        state.Clear();
+        return ReadClockState(state) < 0 || MemoryMarshal.Read<long>(state[ClockErrorOffset..]) < UnknownClockErrorUs;
+    }
+
+    [LibraryImport("libc.so.6", EntryPoint = "adjtimex")]
+    private static partial int ReadClockState(Span<byte> state);
+}

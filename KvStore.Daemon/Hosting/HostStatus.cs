@@ -1,0 +1,32 @@
+using KvStore.Daemon.Config;
+using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Legacy;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Hosting;
+
+/// <summary>What a process says of itself: the node's report, or that it has none.</summary>
+internal static class HostStatus
+{
+    public static StatusReply Host(NodeHost host, KvdConfig config, long uptimeMs)
+    {
+        var lifecycle = host.Lifecycle;
+        var report = host.Node?.Report() ?? new StatusReply
+        {
+            Node = lifecycle.Self.Value,
+            State = lifecycle.QuarantineReason.Length > 0 ? lifecycle.QuarantineState : host.IsStarting ? NodeState.Starting : NodeState.NotInitialized,
+            Standstill = lifecycle.QuarantineReason,
+            ClusterId = lifecycle.ClusterId,
+            Incarnation = lifecycle.Identity.Incarnation,
+            BootId = lifecycle.Identity.Boot,
+            UptimeMs = (ulong)uptimeMs,
+            Name = config.NodeName,
+            Address = $"{config.Advertise ?? config.Listen}",
+            Zone = config.Zone,
+            BuildVersion = BuildInfo.Version,
+        };
+        if (host.Node is { } node) report = report with { LagMs = FollowerLag.MsOf(node) };
+        return SnapshotDirectory.Newest(config.SnapshotDirectory, DateTime.UtcNow) is { } begun
+            ? report with { NewestSnapshotMs = (ulong)new DateTimeOffset(begun).ToUnixTimeMilliseconds() } : report;
+    }
+}

@@ -1,0 +1,95 @@
+using System.Globalization;
+using System.Text;
+using KvStore.Daemon.Config;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Diagnostics;
+using KvStore.Daemon.Listeners.Http;
+using KvStore.Protocol.Health;
+using KvStore.Protocol.Links;
+
+namespace KvStore.Daemon.Hosting;
+
+/// <summary>The pages of the HTTP port.</summary>
+internal static class HttpRoutes
+{
+    public static IReadOnlyDictionary<string, Func<HttpResponse>> Of(NodeHost host, NodeMetrics metrics) => new Dictionary<string, Func<HttpResponse>>
+    {
+        ["/"] = () => StatusPage.Html,
+        [StatusPage.DataPath] = () => Overview(host),
+        ["/metrics"] = () => new HttpResponse(200, HttpResponse.PrometheusText, metrics.ExportText()),
+        ["/livez"] = () => Live(host),
+        ["/readyz"] = () => Ready(host),
+        ["/clusterz"] = () => Cluster(host),
+    };
+
+    /// <summary>The names in the configuration, and the one under which the cluster knows this node.</summary>
+    public static HostCheck HostsOf(NodeHost host, KvdConfig config) => new(
+        () =>
+        [
+            .. config.HttpHosts, config.NodeName, config.Http.Host, config.Listen.Host, config.Advertise?.Host ?? "",
+            HostPort.TryParse(host.Lifecycle.Cluster?.Topology.Find(host.Lifecycle.Self)?.Address ?? "", out var known) ? known.Host : "",
+        ],
+        HostCheck.SystemNamesAsync);
+
+    /// <summary>Event loops make progress; never disk, quorum or load, because a restart would not mend these.</summary>
+    private static HttpResponse Live(NodeHost host) => host.IsLive
+        ? HttpResponse.Text(200, "ok\n")
+        : HttpResponse.Text(503, "an event loop has made no progress for 10 s\n");
+
+    /// <summary>What speaks against a node, in the words of the status. Null if clients would not be better off elsewhere, because most running nodes are not well.</summary>
+    internal static string? ReasonAgainst(ClusterHealth health, ushort node) =>
+        health.Members.FirstOrDefault(member => member.Member.Node == node) is { IsWell: false } itself
+        && health.Members.Count(member => member.IsWell) * 2 >= health.Members.Count(member => member.State != HealthState.Down)
+            ? itself.Findings[0].What
+            : null;
+
+    /// <summary>The page's last line.</summary>
+    internal static (string Name, bool Ok) Wellness(ClusterHealth health, ushort node) =>
+        health.Members.FirstOrDefault(member => member.Member.Node == node) is not { IsWell: false } itself ? ("well", true)
+        : ReasonAgainst(health, node) is { } against ? ($"well: {against}", false)
+        : ($"no worse than most: {itself.Findings[0].What}", true);
+
+    /// <summary>How the cluster is, or why this node cannot say.</summary>
+    private static (ClusterHealth? Health, string BlockedReason) View(NodeHost host) =>
+        host.Lifecycle.QuarantineReason is { Length: > 0 } reason ? (null, $"this node stands still: {reason}")
+        : host.Node?.Health is { } health ? (health, "")
+        : (null, host.WhyNot.Message);
+
+    private static HttpResponse Overview(NodeHost host)
+    {
+        var (health, blockedReason) = View(host);
+        var (glances, untilMs) = host.LastHour.Read();
+        using var document = new OverviewDocument(host.Name, blockedReason, health, glances, untilMs).Json();
+        return HttpResponse.Json(document.Finish());
+    }
+
+    /// <summary>Whether clients should be sent here.</summary>
+    private static HttpResponse Ready(NodeHost host)
+    {
+        var (health, self) = (host.Node?.Health, host.Node?.Self.Value ?? 0);
+        (string Name, bool Ok)[] checks =
+        [
+            ("replay_done", !host.IsStarting), ("topology_known", host.Node is not null), ("majority_heard", host.Node is { ReachesMajority: true }),
+            ("primaries_known", health is not { IsMostlyLeaderless: true }), ("caught_up", host.Node is { HasCaughtUp: true }), ("not_stopping", !host.IsDraining),
+            host.Lifecycle.QuarantineReason is { Length: > 0 } reason ? ($"well: stands still: {reason}", false) : health is null ? ("well", true) : Wellness(health, self),
+        ];
+        var text = new StringBuilder();
+        foreach (var (name, ok) in checks) text.Append(CultureInfo.InvariantCulture, $"{(ok ? "[+]" : "[-]")} {name}\n");
+        return HttpResponse.Text(checks.All(c => c.Ok) ? 200 : 503, text.ToString());
+    }
+
+    /// <summary>How the cluster is, as this node sees it: informational, so always 200.</summary>
+    private static HttpResponse Cluster(NodeHost host)
+    {
+        var (health, blockedReason) = View(host);
+        if (health is null) return HttpResponse.Text(200, $"{blockedReason}\n");
+        var text = new StringBuilder($"{health.Word}: {health.Sentence}\n");
+        text.Append(CultureInfo.InvariantCulture, $"{1 - ((double)health.WithoutPrimary / health.Topology.PartitionCount):0.000} of the key space has a primary\n");
+        foreach (var member in health.Members)
+        {
+            foreach (var finding in member.Findings) text.Append(CultureInfo.InvariantCulture, $"{member.Member.Name} {finding.What}\n");
+        }
+
+        return HttpResponse.Text(200, text.ToString());
+    }
+}

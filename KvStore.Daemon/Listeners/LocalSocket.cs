@@ -1,0 +1,50 @@
+using System.Net.Sockets;
+using KvStore.Daemon.Config;
+using KvStore.Protocol.Links;
+
+namespace KvStore.Daemon.Listeners;
+
+/// <summary>The socket through which root and the node's own group reach it from its host, whatever the network looks like.</summary>
+internal static class LocalSocket
+{
+    private const int Backlog = 128;
+
+    /// <summary>Listens there, in place of an earlier process of this node. The file goes when the socket is disposed.</summary>
+    /// <exception cref="ConfigException">The path is too long for a socket.</exception>
+    /// <exception cref="AddressException">The socket cannot be made now.</exception>
+    public static Socket Listen(string path)
+    {
+        var listener = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
+        try
+        {
+            // A killed process leaves its file behind. No other process uses it, because this one has locked the data directory.
+            File.Delete(path);
+            listener.Bind(NodeAddress.Parse(path));
+
+            // Nobody can connect before the socket listens, so the umask does not matter.
+            File.SetUnixFileMode(path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.GroupWrite);
+            listener.Listen(Backlog);
+            return listener;
+        }
+        catch (Exception e)
+        {
+            listener.Dispose();
+            if (e is FormatException) throw new ConfigException($"cannot make the local socket: {e.Message}; {Settings.DataDirectory.Key} ({Settings.DataDirectory.Flag}) sets a shorter one");
+            if (e is SocketException or IOException or UnauthorizedAccessException) throw new AddressException($"cannot listen on {path}: {e.Message}");
+            throw;
+        }
+    }
+
+    /// <summary>For a process that ends without disposing the socket.</summary>
+    public static void Delete(string path)
+    {
+        try
+        {
+            File.Delete(path);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // Then this process has not made it either.
+        }
+    }
+}

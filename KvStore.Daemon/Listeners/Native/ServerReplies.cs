@@ -1,0 +1,16 @@
+using KvStore.Protocol.Links;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Listeners.Native;
+
+/// <summary>What the server says before, or without, a node to answer.</summary>
+internal static class ServerReplies
+{
+    public static void SendError(FrameConnection connection, ulong requestId, KvError code, string message, bool isWrite = false)
+    {
+        using var body = new FrameBuffer();
+        ErrorReply.Refusal(code, message, isWrite).Encode(body);
+        connection.TrySend(FrameType.Error, requestId, body.Written);
+    }
+}

@@ -1,0 +1,70 @@
+using KvStore.Core.Node.DataDirectory;
+using KvStore.Core.Primitives;
+using KvStore.Core.Ring;
+
+namespace KvStore.Daemon.Membership.Bootstrap;
+
+/// <summary>
+/// Where a founder collects those who arrive, itself included. The cluster can begin when as many as planned are there and all reach each other.
+/// Any thread. The time in milliseconds is handed in, from a clock that never runs back.
+/// </summary>
+internal sealed class BootstrapBarrier(BootstrapPlan plan)
+{
+    /// <summary>A node that has not asked for this long does not count any more.</summary>
+    public const long TimeoutMs = 5_000;
+
+    private readonly Lock _gate = new();
+
+    /// <summary>In the order of their first arrival.</summary>
+    private readonly List<(JoinApplication Arrival, long AtMs)> _there = [];
+
+    private IEnumerable<JoinApplication> Chosen => _there.Take(plan.Size).Select(one => one.Arrival);
+
+    /// <summary>Notes that a node is there, and tells it whom it has to reach.</summary>
+    public JoinAnswer Admit(JoinApplication arrival, long nowMs)
+    {
+        lock (_gate)
+        {
+            _there.RemoveAll(one => nowMs - one.AtMs > TimeoutMs || (one.Arrival.Address == arrival.Address && one.Arrival.Incarnation != arrival.Incarnation));
+            var at = _there.FindIndex(one => one.Arrival.Incarnation == arrival.Incarnation);
+            if (at < 0) _there.Add((arrival, nowMs));
+            else _there[at] = (arrival, nowMs);
+            return new JoinAnswer
+            {
+                Size = plan.Size,
+                Arrived = [.. _there.Select(one => new WaitingNode(one.Arrival.Incarnation, one.Arrival.Name, one.Arrival.Address))],
+                BlockedReason = Chosen.FirstOrDefault(one => one.BlockedReason.Length > 0)?.BlockedReason ?? "",
+            };
+        }
+    }
+
+    public bool Has(ulong incarnation)
+    {
+        lock (_gate) return _there.Exists(one => one.Arrival.Incarnation == incarnation);
+    }
+
+    /// <summary>The first cluster file. Null as long as the cluster has to wait.</summary>
+    public ClusterFile? Begin()
+    {
+        lock (_gate)
+        {
+            var members = Chosen.ToArray();
+            if (members.Length < plan.Size || !Array.TrueForAll(members, one => members.All(other => other == one || one.Reached.Contains(other.Incarnation)))) return null;
+            return new ClusterFile(Topology.Form(plan.ClusterId, plan.Partitions, MembersOf(members), plan.IsSecured), plan.Secret);
+        }
+    }
+
+    /// <summary>Hosts may have the same name. Then the later ones get their number, too.</summary>
+    private static ClusterMember[] MembersOf(JoinApplication[] all)
+    {
+        var members = new List<ClusterMember>();
+        foreach (var arrival in all)
+        {
+            var (number, name) = (members.Count + 1, arrival.Name);
+            while (members.Exists(member => member.Name == name)) name = $"{name}-{number}";
+            members.Add(new ClusterMember { Id = new NodeId((ushort)number), Name = name, Address = arrival.Address, Zone = arrival.Zone, Incarnation = arrival.Incarnation });
+        }
+
+        return [.. members];
+    }
+}

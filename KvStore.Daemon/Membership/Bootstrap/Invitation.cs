@@ -1,0 +1,77 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Links;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Membership.Bootstrap;
+
+/// <summary>
+/// What a new node needs to get into a cluster: the address of a node that lets it in, and a proof that somebody allowed it. The cluster's secret signs
+/// the proof, so every member can make and check one, and none has to be kept.
+/// </summary>
+/// <remarks>
+/// As text: <c>kvd-join:HOST:PORT/KEY/PROOF</c>, without the key if the cluster is open, the proof in hexadecimal digits: u32 end in minutes since 1970, u16 member to replace (0 = none), 16 bytes
+/// of an HMAC-SHA256 of both.
+/// </remarks>
+/// <param name="Host">Where the new node asks.</param>
+/// <param name="Key">Of the cluster. Null if it is open.</param>
+/// <param name="Proof">That somebody allowed it.</param>
+internal sealed record Invitation(HostPort Host, KeyPin? Key, ReadOnlyMemory<byte> Proof)
+{
+    private const string Scheme = JoinRequest.InvitationScheme;
+    private const int TermsBytes = 6;
+    private const int ProofBytes = TermsBytes + 16;
+
+    public static readonly TimeSpan Lifetime = TimeSpan.FromHours(24);
+
+    /// <param name="clusterSecret">Of the cluster that the node gets into.</param>
+    /// <param name="now">Of the node that invites.</param>
+    /// <param name="replaced">The member whose places the new node takes.</param>
+    public static byte[] ProofOf(ReadOnlySpan<byte> clusterSecret, DateTimeOffset now, NodeId replaced = default)
+    {
+        var proof = new byte[ProofBytes];
+        BinaryPrimitives.WriteUInt32BigEndian(proof, (uint)((now + Lifetime).ToUnixTimeSeconds() / 60));
+        BinaryPrimitives.WriteUInt16BigEndian(proof.AsSpan(4), replaced.Value);
+        Sign(proof.AsSpan(0, TermsBytes), clusterSecret).CopyTo(proof.AsSpan(TermsBytes));
+        return proof;
+    }
+
+    public static bool TryParse(string text, out Invitation invitation)
+    {
+        invitation = null!;
+        text = text.Trim();
+        var slash = text.LastIndexOf('/');
+        if (!text.StartsWith(Scheme, StringComparison.Ordinal) || slash < 0 || text.Length - slash - 1 != 2 * ProofBytes) return false;
+        var (before, pin) = (text[Scheme.Length..slash], default(KeyPin?));
+        if (before.IndexOf('/', StringComparison.Ordinal) is >= 0 and var second)
+        {
+            if (!KeyPin.TryParse(before[(second + 1)..], out var key)) return false;
+            (before, pin) = (before[..second], key);
+        }
+
+        if (!HostPort.TryParse(before, out var host)) return false;
+        var proof = new byte[ProofBytes];
+        if (Convert.FromHexString(text.AsSpan(slash + 1), proof, out _, out _) != System.Buffers.OperationStatus.Done) return false;
+        invitation = new Invitation(host, pin, proof);
+        return true;
+    }
+
+    /// <summary>Whether a proof was made with this secret, whenever that was.</summary>
+    public static bool IsGenuine(ReadOnlySpan<byte> proof, ReadOnlySpan<byte> clusterSecret) =>
+        proof.Length == ProofBytes && CryptographicOperations.FixedTimeEquals(proof[TermsBytes..], Sign(proof[..TermsBytes], clusterSecret));
+
+    /// <summary>The same for the secrets of a cluster that changes its key.</summary>
+    public static bool IsGenuine(ReadOnlyMemory<byte> proof, IEnumerable<ReadOnlyMemory<byte>> clusterSecrets) => clusterSecrets.Any(secret => IsGenuine(proof.Span, secret.Span));
+
+    /// <summary>When a genuine proof ends.</summary>
+    public static DateTimeOffset EndOf(ReadOnlySpan<byte> proof) => DateTimeOffset.FromUnixTimeSeconds(BinaryPrimitives.ReadUInt32BigEndian(proof) * 60L);
+
+    /// <summary>Whom a genuine proof names.</summary>
+    public static NodeId ReplacedIn(ReadOnlySpan<byte> proof) => new(BinaryPrimitives.ReadUInt16BigEndian(proof[4..]));
+
+    public override string ToString() => $"{Scheme}{Host}/{(Key is { } key ? $"{key}/" : "")}{Convert.ToHexStringLower(Proof.Span)}";
+
+    private static ReadOnlySpan<byte> Sign(ReadOnlySpan<byte> terms, ReadOnlySpan<byte> clusterSecret) =>
+        HMACSHA256.HashData(clusterSecret, [.. "kvd invitation"u8, .. terms]).AsSpan(0, ProofBytes - TermsBytes);
+}

@@ -1,0 +1,54 @@
+using System.Buffers;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Membership.Bootstrap;
+
+/// <summary>Another node that waits for the same cluster.</summary>
+internal readonly record struct WaitingNode(ulong Incarnation, string Name, string Address);
+
+/// <summary>
+/// The answer to an <see cref="JoinApplication"/>: the cluster file, or whom the cluster still waits for.
+/// <code>
+/// u32 length and cluster file (0 = not yet), u16 size, list of arrived, each: u64 incarnation, string name, string address; string obstacle
+/// </code>
+/// </summary>
+internal sealed record JoinAnswer
+{
+    public ReadOnlyMemory<byte> ClusterFile { get; init; }
+
+    /// <summary>The cluster begins when so many nodes have arrived and reach each other.</summary>
+    public int Size { get; init; }
+
+    public IReadOnlyList<WaitingNode> Arrived { get; init; } = [];
+
+    /// <summary>Why it has not begun although enough have arrived.</summary>
+    public string BlockedReason { get; init; } = "";
+
+    public void Encode(IBufferWriter<byte> output)
+    {
+        var writer = new WireWriter(output);
+        writer.Bytes32(ClusterFile.Span);
+        writer.UInt16((ushort)Size);
+        writer.List(Arrived, static (ref WireWriter element, WaitingNode neighbour) =>
+        {
+            element.UInt64(neighbour.Incarnation);
+            element.String(neighbour.Name);
+            element.String(neighbour.Address);
+        });
+        writer.String(BlockedReason);
+        writer.Complete();
+    }
+
+    /// <exception cref="WireException">Truncated or malformed.</exception>
+    public static JoinAnswer Decode(ReadOnlySpan<byte> body)
+    {
+        var reader = WireReader.OpenAtEnd(body);
+        return new JoinAnswer
+        {
+            ClusterFile = reader.ReadBytes32().ToArray(),
+            Size = reader.ReadUInt16(),
+            Arrived = reader.ReadList(static (ref WireReader element) => new WaitingNode(element.ReadUInt64(), element.ReadString(), element.ReadString()), 1000),
+            BlockedReason = reader.ReadString(),
+        };
+    }
+}

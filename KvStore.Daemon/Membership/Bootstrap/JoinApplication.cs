@@ -1,0 +1,58 @@
+using System.Buffers;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Membership.Bootstrap;
+
+/// <summary>
+/// A new node asks to get into a cluster, and says who it is. It repeats that until it has the cluster file.
+/// <code>
+/// bytes proof, u64 incarnation, string name, string zone, string address, u16 count and u64 incarnations reached, string obstacle
+/// </code>
+/// </summary>
+internal sealed record JoinApplication
+{
+    /// <summary>See <see cref="Invitation"/>.</summary>
+    public required ReadOnlyMemory<byte> Proof { get; init; }
+
+    public required ulong Incarnation { get; init; }
+
+    public required string Name { get; init; }
+
+    public string Zone { get; init; } = "";
+
+    /// <summary>"host:port" at which the others will reach it.</summary>
+    public required string Address { get; init; }
+
+    /// <summary>Those of <see cref="JoinAnswer.Arrived"/> that it has reached at their addresses.</summary>
+    public IReadOnlyList<ulong> Reached { get; init; } = [];
+
+    /// <summary>Why it does not reach another one, for people. Empty: no reason is known.</summary>
+    public string BlockedReason { get; init; } = "";
+
+    public void Encode(IBufferWriter<byte> output)
+    {
+        var writer = new WireWriter(output);
+        writer.Bytes16(Proof.Span);
+        writer.UInt64(Incarnation);
+        writer.String(Name);
+        writer.String(Zone);
+        writer.String(Address);
+        writer.Count(Reached.Count);
+        foreach (var other in Reached) writer.UInt64(other);
+        writer.String(BlockedReason);
+        writer.Complete();
+    }
+
+    /// <exception cref="WireException">Truncated or malformed.</exception>
+    public static JoinApplication Decode(ReadOnlySpan<byte> body)
+    {
+        var reader = new WireReader(body);
+        var (proof, incarnation) = (reader.ReadBytes16().ToArray(), reader.ReadUInt64());
+        var (name, zone, address) = (reader.ReadString(), reader.ReadString(), reader.ReadString());
+        var reached = new ulong[reader.ReadCount(sizeof(ulong))];
+        for (var i = 0; i < reached.Length; i++) reached[i] = reader.ReadUInt64();
+        var blockedReason = reader.ReadString();
+        reader.End();
+        return new JoinApplication { Proof = proof, Incarnation = incarnation, Name = name, Zone = zone, Address = address, Reached = reached, BlockedReason = blockedReason };
+    }
+}

@@ -1,0 +1,53 @@
+using System.Runtime.InteropServices;
+
+namespace KvStore.Daemon.Membership.Lifecycle;
+
+/// <summary>What the kernel knows of a file: struct statx, which is the same on all machines. Times are nanoseconds since the Unix epoch.</summary>
+[StructLayout(LayoutKind.Explicit, Size = 256)]
+internal readonly partial struct FileStatus
+{
+    private const int CurrentDirectory = -100; // AT_FDCWD
+    private const int NoFollow = 0x100; // AT_SYMLINK_NOFOLLOW
+    private const uint BasicFields = 0x7ff; // STATX_BASIC_STATS
+    private const uint BirthField = 0x800; // STATX_BTIME
+
+    [FieldOffset(0)]
+    private readonly uint _fields;
+
+    [FieldOffset(32)]
+    public readonly ulong Inode;
+
+    [FieldOffset(80)]
+    private readonly Timestamp _born;
+
+    [FieldOffset(96)]
+    private readonly Timestamp _changed;
+
+    [FieldOffset(112)]
+    private readonly Timestamp _modified;
+
+    [FieldOffset(136)]
+    public readonly uint DeviceMajor;
+
+    [FieldOffset(140)]
+    public readonly uint DeviceMinor;
+
+    /// <summary>Null if the file system does not record it.</summary>
+    public long? BornNs => (_fields & BirthField) != 0 && _born.Ns != 0 ? _born.Ns : null;
+
+    public long ChangedNs => _changed.Ns;
+
+    public long ModifiedNs => _modified.Ns;
+
+    /// <summary>Of a symbolic link itself, not of its target. Null if the file is missing, or the system does not say.</summary>
+    public static FileStatus? Of(string path) => Statx(CurrentDirectory, path, NoFollow, BasicFields | BirthField, out var status) == 0 ? status : null;
+
+    [LibraryImport("libc.so.6", EntryPoint = "statx", StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int Statx(int directory, string path, int flags, uint wanted, out FileStatus status);
+
+    [StructLayout(LayoutKind.Sequential)]
+    private readonly record struct Timestamp(long Seconds, uint Nanoseconds)
+    {
+        public long Ns => (Seconds * 1_000_000_000) + Nanoseconds;
+    }
+}

@@ -1,0 +1,21 @@
+using KvStore.Daemon.Listeners;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Membership.Lifecycle;
+
+/// <summary>What has become of the tokens between two topology documents, for the log of each node.</summary>
+internal static class TokenChanges
+{
+    public static IEnumerable<string> Between(IReadOnlyList<AccessToken> older, IReadOnlyList<AccessToken> newer)
+    {
+        var before = older.ToDictionary(token => token.Name);
+        foreach (var token in newer)
+        {
+            if (!before.Remove(token.Name, out var old) || !old.Has(token.Hash.Span)) yield return $"the token {token.Name} was created: it allows to {Access.Rights(token)}";
+            else if (token.IsBeingReplaced && !old.Has(token.NextHash.Span)) yield return $"the token {token.Name} has a second line";
+            else if (old.IsBeingReplaced && !token.Has(old.Hash.Span)) yield return $"the older line of the token {token.Name} has ended";
+        }
+
+        foreach (var name in before.Keys) yield return $"the token {name} was revoked";
+    }
+}

@@ -1,0 +1,54 @@
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Ring;
+using KvStore.Protocol.Links;
+
+namespace KvStore.Daemon.Peers;
+
+/// <summary>The connections to another member, one per lane. The link ends when the member is removed or gets another address.</summary>
+internal sealed class PeerLink : IDisposable
+{
+    private readonly FrameConnection?[] _lanes = new FrameConnection?[(int)PeerLane.Bulk + 1];
+    private readonly CancellationTokenSource _end;
+
+    /// <param name="member">The other member.</param>
+    /// <param name="stop">Ends all links.</param>
+    public PeerLink(ClusterMember member, CancellationToken stop)
+    {
+        Member = member;
+        _end = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        Ended = _end.Token;
+    }
+
+    public ClusterMember Member { get; }
+
+    /// <summary>Cancelled when the link ends. Then the member is not dialled any more.</summary>
+    public CancellationToken Ended { get; }
+
+    /// <summary>When the member went, in <see cref="Environment.TickCount64"/>. Null as long as it is one.</summary>
+    public long? LeftAtMs { get; private set; }
+
+    /// <summary>What the log last said about the DNS lookups of its name.</summary>
+    public string DnsProblem { get; set; } = "";
+
+    public IEnumerable<FrameConnection> Connections => _lanes.OfType<FrameConnection>();
+
+    /// <summary>Null while there is no connection. Any thread may read it.</summary>
+    public FrameConnection? this[PeerLane lane]
+    {
+        get => Volatile.Read(ref _lanes[(int)lane]);
+        set => Volatile.Write(ref _lanes[(int)lane], value);
+    }
+
+    /// <summary>It is no member any more. What it has taken from clients still needs answers, so its connections stay for now.</summary>
+    public void Leave()
+    {
+        LeftAtMs ??= Environment.TickCount64;
+        _end.Cancel();
+    }
+
+    public void Dispose()
+    {
+        _end.Cancel();
+        _end.Dispose();
+    }
+}

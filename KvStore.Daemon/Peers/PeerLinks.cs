@@ -1,0 +1,327 @@
+using System.Net.Sockets;
+using KvStore.Core.Io;
+using KvStore.Core.Node.DataDirectory;
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
+using KvStore.Core.Ring;
+using KvStore.Daemon.Listeners.Native;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Links;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+using Microsoft.Extensions.Logging;
+
+namespace KvStore.Daemon.Peers;
+
+/// <summary>
+/// The connections between this node and the other members: one per lane and peer, dialled by the node with the smaller id, used both ways.
+/// A broken one is dialled again with back-off; frames are never resent.
+/// </summary>
+/// <param name="self">This node.</param>
+/// <param name="identity">Of its data directory.</param>
+/// <param name="first">The cluster as it is at the start; see <see cref="Adopt"/>.</param>
+/// <param name="loops">Serve the connections.</param>
+/// <param name="log">For the operator.</param>
+/// <param name="silenceMs">A peer that sends no heartbeat for this long is not there any more, whatever TCP believes: its connections are closed.</param>
+internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile first, EventLoops loops, ILogger log, int silenceMs, PeerTimeouts timeouts = default)
+    : IPeerTransport, IDisposable
+{
+    private static readonly PeerLane[] s_lanes = Enum.GetValues<PeerLane>();
+    private static readonly TimeSpan WatchEvery = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan AskEvery = TimeSpan.FromSeconds(10);
+
+    /// <summary>The first question comes soon: clients ask a removed node in vain until it stops.</summary>
+    private static readonly TimeSpan FirstAskAfter = TimeSpan.FromSeconds(1);
+
+    private static readonly TimeSpan FirstBackOff = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan LongestBackOff = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan GoodbyeTimeout = TimeSpan.FromSeconds(1);
+
+    /// <summary>A removed member stops by itself. Until then it needs answers for its clients.</summary>
+    private static readonly TimeSpan FarewellTimeout = TimeSpan.FromSeconds(5);
+
+    // Replaced as a whole.
+    private volatile Dictionary<NodeId, PeerLink> _links = [];
+    private volatile ClusterFile _cluster = first;
+    private readonly Lock _gate = new();
+    private readonly CancellationTokenSource _stop = new();
+    private IPeerListener? _node;
+    private PeerHandshake? _handshake;
+    private PeerAdmission? _admission;
+    private Timer? _watch;
+    private bool _isStarted;
+
+    public bool TrySend(NodeId to, PeerLane lane, PeerFrame type, ulong requestId, ReadOnlySpan<byte> body)
+    {
+        return _links.TryGetValue(to, out var link) && link[lane] is { } connection && connection.TrySend((FrameType)type, requestId, body);
+    }
+
+    public long WaitingBytes(NodeId to, PeerLane lane) => _links.TryGetValue(to, out var link) && link[lane] is { } connection ? connection.PendingBytes : 0;
+
+    /// <summary>Says whom the frames are for. From then on, peers may connect.</summary>
+    public void Attach(IPeerListener node)
+    {
+        (_node, _handshake, _admission) = (node, new PeerHandshake(self, identity, node.Recovered, loops, timeouts, log), new PeerAdmission(node, identity, () => _cluster, timeouts, log));
+        _links = _cluster.Topology.Members.Where(member => member.Id != self).ToDictionary(member => member.Id, member => new PeerLink(member, _stop.Token));
+    }
+
+    /// <summary>Begins to dial the peers with greater ids.</summary>
+    public void Start()
+    {
+        lock (_gate) _isStarted = true;
+        Dial(_links.Values);
+        _watch = new Timer(_ => Watch(), null, WatchEvery, WatchEvery);
+        _ = AskWhyNobodyCallsAsync();
+    }
+
+    /// <summary>Goes on with a newer cluster file: members that came are let in and dialled, as are those that moved; those that went are cut off a little later.</summary>
+    public void Adopt(ClusterFile newer)
+    {
+        List<PeerLink> moved, begun;
+        lock (_gate)
+        {
+            _cluster = newer;
+            var older = _links;
+            var links = newer.Topology.Members.Where(member => member.Id != self).ToDictionary(
+                member => member.Id, member => older.TryGetValue(member.Id, out var link) && IsStillAt(link, member) ? link : new PeerLink(member, _stop.Token));
+            begun = _isStarted ? [.. links.Values.Except(older.Values)] : [];
+            foreach (var left in older.Values.Where(link => newer.Topology.Find(link.Member.Id) is null))
+            {
+                left.Leave();
+                links.Add(left.Member.Id, left);
+            }
+
+            _links = links;
+            moved = [.. older.Values.Except(links.Values)];
+        }
+
+        CutOff(moved);
+        Dial(begun);
+
+        // What the cluster encrypts now, or with another key, is said on a new connection.
+        foreach (var connection in _links.Values.SelectMany(link => link.Connections))
+            if (!newer.Takes(connection.Key)) _ = connection.CloseAfterSendingAsync();
+    }
+
+    /// <inheritdoc cref="PeerHandshake.Accept"/>
+    public PendingPeer? Accept(FrameConnection connection, Hello hello) => _handshake!.Accept(connection, hello, _cluster);
+
+    /// <summary>Receives on an authenticated connection until it ends.</summary>
+    public async Task RunAsync(FrameConnection connection, PeerLane lane, PeerStart start)
+    {
+        if (!await _admission!.TryAdmitAsync(connection, start, _stop.Token)) return;
+        var peer = start.Member.Id;
+        connection.FrameLimit = Limits.FrameBytes;
+        if (!TryPut(connection, peer, lane)) return;
+        try
+        {
+            await FrameReceiver.RunAsync(connection, (in Frame frame) =>
+            {
+                if (frame.Type == FrameType.Goodbye)
+                {
+                    _node!.OnPeerGoodbye(peer);
+                    return false;
+                }
+
+                using var body = FrameBody.Open(frame);
+                if (frame.Type == FrameType.Error)
+                {
+                    var refusal = ErrorReply.Decode(body.Span);
+                    if (refusal.Code is not (KvError.Forgot or KvError.Copy or KvError.UnsupportedVersion)) throw new KvPeerException(refusal.Message);
+                    _node!.OnRefused(refusal.Code, refusal.Message);
+                    return false;
+                }
+
+                _node!.OnPeerFrame(peer, (PeerFrame)frame.Type, frame.RequestId, body.Span);
+                return true;
+            });
+        }
+        finally
+        {
+            Remove(connection, peer, lane);
+        }
+    }
+
+    /// <summary>Tells the peers that what they forwarded and has no answer has no effect. They close the connection; it waits for that, a second at most.</summary>
+    public void SayGoodbye()
+    {
+        _stop.Cancel();
+        var links = _links.Values.Select(link => link[PeerLane.Log]).OfType<FrameConnection>().ToList();
+        foreach (var link in links) link.TrySend(FrameType.Goodbye, 0, default);
+        SpinWait.SpinUntil(() => links.TrueForAll(link => link.IsClosed), GoodbyeTimeout);
+    }
+
+    public void Dispose()
+    {
+        _stop.Cancel();
+        _watch?.Dispose();
+        foreach (var connection in _links.Values.SelectMany(link => link.Connections)) connection.Dispose();
+        _stop.Dispose();
+    }
+
+    private void Dial(IEnumerable<PeerLink> links)
+    {
+        foreach (var link in links.Where(link => IsDialled(link.Member)))
+            foreach (var lane in s_lanes) _ = DialForeverAsync(link, lane);
+    }
+
+    private bool IsDialled(ClusterMember member) => member.Id.CompareTo(self) > 0;
+
+    /// <summary>Where it is only matters to who dials it.</summary>
+    private bool IsStillAt(PeerLink link, ClusterMember member) => link.Member.Address == member.Address || !IsDialled(member);
+
+    /// <summary>False if the peer was removed meanwhile, or the key of the connection has ended.</summary>
+    private bool TryPut(FrameConnection connection, NodeId peer, PeerLane lane)
+    {
+        FrameConnection? old;
+        lock (_gate)
+        {
+            if (!_links.TryGetValue(peer, out var link) || !_cluster.Takes(connection.Key)) return false;
+            old = link[lane];
+            link[lane] = connection;
+        }
+
+        if (old is not null) _node!.OnPeerLane(peer, lane, false);
+        old?.Dispose();
+        _node!.OnPeerLane(peer, lane, true);
+        return true;
+    }
+
+    private void Watch()
+    {
+        CloseDeadLinks();
+        foreach (var link in _links.Values)
+        {
+            var problem = DnsCache.Shared.ProblemOf(link.Member.Address);
+            if (problem.Length > 0 && problem != link.DnsProblem) log.LogWarning("new connections to {Peer} are delayed or fail, because {Problem}", link.Member.Name, problem);
+            link.DnsProblem = problem;
+        }
+    }
+
+    /// <summary>
+    /// TCP holds on to a connection whose other end vanished for many minutes, and after a network fault it waits about as long again as the
+    /// fault lasted before it sends. Heartbeats flow on the control lane all the time, so silence there tells; a new connection works at once.
+    /// </summary>
+    private void CloseDeadLinks()
+    {
+        CutOff(TakeLeft());
+        foreach (var link in _links.Values)
+        {
+            var control = link[PeerLane.Control];
+            var isSilent = control?.SilentMs > silenceMs;
+            foreach (var connection in link.Connections)
+                if (isSilent || (connection != control && connection.StalledMs() > Limits.StalledConnectionMs)) connection.Dispose();
+        }
+    }
+
+    /// <summary>Those that went long enough ago, or have closed their connections.</summary>
+    private List<PeerLink> TakeLeft()
+    {
+        lock (_gate)
+        {
+            var left = _links.Values.Where(link => link.LeftAtMs is { } atMs && (!link.Connections.Any() || Environment.TickCount64 - atMs > FarewellTimeout.TotalMilliseconds)).ToList();
+            if (left.Count > 0) _links = _links.Values.Except(left).ToDictionary(link => link.Member.Id);
+            return left;
+        }
+    }
+
+    /// <summary>They are no longer among the links.</summary>
+    private void CutOff(List<PeerLink> links)
+    {
+        foreach (var link in links)
+        {
+            link.Dispose();
+            foreach (var lane in s_lanes)
+            {
+                if (link[lane] is not { } connection) continue;
+                _node!.OnPeerLane(link.Member.Id, lane, false);
+                _ = connection.CloseAfterSendingAsync();
+            }
+        }
+    }
+
+    private void Remove(FrameConnection connection, NodeId peer, PeerLane lane)
+    {
+        lock (_gate)
+        {
+            if (!_links.TryGetValue(peer, out var link) || link[lane] != connection) return;
+            link[lane] = null;
+        }
+
+        _node!.OnPeerLane(peer, lane, false);
+    }
+
+    /// <summary>Nobody calls a node that was removed while it was away. So it asks those that should call it, and do not.</summary>
+    private async Task AskWhyNobodyCallsAsync()
+    {
+        try
+        {
+            for (var pause = FirstAskAfter; ; pause = AskEvery)
+            {
+                await Task.Delay(pause, _stop.Token);
+                await Task.WhenAll(_links.Values.Where(link => !IsDialled(link.Member) && link[PeerLane.Control] is null).Select(link => TryDialAsync(link, lane: null)));
+            }
+        }
+        catch (Exception e) when (e is OperationCanceledException or ObjectDisposedException)
+        {
+            // The node stops.
+        }
+    }
+
+    /// <summary>Returns when the connection has ended, or there was none, with the reason.</summary>
+    /// <param name="lane">Null: only asks whether the peer would let this node in.</param>
+    private async Task<Exception?> TryDialAsync(PeerLink link, PeerLane? lane)
+    {
+        try
+        {
+            await DialAsync(link.Member, lane, link.Ended);
+            return null;
+        }
+        catch (Exception e)
+        {
+            if (e is KvException { Code: KvError.Removed }) _node!.OnRefused(KvError.Removed, e.Message);
+            return e;
+        }
+    }
+
+    private async Task DialForeverAsync(PeerLink link, PeerLane lane)
+    {
+        var member = link.Member;
+        var backOff = FirstBackOff;
+        string? lastReason = null;
+        while (!link.Ended.IsCancellationRequested)
+        {
+            var (started, cluster) = (Environment.TickCount64, _cluster);
+
+            // Whatever ended the connection, the link is tried again; an end that is not an ordinary one is said once.
+            var end = await TryDialAsync(link, lane);
+            if (end is not null && !IsOrdinary(end) && end.Message != lastReason)
+                log.LogWarning("the connection to {Peer} at {Address} ended: {Reason}", member.Name, member.Address, end.Message);
+            lastReason = end?.Message;
+
+            // A connection that lasted is dialled again at once, and so is one that may have ended because the cluster has another key. All others a little later each time.
+            backOff = Environment.TickCount64 - started > 5_000 || _cluster != cluster ? FirstBackOff : TimeSpan.FromTicks(Math.Min(backOff.Ticks * 2, LongestBackOff.Ticks));
+            try
+            {
+                await Task.Delay(backOff, link.Ended);
+            }
+            catch (OperationCanceledException)
+            {
+                return;
+            }
+        }
+    }
+
+    /// <summary>A node that cannot be reached, is starting, or is no member yet, will be there in a moment: nothing to report.</summary>
+    private static bool IsOrdinary(Exception end) => end is SocketException or IOException or InvalidOperationException or OperationCanceledException
+        or KvException { Code: KvError.Unreachable or KvError.Cancelled or KvError.NotInitialized or KvError.Starting };
+
+    private async Task DialAsync(ClusterMember member, PeerLane? lane, CancellationToken ended)
+    {
+        var (connection, start) = await _handshake!.DialAsync(member, lane, _cluster, ended);
+        using (connection)
+        {
+            if (lane is { } wanted) await RunAsync(connection, wanted, start);
+        }
+    }
+}

@@ -1,0 +1,231 @@
+using System.IO.Pipes;
+using System.Net.Sockets;
+using KvStore.Daemon.Ctl;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+using KvStore.Tests.Daemon.Ctl.Documents;
+using KvStore.Tests.Protocol.Snapshots;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Daemon.Ctl.Commands;
+
+[TestFixture]
+internal sealed class SnapshotCommandTests
+{
+    private string _directory = null!;
+
+    private string File => Path.Combine(_directory, "s");
+
+    [SetUp]
+    public void Create() => _directory = Directory.CreateTempSubdirectory("kvd-snapshot-").FullName;
+
+    [TearDown]
+    public void Delete() => Directory.Delete(_directory, recursive: true);
+
+    [Test]
+    public async Task A_partition_whose_copy_is_lost_is_copied_anew()
+    {
+        await using var node = ScriptedNode.Whole();
+        var copies = 0;
+        node.On(FrameType.Export, body =>
+        {
+            var request = ExportRequest.Decode(body);
+            if (request.Partition != 3) return Part(request, 1, more: false);
+            if (request.Copy == 0) return Part(request, (ulong)Interlocked.Increment(ref copies), more: true);
+            return request.Copy == 1 ? ScriptedReply.Of(FrameType.Error, ErrorReply.Refusal(KvError.NotFound, "gone", isWrite: false).Encode) : Part(request, request.Copy, more: false);
+        });
+        var saved = await CtlRun.AtAsync(node, "snapshot", "save", File);
+        saved.Code.ShouldBe(ExitCode.Done, saved.Error);
+        copies.ShouldBe(2);
+        var verified = await CtlRun.OfAsync("snapshot", "verify", File, "--json");
+        verified.Code.ShouldBe(ExitCode.Done, verified.Error);
+        verified.Documents[^1].GetProperty("records").GetString().ShouldBe("17");
+    }
+
+    [Test]
+    public async Task An_interrupted_snapshot_leaves_nothing()
+    {
+        using var interrupt = new CancellationTokenSource();
+        await using var node = ScriptedNode.Whole();
+        node.On(FrameType.Export, body =>
+        {
+            var request = ExportRequest.Decode(body);
+            if (request.Partition == 5) interrupt.Cancel();
+            return request.Partition == 5 ? ScriptedReply.Silence : Part(request, 1, more: false);
+        });
+        var run = await CtlRun.OfAsync(["snapshot", "save", File, "--endpoints", node.Address], [], interrupted: interrupt.Token);
+        run.Code.ShouldBe(ExitCode.Interrupted, run.Error);
+        Directory.GetFiles(_directory).ShouldBeEmpty();
+    }
+
+    [Test]
+    public async Task What_is_no_snapshot_is_named()
+    {
+        System.IO.File.WriteAllText(File, "something else");
+        var run = await CtlRun.OfAsync("snapshot", "info", File);
+        run.Code.ShouldBe(ExitCode.Unclassified);
+        run.Error.ShouldContain("this is not a snapshot of kvd");
+        (await CtlRun.OfAsync("snapshot", "info", File + "s")).Code.ShouldBe(ExitCode.Usage);
+        (await CtlRun.OfAsync("snapshot", "save", File, "--keep", "3")).Error.ShouldContain("--keep needs a directory");
+        using var pipe = new AnonymousPipeServerStream(PipeDirection.Out);
+        (await CtlRun.OfAsync("snapshot", "verify", $"/proc/self/fd/{pipe.GetClientHandleAsString()}")).Error.ShouldContain("is a pipe, and a snapshot is read from a file: save it first");
+    }
+
+    /// <summary>A lost cluster was replaced by a new one on the same hosts: the old snapshots are all that is left of its data.</summary>
+    [Test]
+    public async Task Snapshots_of_another_cluster_are_neither_counted_nor_deleted()
+    {
+        var lost = Path.Combine(_directory, "kvd-20200101T000000Z.snapshot");
+        System.IO.File.WriteAllBytes(lost, SnapshotFiles.Write([]));
+        (await SaveNightlyAsync(keep: 1)).ShouldNotBe(lost);
+        System.IO.File.Exists(lost).ShouldBeTrue();
+    }
+
+    /// <summary>The clock was wrong once, and is right again.</summary>
+    [Test]
+    public async Task The_new_snapshot_stays_even_if_others_have_later_names()
+    {
+        var later = Path.Combine(_directory, "kvd-20990101T000000Z.snapshot");
+        System.IO.File.Move(await SaveNightlyAsync(keep: 1), later);
+        var saved = await SaveNightlyAsync(keep: 1);
+        Directory.GetFiles(_directory).ShouldBe([saved]);
+    }
+
+    /// <summary>They may fill the disk, and then no snapshot would ever succeed again.</summary>
+    [Test]
+    public async Task What_a_killed_save_left_goes_before_the_next_one_begins()
+    {
+        System.IO.File.WriteAllText(Path.Combine(_directory, "kvd-20261217T030000Z.snapshot.part"), "");
+        await using var node = ScriptedNode.Whole().Refuse(FrameType.Export, ErrorReply.Refusal(KvError.Unauthorized, "no", isWrite: false));
+        (await CtlRun.AtAsync(node, "snapshot", "save", _directory)).Code.ShouldBe(ExitCode.Unauthorized);
+        Directory.GetFiles(_directory).ShouldBeEmpty();
+    }
+
+    /// <summary>Arrow up and Enter after a mistake: the snapshot from before it is the only one. And as root, one could replace /dev/null.</summary>
+    [Test]
+    public async Task What_exists_is_not_replaced([Values] bool isFile)
+    {
+        using var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
+        if (isFile) System.IO.File.WriteAllText(File, "older");
+        else socket.Bind(new UnixDomainSocketEndPoint(File));
+        await using var node = Empty();
+        var run = await CtlRun.AtAsync(node, "snapshot", "save", File);
+        run.Code.ShouldBe(ExitCode.Unclassified);
+        run.Error.ShouldContain($"'{File}' exists already: name another file");
+        Directory.GetFiles(_directory).ShouldBe([File]);
+        if (isFile) System.IO.File.ReadAllText(File).ShouldBe("older");
+    }
+
+    /// <summary>Nobody types the nightly command again.</summary>
+    [Test]
+    public async Task A_node_that_restarts_when_the_snapshot_begins_is_waited_for()
+    {
+        var refused = 0;
+        await using var node = Empty();
+        node.On(FrameType.Hello, _ => Interlocked.Increment(ref refused) <= 12
+            ? ScriptedReply.Close
+            : ScriptedReply.Of(FrameType.HelloAck, new HelloAck { Node = 1, ClusterId = Samples.ClusterId, TopologyVersion = 12 }.Encode));
+        var run = await CtlRun.OfAsync("snapshot", "save", File, "--endpoints", node.Address);
+        run.Code.ShouldBe(ExitCode.Done, run.Error);
+        run.Error.ShouldContain("trying again");
+    }
+
+    /// <summary>This is refused at once, so a mere number of attempts would be used up within seconds.</summary>
+    [Test]
+    public async Task Minutes_without_a_majority_do_not_end_a_snapshot()
+    {
+        await using var node = ScriptedNode.Whole();
+        var refused = 0;
+        node.On(FrameType.Export, body => ExportRequest.Decode(body) is { Partition: 3 } && refused++ < 20
+            ? ScriptedReply.Of(FrameType.Error, (ErrorReply.Refusal(KvError.NoQuorum, "no", isWrite: false) with { Retryable = false }).Encode)
+            : NoRecords);
+        var run = await CtlRun.OfAsync("snapshot", "save", File, "--endpoints", node.Address);
+        run.Code.ShouldBe(ExitCode.Done, run.Error);
+    }
+
+    [Test]
+    public async Task A_snapshot_waits_no_longer_than_allowed()
+    {
+        await using var node = ScriptedNode.Whole().Refuse(FrameType.Export, ErrorReply.Refusal(KvError.NoQuorum, "1 of 3 answered", isWrite: false) with { Retryable = false });
+        var run = await CtlRun.AtAsync(node, "snapshot", "save", File);
+        run.Code.ShouldBe(ExitCode.Refused, run.Error);
+        run.Error.ShouldContain("trying again for 27 s");
+    }
+
+    [Test]
+    public async Task An_export_says_what_it_waits_for_and_waits_no_longer_than_allowed()
+    {
+        await using var node = ScriptedNode.Whole().Refuse(FrameType.Scan, ErrorReply.Refusal(KvError.NoQuorum, "1 of 3 answered", isWrite: false) with { Retryable = false });
+        var run = await CtlRun.AtAsync(node, "export");
+        run.Code.ShouldBe(ExitCode.Refused, run.Error);
+        run.Error.ShouldMatch(@"^kvctl: 1 of 3 answered; trying again for 2\d s\n.*no_quorum");
+        run.Error.Split("trying again").Length.ShouldBe(2, "each reason once");
+    }
+
+    [Test]
+    public async Task A_copy_that_is_lost_every_time_is_no_key_that_is_not_found()
+    {
+        await using var node = ScriptedNode.Whole().Refuse(FrameType.Export, ErrorReply.Refusal(KvError.NotFound, "this copy has ended", isWrite: false));
+        var run = await CtlRun.AtAsync(node, "snapshot", "save", File);
+        run.Code.ShouldBe(ExitCode.Unclassified, run.Error);
+        run.Error.ShouldContain("this copy has ended");
+    }
+
+    [Test]
+    public async Task A_restore_that_ends_half_way_does_not_say_that_nothing_was_applied()
+    {
+        await using var node = ScriptedNode.Whole();
+        var writes = 0;
+        node.On(FrameType.Write, _ => Interlocked.Increment(ref writes) == 1
+            ? ScriptedReply.Of(FrameType.WriteReply, output => WriteReply.Encode(output, Samples.StrongWrite))
+            : ScriptedReply.Of(FrameType.Error, ErrorReply.Refusal(KvError.Unauthorized, "no", isWrite: true).Encode));
+        System.IO.File.WriteAllBytes(File, SnapshotFiles.Write([SnapshotFiles.Records(([1], [1], 5, 0))], [SnapshotFiles.Records(([2], [1], 5, 0))]));
+        var run = await CtlRun.AtAsync(node, "snapshot", "restore", File, "--json");
+        run.Code.ShouldBe(ExitCode.Partial, run.Error);
+        run.Documents[^1].GetProperty("outcome").ValueKind.ShouldBe(System.Text.Json.JsonValueKind.Null);
+        run.Error.ShouldContain("--merge");
+    }
+
+    [Test]
+    public async Task A_merge_after_which_records_are_missing_is_not_done()
+    {
+        await using var node = Empty();
+        System.IO.File.WriteAllBytes(File, SnapshotFiles.Write([SnapshotFiles.Records(([1], [1], 5, 0))]));
+        var run = await CtlRun.AtAsync(node, "snapshot", "restore", File, "--merge");
+        run.Code.ShouldBe(ExitCode.Partial, run.Error);
+        run.Out.ShouldContain("it differs from the snapshot");
+    }
+
+    [Test]
+    public async Task Records_that_have_expired_since_are_not_restored()
+    {
+        await using var node = Empty();
+        System.IO.File.WriteAllBytes(File, SnapshotFiles.Write([SnapshotFiles.Records(([1], [1], 5, 6))]));
+        var run = await CtlRun.AtAsync(node, "snapshot", "restore", File);
+        run.Code.ShouldBe(ExitCode.Done, run.Error);
+        run.Out.ShouldContain("expired since the snapshot: 1");
+        node.Received.ShouldNotContain(r => r.Type == FrameType.Write);
+    }
+
+    private static ScriptedReply NoRecords => ScriptedReply.Of(FrameType.ExportReply, new ExportReply(1, 1, More: false, 7, 318, default).Encode);
+
+    /// <summary>A cluster in which no partition has a record.</summary>
+    private static ScriptedNode Empty() => ScriptedNode.Whole().On(FrameType.Export, _ => NoRecords);
+
+    /// <returns>The file.</returns>
+    private async Task<string> SaveNightlyAsync(int keep)
+    {
+        await using var node = Empty();
+        var run = await CtlRun.AtAsync(node, "snapshot", "save", _directory, "--keep", $"{keep}", "--json");
+        run.Code.ShouldBe(ExitCode.Done, run.Error);
+        return run.Documents[^1].GetProperty("file").GetString()!;
+    }
+
+    /// <summary>One record in each part; its key rises with the part's number.</summary>
+    private static ScriptedReply Part(ExportRequest request, ulong copy, bool more)
+    {
+        var records = SnapshotFiles.Records(([(byte)request.Partition, (byte)request.Number], [1], 5, 0));
+        return ScriptedReply.Of(FrameType.ExportReply, new ExportReply(1, copy, more, 7, 318, records).Encode);
+    }
+}

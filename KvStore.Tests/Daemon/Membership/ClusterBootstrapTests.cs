@@ -1,0 +1,15 @@
+using KvStore.Daemon.Membership.Bootstrap;
+using KvStore.Tests.Tidy;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Daemon.Membership;
+
+public sealed class ClusterBootstrapTests
+{
+    /// <summary>Somebody pastes it at night. It asks first whether others need what it deletes.</summary>
+    [Test]
+    public void The_guide_and_the_node_empty_a_directory_with_the_same_line() =>
+        File.ReadAllText(Path.Combine(SourceFiles.Root, "docs", "how-to", "add-or-replace-a-node.md"))
+            .ShouldContain($"\n{ClusterBootstrap.WipingOf("host3", "/var/lib/kvd").Replace("'", "", StringComparison.Ordinal)}\n");
+}

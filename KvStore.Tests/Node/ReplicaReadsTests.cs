@@ -1,0 +1,115 @@
+using System.Diagnostics;
+using KvStore.Core.Node.Replicas.Reads;
+using KvStore.Core.Node.Replicas.Writes;
+using KvStore.Core.Primitives;
+using KvStore.Core.Raft;
+using KvStore.Protocol.Messages;
+using NUnit.Framework;
+using Shouldly;
+using Version = KvStore.Core.Primitives.Version;
+
+namespace KvStore.Tests.Node;
+
+/// <summary>Reads that wait at a primary for an entry which it does not have yet.</summary>
+public sealed class ReplicaReadsTests
+{
+    private readonly RaftReady _ready = new();
+    private readonly List<(ulong Entry, BarrierVerdict Verdict)> _ended = [];
+
+    [SetUp]
+    public void Forget() => _ended.Clear();
+
+    [Test]
+    public void Each_ends_with_its_entry_or_at_its_deadline()
+    {
+        var raft = Leader();
+        var reads = new ReplicaReads(default, raft, new ReplicaWrites(context: null!));
+        var last = raft.Applied.Value;
+        foreach (var (entry, deadlineNs) in (ReadOnlySpan<(ulong, long)>)[(last + 3, 30), (last + 1, 30), (last + 9, 30), (last + 2, 10), (last, 30)]) Add(reads, entry, deadlineNs);
+        _ended.ShouldBe([(last, BarrierVerdict.Ready)]);
+        reads.Expire(10);
+        Propose(raft, 3);
+        reads.OnApplied();
+        _ended[1..].ShouldBe([(last + 2, BarrierVerdict.Expired), (last + 1, BarrierVerdict.Ready), (last + 3, BarrierVerdict.Ready)]);
+        reads.IsEmpty.ShouldBeFalse();
+        reads.OnLost();
+        _ended[^1].ShouldBe((last + 9, BarrierVerdict.NotPrimary));
+        reads.IsEmpty.ShouldBeTrue();
+    }
+
+    /// <summary>An earlier primary acknowledged it alone. Its index will be another write's, and may not be reached for hours.</summary>
+    [Test]
+    public void Nobody_waits_for_an_entry_of_an_earlier_term_that_is_not_in_the_log()
+    {
+        var earlier = new Term(3);
+        var log = new RaftLog();
+        for (var i = 0; i < 5; i++) log.Append(earlier, 100, isConfiguration: false);
+        var raft = Leader(log, earlier, applies: false);
+        var reads = new ReplicaReads(default, raft, new ReplicaWrites(context: null!));
+        foreach (var entry in (ReadOnlySpan<ulong>)[3_300, 4]) Add(reads, entry, 30, earlier);
+        raft.OnApplied(new LogIndex(5));
+        reads.OnApplied();
+        _ended.ShouldBe([(4, BarrierVerdict.Ready)], "others of that term may follow until this primary has applied an entry of its own");
+        raft.OnApplied(new LogIndex(6));
+        reads.OnApplied();
+        _ended[1..].ShouldBe([(3_300, BarrierVerdict.Ready)]);
+        Add(reads, 3_301, 30, earlier);
+        Add(reads, 3_302, 30, raft.Term);
+        _ended[2..].ShouldBe([(3_301, BarrierVerdict.Ready)]);
+    }
+
+    /// <summary>A client can name any revision, and ask a hundred thousand times.</summary>
+    [Test]
+    public void Those_that_wait_for_later_entries_do_not_hold_up_this_one()
+    {
+        var raft = Leader();
+        var reads = new ReplicaReads(default, raft, new ReplicaWrites(context: null!));
+        for (var i = 0UL; i < 100_000; i++) Add(reads, 1_000_000 + i, long.MaxValue);
+        var watch = Stopwatch.StartNew();
+        for (var i = 0; i < 20_000; i++) reads.OnApplied();
+        watch.Elapsed.ShouldBeLessThan(TimeSpan.FromSeconds(1));
+        _ended.ShouldBeEmpty();
+    }
+
+    private void Add(ReplicaReads reads, ulong entry, long deadlineNs, Term? term = null) => reads.Add(new ReadBarrier
+    {
+        Partition = default,
+        DeadlineNs = deadlineNs,
+        Completion = new Caller(verdict => _ended.Add((entry, verdict))),
+        Consistency = ReadConsistency.Nearest,
+        AtLeast = new Version(term ?? new Term(1), new LogIndex(entry)),
+    });
+
+    /// <summary>Of a group that has one replica.</summary>
+    private RaftNode Leader(RaftLog? log = null, Term before = default, bool applies = true)
+    {
+        var group = RaftConfiguration.Of([new Member(new NodeId(1), 1, new ReplicaId(1))]);
+        var raft = new RaftNode(new RaftOptions(), new ReplicaId(1), group, new HardState(before, default, default), log ?? new RaftLog(), default, log?.LastIndex ?? default, new Prng(1));
+        raft.Campaign(0);
+        Settle(raft, applies);
+        raft.Role.ShouldBe(RaftRole.Leader);
+        return raft;
+    }
+
+    private void Propose(RaftNode raft, int entries)
+    {
+        for (var i = 0; i < entries; i++) raft.Propose(100, out _).ShouldBe(ProposeResult.Accepted);
+        Settle(raft);
+    }
+
+    private void Settle(RaftNode raft, bool applies = true)
+    {
+        while (raft.HasReady)
+        {
+            raft.TakeReady(_ready, 0);
+            if (_ready.MustPersistHardState) raft.OnHardStateDurable(raft.Term);
+            raft.OnDurable(raft.Term, raft.Log.LastIndex);
+            if (applies) raft.OnApplied(_ready.CommitThrough);
+        }
+    }
+
+    private sealed class Caller(Action<BarrierVerdict> end) : IBarrierCompletion
+    {
+        public void OnBarrier(PartitionId partition, BarrierVerdict verdict, NodeId leader) => end(verdict);
+    }
+}

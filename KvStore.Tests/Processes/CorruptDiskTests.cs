@@ -1,0 +1,197 @@
+using System.Collections.Concurrent;
+using System.Globalization;
+using System.Text;
+using KvStore.Core.Io;
+using KvStore.Core.Storage.Manifest;
+using KvStore.Core.Storage.Table;
+using KvStore.Protocol.Client;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Processes;
+
+/// <summary>
+/// The disk of one node damages tables while clients read. Nobody gets a wrong answer, and nobody helps: in the end all replicas are equal, and every
+/// file of every node is sound.
+/// </summary>
+[TestFixture]
+[NonParallelizable]
+internal sealed class CorruptDiskTests
+{
+    private const int Partitions = 16;
+    private const int Keys = 4_000;
+    private const int Bits = 100;
+    private const int Readers = 8;
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
+
+    /// <summary>In production this takes a week.</summary>
+    private static readonly Dictionary<string, string> s_configuration = new(KvdCluster.PatientNodes)
+    {
+        ["KVD_STORAGE__SCRUB_INTERVAL"] = "1s",
+        ["KVD_STORAGE__MEMTABLE"] = "1MiB",
+    };
+
+    [Test]
+    public Task A_hundred_bits_change() => Heal(node =>
+    {
+        var random = new Random(1);
+        var changed = new List<string>();
+        while (changed.Count < Bits)
+        {
+            var tables = Tables(node);
+            var table = tables[random.Next(tables.Length)];
+            try
+            {
+                ChangeBit(table, random);
+                changed.Add(table);
+            }
+            catch (FileNotFoundException)
+            {
+                // It was merged with others a moment ago.
+            }
+        }
+
+        return changed;
+    });
+
+    [Test]
+    public Task A_table_is_deleted() => Heal(DeleteLargest);
+
+    [Test]
+    public Task A_table_is_deleted_while_the_node_is_down() => Heal(node =>
+    {
+        node.Stop().ShouldBe(0);
+        var deleted = DeleteLargest(node);
+        node.Start();
+        return deleted;
+    });
+
+    /// <param name="corruption">Returns the tables that it has damaged.</param>
+    private static async Task Heal(Func<KvdProcess, IReadOnlyCollection<string>> corruption)
+    {
+        using var cluster = new KvdCluster(s_configuration, Partitions);
+        await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [.. cluster.Nodes.Select(n => n.Endpoint)], Timeout = TimeSpan.FromSeconds(10) });
+        await Parallel.ForEachAsync(Enumerable.Range(0, Keys), new ParallelOptions { MaxDegreeOfParallelism = 32 }, async (i, cancellation) => await client.PutAsync(KeyOf(i), ValueOf(i), WriteOptions.Strong, cancellation));
+        var victim = cluster["n2"];
+        KvdCluster.Within(30, () => Tables(victim).Length, count => count > 0);
+
+        using var stop = new CancellationTokenSource();
+        var wrong = new ConcurrentQueue<string>();
+        var answers = 0L;
+        var readers = Enumerable.Range(0, Readers).Select(reader => Task.Run(async () =>
+        {
+            var random = new Random(reader);
+            while (!stop.IsCancellationRequested)
+            {
+                var key = random.Next(Keys);
+                try
+                {
+                    var read = await client.GetAsync(KeyOf(key), random.Next(3) switch { 0 => ReadOptions.Nearest, 1 => ReadOptions.Quorum, _ => default });
+                    if (!read.Found || !read.Value.Span.SequenceEqual(ValueOf(key))) wrong.Enqueue($"key {key}: {(read.Found ? "another value" : "absent")} from n{read.ServedBy}");
+                    Interlocked.Increment(ref answers);
+                }
+                catch (KvException)
+                {
+                    // A refusal is no wrong answer.
+                }
+            }
+        })).ToList();
+        try
+        {
+            var corrupt = corruption(victim);
+            Eventually.Holds(() =>
+            {
+                var met = Sum([victim], "kvd_corruptions_total");
+
+                // A merge that has a table open already goes on without its file. Then the new table is sound, and there is nothing to meet.
+                if (met == 0 && !Needs(victim, corrupt)) corrupt = corruption(victim);
+                return met > 0;
+            }, Timeout);
+            var compared = Sum(cluster.Nodes, "kvd_partitions_compared_total");
+            Eventually.Holds(() =>
+            {
+                var now = Sum(cluster.Nodes, "kvd_partitions_compared_total");
+                var isWhole = Sum(cluster.Nodes, "kvd_damaged_tables") + Sum(cluster.Nodes, "kvd_partitions_halted") == 0;
+                if (!isWhole || double.IsNaN(compared)) compared = now;
+
+                // Each partition several times: one comparison may have begun before the damage.
+                return now >= compared + (4 * Partitions);
+            }, Timeout);
+            (await ReplicaContents.EqualOnAll(cluster, TimeSpan.FromSeconds(30))).Records.ShouldBe(Keys);
+        }
+        finally
+        {
+            await stop.CancelAsync();
+            await Task.WhenAll(readers);
+        }
+
+        wrong.ShouldBeEmpty();
+        answers.ShouldBeGreaterThan(Keys);
+        foreach (var node in cluster.Nodes)
+        {
+            (await node.MetricAsync("kvd_different_replicas_total")).ShouldBe(0);
+            node.Stop().ShouldBe(0);
+            var verified = StorageCommandTests.Kvd("storage", "verify", node.DataDirectory);
+            verified.ExitCode.ShouldBe(0, $"{node.Name}: {verified}");
+        }
+    }
+
+    /// <summary>Of a metric; NaN while a node does not answer, because it starts.</summary>
+    private static double Sum(IEnumerable<KvdProcess> nodes, string metric) => nodes.Sum(node =>
+    {
+        try
+        {
+            return node.MetricAsync(metric).GetAwaiter().GetResult();
+        }
+        catch (Exception e) when (e is HttpRequestException or InvalidOperationException)
+        {
+            return double.NaN;
+        }
+    });
+
+    private static string[] Tables(KvdProcess node) => Directory.GetFiles(Path.Combine(node.DataDirectory, "store"), "*.sst");
+
+    /// <summary>Whether the manifest of a running node still names one of these tables.</summary>
+    private static bool Needs(KvdProcess node, IReadOnlyCollection<string> tables)
+    {
+        var fs = new OsFileSystem();
+        var directory = Path.Combine(node.DataDirectory, "store");
+        try
+        {
+            var named = ManifestLog.Read(fs, directory, CurrentFile.Read(fs, directory)).Tables.Keys.Select(TableFormat.FileName);
+            return named.Intersect(tables.Select(Path.GetFileName)).Any();
+        }
+        catch (IOException)
+        {
+            // The node was writing the manifest.
+            return true;
+        }
+    }
+
+    private static string[] DeleteLargest(KvdProcess node)
+    {
+        // A merge may delete one meanwhile.
+        var largest = Tables(node).MaxBy(path => new FileInfo(path) is { Exists: true } file ? file.Length : 0)!;
+        File.Delete(largest);
+        return [largest];
+    }
+
+    private static void ChangeBit(string path, Random random)
+    {
+        using var file = new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete);
+        var at = random.NextInt64(file.Length);
+        file.Position = at;
+        var changed = (byte)(file.ReadByte() ^ (1 << random.Next(8)));
+        file.Position = at;
+        file.WriteByte(changed);
+    }
+
+    private static byte[] KeyOf(int i) => Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture, $"key{i}"));
+
+    private static byte[] ValueOf(int i)
+    {
+        var value = new byte[2_000];
+        new Random(i).NextBytes(value);
+        return value;
+    }
+}

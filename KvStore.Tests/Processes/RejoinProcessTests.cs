@@ -1,0 +1,99 @@
+using System.Text.Json;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Processes;
+
+/// <summary>A node that does not know what it promised stands still, and begins anew as an empty member when the others can do without its data.</summary>
+[TestFixture]
+[NonParallelizable]
+internal sealed class RejoinProcessTests
+{
+    private static readonly object[] s_losses =
+    [
+        new object[] { "wal", (string path) => Directory.Delete(path, recursive: true), "wal is missing" },
+        new object[] { "store", (string path) => Directory.Delete(path, recursive: true), "store is missing" },
+        new object[] { "store", (string path) => StorageCommandTests.Flip(Newest(path, "MANIFEST*"), 20), "is damaged at offset 0" },
+        new object[] { "wal", (string path) => StorageCommandTests.Flip(Newest(path, "*.wal"), 4100), "its log is damaged" },
+    ];
+
+    [TestCaseSource(nameof(s_losses))]
+    public void A_node_without_its_log_or_its_store_waits_until_nobody_needs_its_data(string part, Action<string> lose, string reason)
+    {
+        using var cluster = new KvdCluster(16);
+        Kvctl.Run(cluster.Endpoints, "put", "key", "v", "--strong").ExitCode.ShouldBe(0);
+        var (node, other) = (cluster["n2"], cluster["n3"]);
+        node.Kill();
+        other.Kill();
+        lose(Path.Combine(node.DataDirectory, part));
+        var kept = Path.Combine(node.DataDirectory, part == "wal" ? "store" : "wal");
+        node.Start(cluster.Options);
+        var status = KvdCluster.Within(30, () => Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status", "--json").Out, status => status.Contains("cannot begin anew yet", StringComparison.Ordinal));
+        status.ShouldContain("\"standing_still\"");
+        status.ShouldContain(reason);
+        Kvctl.Run(node.Endpoint, "get", "key").Error.ShouldContain("n2 stands still");
+        Directory.GetFiles(kept, "old-*").ShouldBeEmpty();
+        using var http = new HttpClient();
+        using var ready = http.Send(new HttpRequestMessage(HttpMethod.Get, $"http://127.0.0.1:{node.HttpPort}/readyz"));
+        ready.Content.ReadAsStringAsync().GetAwaiter().GetResult().ShouldContain("[-] well: stands still");
+        node.MetricAsync("kvd_corruptions_total").GetAwaiter().GetResult().ShouldBe(reason.Contains("damaged", StringComparison.Ordinal) ? 1 : 0);
+
+        other.Start(cluster.Options);
+        Rejoins(cluster, node);
+        Kvctl.Run(node.Endpoint, "get", "key", "--local").Out.ShouldContain("v");
+    }
+
+    /// <summary>Its log is whole, but it does not know how to go on with it.</summary>
+    [Test]
+    public void What_only_its_log_has_reaches_the_others()
+    {
+        using var cluster = new KvdCluster(16);
+        var node = cluster["n2"];
+        cluster.PutAlone(node, "alone", "v");
+        Directory.Delete(Path.Combine(node.DataDirectory, "store"), recursive: true);
+        node.Start(cluster.Options);
+        Rejoins(cluster, node);
+        Kvctl.Run(cluster["n1"].Endpoint, "get", "alone", "--quorum").Out.ShouldBe("v\n", node.Log);
+    }
+
+    [TestCase("n1", TestName = "A_node_that_calls_the_others_begins_anew_when_it_has_forgotten")]
+    [TestCase("n3", TestName = "A_node_that_is_called_begins_anew_when_it_has_forgotten")]
+    public void A_node_on_an_old_copy_of_its_directory_begins_anew(string name)
+    {
+        using var cluster = new KvdCluster(16);
+        var node = cluster[name];
+        node.Stop();
+        var (old, newest) = (node.DataDirectory + ".old", node.DataDirectory + ".newest");
+        node.CopyDataTo(old);
+        node.Start(cluster.Options);
+        KvdCluster.Within(30, () => Kvctl.Run(cluster["n2"].Endpoint, "cluster", "status"), status => status.ExitCode == 0);
+        for (var i = 0; i < 10; i++) Kvctl.Run(cluster.Endpoints, "put", $"k{i}", "v", "--strong").ExitCode.ShouldBe(0);
+        node.Kill();
+        Directory.Move(node.DataDirectory, newest);
+        Directory.Move(old, node.DataDirectory);
+        node.Start(cluster.Options);
+        Rejoins(cluster, node);
+        node.Log.ShouldContain($"{name} runs on an old copy of its data directory");
+
+        // The cluster goes on without the member that has the newest directory.
+        node.Stop();
+        Directory.Delete(node.DataDirectory, recursive: true);
+        Directory.Move(newest, node.DataDirectory);
+        node.Start(cluster.Options);
+        KvdCluster.Within(30, () => node.IsRunning, isRunning => !isRunning);
+        node.ExitCode.ShouldBe(0, node.Log);
+        KvdCluster.Within(5, () => node.Log, log => log.Contains($"{name} was removed from the cluster", StringComparison.Ordinal));
+    }
+
+    /// <summary>The node has a new number, and all data that it should have. The files of its former life are gone.</summary>
+    private static void Rejoins(KvdCluster cluster, KvdProcess node)
+    {
+        KvdCluster.Within(90, () => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"), status => status.ExitCode == 0 && NumberOf(node, status.Json) > 3);
+        KvdCluster.Within(30, () => Directory.GetFiles(node.DataDirectory, "old-*", SearchOption.AllDirectories).Length, count => count == 0);
+    }
+
+    private static int NumberOf(KvdProcess node, JsonElement status) =>
+        int.Parse(status.GetProperty("nodes").EnumerateArray().Single(member => member.GetProperty("name").GetString() == node.Name).GetProperty("id").GetString()!, System.Globalization.CultureInfo.InvariantCulture);
+
+    private static string Newest(string directory, string pattern) => Directory.GetFiles(directory, pattern).Order(StringComparer.Ordinal).Last();
+}
