@@ -8,7 +8,10 @@ internal static class Eventually
 {
     private static readonly TimeSpan DefaultDeadline = TimeSpan.FromSeconds(20);
 
-    /// <summary>Returns as soon as <paramref name="condition"/> holds; throws <see cref="TimeoutException"/>, naming it, if it does not within <paramref name="deadline"/> (default 20 s).</summary>
+    /// <summary>
+    /// Returns as soon as <paramref name="condition"/> holds. Throws a <see cref="TimeoutException"/> that names the condition if it does not
+    /// hold within <paramref name="deadline"/> (default 20 s).
+    /// </summary>
     public static void Holds(
         Func<bool> condition, TimeSpan? deadline = null, [CallerArgumentExpression(nameof(condition))] string what = "")
     {
@@ -34,6 +37,18 @@ internal static class Eventually
         {
             if (watch.Elapsed > (deadline ?? DefaultDeadline)) throw new TimeoutException($"not within {deadline ?? DefaultDeadline}: {what}");
             await Task.Delay(5);
+        }
+    }
+
+    /// <summary>
+    /// Returns the results of endless attempts. Most attempts start a process, so a pause between them leaves the CPU to the nodes under test.
+    /// </summary>
+    public static IEnumerable<T> Poll<T>(Func<T> attempt)
+    {
+        while (true)
+        {
+            yield return attempt();
+            Thread.Sleep(50);
         }
     }
 }

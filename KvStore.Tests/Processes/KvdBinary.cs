@@ -31,10 +31,12 @@ internal static class KvdBinary
         for (var tries = 0; tries < MaxPort - MinPort; tries++)
         {
             var port = MinPort + (int)((uint)Interlocked.Increment(ref _ports) % (MaxPort - MinPort));
-            using var listener = new TcpListener(IPAddress.Loopback, port);
+
+            // The probe only binds. If it listened, a child that another test has just forked would keep the port busy until its exec.
+            using var probe = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
             try
             {
-                listener.Start();
+                probe.Bind(new IPEndPoint(IPAddress.Loopback, port));
                 return port;
             }
             catch (SocketException)

@@ -19,6 +19,7 @@ internal sealed class KvdCluster : IDisposable
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     private volatile bool _failing;
+    private readonly string? _fixture = TestContext.CurrentContext.Test.ClassName;
     private readonly string _directory = Directory.CreateTempSubdirectory("kvd-test-").FullName;
     private readonly IReadOnlyDictionary<string, string> _environment;
     private readonly List<KvdProcess> _nodes;
@@ -64,13 +65,14 @@ internal sealed class KvdCluster : IDisposable
     /// <summary>Repeats until the result satisfies the condition; the last result is in the failure.</summary>
     public static T Within<T>(int seconds, Func<T> attempt, Func<T, bool> condition)
     {
-        var deadline = DateTime.UtcNow.AddSeconds(seconds);
-        while (true)
+        var watch = Stopwatch.StartNew();
+        foreach (var result in Eventually.Poll(attempt))
         {
-            var result = attempt();
             if (condition(result)) return result;
-            if (DateTime.UtcNow >= deadline) throw new AssertionException($"not within {seconds} s; at last: {result}");
+            if (watch.Elapsed.TotalSeconds >= seconds) throw new AssertionException($"not within {seconds} s; the last result: {result}");
         }
+
+        throw new UnreachableException();
     }
 
     /// <summary>Waits until every partition has a primary, though a node may be missing.</summary>
@@ -140,8 +142,14 @@ internal sealed class KvdCluster : IDisposable
         return result.ExitCode == 0 ? result : throw new AssertionException($"refused for good: {result}");
     }
 
-    /// <summary>A test's verdict is known only after its `using` has ended the nodes; their logs are wanted when an assertion ends it.</summary>
-    private void OnThrown(object? sender, FirstChanceExceptionEventArgs e) => _failing |= e.Exception is AssertionException or ShouldAssertException;
+    /// <summary>
+    /// Notes a failed assertion, so that <see cref="Dispose"/> prints the logs: NUnit knows the result of a test only after its `using` has ended.
+    /// The event is process-wide, so it also reports the failures of fixtures that run in parallel.
+    /// </summary>
+    private void OnThrown(object? sender, FirstChanceExceptionEventArgs e)
+    {
+        if (e.Exception is AssertionException or ShouldAssertException && TestContext.CurrentContext.Test.ClassName == _fixture) _failing = true;
+    }
 
     /// <summary>
     /// Repeats until the result satisfies the condition, for as long as the nodes get on: a busy machine makes all of it take longer, however
@@ -151,9 +159,8 @@ internal sealed class KvdCluster : IDisposable
     {
         var before = "";
         var still = Stopwatch.StartNew();
-        while (true)
+        foreach (var result in Eventually.Poll(attempt))
         {
-            var result = attempt();
             if (condition(result)) return;
             if (result.ExitCode == Usage) throw new AssertionException($"refused for good: {result}");
             var now = $"{result.ExitCode} {WithoutPrimary(result)} {string.Join(' ', Nodes.Select(n => $"{n.IsRunning} {n.Log.Length}"))}";
