@@ -151,7 +151,35 @@ dev() {
   exec out/kvd dev "$@"
 }
 
-# Ends with what failed and the line "N passed, N failed"; fails if a test failed, if none ran, or if the run was cut short.
+# run_group FOLDER NAME FILTER [arguments]: runs the tests that match, and leaves NAME.log and the durations (NAME/*.xml) in FOLDER.
+run_group() {
+  local results=$1/$2 filter=$3
+  shift 3
+  echo "<RunSettings><NUnit><TestOutputXml>$results</TestOutputXml></NUnit></RunSettings>" > "$results.runsettings"
+  # Status 8 means that no test matched, which a filter may cause in one of the groups.
+  KVD_BINARY=$PWD/out/kvd dotnet KvStore.Tests/bin/Release/net10.0/KvStore.Tests.dll --no-ansi --ignore-exit-code 8 \
+    --settings "$results.runsettings" --filter "$filter" "$@" 2>&1 | tee "$results.log"
+}
+
+# print_slowest FOLDER
+print_slowest() {
+  echo "== The slowest fixtures, in seconds"
+  find "$1" -name '*.xml' -exec cat {} + |
+    sed -nE 's/.*<test-suite type="TestFixture".* fullname="KvStore\.Tests\.([^"]*)".* duration="([0-9]+).*/\2\t\1/p' | sort -rn | sed -n 1,15p
+}
+
+# print_failures FOLDER: often only the end of a long run is kept, so this repeats each failure briefly and lists the names last.
+print_failures() {
+  grep -q '^failed ' "$1"/*.log || return 0
+  echo "== The failed tests"
+  grep -h --no-group-separator -A 12 '^failed ' "$1"/*.log | cut -c 1-240 | sed 's/^/  /'
+  grep -h '^failed ' "$1"/*.log | cut -c 1-240
+}
+
+# count FOLDER WORD: the sum of the lines "  WORD: N" with which the test runner ends.
+count() { awk -v word="$2:" '/^Test run summary/ { seen[FILENAME] } FILENAME in seen && $1 == word { sum += $2 } END { print sum + 0 }' "$1"/*.log; }
+
+# Ends with the line "N passed, N failed". Fails if a test failed, if none ran, or if the run was cut short.
 run_tests() {
   local tier='TestCategory!=Slow' filter='' arguments=()
   while [[ $# != 0 ]]; do
@@ -167,24 +195,36 @@ run_tests() {
     esac
     shift
   done
+  need_sdk
+  need_linker
   need_test_tools
   if [[ $tier == TestCategory=Slow ]]; then need_slow_test_tools; fi
-  build
+  say "building the tests"
   dotnet build KvStore.Tests -c Release -nologo -v quiet
-  local report status=0 passed failed
-  report=$(mktemp)
+  local results native status=0 passed
+  results=$(mktemp -d)
   # shellcheck disable=SC2064
-  trap "rm -f '$report'" EXIT
-  # The tier is always a category: NUnit's adapter may drop a filter of names that selects very many tests, and then runs all of them.
-  KVD_BINARY=$PWD/out/kvd dotnet KvStore.Tests/bin/Release/net10.0/KvStore.Tests.dll --no-ansi \
-    --filter "$tier${filter:+&($filter)}" "${arguments[@]}" 2>&1 | tee "$report" || status=$?
-  passed=$(sed -n 's/^ *succeeded: *\([0-9]*\).*/\1/p' "$report" | tail -n 1)
-  failed=$(sed -n 's/^ *failed: *\([0-9]*\).*/\1/p' "$report" | tail -n 1)
-  # Again, because of a long run often only the end is kept.
-  grep --no-group-separator -A 12 '^failed ' "$report" | tail -n 200 || true
-  if [[ $tier != TestCategory=Slow ]]; then echo "The slow tier was left out. './build.sh test --slow' runs it."; fi
-  echo "${passed:-0} passed, ${failed:-0} failed"
-  if [[ $status == 0 && ${passed:-0} == 0 ]]; then status=1; fi
+  trap "rm -rf '$results'" EXIT
+
+  # Tiers and groups are a category and its negation, so each test runs exactly once. They are not lists of names, because NUnit's adapter
+  # may drop a filter of names that selects very many tests, and then runs all of them.
+  # The in-memory tests need neither out/kvd nor a quiet machine, so they run during the native build. The others need both.
+  build &
+  native=$!
+  run_group "$results" in-memory "$tier&TestCategory=InMemory${filter:+&($filter)}" "${arguments[@]}" || status=$?
+  wait "$native" || fail "the native build failed"
+  run_group "$results" real-time "$tier&TestCategory!=InMemory${filter:+&($filter)}" "${arguments[@]}" || status=$?
+
+  print_slowest "$results"
+  echo "== Took $((SECONDS / 60)) min $((SECONDS % 60)) s, build included"
+  if [[ $tier != TestCategory=Slow ]]; then
+    echo "Left out: most random seeds, long and loaded scenarios with real processes, upgrades, chaos, planted bugs, timed fuzzing, Chromium"
+    echo "and packaging. './build.sh test --slow' runs them."
+  fi
+  print_failures "$results"
+  passed=$(count "$results" succeeded)
+  echo "$passed passed, $(count "$results" failed) failed"
+  if [[ $status == 0 && $passed == 0 ]]; then status=1; fi
   return "$status"
 }
 

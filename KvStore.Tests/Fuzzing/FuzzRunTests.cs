@@ -31,6 +31,7 @@ public sealed class FuzzRunTests
         Attack(input => Decoded.Of([.. input.Span, 0]), roundTrips: true).Problem.ShouldContain("means something else");
 
     [Test]
+    [Slow]
     public void A_decoder_that_takes_long_is_found() =>
         Attack(input =>
         {

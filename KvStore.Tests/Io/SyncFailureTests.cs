@@ -34,6 +34,7 @@ public sealed partial class SyncFailureTests
     }
 
     [Test]
+    [Slow]
     public void Failing_syncs_of_files_and_directories_stop_the_log()
     {
         var directory = Directory.CreateTempSubdirectory("kvd-sync-").FullName;

@@ -6,6 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Node;
 
+[NonParallelizable]
 internal sealed class ClientReadsTests
 {
     [Test]

@@ -76,6 +76,7 @@ internal sealed class LargeValueTests
 
     /// <summary>Each node would read one, and only one of them is the first.</summary>
     [Test]
+    [Slow]
     public void A_page_of_one_large_value_reads_that_value_alone([Values(1u, 10u)] uint limit)
     {
         using var cluster = Start(1, Options with { BlockCacheBytes = 8 * MiB });
@@ -98,6 +99,7 @@ internal sealed class LargeValueTests
     }
 
     [Test]
+    [Slow]
     public void A_get_of_many_keys_reads_no_value_that_it_has_no_room_for(
         [Values(ReadConsistency.Local, ReadConsistency.Quorum, ReadConsistency.Nearest)] ReadConsistency consistency, [Range(1, 3)] int node)
     {

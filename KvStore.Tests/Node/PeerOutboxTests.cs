@@ -9,6 +9,7 @@ using Shouldly;
 namespace KvStore.Tests.Node;
 
 /// <summary>Answers that wait for the disk.</summary>
+[NonParallelizable]
 internal sealed class PeerOutboxTests
 {
     private static readonly NodeId s_peer = new(2);

@@ -11,6 +11,7 @@ using Version = KvStore.Core.Primitives.Version;
 namespace KvStore.Tests.Node;
 
 /// <summary>Reads that wait at a primary for an entry which it does not have yet.</summary>
+[NonParallelizable]
 public sealed class ReplicaReadsTests
 {
     private readonly RaftReady _ready = new();

@@ -11,6 +11,7 @@ using Shouldly;
 namespace KvStore.Tests.Node;
 
 /// <summary>What of a partition's log a restart keeps: everything that this replica may have acknowledged.</summary>
+[NonParallelizable]
 public sealed class ReplicaRecoveryTests
 {
     private static readonly ReplicaId Self = new(1);

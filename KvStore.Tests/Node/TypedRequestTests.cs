@@ -11,6 +11,7 @@ using Shouldly;
 namespace KvStore.Tests.Node;
 
 /// <summary>The coordinator serves whoever has a request, in whatever protocol it came: here in none.</summary>
+[NonParallelizable]
 public sealed class TypedRequestTests
 {
     private static readonly byte[] s_key = "user/42"u8.ToArray();

@@ -38,6 +38,7 @@ internal sealed class WritePacingTests
     }
 
     [Test]
+    [Slow]
     public void A_replica_that_cannot_flush_takes_no_more_and_catches_up_when_it_can([Range(1, 2)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed).Led();

@@ -17,6 +17,7 @@ namespace KvStore.Tests.Processes;
 
 /// <summary>Three hosts become a cluster: one founds it, the others join. Whoever is killed meanwhile goes on where it was.</summary>
 [TestFixture]
+[Parallelizable]
 public sealed class BootstrapTests
 {
     [Test]
@@ -127,6 +128,7 @@ public sealed class BootstrapTests
     /// <summary>On another host, or on its own one with an empty disk.</summary>
     [TestCase(3)]
     [TestCase(0)]
+    [Slow]
     public void A_node_takes_the_place_of_a_dead_one(int successor) => WithNodes(4, nodes =>
     {
         KvdCluster.Form([.. nodes.Take(3).Select(node => node.LocalSocket)], 16);

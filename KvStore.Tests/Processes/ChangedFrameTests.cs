@@ -15,6 +15,7 @@ namespace KvStore.Tests.Processes;
 /// </summary>
 [TestFixture]
 [NonParallelizable]
+[Slow]
 internal sealed class ChangedFrameTests : ClusterUnderLoad
 {
     private const long MaxGrowthBytes = 512L << 20;

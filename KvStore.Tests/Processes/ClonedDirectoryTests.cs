@@ -5,7 +5,8 @@ namespace KvStore.Tests.Processes;
 
 /// <summary>Nodes start on copies of their data directories.</summary>
 [TestFixture]
-[NonParallelizable]
+[Parallelizable]
+[Slow]
 internal sealed class ClonedDirectoryTests
 {
     /// <summary>n1 and n3 would be a majority that lacks the write, and n2 cannot tell it from one that was never acknowledged.</summary>

@@ -16,6 +16,7 @@ namespace KvStore.Tests.Processes;
 /// </summary>
 [TestFixture]
 [NonParallelizable]
+[Slow]
 internal sealed class CorruptDiskTests
 {
     private const int Partitions = 16;

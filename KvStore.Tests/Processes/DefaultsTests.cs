@@ -9,6 +9,7 @@ namespace KvStore.Tests.Processes;
 /// <summary>What somebody sees who sets no option at all.</summary>
 [TestFixture]
 [NonParallelizable]
+[Slow]
 internal sealed class DefaultsTests
 {
     private const int Rounds = 1_000;

@@ -16,6 +16,7 @@ namespace KvStore.Tests.Processes;
 [TestFixture]
 [NonParallelizable]
 [FixtureLifeCycle(LifeCycle.InstancePerTestCase)]
+[Slow]
 internal sealed class FailoverTests
 {
     private const int FastLoops = 8;

@@ -5,7 +5,7 @@ namespace KvStore.Tests.Processes;
 
 /// <summary>Real processes that are killed.</summary>
 [TestFixture]
-[NonParallelizable]
+[Parallelizable]
 internal sealed class FailureTests
 {
     [Test]
@@ -46,6 +46,7 @@ internal sealed class FailureTests
     }
 
     [Test]
+    [Slow]
     public void A_copy_of_a_data_directory_stops_and_says_what_it_is([Values("n1", "n3")] string name, [Values] bool startsFirst)
     {
         using var cluster = new KvdCluster(16);

@@ -15,6 +15,7 @@ namespace KvStore.Tests.Processes;
 /// <summary>The cluster knows each node by the address of a router in front of it.</summary>
 [TestFixture]
 [NonParallelizable]
+[Slow]
 internal sealed class ForwardedPortTests
 {
     private string _directory = null!;
@@ -71,7 +72,6 @@ internal sealed class ForwardedPortTests
     }
 
     [Test]
-    [Slow]
     public void A_secured_cluster_forms_and_serves_over_round_trips_of_700_ms()
     {
         _routers = [.. _nodes.Select(node => new PortForwarder(node.Endpoint) { RoundTrip = TimeSpan.FromMilliseconds(700) })];

@@ -8,7 +8,7 @@ namespace KvStore.Tests.Processes;
 
 /// <summary>Clients have taken all connections that a node has for them.</summary>
 [TestFixture]
-[NonParallelizable]
+[Parallelizable]
 internal sealed class FullNodeTests
 {
     private const int MaxClients = 16;

@@ -11,6 +11,7 @@ namespace KvStore.Tests.Processes;
 /// <summary>What others do on the data port costs them their connection; the 16 clients that behave, and the nodes, do not notice.</summary>
 [TestFixture]
 [NonParallelizable]
+[Slow]
 internal sealed class HostileClientTests : ClusterUnderLoad
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);

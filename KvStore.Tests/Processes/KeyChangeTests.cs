@@ -8,6 +8,7 @@ namespace KvStore.Tests.Processes;
 
 /// <summary>Secrets, keys and the door itself are changed while clients work.</summary>
 [TestFixture]
+[Slow]
 internal sealed class KeyChangeTests
 {
     private const int ConditionFailed = 4;
@@ -74,7 +75,6 @@ internal sealed class KeyChangeTests
 
     /// <summary>The others cannot tell it anything, because it does not have their key. If they have only lost their data, it is just cut off.</summary>
     [Test]
-    [Slow]
     public void A_copy_from_before_the_new_key_takes_no_fast_writes()
     {
         using var cluster = new SecuredCluster("--secured");

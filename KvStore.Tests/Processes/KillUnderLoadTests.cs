@@ -11,6 +11,7 @@ namespace KvStore.Tests.Processes;
 /// <summary>kill -9 of a node that leads, while 64 loops write: nothing acknowledged may be missing afterwards.</summary>
 [TestFixture]
 [NonParallelizable]
+[Slow]
 internal sealed class KillUnderLoadTests
 {
     private const int Clients = 64;

@@ -8,6 +8,7 @@ namespace KvStore.Tests.Processes;
 /// <summary>A client asks for more than a node may keep for it.</summary>
 [TestFixture]
 [NonParallelizable]
+[Slow]
 internal sealed class LargeAnswersTests
 {
     private const int Gets = 40;

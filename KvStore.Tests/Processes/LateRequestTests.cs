@@ -8,6 +8,7 @@ namespace KvStore.Tests.Processes;
 /// <summary>A node takes no more requests from a connection, because too many of them wait for their answers.</summary>
 [TestFixture]
 [NonParallelizable]
+[Slow]
 internal sealed class LateRequestTests
 {
     private static readonly byte[] s_key = "key"u8.ToArray();

@@ -8,7 +8,7 @@ namespace KvStore.Tests.Processes;
 
 /// <summary>A client of a later release with nodes of this one: it is let in, and whatever they do not know is refused without any effect.</summary>
 [TestFixture]
-[NonParallelizable]
+[Parallelizable]
 internal sealed class LaterClientTests
 {
     private static readonly byte[] Key = "key"u8.ToArray();

@@ -11,6 +11,7 @@ namespace KvStore.Tests.Processes;
 /// it has taken before it hears that it is removed, it answers before it ends.
 /// </summary>
 [TestFixture]
+[Slow]
 internal sealed class LeavingNodeTests
 {
     private const int Guests = 16;

@@ -7,7 +7,7 @@ namespace KvStore.Tests.Processes;
 
 /// <summary>A node listens on a socket of its host, too.</summary>
 [TestFixture]
-[NonParallelizable]
+[Parallelizable]
 internal sealed class LocalSocketTests
 {
     private const int MaxClients = 16;

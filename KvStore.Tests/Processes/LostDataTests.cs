@@ -6,7 +6,8 @@ namespace KvStore.Tests.Processes;
 
 /// <summary>Disks and hosts are lost, and an operator does what `kvctl cluster status` says.</summary>
 [TestFixture]
-[NonParallelizable]
+[Parallelizable]
+[Slow]
 internal sealed class LostDataTests
 {
     [Test]

@@ -8,6 +8,7 @@ namespace KvStore.Tests.Processes;
 
 /// <summary>What the package brings for Prometheus and Grafana.</summary>
 [TestFixture]
+[Slow]
 internal sealed class MonitoringTests
 {
     private const string Prometheus = "/usr/bin/prometheus";

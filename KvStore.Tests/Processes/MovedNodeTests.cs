@@ -5,7 +5,8 @@ namespace KvStore.Tests.Processes;
 
 /// <summary>A host gets another address.</summary>
 [TestFixture]
-[NonParallelizable]
+[Parallelizable]
+[Slow]
 internal sealed class MovedNodeTests
 {
     [TestCase("n1", TestName = "A_node_that_calls_the_others_is_known_by_its_new_address")]

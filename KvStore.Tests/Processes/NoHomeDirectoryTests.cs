@@ -5,7 +5,7 @@ using Shouldly;
 namespace KvStore.Tests.Processes;
 
 [TestFixture]
-[NonParallelizable]
+[Parallelizable]
 internal sealed class NoHomeDirectoryTests
 {
     [Test]

@@ -14,6 +14,7 @@ namespace KvStore.Tests.Processes;
 /// </summary>
 [TestFixture]
 [NonParallelizable]
+[Slow]
 internal sealed class PlannedRestartTests
 {
     private const int Writers = 16;

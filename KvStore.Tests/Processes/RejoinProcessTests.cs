@@ -6,7 +6,8 @@ namespace KvStore.Tests.Processes;
 
 /// <summary>A node that does not know what it promised stands still, and begins anew as an empty member when the others can do without its data.</summary>
 [TestFixture]
-[NonParallelizable]
+[Parallelizable]
+[Slow]
 internal sealed class RejoinProcessTests
 {
     private static readonly object[] s_losses =

@@ -7,6 +7,7 @@ namespace KvStore.Tests.Processes;
 /// <summary>`apt upgrade` on all hosts at the same time: the nodes restart one after the other, and clients notice nothing.</summary>
 [TestFixture]
 [NonParallelizable]
+[Slow]
 internal sealed class ReplacedProgramTests
 {
     /// <summary>Nobody listens there. But a node that has this variable knows that systemd starts it again.</summary>

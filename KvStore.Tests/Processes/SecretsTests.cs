@@ -9,6 +9,7 @@ namespace KvStore.Tests.Processes;
 
 /// <summary>This test knows all secrets of a cluster, and looks for them wherever somebody may read.</summary>
 [TestFixture]
+[Parallelizable]
 internal sealed class SecretsTests
 {
     [Test]

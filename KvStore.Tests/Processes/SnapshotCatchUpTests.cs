@@ -8,6 +8,7 @@ namespace KvStore.Tests.Processes;
 /// <summary>A node that was away for longer than the log lasts.</summary>
 [TestFixture]
 [NonParallelizable]
+[Slow]
 internal sealed class SnapshotCatchUpTests
 {
     private const int Writers = 8;

@@ -85,6 +85,7 @@ internal sealed class SnapshotTests
 
     /// <summary>Its partitions are copied from other nodes.</summary>
     [Test]
+    [Slow]
     public async Task A_node_that_dies_meanwhile_costs_nothing_but_time()
     {
         const int count = 20_000;
@@ -109,6 +110,7 @@ internal sealed class SnapshotTests
     /// Whoever typed 'cluster recover' by mistake saves what the node took alone, and then deletes its data. Some of it is merged a few seconds after a start.
     /// </summary>
     [Test]
+    [Slow]
     public void What_a_node_has_alone_is_in_what_is_saved()
     {
         using var cluster = new KvdCluster(partitions: 16);

@@ -8,6 +8,7 @@ namespace KvStore.Tests.Processes;
 
 /// <summary>`kvctl cluster status` on real processes: what it says, and its exit status.</summary>
 [TestFixture]
+[Parallelizable]
 internal sealed class StatusTests
 {
     [Test]
@@ -70,6 +71,7 @@ internal sealed class StatusTests
     /// <summary>In a browser, on the page of a node that sees it.</summary>
     [Test]
     [Slow]
+    [NonParallelizable]
     public void The_page_for_people_says_the_same()
     {
         using var cluster = new KvdCluster();

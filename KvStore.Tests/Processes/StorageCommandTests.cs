@@ -6,7 +6,7 @@ namespace KvStore.Tests.Processes;
 
 /// <summary>`kvd storage inspect|verify` on the directory of a real node.</summary>
 [TestFixture]
-[NonParallelizable]
+[Parallelizable]
 internal sealed class StorageCommandTests
 {
     [TestCase("")]

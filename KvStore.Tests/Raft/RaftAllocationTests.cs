@@ -6,6 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Raft;
 
 /// <summary>Once its buffers have grown, a group proposes, replicates, acknowledges, commits and reads without allocating.</summary>
+[NonParallelizable]
 public sealed class RaftAllocationTests
 {
     private readonly RaftReady _ready = new();

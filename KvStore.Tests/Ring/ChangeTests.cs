@@ -355,6 +355,7 @@ public sealed class ChangeTests
 
     /// <summary>While the data is on its way, operators begin other operations, and cancel old ones.</summary>
     [Test]
+    [Slow]
     public void Operations_overlap([Range(1, 50)] int seed)
     {
         var random = new Prng((ulong)seed);

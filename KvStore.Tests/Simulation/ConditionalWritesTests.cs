@@ -15,6 +15,7 @@ namespace KvStore.Tests.Simulation;
 /// and then, and one replica's tables are damaged. What the clients saw must be linearizable, and the replicas equal in the end.
 /// </summary>
 [TestFixture]
+[Slow]
 internal sealed class ConditionalWritesTests
 {
     private const long Millisecond = 1_000_000;

@@ -81,6 +81,7 @@ internal sealed class MovedReplicaTests
 
     /// <summary>The log says that what it holds of the partition is void before the manifest has a new replica, and after it has lost one.</summary>
     [Test]
+    [Slow]
     public void A_power_cut_at_any_moment_leaves_a_whole_replica_or_none([Range(1, 12)] int seed)
     {
         using var cluster = Started(seed, out var partition, out var three, out var fourth);

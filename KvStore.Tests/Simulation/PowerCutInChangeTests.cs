@@ -10,6 +10,7 @@ namespace KvStore.Tests.Simulation;
 /// The power of a node goes off at a random moment of a change of the members. The change ends or is cancelled, each partition is where it is wanted and
 /// nowhere else, and every promise is kept. KVD_SIM_CUTS says at how many moments, for each change and each part that a node plays in it.
 /// </summary>
+[Slow]
 internal sealed class PowerCutInChangeTests
 {
     private const int DefaultCuts = 2;

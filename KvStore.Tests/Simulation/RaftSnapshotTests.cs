@@ -36,6 +36,7 @@ internal sealed class RaftSnapshotTests
 
     /// <summary>One node is far behind, and then another one fails. Each partition has a majority again only after its snapshot.</summary>
     [Test]
+    [Slow]
     public void The_partition_whose_writes_wait_gets_its_snapshot_first([Range(1, 3)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed, nodes: 3, partitions: 64, SimCluster.SmallOptions with { MoveRate = 1 << 20 }).Led();
@@ -68,6 +69,7 @@ internal sealed class RaftSnapshotTests
     }
 
     [Test]
+    [Slow]
     public void Copies_that_a_node_has_no_room_for_together_come_one_after_the_other()
     {
         const int Records = 600;
@@ -88,6 +90,7 @@ internal sealed class RaftSnapshotTests
 
     /// <summary>The new primary needs a copy for the new replica, too, until the one that is under way has arrived.</summary>
     [Test]
+    [Slow]
     public void A_new_primary_does_not_copy_again_what_arrives_already([Range(1, 3)] int seed)
     {
         using var cluster = Started(moveRate: 1 << 20, out _, seed: seed);

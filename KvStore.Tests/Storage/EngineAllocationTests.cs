@@ -6,6 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage;
 
 /// <summary>The steady state allocates nothing per operation.</summary>
+[NonParallelizable]
 public sealed class EngineAllocationTests
 {
     private const int Operations = 20_000;

@@ -8,6 +8,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage;
 
 /// <summary>A disk that is full, and tables that are damaged or missing. Whatever was said to be durable stays, and nothing else is ever shown.</summary>
+[NonParallelizable]
 public sealed class EngineFaultTests
 {
     private const int NoSpace = 28;

@@ -6,23 +6,19 @@ namespace KvStore.Tests.Storage;
 /// <summary>Random work on an engine beside a model that remembers every entry, with crashes, reopening, snapshots and drops.</summary>
 public sealed class EngineModelTests
 {
-    private static int Seeds => int.TryParse(Environment.GetEnvironmentVariable("KVD_STORAGE_SEEDS"), out var seeds) ? seeds : 1_000;
-
-    private static ulong FirstSeed => ulong.TryParse(Environment.GetEnvironmentVariable("KVD_STORAGE_SEED"), out var seed) ? seed : 1;
-
-    [Test]
-    public void Random_work_agrees_with_the_model()
+    [TestCaseSource(typeof(StorageSeeds), nameof(StorageSeeds.Counts))]
+    public void Random_work_agrees_with_the_model(int seeds)
     {
-        var tally = ForEachSeed(crashes: false, steps: 60);
+        var tally = ForEachSeed(seeds, crashes: false, steps: 60);
         tally.Crashes.ShouldBe(0);
     }
 
-    [Test]
-    public void After_a_power_cut_everything_durable_is_there_and_nothing_else()
+    [TestCaseSource(typeof(StorageSeeds), nameof(StorageSeeds.Counts))]
+    public void After_a_power_cut_everything_durable_is_there_and_nothing_else(int seeds)
     {
-        var tally = ForEachSeed(crashes: true, steps: 45);
-        tally.Crashes.ShouldBeGreaterThan(Seeds);
-        tally.CrashesWhileOpening.ShouldBeGreaterThan(Seeds / 20);
+        var tally = ForEachSeed(seeds, crashes: true, steps: 45);
+        tally.Crashes.ShouldBeGreaterThan(seeds);
+        tally.CrashesWhileOpening.ShouldBeGreaterThan(seeds / 20);
     }
 
     [Test]
@@ -38,10 +34,10 @@ public sealed class EngineModelTests
     }
 
     /// <summary>All runs together must have got to the interesting parts: a model test that never does proves nothing.</summary>
-    private static EngineTally ForEachSeed(bool crashes, int steps)
+    private static EngineTally ForEachSeed(int seeds, bool crashes, int steps)
     {
         var tally = new EngineTally();
-        for (var seed = FirstSeed; seed < FirstSeed + (ulong)Seeds; seed++)
+        for (var seed = StorageSeeds.First; seed < StorageSeeds.First + (ulong)seeds; seed++)
         {
             try
             {
@@ -54,13 +50,13 @@ public sealed class EngineModelTests
             }
         }
 
-        TestContext.Out.WriteLine($"{Seeds} seeds: {tally}");
-        tally.Flushes.ShouldBeGreaterThan(Seeds);
-        tally.Compactions.ShouldBeGreaterThan(Seeds);
-        tally.Installs.ShouldBeGreaterThan(Seeds / 50);
-        tally.Drops.ShouldBeGreaterThan(Seeds / 10);
-        tally.Reopenings.ShouldBeGreaterThan(Seeds / 10);
-        tally.PinnedScans.ShouldBeGreaterThan(Seeds / 10);
+        TestContext.Out.WriteLine($"{seeds} seeds: {tally}");
+        tally.Flushes.ShouldBeGreaterThan(seeds);
+        tally.Compactions.ShouldBeGreaterThan(seeds);
+        tally.Installs.ShouldBeGreaterThan(seeds / 50);
+        tally.Drops.ShouldBeGreaterThan(seeds / 10);
+        tally.Reopenings.ShouldBeGreaterThan(seeds / 10);
+        tally.PinnedScans.ShouldBeGreaterThan(seeds / 10);
         return tally;
     }
 }

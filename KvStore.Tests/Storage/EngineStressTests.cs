@@ -10,6 +10,8 @@ namespace KvStore.Tests.Storage;
 /// Real threads on a real disk: readers against freeze, flush, compaction, overlay rotation, snapshot installation and drops. Freed arenas and
 /// blocks are overwritten, so that a reader of freed memory reads a value that cannot be right.
 /// </summary>
+[NonParallelizable]
+[Slow]
 public sealed class EngineStressTests
 {
     private const int Keys = 400;

@@ -8,6 +8,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage;
 
 /// <summary>A search without the disk says what memory knows, and never more.</summary>
+[NonParallelizable]
 public sealed class FindInMemoryTests
 {
     private static readonly PartitionId Id = new(1);

@@ -9,6 +9,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage;
 
 /// <summary>Export of a partition and its ingestion elsewhere.</summary>
+[NonParallelizable]
 public sealed class SnapshotTests
 {
     [Test]

@@ -27,6 +27,7 @@ public sealed class StorageInspectionTests
     }
 
     [Test]
+    [Slow]
     public void Verification_finds_a_flipped_bit_in_any_file_and_changes_nothing([Range(1, 40)] int seed)
     {
         var random = new Prng((ulong)seed);

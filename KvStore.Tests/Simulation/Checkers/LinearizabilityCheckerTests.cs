@@ -7,6 +7,7 @@ using static KvStore.Tests.Simulation.Checkers.RegisterOutcome;
 
 namespace KvStore.Tests.Simulation.Checkers;
 
+[NonParallelizable]
 public sealed class LinearizabilityCheckerTests
 {
     [Test]
@@ -162,6 +163,7 @@ public sealed class LinearizabilityCheckerTests
     [TestCase(0, false)]
     [TestCase(2, true)]
     [TestCase(2, false)]
+    [Slow]
     public void Ten_thousand_operations_of_64_clients_on_one_key_take_seconds(int unknownPercent, bool withRevisions)
     {
         var history = new RandomHistory(42) { Clients = 64, UnknownPercent = unknownPercent, WithRevisions = withRevisions }.Generate(10_000);

@@ -17,6 +17,7 @@ internal sealed class SimulationTests
     private const int DefaultSeeds = 100;
 
     [Test]
+    [Slow]
     public void Keeps_every_promise()
     {
         var watch = Stopwatch.StartNew();
@@ -33,20 +34,17 @@ internal sealed class SimulationTests
         if (tally.Runs == DefaultSeeds) tally.Gaps().ShouldBeEmpty("what never happens proves nothing");
     }
 
+    /// <summary>A sample for the short tier. It skips the first three seeds, which cost more than the next twenty together.</summary>
+    [Test]
+    public void Keeps_every_promise_in_short_runs() => FailuresOf(first: 4, seeds: 10, durationMs: 20_000).ShouldBeEmpty();
+
     /// <summary>Then a read without any option shows whatever was acknowledged before, whoever is asked: see the check of staleness.</summary>
     [Test]
-    public void Keeps_every_promise_while_nothing_is_wrong()
-    {
-        var failures = new List<string>();
-        SimulationSeeds.Run(1, 25, 15_000, Environment.ProcessorCount, result =>
-        {
-            if (!result.IsClean) failures.Add(SimulateCommand.Describe(result, timeline: false));
-            return true;
-        }, FaultChoice.None);
-        failures.ShouldBeEmpty();
-    }
+    [Slow]
+    public void Keeps_every_promise_while_nothing_is_wrong() => FailuresOf(first: 1, seeds: 25, durationMs: 15_000, FaultChoice.None).ShouldBeEmpty();
 
     [Test]
+    [Slow]
     public void A_seed_takes_the_same_way_in_every_process()
     {
         const int seeds = 8, seconds = 20;
@@ -59,6 +57,17 @@ internal sealed class SimulationTests
 
         Simulate("--seeds", $"{seeds}", "--seconds", $"{seconds}", "--threads", "1", "--fingerprints")
             .Where(line => line.Contains("final draw", StringComparison.Ordinal)).ShouldBe(here, ignoreOrder: true);
+    }
+
+    private static List<string> FailuresOf(ulong first, int seeds, int durationMs, string? faults = null)
+    {
+        var failures = new List<string>();
+        SimulationSeeds.Run(first, seeds, durationMs, Environment.ProcessorCount, result =>
+        {
+            if (!result.IsClean) failures.Add(SimulateCommand.Describe(result, timeline: false));
+            return true;
+        }, faults);
+        return failures;
     }
 
     /// <summary>The lines that the command prints in a process of its own.</summary>

@@ -17,6 +17,7 @@ public sealed class CorruptTablesTests
     /// <summary>Three partitions in one table.</summary>
     [TestCase(0, TestName = "A bit that changes anywhere in the newest table")]
     [TestCase(1, TestName = "A bit that changes anywhere in a table below")]
+    [Slow]
     public void A_bit_that_changes(int merges)
     {
         var (disk, path) = Stored(merges);

@@ -22,6 +22,7 @@ public sealed class BitFlipTests
     private const int Page = 4096;
 
     [Test]
+    [Slow]
     public void Tables()
     {
         var (disk, models) = SmallStore();

@@ -49,10 +49,12 @@ public sealed class EveryCallFailsTests
 
     [TestCase(Eio)]
     [TestCase(NoSpace)]
+    [Slow]
     public void Engine(int errno) => FailEverySite(Recordings.Engine, errno, call => new EngineWork { FailingCall = call, Errno = errno });
 
     [TestCase(Eio)]
     [TestCase(NoSpace)]
+    [Slow]
     public void Wal(int errno) => FailEverySite(Recordings.Wal, errno, call => new WalWork { FailingCall = call, Errno = errno }, 8);
 
     private static void FailEverySite(IReadOnlyList<string> sites, int errno, Func<int, FaultWork> workWith, int maxPerSite = 3)

@@ -7,16 +7,12 @@ namespace KvStore.Tests.Storage.Wal;
 [TestFixture]
 public sealed class WalCrashTests
 {
-    private static int Seeds => int.TryParse(Environment.GetEnvironmentVariable("KVD_STORAGE_SEEDS"), out var seeds) ? seeds : 1_000;
-
-    private static ulong FirstSeed => ulong.TryParse(Environment.GetEnvironmentVariable("KVD_STORAGE_SEED"), out var seed) ? seed : 1;
-
     /// <summary>Together the stories must meet what they are for.</summary>
-    [Test]
-    public void What_was_durable_comes_back_after_any_power_cut()
+    [TestCaseSource(typeof(StorageSeeds), nameof(StorageSeeds.Counts))]
+    public void What_was_durable_comes_back_after_any_power_cut(int seeds)
     {
         long cuts = 0, recoveryCuts = 0, torn = 0, recycled = 0, lost = 0;
-        for (var seed = FirstSeed; seed < FirstSeed + (ulong)Seeds; seed++)
+        for (var seed = StorageSeeds.First; seed < StorageSeeds.First + (ulong)seeds; seed++)
         {
             var story = new WalStory(seed);
             try
@@ -35,12 +31,12 @@ public sealed class WalCrashTests
             lost += story.LostRecords;
         }
 
-        TestContext.Out.WriteLine($"{Seeds} seeds: {cuts} power cuts, {recoveryCuts} in recovery, {torn} torn tails, {recycled} segments recycled, {lost} records lost");
-        cuts.ShouldBeGreaterThan(Seeds);
-        recoveryCuts.ShouldBeGreaterThan(Seeds / 3);
-        torn.ShouldBeGreaterThan(Seeds / 12);
-        recycled.ShouldBeGreaterThan(Seeds);
-        lost.ShouldBeGreaterThan(Seeds);
+        TestContext.Out.WriteLine($"{seeds} seeds: {cuts} power cuts, {recoveryCuts} in recovery, {torn} torn tails, {recycled} segments recycled, {lost} records lost");
+        cuts.ShouldBeGreaterThan(seeds);
+        recoveryCuts.ShouldBeGreaterThan(seeds / 3);
+        torn.ShouldBeGreaterThan(seeds / 12);
+        recycled.ShouldBeGreaterThan(seeds);
+        lost.ShouldBeGreaterThan(seeds);
     }
 
     [Test]

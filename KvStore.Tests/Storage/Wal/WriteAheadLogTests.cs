@@ -10,6 +10,7 @@ using Shouldly;
 namespace KvStore.Tests.Storage.Wal;
 
 [TestFixture]
+[NonParallelizable]
 public sealed class WriteAheadLogTests
 {
     private static readonly PartitionId P1 = new(1);

@@ -1,0 +1,36 @@
+using KvStore.Tests;
+using NUnit.Framework;
+using NUnit.Framework.Interfaces;
+using NUnit.Framework.Internal;
+
+// Three at a time suits both kinds of parallel fixtures on two cores: in-memory ones, and those that mostly wait for real processes.
+[assembly: LevelOfParallelism(3)]
+[assembly: InMemoryFixtures]
+
+namespace KvStore.Tests;
+
+/// <summary>
+/// Makes the fixtures in <see cref="Folders"/> parallel, and gives them the category <c>InMemory</c>. They use simulated clocks, disks and networks,
+/// so load cannot fail them, and `./build.sh test` runs them during the native build. A fixture opts out with <c>[NonParallelizable]</c>.
+/// All other fixtures run afterwards on a quiet machine: one at a time, unless they are marked <c>[Parallelizable]</c>.
+/// </summary>
+[AttributeUsage(AttributeTargets.Assembly)]
+internal sealed class InMemoryFixturesAttribute : NUnitAttribute, IApplyToTest
+{
+    public static readonly string[] Folders = ["Node", "Raft", "Ring", "Simulation", "Storage"];
+
+    public void ApplyToTest(Test test)
+    {
+        if (test is not TestFixture)
+        {
+            foreach (var child in test.Tests.Cast<Test>()) ApplyToTest(child);
+        }
+        else if (IsInFolders(test) && !test.Properties.ContainsKey(PropertyNames.ParallelScope))
+        {
+            test.Properties.Add(PropertyNames.Category, "InMemory");
+            test.Properties.Set(PropertyNames.ParallelScope, ParallelScope.Self);
+        }
+    }
+
+    private static bool IsInFolders(Test fixture) => Folders.Any(folder => fixture.FullName.StartsWith($"KvStore.Tests.{folder}.", StringComparison.Ordinal));
+}

@@ -1,0 +1,41 @@
+using System.Text.RegularExpressions;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Tidy;
+
+/// <summary>A fixture that runs beside others must not depend on anything that they share.</summary>
+internal sealed partial class ParallelFixtureTests
+{
+    private static IEnumerable<SourceFile> Fixtures =>
+        SourceFiles.With(".cs").Where(file => file.Project == "KvStore.Tests" && file.Path.EndsWith("Tests.cs", StringComparison.Ordinal));
+
+    [Test]
+    public void In_memory_fixtures_need_no_real_time_no_kvd_and_no_process_wide_state()
+    {
+        var inMemory = Fixtures.Where(file => InMemoryFixturesAttribute.Folders.Contains(file.Path.Split('/')[1]) && !OptsOut().IsMatch(file.Text)).ToList();
+        inMemory.ShouldNotBeEmpty();
+        inMemory.Where(file => RealTime().IsMatch(file.Text) || ProcessWideState().IsMatch(file.Text)).Select(file => file.Path)
+            .ShouldBeEmpty("mark these fixtures [NonParallelizable]");
+    }
+
+    [Test]
+    public void Parallel_fixtures_need_no_process_wide_state()
+    {
+        var parallel = Fixtures.Where(file => OptsIn().IsMatch(file.Text)).ToList();
+        parallel.ShouldNotBeEmpty();
+        parallel.Where(file => ProcessWideState().IsMatch(file.Text)).Select(file => file.Path).ShouldBeEmpty("remove [Parallelizable] from these fixtures");
+    }
+
+    [GeneratedRegex(@"^\[NonParallelizable\]", RegexOptions.Multiline)]
+    private static partial Regex OptsOut();
+
+    [GeneratedRegex(@"^\[Parallelizable", RegexOptions.Multiline)]
+    private static partial Regex OptsIn();
+
+    [GeneratedRegex(@"\b(KvdBinary|KvdCluster|KvdProcess|Kvctl\.Run|Eventually\.|Elapsed\.Should)|\.Wait(Async)?\(TimeSpan")]
+    private static partial Regex RealTime();
+
+    [GeneratedRegex(@"\b(GC\.(Get|Collect)|NoDescriptors|SetEnvironmentVariable|SetCurrentDirectory|Console\.Set)")]
+    private static partial Regex ProcessWideState();
+}
