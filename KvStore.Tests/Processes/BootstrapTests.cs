@@ -15,13 +15,13 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>Three hosts become a cluster: one founds it, the others join. Whoever is killed meanwhile goes on where it was.</summary>
+/// <summary>Three hosts form a cluster: one bootstraps it, and the others join. A node that is killed meanwhile resumes where it stopped.</summary>
 [TestFixture]
 [Parallelizable]
 public sealed class BootstrapTests
 {
     [Test]
-    public void The_last_one_to_join_finds_a_cluster_that_works() => WithNodes(nodes =>
+    public void The_cluster_works_when_the_last_node_has_joined() => WithNodes(nodes =>
     {
         var invitation = Found(nodes[0]);
         Found(nodes[0]).ShouldBe(invitation);
@@ -38,7 +38,7 @@ public sealed class BootstrapTests
     });
 
     [Test]
-    public void Who_waits_goes_on_waiting_after_a_kill() => WithNodes(nodes =>
+    public void A_waiting_node_resumes_after_a_kill() => WithNodes(nodes =>
     {
         var invitation = Found(nodes[0]);
         Join(nodes[1], invitation);
@@ -52,9 +52,9 @@ public sealed class BootstrapTests
         KvdCluster.Within(30, () => Kvctl.Run(nodes[1].Endpoint, "cluster", "status"), r => r.ExitCode == 0).Out.ShouldStartWith("healthy: all 3 nodes are up");
     });
 
-    /// <summary>The founder is lost for good after it has begun the cluster, and before the third node heard of that.</summary>
+    /// <summary>The first node is lost after it has created the cluster, and before the third node learns of that.</summary>
     [Test]
-    public async Task Every_member_gives_the_cluster_file_to_those_who_lack_it()
+    public async Task Every_member_sends_the_cluster_file_to_nodes_that_lack_it()
     {
         await using var third = new ScriptedNode().On(FrameType.Hello, _ => ScriptedReply.Of(FrameType.HelloAck, new HelloAck { Incarnation = 33 }.Encode));
         WithNodes(nodes =>
@@ -89,16 +89,16 @@ public sealed class BootstrapTests
         Kvctl.Run(nodes[2].Endpoint, "cluster", "members").Out.ShouldContain(nodes[3].Endpoint);
         Kvctl.Run(nodes[3].Endpoint, "put", "k", "v").ExitCode.ShouldBe(0);
 
-        // A second node of the same name is a mistake, and free again.
+        // A second node with the same name is refused, and stays free to join elsewhere.
         using var fifth = new KvdProcess("n4", Path.Combine(nodes[3].DataDirectory, "other"), new Dictionary<string, string>());
         fifth.Start();
         Refusal(fifth, invitation).ShouldContain("kvctl cluster replace n4");
         File.Exists(Path.Combine(fifth.DataDirectory, "cluster.pending")).ShouldBeFalse();
     });
 
-    /// <summary>The older members call the newer ones. If one of them cannot, partitions that it leads would wait for ever.</summary>
+    /// <summary>Older members dial the newer ones. If one of them cannot, the partitions that it leads would wait forever.</summary>
     [Test]
-    public async Task Who_is_not_reached_by_every_member_does_not_join()
+    public async Task A_node_that_a_member_cannot_reach_does_not_join()
     {
         var shutOut = 0UL;
         await using var fourth = new ScriptedNode().On(FrameType.Hello, hello =>
@@ -125,11 +125,11 @@ public sealed class BootstrapTests
         });
     }
 
-    /// <summary>On another host, or on its own one with an empty disk.</summary>
+    /// <summary>The successor runs on another host, or on the same host with an empty disk.</summary>
     [TestCase(3)]
     [TestCase(0)]
     [Slow]
-    public void A_node_takes_the_place_of_a_dead_one(int successor) => WithNodes(4, nodes =>
+    public void A_node_replaces_a_dead_one(int successor) => WithNodes(4, nodes =>
     {
         KvdCluster.Form([.. nodes.Take(3).Select(node => node.LocalSocket)], 16);
         nodes[0].Kill();
@@ -137,7 +137,7 @@ public sealed class BootstrapTests
         if (successor == 0) nodes[0].Start();
         Kvctl.Run(nodes[1].LocalSocket, "cluster", "invite", "--plan").Out.ShouldStartWith("the new node joins: would copy ");
 
-        // The others need a moment to notice that it died.
+        // The other nodes need a moment to detect the failure.
         var plan = KvdCluster.Within(20, () => Kvctl.Run(nodes[1].LocalSocket, "cluster", "replace", "n1", "--plan").Out,
             text => text.Contains("n1 cannot be reached. Fast writes that only it has are missing until it starts.", StringComparison.Ordinal));
         plan.ShouldStartWith("the new node replaces n1: would copy 16 of 48 replicas");
@@ -156,7 +156,7 @@ public sealed class BootstrapTests
     });
 
     [Test]
-    public void Orders_come_through_the_local_socket_only() => WithNodes(nodes =>
+    public void Membership_commands_need_the_local_socket() => WithNodes(nodes =>
     {
         var refused = KvdCluster.Within(20, () => Kvctl.Run(nodes[0].Endpoint, "cluster", "init"), r => r.ExitCode != ExitCode.Unreachable);
         refused.ExitCode.ShouldBe(ExitCode.Unauthorized, refused.Error);
@@ -165,7 +165,7 @@ public sealed class BootstrapTests
     });
 
     [Test]
-    public void An_invitation_that_leads_nowhere_changes_nothing() => WithNodes(nodes =>
+    public void A_wrong_invitation_changes_nothing() => WithNodes(nodes =>
     {
         var invitation = Found(nodes[0]);
         Refusal(nodes[0], invitation).ShouldContain("on the other hosts");
@@ -177,9 +177,9 @@ public sealed class BootstrapTests
         Kvctl.Run(nodes[1].Endpoint, "get", "k").Error.ShouldContain("not a member of a cluster yet");
     });
 
-    /// <summary>As of any new topology, on connections that are there already.</summary>
+    /// <summary>The node pushes the first topology over open connections, like any later one.</summary>
     [Test]
-    public void Clients_that_were_there_before_hear_of_the_cluster() => WithNodes(nodes =>
+    public void Clients_that_connected_before_the_bootstrap_receive_the_topology() => WithNodes(nodes =>
     {
         KvdCluster.Within(20, () => Kvctl.Run(nodes[0].Endpoint, "cluster", "status"), r => r.ExitCode != ExitCode.Unreachable);
         var client = KvClient.ConnectAsync(new KvClientOptions { Endpoints = [nodes[0].Endpoint] }).GetAwaiter().GetResult();

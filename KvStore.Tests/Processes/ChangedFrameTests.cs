@@ -10,8 +10,8 @@ using Shouldly;
 namespace KvStore.Tests.Processes;
 
 /// <summary>
-/// Changed frames at the data port and the HTTP port of a running node, for <c>KVD_FUZZ_LIVE_SECONDS</c> (5) each: it does not die, its memory
-/// stays bounded, and 16 clients that behave do not notice. The seed is <c>KVD_FUZZ_SEED</c>, drawn and printed if not given.
+/// Sends mutated frames to a running node, for <c>KVD_FUZZ_LIVE_SECONDS</c> (5) in each test. The node must survive with bounded memory, and 16
+/// well-behaved clients must see no error. The seed is <c>KVD_FUZZ_SEED</c>, or a random one that is printed.
 /// </summary>
 [TestFixture]
 [NonParallelizable]
@@ -26,21 +26,21 @@ internal sealed class ChangedFrameTests : ClusterUnderLoad
     private static readonly int Seed =
         int.TryParse(Environment.GetEnvironmentVariable("KVD_FUZZ_SEED"), CultureInfo.InvariantCulture, out var seed) ? seed : Environment.TickCount & 0xFFFF;
 
-    /// <summary>Bodies of requests with a frame around them that is right: they reach the decoders and, where they decode, the coordinator.</summary>
+    /// <summary>Mutated request bodies in valid frames reach the decoders and, if they decode, the coordinator.</summary>
     [Test]
-    public Task Changed_requests() => AttackAsync(
+    public Task Mutated_requests() => AttackAsync(
         random => Frame(random, (FrameType)(random.Next(8) == 0 ? random.Next(256) : random.Next(0x10, 0x28)), new Mutator(random).Change(Body(random), Body(random))),
         node => RawConnection.HandshakeAsync(node));
 
-    /// <summary>Frames changed as they are, checksum and all, in the middle of a stream.</summary>
+    /// <summary>Whole frames, checksum included, are mutated in the middle of a stream.</summary>
     [Test]
-    public Task Changed_frames() => AttackAsync(
+    public Task Mutated_frames() => AttackAsync(
         random => new Mutator(random).Change(Frame(random, FrameType.Get, Body(random)), Frame(random, FrameType.Write, Body(random))),
         node => RawConnection.HandshakeAsync(node));
 
-    /// <summary>Handshakes of clients and of peers that cannot prove anything, and peer frames on a connection that is not a peer's.</summary>
+    /// <summary>Clients and unauthenticated peers send mutated handshakes, and peer frames arrive on a connection that is not a peer's.</summary>
     [Test]
-    public Task Changed_handshakes() => AttackAsync(
+    public Task Mutated_handshakes() => AttackAsync(
         random => Frame(random, random.Next(4) == 0 ? (FrameType)random.Next(0x40, 0x50) : FrameType.Hello, new Mutator(random).Change(Handshake(random), Handshake(random))),
         node => RawConnection.OpenAsync(node));
 
@@ -61,7 +61,7 @@ internal sealed class ChangedFrameTests : ClusterUnderLoad
         return frame.WrittenSpan.ToArray();
     }
 
-    /// <summary>Four at a time, each sending up to a hundred inputs on a connection, until it is closed.</summary>
+    /// <summary>Runs four senders. Each sends up to a hundred inputs on a connection, or until the node closes it.</summary>
     private async Task AttackAsync(Func<Random, byte[]> make, Func<KvdProcess, Task<RawConnection>> connect)
     {
         var before = Victim.ResidentBytes;
@@ -89,7 +89,7 @@ internal sealed class ChangedFrameTests : ClusterUnderLoad
         }
         catch (OperationCanceledException)
         {
-            // Enough.
+            // The time is up.
         }
 
         return sent;

@@ -5,22 +5,22 @@ using NUnit.Framework;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>A browser without a window.</summary>
+/// <summary>A headless browser.</summary>
 internal static partial class Chromium
 {
-    // Scripts believe that so much time passes. The browser does not wait for it.
+    // Scripts see this much virtual time pass. The browser does not really wait.
     private const int BelievedMs = 9_000;
 
     private static readonly TimeSpan s_timeout = TimeSpan.FromMinutes(2);
 
-    /// <summary>The page as it is after a few seconds, scripts included, as HTML. Leaves out the test if there is no browser.</summary>
+    /// <summary>Returns the page as HTML, after its scripts have run for a few seconds. Skips the test if no browser is installed.</summary>
     public static string Read(string address)
     {
         if (!File.Exists("/usr/bin/chromium")) Assert.Ignore("chromium is not installed");
         var profile = Directory.CreateTempSubdirectory("kvd-browser-").FullName;
         try
         {
-            // Its sandbox refuses root. What it reads here is ours.
+            // Chromium's sandbox refuses to run as root. The browser reads only our own pages here.
             using var browser = Process.Start(new ProcessStartInfo(
                 "/usr/bin/chromium", ["--headless=new", "--no-sandbox", "--disable-gpu", $"--user-data-dir={profile}", $"--virtual-time-budget={BelievedMs}", "--dump-dom", address])
             { RedirectStandardOutput = true, RedirectStandardError = true })!;
@@ -36,10 +36,10 @@ internal static partial class Chromium
         }
     }
 
-    /// <summary>What a reader sees of the first element with this name.</summary>
+    /// <summary>Returns the visible text of the first element with this name.</summary>
     public static string TextOf(string page, string element) => Plain(Regex.Match(page, $"<{element}[^>]*>(.*?)</{element}>", RegexOptions.Singleline).Groups[1].Value);
 
-    /// <summary>A command is between quotation marks in a terminal, and in an element of its own on a page.</summary>
+    /// <summary>Removes the markup. A command, which has its own element on a page, gets the quotation marks that it has in a terminal.</summary>
     public static string Plain(string html) => WebUtility.HtmlDecode(Tag().Replace(Code().Replace(html, "'$1'"), ""));
 
     [GeneratedRegex("<code>([^<]*)</code>")]

@@ -3,7 +3,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>Nodes start on copies of their data directories.</summary>
+/// <summary>Nodes start on cloned data directories.</summary>
 [TestFixture]
 [Parallelizable]
 [Slow]
@@ -38,7 +38,7 @@ internal sealed class ClonedDirectoryTests
     }
 
     [Test]
-    public void All_nodes_go_on_from_copies_and_an_operator_admits_one_while_a_node_is_down()
+    public void All_nodes_resume_from_clones_and_an_operator_admits_one_while_a_node_is_down()
     {
         using var cluster = new KvdCluster(16);
         Put(cluster["n1"], "key");

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>The runtime opens files of its own in the place of standard descriptors that are closed.</summary>
+/// <summary>When a standard descriptor is closed, the runtime reuses its number for a file of its own.</summary>
 internal sealed class ClosedDescriptorTests
 {
     [TestCase("put k -")]

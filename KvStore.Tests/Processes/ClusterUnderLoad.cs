@@ -3,7 +3,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>Attacks on one node of a cluster. The other clients, 16 that behave, must not notice them.</summary>
+/// <summary>A base for tests that attack one node of a cluster. Sixteen well-behaved clients must not notice.</summary>
 internal abstract class ClusterUnderLoad
 {
     protected KvdCluster Cluster { get; private set; } = null!;

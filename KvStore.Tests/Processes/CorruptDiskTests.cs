@@ -11,8 +11,8 @@ using Shouldly;
 namespace KvStore.Tests.Processes;
 
 /// <summary>
-/// The disk of one node damages tables while clients read. Nobody gets a wrong answer, and nobody helps: in the end all replicas are equal, and every
-/// file of every node is sound.
+/// The disk of one node corrupts tables while clients read. No client gets a wrong answer, and no operator intervenes: in the end all replicas are equal,
+/// and every file of every node is intact.
 /// </summary>
 [TestFixture]
 [NonParallelizable]
@@ -25,7 +25,7 @@ internal sealed class CorruptDiskTests
     private const int Readers = 8;
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
 
-    /// <summary>In production this takes a week.</summary>
+    /// <summary>In production a scrub takes a week.</summary>
     private static readonly Dictionary<string, string> s_configuration = new(KvdCluster.PatientNodes)
     {
         ["KVD_STORAGE__SCRUB_INTERVAL"] = "1s",
@@ -33,7 +33,7 @@ internal sealed class CorruptDiskTests
     };
 
     [Test]
-    public Task A_hundred_bits_change() => Heal(node =>
+    public Task A_hundred_bits_flip() => Heal(node =>
     {
         var random = new Random(1);
         var changed = new List<string>();
@@ -48,7 +48,7 @@ internal sealed class CorruptDiskTests
             }
             catch (FileNotFoundException)
             {
-                // It was merged with others a moment ago.
+                // A compaction has just deleted the table.
             }
         }
 
@@ -67,7 +67,7 @@ internal sealed class CorruptDiskTests
         return deleted;
     });
 
-    /// <param name="corruption">Returns the tables that it has damaged.</param>
+    /// <param name="corruption">Corrupts tables, and returns their paths.</param>
     private static async Task Heal(Func<KvdProcess, IReadOnlyCollection<string>> corruption)
     {
         using var cluster = new KvdCluster(s_configuration, Partitions);
@@ -93,7 +93,7 @@ internal sealed class CorruptDiskTests
                 }
                 catch (KvException)
                 {
-                    // A refusal is no wrong answer.
+                    // A refusal is not a wrong answer.
                 }
             }
         })).ToList();
@@ -104,7 +104,7 @@ internal sealed class CorruptDiskTests
             {
                 var met = Sum([victim], "kvd_corruptions_total");
 
-                // A merge that has a table open already goes on without its file. Then the new table is sound, and there is nothing to meet.
+                // A compaction that has the table open finishes without its file. The new table is then intact, and no corruption is left to find.
                 if (met == 0 && !Needs(victim, corrupt)) corrupt = corruption(victim);
                 return met > 0;
             }, Timeout);
@@ -115,7 +115,7 @@ internal sealed class CorruptDiskTests
                 var isWhole = Sum(cluster.Nodes, "kvd_damaged_tables") + Sum(cluster.Nodes, "kvd_partitions_halted") == 0;
                 if (!isWhole || double.IsNaN(compared)) compared = now;
 
-                // Each partition several times: one comparison may have begun before the damage.
+                // Each partition must be scrubbed several times, because one scrub may have begun before the corruption.
                 return now >= compared + (4 * Partitions);
             }, Timeout);
             (await ReplicaContents.EqualOnAll(cluster, TimeSpan.FromSeconds(30))).Records.ShouldBe(Keys);
@@ -137,7 +137,7 @@ internal sealed class CorruptDiskTests
         }
     }
 
-    /// <summary>Of a metric; NaN while a node does not answer, because it starts.</summary>
+    /// <summary>Returns the sum of a metric, or NaN while a node is starting and does not answer.</summary>
     private static double Sum(IEnumerable<KvdProcess> nodes, string metric) => nodes.Sum(node =>
     {
         try
@@ -171,7 +171,7 @@ internal sealed class CorruptDiskTests
 
     private static string[] DeleteLargest(KvdProcess node)
     {
-        // A merge may delete one meanwhile.
+        // A compaction may delete a table meanwhile.
         var largest = Tables(node).MaxBy(path => new FileInfo(path) is { Exists: true } file ? file.Length : 0)!;
         File.Delete(largest);
         return [largest];

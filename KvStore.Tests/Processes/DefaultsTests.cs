@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>What somebody sees who sets no option at all.</summary>
+/// <summary>What a client sees when it sets no options.</summary>
 [TestFixture]
 [NonParallelizable]
 [Slow]
@@ -16,7 +16,7 @@ internal sealed class DefaultsTests
 
     [TestCase(false)]
     [TestCase(true)]
-    public async Task What_is_put_through_one_node_is_what_another_shows(bool underLoad)
+    public async Task A_put_through_one_node_is_read_through_another(bool underLoad)
     {
         using var cluster = new KvdCluster(KvdCluster.PatientNodes);
         var clients = await Task.WhenAll(cluster.Nodes.Select(node => KvClient.ConnectAsync(new KvClientOptions { Endpoints = [node.Endpoint], CoordinatorOnly = true })));

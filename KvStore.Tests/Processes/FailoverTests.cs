@@ -10,8 +10,8 @@ using Shouldly;
 namespace KvStore.Tests.Processes;
 
 /// <summary>
-/// kill -9 of the node that leads most, under fast writes of keys that are written once and strong operations on keys that all clients share;
-/// then it is started again.
+/// The node with the most primaries gets kill -9, and is restarted. Meanwhile clients make fast writes of keys that are written once, and strong
+/// operations on keys that they all share.
 /// </summary>
 [TestFixture]
 [NonParallelizable]
@@ -28,7 +28,7 @@ internal sealed class FailoverTests
     private long _strong;
 
     [Test]
-    public async Task Fast_writes_are_there_and_strong_ones_stay_linearizable_and_the_replicas_become_equal()
+    public async Task Fast_writes_survive_strong_ones_stay_linearizable_and_the_replicas_converge()
     {
         using var cluster = new KvdCluster();
         await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [.. cluster.Nodes.Select(n => n.Endpoint)] });
@@ -56,7 +56,7 @@ internal sealed class FailoverTests
         LinearizabilityChecker.Check(_history.Operations).ToString().ShouldBe(LinearizabilityResult.Linearizable.ToString());
     }
 
-    /// <summary>Without followers a primary acknowledges fast writes for as long as it believes to lead; the others then go on without it.</summary>
+    /// <summary>A primary without followers acknowledges fast writes for as long as it believes that it leads. The others then continue without it.</summary>
     [Test]
     public async Task Fast_writes_that_only_a_dead_primary_held_come_back_with_it()
     {
@@ -88,7 +88,7 @@ internal sealed class FailoverTests
         merged.ShouldBeGreaterThan(0);
     }
 
-    /// <summary>Waits until no node has a write of its own any more.</summary>
+    /// <summary>Waits until no node has detached writes left.</summary>
     private static Task EventuallyMergedAsync(KvdCluster cluster) => Eventually.HoldsAsync(
         async () => (await Task.WhenAll(cluster.Nodes.Select(n => n.MetricAsync("kvd_detached_writes")))).Sum() == 0, TimeSpan.FromSeconds(30));
 
@@ -131,7 +131,7 @@ internal sealed class FailoverTests
             }
             catch (KvException)
             {
-                // Not acknowledged: it may be there or not.
+                // The write was not acknowledged, so it may or may not be there.
             }
         }
     }

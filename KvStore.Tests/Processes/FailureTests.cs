@@ -47,7 +47,7 @@ internal sealed class FailureTests
 
     [Test]
     [Slow]
-    public void A_copy_of_a_data_directory_stops_and_says_what_it_is([Values("n1", "n3")] string name, [Values] bool startsFirst)
+    public void A_node_on_a_cloned_directory_stops_and_says_why([Values("n1", "n3")] string name, [Values] bool startsFirst)
     {
         using var cluster = new KvdCluster(16);
         var original = cluster[name];
@@ -59,7 +59,7 @@ internal sealed class FailureTests
             copy.Start();
             KvdCluster.Within(30, () => copy.Log, log => log.Contains("listens on", StringComparison.Ordinal));
 
-            // n1 calls the others, and n3 is called by them: where the original is known to be.
+            // n1 dials the others. They dial n3, at the address of the original.
             if (name == "n1") KvdCluster.Within(10, () => cluster["n2"].Log, log => log.Contains("n1 has to wait: it does not answer at", StringComparison.Ordinal));
             KvdCluster.Within(10, () => Kvctl.Run(cluster["n2"].Endpoint, "cluster", "status").Out, status => status.Contains($"{name} is down", StringComparison.Ordinal));
         }
@@ -71,13 +71,13 @@ internal sealed class FailureTests
         copy.ExitCode.ShouldBe(78, copy.Log);
         KvdCluster.Within(5, () => copy.Log, log => log.Contains($"{name} runs on the original at {original.Endpoint}", StringComparison.Ordinal));
 
-        // Whoever was asked first: the original, or a node that then asked the original.
+        // The node that the clone contacted first logs it: the original, or a node that then asked the original.
         KvdCluster.Within(5, () => string.Concat(cluster.Nodes.Select(node => node.Log)), log => log.Contains("data directory is a copy", StringComparison.Ordinal) || log.Contains("a copy of this node's data directory", StringComparison.Ordinal));
         cluster.WaitUntilWritable();
     }
 
     [Test]
-    public void A_node_hands_its_primaries_over_and_exits_0_on_SIGTERM()
+    public void A_node_transfers_its_primaries_and_exits_0_on_SIGTERM()
     {
         using var cluster = new KvdCluster();
         cluster.Nodes[0].Stop().ShouldBe(0, cluster.Nodes[0].Log);

@@ -28,9 +28,9 @@ internal sealed class FewDescriptorsTests
         ["KVD_STORAGE__WAL_RETENTION"] = "2MiB",
     };
 
-    /// <summary>Clients want more than there are. But without one for the next file of its log, the node would have to stop.</summary>
+    /// <summary>Clients want more descriptors than there are. Without one for its next WAL segment, the node would have to stop.</summary>
     [Test]
-    public async Task A_node_whose_descriptors_run_out_goes_on_writing()
+    public async Task A_node_whose_descriptors_run_out_keeps_writing()
     {
         using var cluster = new KvdCluster(SmallLog, 16);
         await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [.. cluster.Nodes.Select(node => node.Endpoint)] });
@@ -45,7 +45,7 @@ internal sealed class FewDescriptorsTests
         node.Log.ShouldContain("accept on ");
     }
 
-    /// <summary>The descriptors that are kept for writers do not help if the limit is lowered, or if the host has none left.</summary>
+    /// <summary>The descriptors that are reserved for writers do not help if the limit is lowered, or if the host has none left.</summary>
     [Test]
     public async Task A_node_without_any_descriptor_waits_and_then_catches_up()
     {
@@ -72,7 +72,7 @@ internal sealed class FewDescriptorsTests
         DescriptorLimit.FitRetention(NodeOptions.Default, NullLogger.Instance).ShouldBe(NodeOptions.Default);
     }
 
-    /// <summary>On a busy machine, a write may take longer than its deadline. Nobody may stop.</summary>
+    /// <summary>Retries, because a write may miss its deadline on a busy machine. No node may stop.</summary>
     private static async Task PutAsync(KvdCluster cluster, KvClient client, int number)
     {
         var value = new byte[200_000];
@@ -91,7 +91,7 @@ internal sealed class FewDescriptorsTests
         }
     }
 
-    /// <summary>As many clients as the node takes.</summary>
+    /// <summary>Connects as many clients as the node accepts.</summary>
     private static async Task<List<RawConnection>> CrowdAsync(KvdProcess node)
     {
         var crowd = new List<RawConnection>();
@@ -101,7 +101,7 @@ internal sealed class FewDescriptorsTests
         }
         catch (Exception e) when (e is SocketException or InvalidOperationException or TimeoutException)
         {
-            // It takes no more.
+            // The node accepts no more.
         }
 
         return crowd;
@@ -110,7 +110,7 @@ internal sealed class FewDescriptorsTests
     private static ulong HighestDescriptor(KvdProcess node) =>
         Directory.EnumerateFileSystemEntries($"/proc/{node.Id}/fd").Max(path => ulong.Parse(Path.GetFileName(path), CultureInfo.InvariantCulture));
 
-    /// <summary>Returns the limit that held before.</summary>
+    /// <summary>Sets the node's limit of open files, and returns the previous one.</summary>
     private static ulong Limit(KvdProcess node, ulong openFiles)
     {
         prlimit(node.Id, OpenFiles, IntPtr.Zero, out var before).ShouldBe(0);

@@ -38,7 +38,7 @@ internal sealed class ForwardedPortTests
         Directory.Delete(_directory, true);
     }
 
-    /// <summary>The others also reach the inner addresses here, so they would accept a move.</summary>
+    /// <summary>The other nodes also reach the inner addresses here, so they would accept a change of address.</summary>
     [Test]
     public void Behind_NAT_without_hairpin_the_nodes_keep_their_addresses_and_are_healthy()
     {
@@ -46,7 +46,7 @@ internal sealed class ForwardedPortTests
         _routers = [.. _nodes.Select(node => new PortForwarder(node.Endpoint) { Drops = async first => await IsFromOwnHostAsync(node, first) })];
         Form();
 
-        // A node marks its directory when it joins, and again when it has been found at its address.
+        // A node marks its directory when it joins, and again when it has been reached at its address.
         foreach (var node in _nodes)
         {
             using var mark = new OsFileSystem().Open(Path.Combine(node.DataDirectory, NodeLock.FileName), FileOpenMode.ReadWrite);

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>Clients have taken all connections that a node has for them.</summary>
+/// <summary>Clients have taken all connection slots of a node.</summary>
 [TestFixture]
 [Parallelizable]
 internal sealed class FullNodeTests
@@ -25,7 +25,7 @@ internal sealed class FullNodeTests
         (refused.Code, refused.Message).ShouldBe((KvError.Overloaded, $"this node has {MaxClients} clients, its limit (network.max_connections)"));
         (await full.MetricAsync("kvd_overload_rejections_total")).ShouldBeGreaterThan(0);
 
-        // What n1 and n2 held together is gone: n2 needs a new connection to n3 for a majority.
+        // The link between n1 and n2 is gone, so n2 needs a new connection to n3 for a majority.
         cluster["n1"].Kill();
         cluster["n2"].Kill();
         cluster["n2"].Start(cluster.Options);

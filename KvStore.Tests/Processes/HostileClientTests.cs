@@ -8,7 +8,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>What others do on the data port costs them their connection; the 16 clients that behave, and the nodes, do not notice.</summary>
+/// <summary>Misbehaving clients lose their connections. The nodes and 16 well-behaved clients are not affected.</summary>
 [TestFixture]
 [NonParallelizable]
 [Slow]
@@ -43,7 +43,7 @@ internal sealed class HostileClientTests : ClusterUnderLoad
     }
 
     [Test]
-    public async Task A_promised_large_frame_costs_no_memory_until_it_comes()
+    public async Task An_announced_large_frame_costs_no_memory_until_it_arrives()
     {
         const int connections = 100;
         var before = Victim.ResidentBytes;
@@ -73,7 +73,7 @@ internal sealed class HostileClientTests : ClusterUnderLoad
     }
 
     [Test]
-    public async Task A_request_that_comes_one_byte_a_second_disturbs_nobody()
+    public async Task A_request_that_comes_one_byte_a_second_disturbs_no_other_client()
     {
         using var connection = await RawConnection.HandshakeAsync(Victim);
         var get = RawConnection.FrameOf(FrameType.Get, 1, output => GetRequest.Encode(output, ReadConsistency.Quorum, "load1"u8));
@@ -120,7 +120,7 @@ internal sealed class HostileClientTests : ClusterUnderLoad
         deaf.ForEach(c => c.Dispose());
         await TestContext.Out.WriteLineAsync($"{clients} deaf clients sent {asked.Sum()} requests for {valueBytes >> 10} KiB: at most {most >> 20} MiB more");
 
-        // 384 MiB that wait; the queue's array grows by doubling.
+        // Up to 384 MiB of answers may wait, and the queue's array grows by doubling.
         most.ShouldBeLessThan(2 * 384L << 20);
     }
 
@@ -171,7 +171,7 @@ internal sealed class HostileClientTests : ClusterUnderLoad
         for (var i = 0; i < connections; i++) silent.Add(await RawConnection.OpenAsync(Victim, from: "127.0.0.9"));
         for (var i = 0; i < 20; i++) (await RawConnection.HandshakeAsync(Victim)).Dispose();
 
-        // That host itself has to wait for a second.
+        // The silent host itself has to wait for a second.
         KvdCluster.Within(10, () => RawConnection.TryHandshakeAsync(Victim, from: "127.0.0.9").GetAwaiter().GetResult(), connection => connection is not null)!.Dispose();
         silent.ForEach(c => c.Dispose());
     }

@@ -5,14 +5,14 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>Clients that do not behave, each until it is cancelled or thrown out; none ends with an exception.</summary>
+/// <summary>Misbehaving clients. Each runs until it is cancelled or disconnected, and none throws.</summary>
 internal static class HostileClients
 {
-    /// <summary>More than a node takes from a client that reads nothing.</summary>
+    /// <summary>More requests than a node accepts from a client that reads nothing.</summary>
     private const int Enough = 1_500;
 
     /// <summary>Sends requests all at once and never reads an answer.</summary>
-    /// <returns>How many it sent.</returns>
+    /// <returns>The number of requests sent.</returns>
     public static async Task<int> AskAndNeverReadAsync(RawConnection connection, byte[] key, CancellationToken enough)
     {
         var requests = Enumerable.Range(1, Enough).SelectMany(id => RawConnection.FrameOf(FrameType.Get, (ulong)id, o => GetRequest.Encode(o, ReadConsistency.Quorum, key))).ToArray();
@@ -26,7 +26,7 @@ internal static class HostileClients
         }
     }
 
-    /// <summary>A request with rubbish behind it, which makes it as large as a frame may be; compressed it is small and becomes as large.</summary>
+    /// <summary>Returns a request that is padded to the maximum frame size. If compressed, it is small on the wire and expands to that size.</summary>
     public static byte[] WithRubbish(FrameType type, bool compressed)
     {
         var get = new ArrayBufferWriter<byte>();
@@ -38,8 +38,8 @@ internal static class HostileClients
         return frame.WrittenSpan.ToArray();
     }
 
-    /// <summary>Sends a frame again and again, as fast as the node takes it.</summary>
-    /// <returns>How often.</returns>
+    /// <summary>Sends a frame repeatedly, as fast as the node reads it.</summary>
+    /// <returns>The number of frames sent.</returns>
     public static async Task<long> SendForeverAsync(KvdProcess node, byte[] frame, CancellationToken enough)
     {
         var sent = 0L;
@@ -50,7 +50,7 @@ internal static class HostileClients
         }
         catch (OperationCanceledException)
         {
-            // Enough.
+            // The test has cancelled the client.
         }
 
         return sent;
@@ -66,11 +66,11 @@ internal static class HostileClients
         }
         catch (OperationCanceledException)
         {
-            // Enough.
+            // The test has cancelled the client.
         }
     }
 
-    /// <summary>Bytes that begin like a short frame, so that the node has to judge what follows.</summary>
+    /// <summary>Returns random bytes that begin like a short frame, so that the node has to check what follows.</summary>
     public static byte[] Garbage(Random random)
     {
         var garbage = new byte[random.Next(64, 4096)];
@@ -79,7 +79,7 @@ internal static class HostileClients
         return garbage;
     }
 
-    /// <summary>A hundred connections a second, each with garbage.</summary>
+    /// <summary>Opens a hundred connections a second, and sends garbage on each.</summary>
     public static async Task SendGarbageAsync(KvdProcess node, CancellationToken enough)
     {
         var random = new Random(20261122);
@@ -95,7 +95,7 @@ internal static class HostileClients
         }
         catch (OperationCanceledException)
         {
-            // Enough.
+            // The test has cancelled the client.
         }
     }
 }

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>Secrets, keys and the door itself are changed while clients work.</summary>
+/// <summary>Tokens and the cluster key are rotated, and an open cluster is secured, while clients work.</summary>
 [TestFixture]
 [Slow]
 internal sealed class KeyChangeTests
@@ -16,7 +16,7 @@ internal sealed class KeyChangeTests
     private const int Unreachable = 8;
 
     [Test]
-    public async Task A_token_gets_another_line_without_a_failed_request()
+    public async Task A_token_is_rotated_without_a_failed_request()
     {
         using var cluster = new SecuredCluster("--secured");
         var old = await KvClient.ConnectAsync(cluster.LineOf("token", "create", "shop"));
@@ -27,7 +27,7 @@ internal sealed class KeyChangeTests
         var early = cluster.Operate("token", "rotate", "shop", "--finish");
         early.ExitCode.ShouldBe(ConditionFailed, early.ToString());
         early.Error.ShouldContain("clients are still connected with an old line: shop (");
-        cluster.Operate("token", "rotate", "shop").ExitCode.ShouldBe(ConditionFailed, "a third line would cut off who has the second");
+        cluster.Operate("token", "rotate", "shop").ExitCode.ShouldBe(ConditionFailed, "a third secret would cut off the clients that have the second");
         await load.StopAsync();
         load.Failures.ShouldBeEmpty();
         load.Done.ShouldBePositive();
@@ -38,9 +38,9 @@ internal sealed class KeyChangeTests
         (await renewed.GetAsync("a"u8.ToArray())).Value.ToArray().ShouldBe("c"u8.ToArray());
     }
 
-    /// <summary>A host was sold with its disk. Whoever has it knows the old key, and with that the door to everything.</summary>
+    /// <summary>A host was sold with its disk. Its buyer knows the old key, which gives full access.</summary>
     [Test]
-    public async Task The_cluster_gets_another_key_and_the_old_one_opens_nothing()
+    public async Task The_cluster_key_is_rotated_and_the_old_one_gives_no_access()
     {
         using var cluster = new SecuredCluster("--secured");
         var line = cluster.LineOf("token", "create", "shop");
@@ -50,7 +50,7 @@ internal sealed class KeyChangeTests
         var renewed = cluster.LineOf("token", "rotate", "shop");
         Kvctl.Run(renewed, "get", "shop/1").Out.ShouldBe("book\n");
         var later = cluster.LineOf("token", "create", "later");
-        cluster.Operate("cluster", "rotate-key", "--finish").ExitCode.ShouldBe(ConditionFailed, "the load has the old line");
+        cluster.Operate("cluster", "rotate-key", "--finish").ExitCode.ShouldBe(ConditionFailed, "the load has the old connection string");
         await load.StopAsync();
         load.Failures.ShouldBeEmpty();
 
@@ -65,7 +65,7 @@ internal sealed class KeyChangeTests
         KvdCluster.Within(30, () => cluster.Operate("cluster", "rotate-key", "--finish", "--force"), finished => finished.ExitCode == 0);
         Kvctl.Run(line, "get", "shop/1").ExitCode.ShouldBe(Unreachable);
         Kvctl.Run(renewed, "get", "shop/1").Out.ShouldBe("book\n");
-        Kvctl.Run(later, "get", "shop/1").Out.ShouldBe("book\n", "its line was made with the new key");
+        Kvctl.Run(later, "get", "shop/1").Out.ShouldBe("book\n", "its connection string was made with the new key");
         await ended.WaitAsync(TimeSpan.FromSeconds(10));
         Kvctl.Run((old with { Credentials = old.Credentials with { Cluster = now.Credentials.Cluster } }).Reveal(), "get", "shop/1").ExitCode.ShouldBe(Unauthorized, "the new key is public");
         cluster.Nodes[1].Stop();
@@ -73,9 +73,9 @@ internal sealed class KeyChangeTests
         KvdCluster.Within(30, () => cluster.Operate("cluster", "status"), status => status.ExitCode == 0);
     }
 
-    /// <summary>The others cannot tell it anything, because it does not have their key. If they have only lost their data, it is just cut off.</summary>
+    /// <summary>The other nodes cannot tell the node anything, because it lacks their key. If they have only lost their data, it is merely cut off.</summary>
     [Test]
-    public void A_copy_from_before_the_new_key_takes_no_fast_writes()
+    public void A_clone_from_before_the_new_key_takes_no_fast_writes()
     {
         using var cluster = new SecuredCluster("--secured");
         var old = cluster.Nodes[2];
@@ -105,7 +105,7 @@ internal sealed class KeyChangeTests
         KvdCluster.Within(30, () => Kvctl.Run(old.LocalSocket, "put", "k", "v", "--fast", "--timeout", "20s"), put => put.ExitCode == 0);
     }
 
-    /// <summary>One node is down meanwhile, and another one is told of it only by those that it may not speak to any more.</summary>
+    /// <summary>One node is down meanwhile. When it returns, it can learn of the change only from nodes that it may no longer talk to.</summary>
     [TestCase(0)]
     [TestCase(2)]
     public async Task An_open_cluster_becomes_a_secured_one_while_its_clients_work(int away)
@@ -141,7 +141,7 @@ internal sealed class KeyChangeTests
         KvdCluster.Within(30, () => Kvctl.Run(asked.LocalSocket, "cluster", "status"), status => status.ExitCode == 0);
     }
 
-    /// <summary>One write after the other, until somebody stops it.</summary>
+    /// <summary>Writes sequentially until the test stops it.</summary>
     private sealed class Writing : IAsyncDisposable
     {
         private readonly CancellationTokenSource _stop = new();

@@ -8,7 +8,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>kill -9 of a node that leads, while 64 loops write: nothing acknowledged may be missing afterwards.</summary>
+/// <summary>A node with primaries gets kill -9 while 64 loops write. No acknowledged write may be missing afterwards.</summary>
 [TestFixture]
 [NonParallelizable]
 [Slow]
@@ -51,7 +51,7 @@ internal sealed class KillUnderLoadTests
             if (found > value) found.ShouldBeLessThanOrEqualTo(maybe.GetValueOrDefault(key), key);
         }
 
-        // Each loop owns its keys, so the newest acknowledged value of a key is known; a later unknown one may stand there too.
+        // Each loop owns its keys, so the newest acknowledged value of a key is known. A later write with an unknown outcome may have replaced it.
         async Task WriteAsync(int loop)
         {
             for (var n = 1; !stop.IsCancellationRequested; n++)
@@ -69,7 +69,7 @@ internal sealed class KillUnderLoadTests
                 }
                 catch (KvException)
                 {
-                    // Refused: it has no effect, and the check above would show it if it had.
+                    // A refused write has no effect. The check above would show one.
                 }
             }
         }
@@ -92,7 +92,7 @@ internal sealed class KillUnderLoadTests
             }
             catch (KvException)
             {
-                // Tried again with the next key of the partition.
+                // The loop retries with the next key of the partition.
             }
         }
 

@@ -7,14 +7,14 @@ using NUnit.Framework;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>The AOT binary that `./build.sh build` made; tests of real processes are refused, not skipped, without it.</summary>
+/// <summary>The AOT binary that `./build.sh build` made. Without it, tests of real processes fail instead of being skipped.</summary>
 internal static class KvdBinary
 {
-    // Below those of /proc/sys/net/ipv4/ip_local_port_range, which begin at 32768.
+    // These ports are below the ephemeral range (/proc/sys/net/ipv4/ip_local_port_range), which begins at 32768.
     private const int MinPort = 20_000;
     private const int MaxPort = 32_000;
 
-    // Test runs beside each other begin elsewhere.
+    // Concurrent test runs begin at different ports.
     private static int _ports = Environment.ProcessId * 251;
 
     public static string Path { get; } = Find();
@@ -22,9 +22,8 @@ internal static class KvdBinary
     public static string Ctl { get; } = System.IO.Path.Combine(System.IO.Path.GetDirectoryName(Path)!, "kvctl");
 
     /// <summary>
-    /// A port of the loopback interface that nobody listens on now, and that this process has not been given before: a node takes it later, and
-    /// takes it again after a kill. So it is none of those that the kernel gives to whoever connects or asks for any: by then it could have
-    /// given it away.
+    /// Returns a loopback port that is free now, and that this method has not returned before. A node binds it later, and again after a kill. So it must
+    /// not be an ephemeral port, which the kernel could give to another socket in between.
     /// </summary>
     public static int FreePort()
     {
@@ -41,7 +40,7 @@ internal static class KvdBinary
             }
             catch (SocketException)
             {
-                // Somebody has it.
+                // The port is in use.
             }
         }
 
@@ -61,12 +60,12 @@ internal static class KvdBinary
     }
 }
 
-/// <summary>What one run of kvctl said.</summary>
+/// <summary>The result of one run of kvctl.</summary>
 internal sealed record CtlResult(int ExitCode, string Out, string Error)
 {
     public JsonElement Json => Parsed(Out);
 
-    /// <summary>The last document. Commands that take a while print others before it.</summary>
+    /// <summary>The last JSON document. Long-running commands print others before it.</summary>
     public JsonElement Last => Parsed(Out.TrimEnd('\n').Split('\n')[^1]);
 
     private static JsonElement Parsed(string text)

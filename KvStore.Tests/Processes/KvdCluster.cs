@@ -5,13 +5,15 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>Three real nodes on loopback, initialised, in a temporary directory that goes away with them.</summary>
+/// <summary>A bootstrapped cluster of three real nodes on loopback, in a temporary directory that is deleted with them.</summary>
 internal sealed class KvdCluster : IDisposable
 {
-    /// <summary>For tests in which nobody dies: a machine that starves a node for a second is no matter of theirs, and an election would fail writes.</summary>
+    /// <summary>
+    /// A long election timeout, for tests in which no node dies. A busy machine may starve a node for a second, and an election would fail writes.
+    /// </summary>
     public static readonly IReadOnlyDictionary<string, string> PatientNodes = new Dictionary<string, string> { ["KVD_REPLICATION__TIMEOUT"] = "10s" };
 
-    /// <summary>What `kvctl cluster status` exits with when it works but something is missing.</summary>
+    /// <summary>The exit code of `kvctl cluster status` for a degraded cluster.</summary>
     private const int Degraded = 10;
 
     private const int Usage = 2;
@@ -50,7 +52,7 @@ internal sealed class KvdCluster : IDisposable
         }
         catch
         {
-            // Nobody has a cluster to dispose of.
+            // The caller gets no cluster that it could dispose of.
             Dispose();
             throw;
         }
@@ -62,7 +64,7 @@ internal sealed class KvdCluster : IDisposable
 
     public string Endpoints => string.Join(',', Nodes.Select(n => n.Endpoint));
 
-    /// <summary>Repeats until the result satisfies the condition; the last result is in the failure.</summary>
+    /// <summary>Repeats until the result satisfies the condition. A failure shows the last result.</summary>
     public static T Within<T>(int seconds, Func<T> attempt, Func<T, bool> condition)
     {
         var watch = Stopwatch.StartNew();
@@ -78,12 +80,12 @@ internal sealed class KvdCluster : IDisposable
     /// <summary>Waits until every partition has a primary, though a node may be missing.</summary>
     public void WaitUntilLed() => Until(() => Kvctl.Run(Endpoints, "cluster", "status", "--json"), IsLed);
 
-    /// <summary>Waits until every partition has a primary and nothing is missing: the status says so.</summary>
+    /// <summary>Waits until the status says that every partition has a primary and all nodes are up.</summary>
     public void WaitUntilWritable() => Until(() => Kvctl.Run(Endpoints, "cluster", "status", "--json"), IsWritable);
 
-    /// <summary>As an operator does it: the first node founds a cluster, and the others join.</summary>
+    /// <summary>Forms a cluster as an operator does: the first node bootstraps it, and the others join.</summary>
     /// <param name="sockets">The local sockets of running nodes.</param>
-    /// <param name="options">Of `cluster init`.</param>
+    /// <param name="options">The options of `cluster init`.</param>
     public static void Form(IReadOnlyList<string> sockets, int partitions, params string[] options)
     {
         var bootstrapped = Order(sockets[0], ["cluster", "init", "--size", $"{sockets.Count}", "--partitions", $"{partitions}", "--json", .. options]);
@@ -91,7 +93,7 @@ internal sealed class KvdCluster : IDisposable
         foreach (var socket in sockets.Skip(1)) Order(socket, "cluster", "join", invitation);
     }
 
-    /// <summary>Starts another node, which joins. It gets its share of the data later: not before all others are up.</summary>
+    /// <summary>Starts another node, which joins. It gets its share of the data later, when all other nodes are up.</summary>
     public void Add(string name)
     {
         var node = new KvdProcess(name, _directory, _environment);
@@ -101,7 +103,7 @@ internal sealed class KvdCluster : IDisposable
         Order(node.LocalSocket, "cluster", "join", invitation, "--detach");
     }
 
-    /// <summary>A node acknowledges a fast write while no other one runs. Afterwards it is down, and the others run.</summary>
+    /// <summary>Has a node acknowledge a fast write while no other node runs. Afterwards that node is down, and the others run.</summary>
     public void PutAlone(KvdProcess node, string key, string value)
     {
         var others = Nodes.Where(other => other != node).ToList();
@@ -112,7 +114,7 @@ internal sealed class KvdCluster : IDisposable
         WaitUntilLed();
     }
 
-    /// <summary>Restarts a node with another program, as the operations guide does it.</summary>
+    /// <summary>Restarts a node with another program, as the manual describes it.</summary>
     public void Restart(KvdProcess node, string program)
     {
         Within(60, () => Kvctl.Run(Endpoints, "node", "safe-to-stop", node.Name), safety => safety.ExitCode == 0);
@@ -134,8 +136,8 @@ internal sealed class KvdCluster : IDisposable
 
     private static CtlResult Order(string socket, params string[] order) => Order(() => socket, order);
 
-    /// <summary>Repeats an order until it is obeyed.</summary>
-    /// <param name="endpoints">Whom to tell each time.</param>
+    /// <summary>Repeats a command until it succeeds.</summary>
+    /// <param name="endpoints">Returns the endpoints for each attempt.</param>
     public static CtlResult Order(Func<string> endpoints, params string[] order)
     {
         var result = Within(60, () => Kvctl.Run(endpoints(), order), r => r.ExitCode is 0 or Usage);
@@ -152,8 +154,8 @@ internal sealed class KvdCluster : IDisposable
     }
 
     /// <summary>
-    /// Repeats until the result satisfies the condition, for as long as the nodes get on: a busy machine makes all of it take longer, however
-    /// long that is. They no longer do when none has logged anything, and no partition has got or lost its primary, for <see cref="Timeout"/>.
+    /// Repeats until the result satisfies the condition, for as long as the nodes make progress, because a busy machine can delay them for any time.
+    /// Fails when no node has logged anything, and no partition has gained or lost its primary, for <see cref="Timeout"/>.
     /// </summary>
     private void Until(Func<CtlResult> attempt, Func<CtlResult, bool> condition)
     {
@@ -166,11 +168,11 @@ internal sealed class KvdCluster : IDisposable
             var now = $"{result.ExitCode} {WithoutPrimary(result)} {string.Join(' ', Nodes.Select(n => $"{n.IsRunning} {n.Log.Length}"))}";
             if (now != before) still.Restart();
             before = now;
-            if (still.Elapsed > Timeout) throw new AssertionException($"nothing has changed for {Timeout.TotalSeconds} s; at last: {result}");
+            if (still.Elapsed > Timeout) throw new AssertionException($"nothing has changed for {Timeout.TotalSeconds} s; the last result: {result}");
         }
     }
 
-    /// <summary>A busy machine makes nodes slow, and that is no reason to wait.</summary>
+    /// <summary>Accepts slow nodes, because a busy machine makes them slow.</summary>
     private static bool IsWritable(CtlResult status) =>
         IsLed(status) && status.Json.GetProperty("nodes").EnumerateArray().All(node => node.GetProperty("state").GetString() is "up" or "balancing" or "slow");
 

@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>A client asks for more than a node may keep for it.</summary>
+/// <summary>A client requests more data than a node may buffer for it.</summary>
 [TestFixture]
 [NonParallelizable]
 [Slow]
@@ -13,9 +13,9 @@ internal sealed class LargeAnswersTests
 {
     private const int Gets = 40;
 
-    /// <summary>The node does not know yet how large its answers are.</summary>
+    /// <summary>The node does not know yet how large the answers are.</summary>
     [Test]
-    public async Task The_first_gets_of_a_connection_are_served_in_turn_by_any_node()
+    public async Task The_first_gets_of_a_connection_are_queued_and_served_by_any_node()
     {
         using var cluster = new KvdCluster(KvdCluster.PatientNodes, 16);
         var key = "large"u8.ToArray();

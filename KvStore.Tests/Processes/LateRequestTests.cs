@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>A node takes no more requests from a connection, because too many of them wait for their answers.</summary>
+/// <summary>A node stops reading from a connection, because too many of its requests are in flight.</summary>
 [TestFixture]
 [NonParallelizable]
 [Slow]
@@ -21,15 +21,15 @@ internal sealed class LateRequestTests
         var gets = GetInVain(client, 400);
         await Should.ThrowAsync<KvException>(async () => await client.PutAsync(s_key, "late"u8.ToArray(), WriteOptions.Fast with { Timeout = TimeSpan.FromMilliseconds(100) }));
 
-        // The log has it behind the other one.
+        // This write follows the late one in the log.
         var next = await client.PutAsync(s_key, "next"u8.ToArray(), new WriteOptions(Condition: WriteCondition.IfAbsent, Timeout: TimeSpan.FromSeconds(60)));
         next.Outcome.ShouldBe(Outcome.Applied);
         foreach (var get in gets) await Should.ThrowAsync<KvException>(get);
     }
 
-    /// <summary>The node does not know how large their answers will be, and would take few of them if they were large.</summary>
+    /// <summary>The node does not know how large the answers will be, and would admit few of the gets if they were large.</summary>
     [Test]
-    public async Task Gets_that_wait_leave_room_for_other_requests()
+    public async Task Gets_that_wait_do_not_block_other_requests()
     {
         using var cluster = new KvdCluster(KvdCluster.PatientNodes, 16);
         await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [cluster.Nodes[0].Endpoint], CoordinatorOnly = true });
@@ -39,7 +39,7 @@ internal sealed class LateRequestTests
         foreach (var get in gets) await Should.ThrowAsync<KvException>(get);
     }
 
-    /// <summary>They wait for a revision that never comes.</summary>
+    /// <summary>Starts gets that wait for a revision that never comes.</summary>
     private static List<Task<ReadResult>> GetInVain(KvClient client, int count)
     {
         var never = new ReadOptions(AtLeast: new WireRevision(Term: 1 << 20, Index: 1 << 20, Ticks: 1, Node: 1), Timeout: TimeSpan.FromSeconds(3));

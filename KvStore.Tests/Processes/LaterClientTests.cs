@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>A client of a later release with nodes of this one: it is let in, and whatever they do not know is refused without any effect.</summary>
+/// <summary>A client of a later release talks to nodes of this one. They accept it, and refuse what they do not know without any effect.</summary>
 [TestFixture]
 [Parallelizable]
 internal sealed class LaterClientTests

@@ -7,8 +7,8 @@ using Shouldly;
 namespace KvStore.Tests.Processes;
 
 /// <summary>
-/// A cluster of three becomes one of four, and one of three again, while clients write and read. Some of them know only the node that comes and goes: what
-/// it has taken before it hears that it is removed, it answers before it ends.
+/// A cluster grows from three nodes to four and shrinks again, while clients write and read. Some clients know only the node that joins and leaves.
+/// Before that node exits, it answers every request that it accepted before it learned of its removal.
 /// </summary>
 [TestFixture]
 [Slow]
@@ -16,7 +16,7 @@ internal sealed class LeavingNodeTests
 {
     private const int Guests = 16;
 
-    /// <summary>Of each guest, the last ones are looked for.</summary>
+    /// <summary>The test reads back this many of each guest's last writes.</summary>
     private const int LastWrites = 100;
 
     [Test]
@@ -42,13 +42,13 @@ internal sealed class LeavingNodeTests
         KvdCluster.Within(30, () => Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status"), status => status.ExitCode == 0).Out.ShouldStartWith("healthy: all 3 nodes are up");
     }
 
-    /// <summary>What a client was told of a write.</summary>
+    /// <summary>The outcome of a write, as its client saw it.</summary>
     private sealed record Verdict(byte[] Key, Outcome Outcome, string Message)
     {
         public override string ToString() => $"{Encoding.UTF8.GetString(Key)}: {Outcome} {Message}";
     }
 
-    /// <summary>Writes through one node until its process has ended, fast and strong in turn, each time another key.</summary>
+    /// <summary>Writes through one node until its process exits. Fast and strong writes alternate, and each has a new key.</summary>
     private static async Task<List<Verdict>> WriteAsync(KvClient client, KvdProcess node, int guest)
     {
         var verdicts = new List<Verdict>();
@@ -69,7 +69,7 @@ internal sealed class LeavingNodeTests
         return verdicts;
     }
 
-    /// <summary>An orderly stop leaves nobody in doubt. Writes that it refused have no effect, and the others have one.</summary>
+    /// <summary>A graceful stop leaves no outcome unknown. Refused writes have no effect, and all others are applied.</summary>
     private static async Task ShouldBeTrueAsync(List<Verdict>[] guests, KvdCluster cluster)
     {
         guests.SelectMany(verdicts => verdicts).Where(verdict => verdict.Outcome == Outcome.Unknown).ShouldBeEmpty();

@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>A node listens on a socket of its host, too.</summary>
+/// <summary>A node also listens on a Unix socket.</summary>
 [TestFixture]
 [Parallelizable]
 internal sealed class LocalSocketTests
@@ -23,7 +23,7 @@ internal sealed class LocalSocketTests
     public void Remove() => Directory.Delete(_directory, true);
 
     [Test]
-    public async Task It_is_for_the_node_s_user_and_group_and_is_there_after_a_kill_too()
+    public async Task It_belongs_to_the_user_and_group_of_the_node_and_works_after_a_kill()
     {
         using var node = new KvdProcess("n1", _directory, new Dictionary<string, string>());
         var path = Path.Combine(node.DataDirectory, "kvd.sock");
@@ -36,13 +36,13 @@ internal sealed class LocalSocketTests
         node.Start();
         await Eventually.HoldsAsync(() => AnswersAsync(path), Timeout);
 
-        // It may still be starting, and end in another way then.
+        // The node may still be starting, and then it stops by another path.
         node.Stop().ShouldBe(0, node.Log);
         File.Exists(path).ShouldBeFalse(node.Log);
     }
 
     [Test]
-    public async Task Operators_get_in_when_all_places_are_taken()
+    public async Task Operators_get_in_when_all_connection_slots_are_taken()
     {
         var runtime = Directory.CreateDirectory(Path.Combine(_directory, "run")).FullName;
         using var node = new KvdProcess("n1", _directory, new Dictionary<string, string> { ["KVD_NETWORK__MAX_CONNECTIONS"] = $"{MaxClients}", ["RUNTIME_DIRECTORY"] = runtime });
@@ -53,7 +53,7 @@ internal sealed class LocalSocketTests
         await Eventually.HoldsAsync(async () =>
         {
             if (!await AnswersAsync(node.Endpoint)) return true;
-            if (await RawConnection.TryHandshakeAsync(node) is { } next) idle.Add(next); // The place of the client that has just left may not be free yet.
+            if (await RawConnection.TryHandshakeAsync(node) is { } next) idle.Add(next); // The slot of the last client may not be free yet.
             return false;
         }, Timeout);
         idle.Count.ShouldBeInRange(MaxClients - 1, MaxClients);

@@ -24,14 +24,14 @@ internal sealed class LostDataTests
         cluster.WaitUntilWritable();
         Kvctl.Run(node.Endpoint, "get", "key", "--local").Out.ShouldBe("v\n");
 
-        // Its old disk might be found again.
+        // The node's old disk might turn up again.
         KvdCluster.Within(30, () => Kvctl.Run(node.Endpoint, "gc", "why"), why => why.Out.Contains("'sudo kvctl gc forget 3'", StringComparison.Ordinal));
         Told(Kvctl.Run(node.Endpoint, "gc", "forget", "3")).ShouldContain("do not wait for n3 (node 3) any more");
         KvdCluster.Within(30, () => Kvctl.Run(node.Endpoint, "gc", "why"), why => why.Out.StartsWith("Nothing is in the way", StringComparison.Ordinal));
     }
 
     [Test]
-    public void With_two_of_three_disks_lost_the_cluster_goes_on_from_the_third()
+    public void With_two_of_three_disks_lost_the_cluster_recovers_from_the_third()
     {
         using var cluster = new KvdCluster(16);
         Put(cluster.Endpoints, "key", "v");
@@ -67,7 +67,10 @@ internal sealed class LostDataTests
         Put(cluster.Endpoints, "key", "w");
     }
 
-    /// <summary>The images were made one after the other while clients wrote. So n3 has the newest copies, and it may be killed when the others have done their part.</summary>
+    /// <summary>
+    /// The images were made one after the other while clients wrote, so n3 has the newest replicas. It may be killed when the others have done their
+    /// part.
+    /// </summary>
     [Test]
     public void All_hosts_are_restored_from_last_nights_images([Values] bool isKilled)
     {
@@ -108,13 +111,13 @@ internal sealed class LostDataTests
     }
 
     [Test]
-    public void Two_histories_wait_for_an_operator()
+    public void Diverged_logs_wait_for_an_operator()
     {
         using var cluster = new KvdCluster(16);
         var witness = cluster["n1"];
         Fork(cluster, firstWrites: 100, secondWrites: 10);
 
-        // n1 refuses n3 before it hears from n2 that the two went on together. So no majority is left.
+        // n1 refuses n3 before it learns from n2 that the two continued together, so no majority is left.
         KvdCluster.Within(30, () => Kvctl.Run(cluster["n2"].LocalSocket, "export", "--local"), export => export.Out.AsSpan().Count("second history") == 10);
         cluster["n2"].Stop();
         witness.Start(cluster.Options);
@@ -123,7 +126,7 @@ internal sealed class LostDataTests
         AwaitStatus(witness, "n1 is quarantined", "Save them first", "'sudo kvctl cluster recover --plan'");
         Told(Kvctl.Run(witness.LocalSocket, "cluster", "recover", "--plan")).ShouldContain("drops acknowledged writes of both");
 
-        // As docs/operations.md says.
+        // The operator follows the runbook.
         foreach (var node in cluster.Nodes) node.Stop();
         string[] saved = [ExportAlone(witness), ExportAlone(cluster["n2"])];
         saved[0].AsSpan().Count("first history").ShouldBe(100);
@@ -151,15 +154,17 @@ internal sealed class LostDataTests
         }
     }
 
-    /// <summary>n3 has written so much since, and was restarted, that n1 does not refuse it. So the others could do without n1, but they lack its writes.</summary>
+    /// <summary>
+    /// n3 has written so much since, and was restarted, that n1 does not refuse it. The others could continue without n1, but they lack its writes.
+    /// </summary>
     [Test]
-    public void A_node_with_another_history_keeps_it()
+    public void A_node_with_a_diverged_log_keeps_it()
     {
         using var cluster = new KvdCluster(16);
         var (witness, others) = (cluster["n1"], cluster.Nodes.Skip(1).ToList());
         Fork(cluster, firstWrites: 100, secondWrites: 1);
 
-        // Entries of a later term take the places of those that n1 has.
+        // Entries of a later term get the indexes of the entries that n1 has.
         foreach (var other in others) other.Stop();
         foreach (var other in others) other.Start(cluster.Options);
         KvdCluster.Within(60, () => Kvctl.Run(others[0].Endpoint, "bench", "--mix", "put=1", "--ops", "2000", "--keys", "2000", "--no-fill"), bench => bench.ExitCode == 0);
@@ -175,7 +180,7 @@ internal sealed class LostDataTests
     }
 
     [Test]
-    public void A_replaced_node_proves_an_old_copy_and_keeps_its_data()
+    public void A_replaced_node_proves_that_a_member_was_rolled_back_and_keeps_its_data()
     {
         using var cluster = new KvdCluster(16);
         var (witness, member) = (cluster["n1"], cluster["n2"]);
@@ -194,9 +199,9 @@ internal sealed class LostDataTests
         KvdCluster.Within(30, () => Kvctl.Run(witness.LocalSocket, "export", "--local"), export => export.Out.AsSpan().Count("first history") == 10);
     }
 
-    /// <summary>The hosts of the others hang while somebody gives them up. They have all strong writes.</summary>
+    /// <summary>The other hosts hang while an operator declares them lost. They have all strong writes.</summary>
     [Test]
-    public void A_node_that_went_on_alone_by_mistake_gives_way_to_the_majority()
+    public void A_node_that_was_recovered_alone_by_mistake_yields_to_the_majority()
     {
         using var cluster = new KvdCluster(16);
         Put(cluster.Endpoints, "key", "v");
@@ -217,7 +222,7 @@ internal sealed class LostDataTests
         cluster.WaitUntilWritable();
         Kvctl.Run(lone.Endpoint, "get", "key", "--quorum").Out.ShouldBe("w\n");
 
-        // Somebody starts it on its old data. It keeps that, and the others go on.
+        // An operator starts the node on its old data. It keeps that data, and the others continue.
         lone.Stop();
         Directory.Delete(lone.DataDirectory, recursive: true);
         Directory.Move(kept, lone.DataDirectory);
@@ -227,9 +232,9 @@ internal sealed class LostDataTests
         Put(string.Join(',', others.Select(other => other.Endpoint)), "key", "x");
     }
 
-    /// <summary>n1 is cut off when somebody gives the others up. Before they reach it again, they are restarted.</summary>
+    /// <summary>n1 is cut off when an operator declares the others lost. They are restarted before they reach it again.</summary>
     [Test]
-    public void Nodes_that_were_given_up_keep_their_data_when_they_come_back()
+    public void Nodes_that_were_declared_lost_keep_their_data_when_they_return()
     {
         using var cluster = new KvdCluster(16);
         Put(cluster.Endpoints, "key", "v");
@@ -241,7 +246,7 @@ internal sealed class LostDataTests
         AwaitStatus(lone, "n2 was given up, but runs, and may have newer writes", "n3 was given up, but runs, and may have newer writes", "Before you delete any data");
         Kvctl.Run(others[0].LocalSocket, "cluster", "join", InvitationFor("n2", lone)).Error.ShouldContain("this node still has its data");
 
-        // As docs/operations.md says.
+        // The operator follows the runbook.
         lone.Stop();
         foreach (var other in others)
         {
@@ -252,9 +257,11 @@ internal sealed class LostDataTests
         KvdCluster.Within(30, () => Kvctl.Run(others[0].Endpoint, "get", "key", "--quorum"), read => read.Out == "v\n");
     }
 
-    /// <summary>n1 and n2 are cut off from each other, and on both somebody gives up the others. Each goes on, until one side changes the cluster.</summary>
+    /// <summary>
+    /// n1 and n2 are cut off from each other, and on each an operator declares the others lost. Both continue until one changes the topology.
+    /// </summary>
     [Test]
-    public void Two_nodes_that_gave_each_other_up_keep_their_data()
+    public void Two_nodes_that_declared_each_other_lost_keep_their_data()
     {
         using var cluster = new KvdCluster(16);
         Put(cluster.Endpoints, "key", "v");
@@ -271,16 +278,16 @@ internal sealed class LostDataTests
         KvdCluster.Within(30, () => Kvctl.Run(first.Endpoint, "op", "pause"), paused => paused.ExitCode == 0);
         AwaitStatus(second, "n2 stands still, because the others go on without it", "Before you delete any data");
 
-        // As docs/operations.md says.
+        // The operator follows the runbook.
         first.Stop();
         second.Stop().ShouldBe(0, second.Log);
         second.Start(cluster.Options);
         KvdCluster.Within(30, () => Kvctl.Run(second.Endpoint, "get", "key", "--quorum"), read => read.Out == "v\n");
     }
 
-    /// <summary>Of the nodes that it knew, one has left, too.</summary>
+    /// <summary>One of the members that the node knew has left too.</summary>
     [Test]
-    public void A_node_that_was_removed_while_it_was_away_says_so_and_ends([Values] bool isCorrupt)
+    public void A_node_that_was_removed_while_it_was_down_says_so_and_exits([Values] bool isCorrupt)
     {
         using var cluster = new KvdCluster(16);
         var away = cluster["n2"];
@@ -295,7 +302,7 @@ internal sealed class LostDataTests
         KvdCluster.Within(5, () => away.Log, log => log.Contains("kvd: n2 was removed from the cluster", StringComparison.Ordinal));
     }
 
-    /// <summary>n2 has a fast write that nobody else has.</summary>
+    /// <summary>n2 has a fast write that no other node has.</summary>
     [Test]
     public void What_only_a_removed_node_has_reaches_the_others_when_it_starts_once_more()
     {
@@ -311,7 +318,10 @@ internal sealed class LostDataTests
         Kvctl.Run(cluster["n3"].Endpoint, "get", "alone", "--quorum").Out.ShouldBe("v\n", away.Log);
     }
 
-    /// <summary>Only n1 knows that n3 is old, and n1 is off. An operator admits n3, so n2 and n3 go on without what n1 and n3 had acknowledged.</summary>
+    /// <summary>
+    /// Makes the logs diverge. Only n1 knows that n3 is outdated, and n1 is down. An operator admits n3, so n2 and n3 continue without the writes that n1
+    /// and n3 had acknowledged.
+    /// </summary>
     private static void Fork(KvdCluster cluster, int firstWrites, int secondWrites)
     {
         var (witness, unaware, old) = (cluster["n1"], cluster["n2"], cluster["n3"]);
@@ -332,11 +342,11 @@ internal sealed class LostDataTests
 
     private static void Put(string endpoints, string key, string value) => KvdCluster.Within(20, () => Kvctl.Run(endpoints, "put", key, value, "--strong"), put => put.ExitCode == 0);
 
-    /// <summary>Waits until the status says all of it at the same time: one part may become true a heartbeat after another.</summary>
+    /// <summary>Waits until one status contains all parts, because one part may become true a heartbeat after another.</summary>
     private static void AwaitStatus(KvdProcess asked, params string[] parts) =>
         Told(KvdCluster.Within(60, () => Kvctl.Run(asked.Endpoint, "cluster", "status"), status => parts.All(status.Out.ReplaceLineEndings(" ").Contains)));
 
-    /// <summary>As one line, because it was broken for a terminal.</summary>
+    /// <summary>Prints the output, and returns it without the line breaks that were added for a terminal.</summary>
     private static string Told(CtlResult result)
     {
         TestContext.Out.WriteLine($"{result.Out}{result.Error}");
@@ -346,7 +356,7 @@ internal sealed class LostDataTests
     private static string InvitationFor(string name, KvdProcess member) =>
         KvdCluster.Within(30, () => Kvctl.Run(member.LocalSocket, "cluster", "replace", name, "--json"), order => order.ExitCode == 0).Json.GetProperty("invitation").GetString()!;
 
-    /// <summary>What the status tells the operator to type.</summary>
+    /// <summary>Replaces a member with the commands that the status suggests.</summary>
     private static void TakePlaceOf(string name, KvdProcess member, KvdProcess empty)
     {
         var invitation = InvitationFor(name, member);

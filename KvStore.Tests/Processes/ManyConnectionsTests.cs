@@ -6,7 +6,10 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>What 10,000 idle connections and three hostile clients do to the latency of 16 that behave. Takes two minutes and a quiet machine: run by name.</summary>
+/// <summary>
+/// Measures how 10,000 idle connections and three hostile clients affect the latency of 16 well-behaved ones. It needs two minutes and a quiet machine,
+/// so run it by name.
+/// </summary>
 [TestFixture]
 [Explicit("measures; wants the machine for itself")]
 [NonParallelizable]

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>What the package brings for Prometheus and Grafana.</summary>
+/// <summary>The packaged files for Prometheus and Grafana.</summary>
 [TestFixture]
 [Slow]
 internal sealed class MonitoringTests
@@ -22,7 +22,7 @@ internal sealed class MonitoringTests
     }
 
     [Test]
-    public void Each_alert_rings_when_it_should_and_not_before()
+    public void Each_alert_fires_when_it_should_and_not_before()
     {
         using var test = Process.Start(new ProcessStartInfo("/usr/bin/promtool", ["test", "rules", Path.Combine(s_files, "alerts-test.yml")]) { RedirectStandardOutput = true })!;
         var said = test.StandardOutput.ReadToEnd();
@@ -34,9 +34,9 @@ internal sealed class MonitoringTests
         alerts.ShouldAllBe(alert => stories.Contains($"alertname: {alert}\n        exp_alerts:"));
     }
 
-    /// <summary>Prometheus watches three nodes, and answers what Grafana would ask it.</summary>
+    /// <summary>Prometheus scrapes three nodes, and answers the queries that Grafana would send.</summary>
     [Test]
-    public void Every_query_of_the_board_has_an_answer()
+    public void Every_query_of_the_dashboard_has_an_answer()
     {
         using var cluster = new KvdCluster();
         var directory = Directory.CreateTempSubdirectory("kvd-prometheus-").FullName;
@@ -64,7 +64,7 @@ internal sealed class MonitoringTests
             Directory.Delete(directory, recursive: true);
         }
 
-        // While clients are busy, because otherwise nobody knows how long an answer takes.
+        // Clients must be busy, because otherwise the latency panels have no data.
         IEnumerable<string> Unanswered()
         {
             Kvctl.Run(cluster.Endpoints, "bench", "--duration", "1s", "--keys", "100", "--mix", "get=50,put=50").ExitCode.ShouldBe(0);
@@ -72,7 +72,7 @@ internal sealed class MonitoringTests
         }
     }
 
-    /// <summary>With what Grafana puts in for its variables. What the board shows without data does not count as an answer.</summary>
+    /// <summary>Returns the queries with Grafana's variables filled in. A panel's default for missing data does not count as an answer.</summary>
     private static IEnumerable<string> Queries()
     {
         using var board = JsonDocument.Parse(File.ReadAllText(Path.Combine(s_files, "board.json")));
@@ -94,7 +94,7 @@ internal sealed class MonitoringTests
         }
         catch (HttpRequestException)
         {
-            // It has just been started.
+            // Prometheus is still starting.
             return JsonDocument.Parse("""{"result":[]}""").RootElement;
         }
     }

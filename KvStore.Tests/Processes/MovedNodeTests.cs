@@ -9,8 +9,8 @@ namespace KvStore.Tests.Processes;
 [Slow]
 internal sealed class MovedNodeTests
 {
-    [TestCase("n1", TestName = "A_node_that_calls_the_others_is_known_by_its_new_address")]
-    [TestCase("n3", TestName = "A_node_that_is_called_is_known_by_its_new_address")]
+    [TestCase("n1", TestName = "A_node_that_dials_the_others_is_known_by_its_new_address")]
+    [TestCase("n3", TestName = "A_node_that_is_dialled_is_known_by_its_new_address")]
     public void Is_known_by_its_new_address(string name)
     {
         using var cluster = new KvdCluster(16);
@@ -32,7 +32,7 @@ internal sealed class MovedNodeTests
         KvdCluster.Within(30, () => Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status", "--json"), status => status.ExitCode == 0 && status.Out.Contains($"localhost:{node.Port}", StringComparison.Ordinal));
     }
 
-    /// <summary>Who trusted 'healthy' would take the old address away.</summary>
+    /// <summary>An operator who saw 'healthy' would remove the old address.</summary>
     [TestCase("127.0.0.1:1")]
     [TestCase("no-such-host.invalid:7400")]
     public void An_address_that_the_others_do_not_reach_is_reported_until_it_is_corrected(string wrong)
@@ -48,7 +48,7 @@ internal sealed class MovedNodeTests
         KvdCluster.Within(30, () => Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status"), status => status.ExitCode == 0);
     }
 
-    /// <summary>They do not find each other. The operator must hear why.</summary>
+    /// <summary>The nodes do not find each other, and the status must say why.</summary>
     [Test]
     public void When_all_hosts_have_new_addresses_the_status_says_so()
     {
@@ -66,9 +66,9 @@ internal sealed class MovedNodeTests
         }
     }
 
-    /// <summary>The host stood still for a while. Meanwhile somebody started a copy of it elsewhere.</summary>
+    /// <summary>The host was paused for a while. Meanwhile an operator started a clone of it elsewhere.</summary>
     [Test]
-    public void A_process_stops_when_one_on_a_copy_of_its_directory_has_taken_over()
+    public void A_process_stops_when_one_on_a_clone_of_its_directory_has_taken_over()
     {
         using var cluster = new KvdCluster(16);
         var paused = cluster["n3"];

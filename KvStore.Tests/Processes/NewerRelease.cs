@@ -3,17 +3,17 @@ using KvStore.Tests.Simulation.Planted;
 namespace KvStore.Tests.Processes;
 
 /// <summary>
-/// kvd 0.2, as long as no release has level 2: these sources with one more feature level, and an invented novelty of each kind that the present sources do not
-/// know. All of them ask whether the cluster has the new level, as real ones must.
+/// A stand-in for kvd 0.2, until a release has level 2. It is built from these sources with one more feature level, and an invented format change of each
+/// kind. Each change checks that the cluster has the new level, as a real one must.
 /// </summary>
 internal sealed class NewerRelease : IDisposable
 {
     public const string Version = "0.2.0";
 
-    /// <summary>Writes that contain this are logged as the new kind of entry, whatever the level: somebody forgot to ask.</summary>
+    /// <summary>Writes that contain this text are logged as the new kind of entry at any level, as if a developer had omitted the check.</summary>
     public const string Careless = "careless";
 
-    /// <summary>What the others call it.</summary>
+    /// <summary>How older nodes name that entry.</summary>
     public const string Unknown = "log entry kind 9";
 
     private const string AsksLevel = "Topology.Level.Number >= 2";
@@ -23,21 +23,21 @@ internal sealed class NewerRelease : IDisposable
     private const string DecodeFormer = "var former = fields.Read(FormerTag";
     private const string EncodeHeartbeat = "_heartbeat.Encode(_buffer);";
 
-    /// <summary>What makes it of these sources.</summary>
+    /// <summary>The edits that turn these sources into the newer release.</summary>
     public static readonly PlantedEdit[] Edits =
     [
         new("KvStore.Protocol/Messages/FeatureLevel.cs", "new(1, \"0.1\"),", "new(1, \"0.1\"), new(2, \"0.2\"),"),
 
-        // Writes stand in another kind of log entry.
+        // Writes use another kind of log entry.
         new("KvStore.Core/Node/Replicas/Replica.cs", ProposeWrite, $"{ProposeWrite} if (Context.{AsksLevel} || payload.IndexOf(\"{Careless}\"u8) >= 0) payload[0] = 9;"),
         new("KvStore.Core/Node/StateMachine/LogEntry.cs", "(EntryKind)payload[0],", "payload[0] == 9 ? EntryKind.Write : (EntryKind)payload[0],"),
         new("KvStore.Core/Node/StateMachine/EntryCheck.cs", "is > (byte)EntryKind.Hash", "is > (byte)EntryKind.Hash and not 9"),
 
-        // The log on the disk has records that an older release refuses.
+        // The WAL has records that an older release refuses.
         new("KvStore.Core/Node/Replicas/Log/ShardLog.cs", AddHardState, $"{AddHardState} if (context.{AsksLevel}) {{ _owners.Add(default); _buffer.Add((WalRecordType)8, partition.Id, []); }}"),
         new("KvStore.Core/Storage/Wal/LogReplay.cs", "or > WalRecordType.PartitionDropped", "or > (WalRecordType)8"),
 
-        // The topology document has another field.
+        // The topology has another field.
         new("KvStore.Core/Ring/TopologyCodec.cs", EncodeFormer, $"if (topology.Level.Number >= 2) AddField(document, 13, (ref WireWriter field) => field.UInt8(1)); {EncodeFormer}"),
         new("KvStore.Core/Ring/TopologyCodec.cs", DecodeFormer, $"_ = fields.Read(13, static (ref WireReader field) => field.ReadUInt8()); {DecodeFormer}"),
 

@@ -9,8 +9,8 @@ using Shouldly;
 namespace KvStore.Tests.Processes;
 
 /// <summary>
-/// Nodes are restarted one after the other, as the operations guide does it, while clients write and read: no client has an error, and nothing that was
-/// acknowledged is lost. KVD_RESTARTS says how often; 30 take half a minute.
+/// Nodes are restarted one after the other, as the manual describes it, while clients write and read. No client may see an error, and no acknowledged
+/// write may be lost. KVD_RESTARTS sets the number of restarts; 30 take half a minute.
 /// </summary>
 [TestFixture]
 [NonParallelizable]
@@ -60,7 +60,7 @@ internal sealed class PlannedRestartTests
 
     private static byte[] KeyOf(int writer) => Encoding.UTF8.GetBytes($"writer{writer}");
 
-    /// <summary>Counts in a key of its own, and reads it in between.</summary>
+    /// <summary>Increments a counter in a key of its own, and sometimes reads it.</summary>
     private async Task WriteAsync(KvClient client, int writer)
     {
         var options = new WriteOptions(IsFast(writer) ? WriteMode.Fast : WriteMode.Strong);

@@ -13,7 +13,7 @@ internal sealed class RawConnection : IDisposable
 
     private RawConnection(Socket socket) => _socket = socket;
 
-    /// <summary>TCP only: the node waits for a Hello.</summary>
+    /// <summary>Opens only the TCP connection, so the node waits for a Hello.</summary>
     /// <param name="from">An address of this host. To the node, each is another host.</param>
     public static async Task<RawConnection> OpenAsync(KvdProcess node, int receiveBufferBytes = 0, string? from = null)
     {
@@ -24,18 +24,18 @@ internal sealed class RawConnection : IDisposable
         return new RawConnection(socket);
     }
 
-    /// <summary>With the handshake done, as a client.</summary>
+    /// <summary>Connects, and completes the handshake as a client.</summary>
     public static async Task<RawConnection> HandshakeAsync(KvdProcess node, int receiveBufferBytes = 0, string? from = null)
     {
         var connection = await OpenAsync(node, receiveBufferBytes, from);
         await connection._socket.SendAsync(HelloFrame());
         var ack = new byte[1024];
         if (await connection._socket.ReceiveAsync(ack) < Frame.HeaderSize || ack[8] != (byte)FrameType.HelloAck)
-            throw new InvalidOperationException($"{node.Name} did not greet back: type {ack[8]}");
+            throw new InvalidOperationException($"{node.Name} did not complete the handshake: type {ack[8]}");
         return connection;
     }
 
-    /// <summary>As above. Null if it is refused.</summary>
+    /// <summary>Like <see cref="HandshakeAsync"/>, but returns null if the node refuses.</summary>
     public static async Task<RawConnection?> TryHandshakeAsync(KvdProcess node, string? from = null)
     {
         try
@@ -59,7 +59,7 @@ internal sealed class RawConnection : IDisposable
         return frame.WrittenSpan.ToArray();
     }
 
-    /// <summary>Sends all of it; false when the other side has closed.</summary>
+    /// <summary>Sends all bytes. Returns false if the node has closed the connection.</summary>
     public async Task<bool> TrySendAsync(ReadOnlyMemory<byte> bytes, CancellationToken cancellation = default)
     {
         try
@@ -73,7 +73,7 @@ internal sealed class RawConnection : IDisposable
         }
     }
 
-    /// <summary>Sends a request and returns the body of its answer, which must come in one piece.</summary>
+    /// <summary>Sends a request and returns the body of its answer, which must arrive in one read.</summary>
     public async Task<byte[]> AskAsync(FrameType type, Action<IBufferWriter<byte>> encode)
     {
         await TrySendAsync(FrameOf(type, 1, encode));
@@ -81,14 +81,14 @@ internal sealed class RawConnection : IDisposable
         return answer[Frame.HeaderSize..await _socket.ReceiveAsync(answer)];
     }
 
-    /// <summary>The type of the frame that comes next, in one piece.</summary>
+    /// <summary>Returns the type of the next frame, which must arrive in one read.</summary>
     public async Task<FrameType> NextAsync()
     {
         var frame = new byte[1024];
         return await _socket.ReceiveAsync(frame) < Frame.HeaderSize ? throw new InvalidOperationException("no frame came") : (FrameType)frame[Frame.TypeAt];
     }
 
-    /// <summary>Reads and forgets until the other side closes; false if it does not within <paramref name="timeout"/>.</summary>
+    /// <summary>Discards input until the node closes the connection. Returns false if it does not within <paramref name="timeout"/>.</summary>
     public async Task<bool> IsClosedWithinAsync(TimeSpan timeout)
     {
         using var deadline = new CancellationTokenSource(timeout);
@@ -122,7 +122,7 @@ internal sealed class RawConnection : IDisposable
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)
         {
-            // Closed, by either side.
+            // One side has closed the connection.
         }
     }
 

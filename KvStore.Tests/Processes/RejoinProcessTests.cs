@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>A node that does not know what it promised stands still, and begins anew as an empty member when the others can do without its data.</summary>
+/// <summary>A node that has lost acknowledged state is quarantined. It rejoins with an empty store when the others no longer need its data.</summary>
 [TestFixture]
 [Parallelizable]
 [Slow]
@@ -19,7 +19,7 @@ internal sealed class RejoinProcessTests
     ];
 
     [TestCaseSource(nameof(s_losses))]
-    public void A_node_without_its_log_or_its_store_waits_until_nobody_needs_its_data(string part, Action<string> lose, string reason)
+    public void A_node_without_its_log_or_its_store_waits_until_no_node_needs_its_data(string part, Action<string> lose, string reason)
     {
         using var cluster = new KvdCluster(16);
         Kvctl.Run(cluster.Endpoints, "put", "key", "v", "--strong").ExitCode.ShouldBe(0);
@@ -44,7 +44,7 @@ internal sealed class RejoinProcessTests
         Kvctl.Run(node.Endpoint, "get", "key", "--local").Out.ShouldContain("v");
     }
 
-    /// <summary>Its log is whole, but it does not know how to go on with it.</summary>
+    /// <summary>The node's WAL is intact, but the store that belongs to it is gone.</summary>
     [Test]
     public void What_only_its_log_has_reaches_the_others()
     {
@@ -57,9 +57,9 @@ internal sealed class RejoinProcessTests
         Kvctl.Run(cluster["n1"].Endpoint, "get", "alone", "--quorum").Out.ShouldBe("v\n", node.Log);
     }
 
-    [TestCase("n1", TestName = "A_node_that_calls_the_others_begins_anew_when_it_has_forgotten")]
-    [TestCase("n3", TestName = "A_node_that_is_called_begins_anew_when_it_has_forgotten")]
-    public void A_node_on_an_old_copy_of_its_directory_begins_anew(string name)
+    [TestCase("n1", TestName = "A_node_that_dials_the_others_rejoins_after_losing_acknowledged_state")]
+    [TestCase("n3", TestName = "A_node_that_is_dialled_rejoins_after_losing_acknowledged_state")]
+    public void A_node_on_an_old_clone_of_its_directory_rejoins(string name)
     {
         using var cluster = new KvdCluster(16);
         var node = cluster[name];
@@ -76,7 +76,7 @@ internal sealed class RejoinProcessTests
         Rejoins(cluster, node);
         node.Log.ShouldContain($"{name} runs on an old copy of its data directory");
 
-        // The cluster goes on without the member that has the newest directory.
+        // The cluster has continued without the member that owns the newest directory.
         node.Stop();
         Directory.Delete(node.DataDirectory, recursive: true);
         Directory.Move(newest, node.DataDirectory);
@@ -86,7 +86,7 @@ internal sealed class RejoinProcessTests
         KvdCluster.Within(5, () => node.Log, log => log.Contains($"{name} was removed from the cluster", StringComparison.Ordinal));
     }
 
-    /// <summary>The node has a new number, and all data that it should have. The files of its former life are gone.</summary>
+    /// <summary>Waits until the node has a new number and all its replicas, and the files of the previous member are gone.</summary>
     private static void Rejoins(KvdCluster cluster, KvdProcess node)
     {
         KvdCluster.Within(90, () => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"), status => status.ExitCode == 0 && NumberOf(node, status.Json) > 3);

@@ -10,11 +10,11 @@ namespace KvStore.Tests.Processes;
 [Slow]
 internal sealed class ReplacedProgramTests
 {
-    /// <summary>Nobody listens there. But a node that has this variable knows that systemd starts it again.</summary>
+    /// <summary>No process listens on this socket. But the variable tells a node that systemd will restart it.</summary>
     private static readonly Dictionary<string, string> s_service = new() { ["NOTIFY_SOCKET"] = "@kvd-test-nobody" };
 
     [Test]
-    public async Task Nodes_take_turns_when_all_programs_are_replaced_at_once()
+    public async Task Nodes_restart_one_by_one_when_all_programs_are_replaced_at_once()
     {
         using var cluster = new KvdCluster(s_service, 16);
         foreach (var node in cluster.Nodes)
@@ -33,12 +33,12 @@ internal sealed class ReplacedProgramTests
             Eventually.Holds(() => !node.IsRunning, TimeSpan.FromSeconds(120));
             node.ExitCode.ShouldBe(DaemonCommands.ExitReplaced, node.Log);
             cluster.Nodes.Count(other => other.IsRunning).ShouldBe(2, "one at a time, in the order of their numbers");
-            node.Start(cluster.Options); // As systemd does it.
+            node.Start(cluster.Options); // systemd would do this.
             load.Advance(100);
         }
     }
 
-    /// <summary>Puts a program into the place of the one that is there, as dpkg does it.</summary>
+    /// <summary>Replaces the node's program by a rename, as dpkg does.</summary>
     private static string Install(KvdProcess node)
     {
         var directory = Directory.CreateDirectory($"{node.DataDirectory}-program").FullName;

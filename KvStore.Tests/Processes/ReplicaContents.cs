@@ -9,12 +9,12 @@ using NUnit.Framework;
 namespace KvStore.Tests.Processes;
 
 /// <summary>
-/// What one replica holds, as a scan of that node alone shows it: the number of live records and a hash over key, value, revision and expiry of
-/// all of them in key order. Two of these are equal if and only if the replicas are.
+/// The contents of one node, as a scan of that node alone shows them: the number of live records, and a hash over their keys, values, revisions and
+/// expiries in key order. Two of these are equal if and only if the replicas are.
 /// </summary>
 internal sealed record ReplicaContents(long Records, string Hash)
 {
-    /// <summary>Scans each node until all say the same; fails with what each said if they do not within <paramref name="deadline"/>.</summary>
+    /// <summary>Scans each node until all agree. Fails with each node's result if they do not within <paramref name="deadline"/>.</summary>
     public static async Task<ReplicaContents> EqualOnAll(KvdCluster cluster, TimeSpan deadline)
     {
         var end = DateTime.UtcNow + deadline;
@@ -27,7 +27,7 @@ internal sealed record ReplicaContents(long Records, string Hash)
         }
     }
 
-    /// <summary>Null when the node does not answer, or not from its own replicas alone.</summary>
+    /// <summary>Returns null if the node does not answer, or not from its own replicas alone.</summary>
     private static async Task<ReplicaContents?> TryReadAsync(string endpoint)
     {
         try

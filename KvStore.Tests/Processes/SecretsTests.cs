@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>This test knows all secrets of a cluster, and looks for them wherever somebody may read.</summary>
+/// <summary>Collects all secrets of a cluster, and looks for them in every output and file that an operator may share.</summary>
 [TestFixture]
 [Parallelizable]
 internal sealed class SecretsTests
@@ -49,7 +49,7 @@ internal sealed class SecretsTests
             foreach (var secret in secrets) IsIn(bytes, secret.Span).ShouldBeFalse($"{where} has a secret in it");
     }
 
-    /// <summary>As it is, or as text.</summary>
+    /// <summary>Looks for the secret as raw bytes, as hex and as Base64.</summary>
     private static bool IsIn(ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> secret) => bytes.IndexOf(secret) >= 0
         || Encoding.UTF8.GetString(bytes) is var text && (text.Contains(Convert.ToHexString(secret), StringComparison.OrdinalIgnoreCase) || text.Contains(Convert.ToBase64String(secret), StringComparison.Ordinal));
 }

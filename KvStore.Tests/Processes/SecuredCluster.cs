@@ -19,10 +19,10 @@ internal sealed class SecuredCluster : IDisposable
 
     public string PathOf(string file) => Path.Combine(_directory, file);
 
-    /// <summary>As root on the first host.</summary>
+    /// <summary>Runs kvctl as root on the first host would.</summary>
     public CtlResult Operate(params string[] words) => Kvctl.Run(Nodes[0].LocalSocket, words);
 
-    /// <summary>The line that the command prints.</summary>
+    /// <summary>Returns the connection string that the command prints.</summary>
     public string LineOf(params string[] words)
     {
         var created = Operate(words);

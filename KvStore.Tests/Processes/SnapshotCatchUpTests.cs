@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>A node that was away for longer than the log lasts.</summary>
+/// <summary>A node was down for longer than the WAL is retained.</summary>
 [TestFixture]
 [NonParallelizable]
 [Slow]
@@ -15,7 +15,7 @@ internal sealed class SnapshotCatchUpTests
     private const int Keys = 3_000;
     private const int Partitions = 16;
 
-    // One flush of the memtables is far more than a segment, so that the log is recycled while the node is away.
+    // One flush of the memtables is far more than a segment, so the WAL is recycled while the node is down.
     private static readonly Dictionary<string, string> SmallLog = new()
     {
         ["KVD_STORAGE__MEMTABLE"] = "1MiB",
@@ -41,7 +41,7 @@ internal sealed class SnapshotCatchUpTests
         var restarted = Volatile.Read(ref written);
         Eventually.Holds(() => away.Log.Contains("installed a snapshot", StringComparison.Ordinal), TimeSpan.FromSeconds(60));
 
-        // The tail: what is written while and after the snapshot goes over.
+        // These writes are the tail: they arrive during and after the snapshot transfer.
         Eventually.Holds(() => Volatile.Read(ref written) > restarted + 500, TimeSpan.FromSeconds(60));
         await stop.CancelAsync();
         await Task.WhenAll(writers);
@@ -51,7 +51,7 @@ internal sealed class SnapshotCatchUpTests
         var installed = away.Log.Split("installed a snapshot").Length - 1;
         await TestContext.Out.WriteLineAsync($"{written} writes, {contents.Records} records equal on three nodes, {installed} of {Partitions} partitions by snapshot");
 
-        // Fast and strong, values of 4 KiB, every tenth a delete: 20 MiB and more go through a log of 2 MiB.
+        // Writes 4 KiB values, fast and strong, and every tenth write is a delete. At least 20 MiB pass through a WAL of 2 MiB.
         async Task WriteAsync(int writer)
         {
             var random = new Random(writer);
@@ -69,7 +69,7 @@ internal sealed class SnapshotCatchUpTests
                 }
                 catch (KvException)
                 {
-                    // Refused or unknown while primaries change: the replicas must agree on it, whatever it became.
+                    // While primaries change, a write may be refused or have an unknown outcome. The replicas must agree either way.
                 }
             }
         }

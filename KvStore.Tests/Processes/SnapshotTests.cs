@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>The data of one cluster, saved into a file and brought back into another one, with real processes.</summary>
+/// <summary>The data of one real cluster is saved to a file and restored into another one.</summary>
 [TestFixture]
 [NonParallelizable]
 internal sealed class SnapshotTests
@@ -32,7 +32,7 @@ internal sealed class SnapshotTests
         Directory.Delete(_directory, recursive: true);
     }
 
-    /// <summary>First: the others put more into the clusters.</summary>
+    /// <summary>Runs first, because the other tests add records to the clusters.</summary>
     [Test]
     [Order(1)]
     public void A_snapshot_brings_everything_into_a_cluster_with_other_partitions()
@@ -55,7 +55,7 @@ internal sealed class SnapshotTests
         exported.ShouldBe(Done(_old, "export").Out);
         exported.Split('\n').Count(line => line.Contains(Later, StringComparison.Ordinal)).ShouldBe(Records / 10);
 
-        // What is newer stays, and what is lost comes back.
+        // A merge keeps newer records, and restores lost ones.
         var again = Kvctl.Run(_new.Endpoints, "snapshot", "restore", file);
         again.ExitCode.ShouldBe(5, again.ToString());
         again.Error.ShouldContain("--merge");
@@ -83,7 +83,7 @@ internal sealed class SnapshotTests
         Done(_old, "snapshot", "verify", Path.Combine(directory, kept[1]!));
     }
 
-    /// <summary>Its partitions are copied from other nodes.</summary>
+    /// <summary>The dead node's partitions are exported from other nodes.</summary>
     [Test]
     [Slow]
     public async Task A_node_that_dies_meanwhile_costs_nothing_but_time()
@@ -107,11 +107,12 @@ internal sealed class SnapshotTests
     }
 
     /// <summary>
-    /// Whoever typed 'cluster recover' by mistake saves what the node took alone, and then deletes its data. Some of it is merged a few seconds after a start.
+    /// An operator who ran 'cluster recover' by mistake exports the node's detached writes, and then deletes its data. Some of those writes are merged
+    /// only a few seconds after a start.
     /// </summary>
     [Test]
     [Slow]
-    public void What_a_node_has_alone_is_in_what_is_saved()
+    public void Detached_writes_of_a_recovered_node_are_exported()
     {
         using var cluster = new KvdCluster(partitions: 16);
         var alone = cluster["n1"];
@@ -137,7 +138,7 @@ internal sealed class SnapshotTests
         Done(_new, "export").Out.ShouldBeEmpty();
     }
 
-    /// <summary>Every tenth record expires, and every seventh key is no text.</summary>
+    /// <summary>Every tenth record expires, and every seventh key is not text.</summary>
     private static string Line(int i)
     {
         var key = i % 7 == 0 ? $$"""{"base64":"{{Convert.ToBase64String([255, 0, 10, (byte)(i >> 8), (byte)i])}}"}""" : $"\"key/{i}\"";

@@ -8,18 +8,18 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>A node whose log takes a while to read.</summary>
+/// <summary>A node whose WAL takes a while to replay.</summary>
 [TestFixture]
 [NonParallelizable]
 internal sealed class StartingNodeTests
 {
     private const int Writes = 64;
 
-    // Nothing is flushed, so all of it is read from the log.
+    // Nothing is flushed, so all data is replayed from the WAL.
     private static readonly Dictionary<string, string> LargeMemory = new() { ["KVD_STORAGE__MEMTABLE"] = "512MiB" };
 
     [Test]
-    public async Task Says_that_it_is_starting_and_clients_go_on_to_the_others()
+    public async Task Says_that_it_is_starting_and_clients_use_the_other_nodes()
     {
         using var cluster = new KvdCluster(LargeMemory, partitions: 16);
         await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [.. cluster.Nodes.Select(n => n.Endpoint)] });

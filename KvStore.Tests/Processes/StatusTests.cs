@@ -12,7 +12,7 @@ namespace KvStore.Tests.Processes;
 internal sealed class StatusTests
 {
     [Test]
-    public void Each_word_of_it_is_true_while_nodes_come_and_go()
+    public void The_status_is_true_while_nodes_stop_and_start()
     {
         using var cluster = new KvdCluster();
         KvdCluster.Within(30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status"), r => r.ExitCode == 0).Out.ShouldStartWith("healthy: all 3 nodes are up");
@@ -22,7 +22,7 @@ internal sealed class StatusTests
         cluster["n3"].Start(cluster.Options);
         KvdCluster.Within(30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status"), r => r.ExitCode == 0);
 
-        // Somebody empties its disk, and lets it found a cluster: that does not make it a member of this one.
+        // An operator empties the disk, and bootstraps a cluster on the node. That does not make it a member of this one.
         cluster["n3"].Kill();
         Directory.Delete(cluster["n3"].DataDirectory, recursive: true);
         cluster["n3"].Start(cluster.Options);
@@ -44,7 +44,7 @@ internal sealed class StatusTests
     }
 
     [Test]
-    public void The_pages_for_machines_agree_with_it()
+    public void The_health_endpoints_agree_with_the_status()
     {
         using var cluster = new KvdCluster();
         KvdCluster.Within(30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status"), r => r.ExitCode == 0);
@@ -68,11 +68,11 @@ internal sealed class StatusTests
         (int Status, string Text) Page(string node, string path, int? status = null) => KvdCluster.Within(20, () => Get(cluster[node], path), page => status is null || page.Status == status);
     }
 
-    /// <summary>In a browser, on the page of a node that sees it.</summary>
+    /// <summary>A browser loads the page of the surviving node.</summary>
     [Test]
     [Slow]
     [NonParallelizable]
-    public void The_page_for_people_says_the_same()
+    public void The_status_page_agrees_with_the_status()
     {
         using var cluster = new KvdCluster();
         KvdCluster.Within(60, Read, said => said.Page == said.Kvctl);
@@ -96,7 +96,7 @@ internal sealed class StatusTests
         return ((int)response.StatusCode, reader.ReadToEnd());
     }
 
-    /// <summary>Others take over from a node a moment after it is down: until then the status is critical.</summary>
+    /// <summary>Other nodes take over a moment after a node is down. Until then the status is critical.</summary>
     private static void AwaitDegraded(KvdCluster cluster, string node, string state) => KvdCluster.Within(
         30, () => Kvctl.Run(cluster.Nodes[0].Endpoint, "cluster", "status", "--json"),
         r => r.ExitCode == 10 && r.Json.GetProperty("nodes").EnumerateArray().Single(n => n.GetProperty("name").GetString() == node).GetProperty("state").GetString() == state);

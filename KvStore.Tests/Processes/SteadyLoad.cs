@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>16 well-behaved clients, each with one request under way: half strong puts, a quarter each quorum and local gets.</summary>
+/// <summary>16 well-behaved clients, each with one request in flight: half strong puts, a quarter each quorum and local gets.</summary>
 internal sealed class SteadyLoad : IAsyncDisposable
 {
     private const int Clients = 16;
@@ -26,14 +26,14 @@ internal sealed class SteadyLoad : IAsyncDisposable
         _loops = [.. Enumerable.Range(0, Clients).Select(i => Task.Run(() => LoopAsync(i)))];
     }
 
-    /// <summary>Operations that succeeded.</summary>
+    /// <summary>The number of operations that succeeded.</summary>
     public long Done => Volatile.Read(ref _done);
 
-    /// <summary>On a busy machine everything takes long. The load has to make progress (<see cref="Advance"/>), and nothing may get lost.</summary>
+    /// <summary>Uses long timeouts for a busy machine. The load only has to make progress (<see cref="Advance"/>) and lose no request.</summary>
     public static async Task<SteadyLoad> StartAsync(KvdCluster cluster) => new(await KvClient.ConnectAsync(
         new KvClientOptions { Endpoints = [.. cluster.Nodes.Select(n => n.Endpoint)], Timeout = TimeSpan.FromSeconds(60), PingInterval = TimeSpan.FromSeconds(60) }));
 
-    /// <summary>Waits until so many more operations are done: the load makes progress whatever others do.</summary>
+    /// <summary>Waits until this many more operations have succeeded, and fails at any error.</summary>
     public void Advance(int operations)
     {
         var goal = Done + operations;

@@ -11,7 +11,7 @@ internal sealed class StorageCommandTests
 {
     [TestCase("")]
     [TestCase("/etc")]
-    public void What_is_no_data_directory_is_refused_with_64(string directory)
+    public void A_path_that_is_not_a_data_directory_is_refused_with_64(string directory)
     {
         var refused = Kvd("storage", "inspect", directory);
         refused.ExitCode.ShouldBe(64, refused.ToString());
@@ -19,7 +19,7 @@ internal sealed class StorageCommandTests
     }
 
     [Test]
-    public void A_stopped_store_is_described_damage_is_named_and_nothing_is_changed()
+    public void A_stopped_store_is_described_corruption_is_named_and_nothing_is_changed()
     {
         using var cluster = new KvdCluster(16);
         for (var i = 0; i < 40; i++) Kvctl.Run(cluster.Endpoints, "put", $"key {i}", new string('v', 1000), "--strong").ExitCode.ShouldBe(0);
@@ -30,7 +30,7 @@ internal sealed class StorageCommandTests
         busy.Error.ShouldContain("lock");
 
         node.Stop().ShouldBe(0);
-        node.Start(cluster.Options); // what the first run wrote is in tables, what the second writes is in the log
+        node.Start(cluster.Options); // The writes of the first run are now in tables, and those of the second will be in the WAL.
         cluster.WaitUntilWritable();
         for (var i = 0; i < 40; i++) Kvctl.Run(cluster.Endpoints, "put", $"more {i}", "v", "--strong").ExitCode.ShouldBe(0);
         node.Kill();
@@ -47,7 +47,7 @@ internal sealed class StorageCommandTests
 
         foreach (var file in (string[])[Directory.GetFiles(Path.Combine(directory, "store"), "*.sst")[0], Directory.GetFiles(Path.Combine(directory, "wal"), "*.wal").Order().Last()])
         {
-            // In the first data block of a table; in the states with which a segment starts.
+            // The offset is in the first data block of a table, or in the states with which a segment starts.
             Flip(file, file.EndsWith(".sst", StringComparison.Ordinal) ? 100 : 4100);
             var corrupt = Kvd("storage", "verify", directory, "--json");
             corrupt.ExitCode.ShouldBe(70, corrupt.ToString());
@@ -63,7 +63,7 @@ internal sealed class StorageCommandTests
     }
 
     [Test]
-    public void What_is_no_data_directory_is_refused()
+    public void A_wrong_or_missing_directory_is_refused()
     {
         var result = Kvd("storage", "verify", Path.GetTempPath());
         result.ExitCode.ShouldBe(64);
@@ -80,7 +80,7 @@ internal sealed class StorageCommandTests
         stream.WriteByte((byte)(value ^ 4));
     }
 
-    /// <summary>Of all files. A process that was killed also leaves its socket.</summary>
+    /// <summary>Returns a hash of each file, except the socket that a killed process leaves behind.</summary>
     private static List<string> Contents(string directory) =>
     [
         .. Directory.GetFiles(directory, "*", SearchOption.AllDirectories).Where(file => !file.EndsWith(".sock", StringComparison.Ordinal)).Order(StringComparer.Ordinal)

@@ -22,7 +22,7 @@ internal sealed class UpgradeTests
     public void DeleteIt() => _newer.Dispose();
 
     [Test]
-    public async Task Finalizing_an_upgrade_raises_the_feature_level_and_ends_the_way_back()
+    public async Task Finalizing_an_upgrade_raises_the_feature_level_and_prevents_a_downgrade()
     {
         using var cluster = new KvdCluster(16);
         await using (var load = await SteadyLoad.StartAsync(cluster))
@@ -34,7 +34,7 @@ internal sealed class UpgradeTests
                 if (node == cluster["n2"]) KvdCluster.Within(30, () => Finalize(cluster), end => end.Error.Contains("n3 runs an older release than other members", StringComparison.Ordinal));
             }
 
-            // As long as the level has not risen, a node can go back.
+            // Until the level rises, a node can be downgraded.
             load.Advance(300);
             cluster.Restart(cluster["n1"], KvdBinary.Path);
             load.Advance(300);
@@ -42,7 +42,7 @@ internal sealed class UpgradeTests
 
             var news = KvdCluster.Within(30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"), status => status.Json.GetProperty("upgrade").GetString()?.Contains("everywhere", StringComparison.Ordinal) == true);
             news.Json.GetProperty("upgrade").GetString().ShouldStartWith($"kvd {NewerRelease.Version} has run everywhere for less than an hour. The way back to 0.1 is open for another 7 days.");
-            KvdCluster.Within(30, () => Finalize(cluster), end => end.ExitCode == 0); // who leads partition 0 may not have heard yet what the last node runs
+            KvdCluster.Within(30, () => Finalize(cluster), end => end.ExitCode == 0); // The leader of partition 0 may not know the last node's release yet.
             KvdCluster.Within(30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"), status => status.Json.GetProperty("feature_level").GetInt32() == 2).Json.GetProperty("upgrade").ValueKind.ShouldBe(JsonValueKind.Null);
             load.Advance(1000);
         }
@@ -59,9 +59,9 @@ internal sealed class UpgradeTests
         await ReplicaContents.EqualOnAll(cluster, Timeout);
     }
 
-    /// <summary>Its disk does not say so, because it is from before: an old image, for example.</summary>
+    /// <summary>The node's own disk does not forbid the release, because it predates the upgrade, like an old image.</summary>
     [Test]
-    public void The_others_refuse_an_older_release_when_the_way_back_has_ended()
+    public void The_others_refuse_an_older_release_after_the_upgrade_is_finalized()
     {
         using var cluster = new KvdCluster(16);
         foreach (var node in cluster.Nodes) cluster.Restart(node, _newer.Program);
@@ -80,7 +80,7 @@ internal sealed class UpgradeTests
         File.SetLastWriteTimeUtc(Path.Combine(old.DataDirectory, "identity"), DateTime.UtcNow);
         Refused(old).ShouldContain("n1 runs an older release than this cluster allows: install kvd 0.2 or newer there");
 
-        // A new node with the old release is as welcome.
+        // A new node with the old release is refused too.
         using var joining = new KvdProcess("n4", Path.GetDirectoryName(old.DataDirectory)!, KvdCluster.PatientNodes);
         joining.Start(cluster.Options);
         var invitation = KvdCluster.Order(() => cluster["n2"].LocalSocket, "cluster", "invite", "--json").Json.GetProperty("invitation").GetString()!;
@@ -88,7 +88,7 @@ internal sealed class UpgradeTests
     }
 
     [Test]
-    public async Task Older_nodes_halt_where_they_know_too_little_and_continue_when_they_are_upgraded()
+    public async Task Older_nodes_halt_at_an_unknown_entry_and_continue_when_they_are_upgraded()
     {
         using var cluster = new KvdCluster(KvdCluster.PatientNodes, 16);
         cluster.Restart(cluster["n1"], _newer.Program);
@@ -123,7 +123,7 @@ internal sealed class UpgradeTests
 
     private static CtlResult Finalize(KvdCluster cluster) => Kvctl.Run(cluster.Endpoints, "cluster", "finalize-upgrade");
 
-    /// <summary>Starts the older release, and returns what it says before it ends.</summary>
+    /// <summary>Starts the older release, waits until it exits, and returns its log.</summary>
     private static string Refused(KvdProcess node)
     {
         node.Program = KvdBinary.Path;
@@ -139,7 +139,7 @@ internal sealed class UpgradeTests
             .Select(file => $"{file} {Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file)))}"),
     ];
 
-    /// <summary>A part of keys that puts them into a partition of that primary.</summary>
+    /// <summary>Returns a hash tag that puts keys into a partition of that primary.</summary>
     private static string TagLedBy(KvdCluster cluster, string primary)
     {
         var tried = 0;

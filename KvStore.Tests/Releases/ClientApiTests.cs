@@ -6,8 +6,8 @@ using Shouldly;
 namespace KvStore.Tests.Releases;
 
 /// <summary>
-/// Nothing disappears from the public API of KvStore.Protocol. Each release has a file api.txt with the lines that <see cref="PublicApi"/> gives for its assembly.
-/// A line that begins with '#' cannot be kept as it was, for the reason above it.
+/// Nothing disappears from the public API of KvStore.Protocol. Each release has a file api.txt with the lines that <see cref="PublicApi"/> gives for its
+/// assembly. A line that begins with '#' cannot be kept as it was, for the reason above it.
 /// </summary>
 public sealed class ClientApiTests
 {

@@ -79,7 +79,7 @@ internal sealed class Format0HistoryTests
     }
 
     [Test]
-    public void A_torn_tail_is_no_damage()
+    public void A_torn_tail_is_not_corruption()
     {
         Node(1, Put(1, 1, "a"), Put(1, 2, "torn"));
         Node(2);
@@ -90,7 +90,7 @@ internal sealed class Format0HistoryTests
     }
 
     [Test]
-    public void A_damaged_log_does_not_count_for_the_majority([Values] bool isCutShort)
+    public void A_corrupt_log_does_not_count_for_the_majority([Values] bool isCutShort)
     {
         Node(1, Put(1, 1, "a"), Put(1, 2, "b"), Put(1, 3, "c"));
         Node(2, Put(1, 1, "a"), Put(1, 2, "b"));
