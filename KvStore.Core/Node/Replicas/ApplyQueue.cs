@@ -12,7 +12,7 @@ namespace KvStore.Core.Node.Replicas;
 
 /// <summary>
 /// Applies the committed entries of one partition, in order. A condition may need a record that is not in memory. Then another thread reads it
-/// (<see cref="ColdReads"/>), and only this queue waits, not the shard. If the record cannot be read, the queue halts until the replica is rebuilt,
+/// (<see cref="NodeContext.ColdReads"/>), and only this queue waits, not the shard. If the record cannot be read, the queue halts until the replica is rebuilt,
 /// or until the record can be read again. It also halts at an entry that this release does not know, until a newer release runs here.
 /// </summary>
 internal sealed class ApplyQueue(

@@ -39,6 +39,9 @@ public sealed class WriteAheadLog : IDisposable
     /// </summary>
     public long OldestPendingSinceNs => _queue.OldestPendingSinceNs;
 
+    /// <summary>Returns how long the oldest pending batch has waited for its sync at <paramref name="nowNs"/>, or 0 if nothing is pending.</summary>
+    public long PendingSyncNs(long nowNs) => OldestPendingSinceNs is not 0 and var sinceNs ? Math.Max(0, nowNs - sinceNs) : 0;
+
     /// <summary>Bytes of the segment files that hold the log.</summary>
     public long SizeBytes => _segments.Bytes;
 
