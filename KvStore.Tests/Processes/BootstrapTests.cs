@@ -66,7 +66,8 @@ public sealed class BootstrapTests
             {
                 var body = new ArrayBufferWriter<byte>();
                 self.Encode(body);
-                var welcome = MemberClient.AskAsync(nodes[0].Endpoint, new Hello(), (FrameType)PeerFrame.Arrival, body.WrittenMemory, JoinAnswer.Decode, TimeSpan.FromSeconds(5), null, default).GetAwaiter().GetResult();
+                var welcome = MemberClient.AskAsync(nodes[0].Endpoint, new Hello(), (FrameType)PeerFrame.Arrival, body.WrittenMemory, JoinAnswer.Decode,
+                    TimeSpan.FromSeconds(5), null, default).GetAwaiter().GetResult();
                 self = self with { Reached = [.. welcome.Arrived.Select(node => node.Incarnation)] };
                 return File.Exists(Path.Combine(nodes[1].DataDirectory, "cluster"));
             }, hasBegun => hasBegun);
@@ -106,7 +107,8 @@ public sealed class BootstrapTests
         WithNodes(nodes =>
         {
             KvdCluster.Form([.. nodes.Select(node => node.LocalSocket)], 16);
-            Invitation.TryParse(Kvctl.Run(nodes[0].LocalSocket, "cluster", "invite", "--json").Json.GetProperty("invitation").GetString()!, out var invitation).ShouldBeTrue();
+            Invitation.TryParse(Kvctl.Run(nodes[0].LocalSocket, "cluster", "invite", "--json").Json.GetProperty("invitation").GetString()!, out var invitation)
+                .ShouldBeTrue();
             var self = new JoinApplication { Proof = invitation.Proof, Incarnation = 44, Name = "n4", Address = fourth.Address };
             var members = KvdCluster.Within(20, Ask, welcome => welcome.Arrived.Count == 4).Arrived;
             self = self with { Reached = [.. members.Select(member => member.Incarnation)] };
@@ -120,7 +122,8 @@ public sealed class BootstrapTests
             {
                 var body = new ArrayBufferWriter<byte>();
                 self.Encode(body);
-                return MemberClient.AskAsync(nodes[0].Endpoint, new Hello(), (FrameType)PeerFrame.Arrival, body.WrittenMemory, JoinAnswer.Decode, TimeSpan.FromSeconds(10), null, default).GetAwaiter().GetResult();
+                return MemberClient.AskAsync(nodes[0].Endpoint, new Hello(), (FrameType)PeerFrame.Arrival, body.WrittenMemory, JoinAnswer.Decode,
+                    TimeSpan.FromSeconds(10), null, default).GetAwaiter().GetResult();
             }
         });
     }
@@ -141,7 +144,8 @@ public sealed class BootstrapTests
         var plan = KvdCluster.Within(20, () => Kvctl.Run(nodes[1].LocalSocket, "cluster", "replace", "n1", "--plan").Out,
             text => text.Contains("n1 cannot be reached. Fast writes that only it has are missing until it starts.", StringComparison.Ordinal));
         plan.ShouldStartWith("the new node replaces n1: would copy 16 of 48 replicas");
-        Refusal(nodes[1], Replacing("n2")).ShouldContain($"sudo kvctl node safe-to-wipe n2 && sudo kvctl node drain n2 && sudo systemctl stop kvd && sudo find '{nodes[1].DataDirectory}'");
+        Refusal(nodes[1], Replacing("n2"))
+            .ShouldContain($"sudo kvctl node safe-to-wipe n2 && sudo kvctl node drain n2 && sudo systemctl stop kvd && sudo find '{nodes[1].DataDirectory}'");
         var needed = Kvctl.Run(nodes[1].LocalSocket, "node", "safe-to-wipe", "n2");
         needed.ExitCode.ShouldBe(ExitCode.Refused, needed.ToString());
         needed.Out.ReplaceLineEndings(" ").ShouldContain("because n1 ");
@@ -150,7 +154,8 @@ public sealed class BootstrapTests
         Join(nodes[successor], Replacing("n1")).Out.ShouldContain("done after");
         KvdCluster.Within(60, () => Kvctl.Run(nodes[1].Endpoint, "cluster", "status"), r => r.ExitCode == 0).Out.ShouldStartWith("healthy: all 3 nodes are up");
         if (successor == 3)
-            foreach (var option in (string[][])[[], ["--plan"]]) Kvctl.Run(nodes[1].LocalSocket, ["cluster", "replace", "n1", .. option]).Out.ShouldStartWith("n4 replaces n1: done already\n");
+            foreach (var option in (string[][])[[], ["--plan"]])
+                Kvctl.Run(nodes[1].LocalSocket, ["cluster", "replace", "n1", .. option]).Out.ShouldStartWith("n4 replaces n1: done already\n");
 
         string Replacing(string name) => Kvctl.Run(nodes[1].LocalSocket, "cluster", "replace", name, "--json").Json.GetProperty("invitation").GetString()!;
     });
@@ -169,7 +174,8 @@ public sealed class BootstrapTests
     {
         var invitation = Found(nodes[0]);
         Refusal(nodes[0], invitation).ShouldContain("on the other hosts");
-        Refusal(nodes[1], invitation.Replace(nodes[0].Endpoint, nodes[2].Endpoint, StringComparison.Ordinal)).ShouldContain("n3 is not a member of a cluster, and has founded none");
+        Refusal(nodes[1], invitation.Replace(nodes[0].Endpoint, nodes[2].Endpoint, StringComparison.Ordinal))
+            .ShouldContain("n3 is not a member of a cluster, and has founded none");
         Refusal(nodes[1], invitation.Replace(nodes[0].Endpoint, nodes[1].Endpoint, StringComparison.Ordinal)).ShouldContain("is this node itself");
         Refusal(nodes[1], invitation[..^4] + "0000").ShouldContain("for another cluster");
         Refusal(nodes[1], "kvd-join:").ShouldContain("not a whole invitation");
@@ -190,13 +196,15 @@ public sealed class BootstrapTests
     });
 
     private static string Found(KvdProcess node) =>
-        KvdCluster.Within(20, () => Kvctl.Run(node.LocalSocket, "cluster", "init", "--partitions", "16", "--json"), r => r.ExitCode == 0).Json.GetProperty("invitation").GetString()!;
+        KvdCluster.Within(20, () => Kvctl.Run(node.LocalSocket, "cluster", "init", "--partitions", "16", "--json"), r => r.ExitCode == 0)
+            .Json.GetProperty("invitation").GetString()!;
 
     private static CtlResult Join(KvdProcess node, string invitation, params string[] options) =>
         KvdCluster.Within(20, () => Kvctl.Run(node.LocalSocket, ["cluster", "join", invitation, .. options]), r => r.ExitCode == 0);
 
     private static string Refusal(KvdProcess node, string invitation) =>
-        KvdCluster.Within(20, () => Kvctl.Run(node.LocalSocket, "cluster", "join", invitation), r => r.ExitCode is ExitCode.Refused or ExitCode.Unauthorized).Error;
+        KvdCluster.Within(20, () => Kvctl.Run(node.LocalSocket, "cluster", "join", invitation), r => r.ExitCode is ExitCode.Refused or ExitCode.Unauthorized)
+            .Error;
 
     private static void WithNodes(Action<List<KvdProcess>> run) => WithNodes(3, run);
 

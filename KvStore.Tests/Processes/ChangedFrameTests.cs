@@ -21,7 +21,8 @@ internal sealed class ChangedFrameTests : ClusterUnderLoad
     private const long MaxGrowthBytes = 512L << 20;
 
     private static readonly TimeSpan Duration =
-        TimeSpan.FromSeconds(double.TryParse(Environment.GetEnvironmentVariable("KVD_FUZZ_LIVE_SECONDS"), CultureInfo.InvariantCulture, out var seconds) ? seconds : 5);
+        TimeSpan.FromSeconds(double.TryParse(Environment.GetEnvironmentVariable("KVD_FUZZ_LIVE_SECONDS"), CultureInfo.InvariantCulture, out var seconds)
+            ? seconds : 5);
 
     private static readonly int Seed =
         int.TryParse(Environment.GetEnvironmentVariable("KVD_FUZZ_SEED"), CultureInfo.InvariantCulture, out var seed) ? seed : Environment.TickCount & 0xFFFF;
@@ -29,7 +30,8 @@ internal sealed class ChangedFrameTests : ClusterUnderLoad
     /// <summary>Mutated request bodies in valid frames reach the decoders and, if they decode, the coordinator.</summary>
     [Test]
     public Task Mutated_requests() => AttackAsync(
-        random => Frame(random, (FrameType)(random.Next(8) == 0 ? random.Next(256) : random.Next(0x10, 0x28)), new Mutator(random).Change(Body(random), Body(random))),
+        random => Frame(random, (FrameType)(random.Next(8) == 0 ? random.Next(256) : random.Next(0x10, 0x28)),
+            new Mutator(random).Change(Body(random), Body(random))),
         node => RawConnection.HandshakeAsync(node));
 
     /// <summary>Whole frames, checksum included, are mutated in the middle of a stream.</summary>
@@ -41,7 +43,8 @@ internal sealed class ChangedFrameTests : ClusterUnderLoad
     /// <summary>Clients and unauthenticated peers send mutated handshakes, and peer frames arrive on a connection that is not a peer's.</summary>
     [Test]
     public Task Mutated_handshakes() => AttackAsync(
-        random => Frame(random, random.Next(4) == 0 ? (FrameType)random.Next(0x40, 0x50) : FrameType.Hello, new Mutator(random).Change(Handshake(random), Handshake(random))),
+        random => Frame(random, random.Next(4) == 0 ? (FrameType)random.Next(0x40, 0x50) : FrameType.Hello,
+            new Mutator(random).Change(Handshake(random), Handshake(random))),
         node => RawConnection.OpenAsync(node));
 
     private static byte[] Body(Random random) => RandomMessages.All[random.Next(RandomMessages.All.Length)].Make(random);
@@ -57,7 +60,8 @@ internal sealed class ChangedFrameTests : ClusterUnderLoad
     private static byte[] Frame(Random random, FrameType type, byte[] body)
     {
         var frame = new ArrayBufferWriter<byte>();
-        FrameWriter.Write(frame, type, (ulong)random.Next(), body, new FrameOptions(random.Next(3) == 0 ? (uint)random.Next() : 0, Compress: random.Next(4) == 0));
+        FrameWriter.Write(frame, type, (ulong)random.Next(), body,
+            new FrameOptions(random.Next(3) == 0 ? (uint)random.Next() : 0, Compress: random.Next(4) == 0));
         return frame.WrittenSpan.ToArray();
     }
 

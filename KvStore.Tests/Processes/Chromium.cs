@@ -22,7 +22,8 @@ internal static partial class Chromium
         {
             // Chromium's sandbox refuses to run as root. The browser reads only our own pages here.
             using var browser = Process.Start(new ProcessStartInfo(
-                "/usr/bin/chromium", ["--headless=new", "--no-sandbox", "--disable-gpu", $"--user-data-dir={profile}", $"--virtual-time-budget={BelievedMs}", "--dump-dom", address])
+                "/usr/bin/chromium",
+                ["--headless=new", "--no-sandbox", "--disable-gpu", $"--user-data-dir={profile}", $"--virtual-time-budget={BelievedMs}", "--dump-dom", address])
             { RedirectStandardOutput = true, RedirectStandardError = true })!;
             var errors = browser.StandardError.ReadToEndAsync();
             var page = browser.StandardOutput.ReadToEndAsync();
@@ -37,7 +38,8 @@ internal static partial class Chromium
     }
 
     /// <summary>Returns the visible text of the first element with this name.</summary>
-    public static string TextOf(string page, string element) => Plain(Regex.Match(page, $"<{element}[^>]*>(.*?)</{element}>", RegexOptions.Singleline).Groups[1].Value);
+    public static string TextOf(string page, string element) =>
+        Plain(Regex.Match(page, $"<{element}[^>]*>(.*?)</{element}>", RegexOptions.Singleline).Groups[1].Value);
 
     /// <summary>Removes the markup. A command, which has its own element on a page, gets the quotation marks that it has in a terminal.</summary>
     public static string Plain(string html) => WebUtility.HtmlDecode(Tag().Replace(Code().Replace(html, "'$1'"), ""));

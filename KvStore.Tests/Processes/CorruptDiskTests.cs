@@ -71,8 +71,10 @@ internal sealed class CorruptDiskTests
     private static async Task Heal(Func<KvdProcess, IReadOnlyCollection<string>> corruption)
     {
         using var cluster = new KvdCluster(s_configuration, Partitions);
-        await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [.. cluster.Nodes.Select(n => n.Endpoint)], Timeout = TimeSpan.FromSeconds(10) });
-        await Parallel.ForEachAsync(Enumerable.Range(0, Keys), new ParallelOptions { MaxDegreeOfParallelism = 32 }, async (i, cancellation) => await client.PutAsync(KeyOf(i), ValueOf(i), WriteOptions.Strong, cancellation));
+        await using var client =
+            await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [.. cluster.Nodes.Select(n => n.Endpoint)], Timeout = TimeSpan.FromSeconds(10) });
+        await Parallel.ForEachAsync(Enumerable.Range(0, Keys), new ParallelOptions { MaxDegreeOfParallelism = 32 },
+            async (i, cancellation) => await client.PutAsync(KeyOf(i), ValueOf(i), WriteOptions.Strong, cancellation));
         var victim = cluster["n2"];
         KvdCluster.Within(30, () => Tables(victim).Length, count => count > 0);
 
@@ -88,7 +90,8 @@ internal sealed class CorruptDiskTests
                 try
                 {
                     var read = await client.GetAsync(KeyOf(key), random.Next(3) switch { 0 => ReadOptions.Nearest, 1 => ReadOptions.Quorum, _ => default });
-                    if (!read.Found || !read.Value.Span.SequenceEqual(ValueOf(key))) wrong.Enqueue($"key {key}: {(read.Found ? "another value" : "absent")} from n{read.ServedBy}");
+                    if (!read.Found || !read.Value.Span.SequenceEqual(ValueOf(key)))
+                        wrong.Enqueue($"key {key}: {(read.Found ? "another value" : "absent")} from n{read.ServedBy}");
                     Interlocked.Increment(ref answers);
                 }
                 catch (KvException)

@@ -19,7 +19,8 @@ internal sealed class DefaultsTests
     public async Task A_put_through_one_node_is_read_through_another(bool underLoad)
     {
         using var cluster = new KvdCluster(KvdCluster.PatientNodes);
-        var clients = await Task.WhenAll(cluster.Nodes.Select(node => KvClient.ConnectAsync(new KvClientOptions { Endpoints = [node.Endpoint], CoordinatorOnly = true })));
+        var clients = await Task.WhenAll(
+            cluster.Nodes.Select(node => KvClient.ConnectAsync(new KvClientOptions { Endpoints = [node.Endpoint], CoordinatorOnly = true })));
         using var enough = new CancellationTokenSource();
         var load = underLoad ? Enumerable.Range(0, 16).Select(n => PutAsync(clients[n % 3], n, enough.Token)).ToArray() : [];
         for (var i = 0; i < Rounds; i++)
@@ -38,6 +39,7 @@ internal sealed class DefaultsTests
     private static async Task PutAsync(KvClient client, int loop, CancellationToken enough)
     {
         var value = new byte[1_000];
-        for (var i = 0; !enough.IsCancellationRequested; i++) await client.PutAsync(Encoding.UTF8.GetBytes($"load{loop}/{i % 1_000}"), value, default, CancellationToken.None);
+        for (var i = 0; !enough.IsCancellationRequested; i++)
+            await client.PutAsync(Encoding.UTF8.GetBytes($"load{loop}/{i % 1_000}"), value, default, CancellationToken.None);
     }
 }

@@ -51,7 +51,8 @@ internal sealed class FailoverTests
         var missing = await MissingAsync(client, [.. _fast]);
         var unknown = _history.Operations.Count(o => o.Outcome == RegisterOutcome.Unknown);
         await TestContext.Out.WriteLineAsync(
-            $"killed {victim.Name}; {_fast.Count} fast writes acknowledged, {missing} missing; {_history.Operations.Count} strong operations, {unknown} unknown; {contents.Records} records equal on all nodes");
+            $"killed {victim.Name}; {_fast.Count} fast writes acknowledged, {missing} missing; "
+            + $"{_history.Operations.Count} strong operations, {unknown} unknown; {contents.Records} records equal on all nodes");
         missing.ShouldBe(0);
         LinearizabilityChecker.Check(_history.Operations).ToString().ShouldBe(LinearizabilityResult.Linearizable.ToString());
     }
@@ -65,7 +66,8 @@ internal sealed class FailoverTests
         await using (var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [.. cluster.Nodes.Select(n => n.Endpoint)] }))
             alone = await LeaderOfMostAsync(client, cluster);
         KvdProcess[] others = [.. cluster.Nodes.Where(node => node != alone)];
-        await using (var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [alone.Endpoint], CoordinatorOnly = true, Timeout = TimeSpan.FromSeconds(1) }))
+        await using (var client = await KvClient.ConnectAsync(
+            new KvClientOptions { Endpoints = [alone.Endpoint], CoordinatorOnly = true, Timeout = TimeSpan.FromSeconds(1) }))
         {
             foreach (var other in others) other.Kill();
             using var stop = new CancellationTokenSource(TimeSpan.FromSeconds(3));
@@ -185,7 +187,8 @@ internal sealed class FailoverTests
         }
         catch (KvException e)
         {
-            return operation with { Outcome = e.Outcome == Outcome.NotApplied ? RegisterOutcome.NotApplied : RegisterOutcome.Unknown, ReturnedAt = _history.Tick() };
+            var outcome = e.Outcome == Outcome.NotApplied ? RegisterOutcome.NotApplied : RegisterOutcome.Unknown;
+            return operation with { Outcome = outcome, ReturnedAt = _history.Tick() };
         }
     }
 }

@@ -60,8 +60,10 @@ internal sealed class FailureTests
             KvdCluster.Within(30, () => copy.Log, log => log.Contains("listens on", StringComparison.Ordinal));
 
             // n1 dials the others. They dial n3, at the address of the original.
-            if (name == "n1") KvdCluster.Within(10, () => cluster["n2"].Log, log => log.Contains("n1 has to wait: it does not answer at", StringComparison.Ordinal));
-            KvdCluster.Within(10, () => Kvctl.Run(cluster["n2"].Endpoint, "cluster", "status").Out, status => status.Contains($"{name} is down", StringComparison.Ordinal));
+            if (name == "n1")
+                KvdCluster.Within(10, () => cluster["n2"].Log, log => log.Contains("n1 has to wait: it does not answer at", StringComparison.Ordinal));
+            KvdCluster.Within(10, () => Kvctl.Run(cluster["n2"].Endpoint, "cluster", "status").Out,
+                status => status.Contains($"{name} is down", StringComparison.Ordinal));
         }
 
         original.Start(cluster.Options);
@@ -72,7 +74,9 @@ internal sealed class FailureTests
         KvdCluster.Within(5, () => copy.Log, log => log.Contains($"{name} runs on the original at {original.Endpoint}", StringComparison.Ordinal));
 
         // The node that the clone contacted first logs it: the original, or a node that then asked the original.
-        KvdCluster.Within(5, () => string.Concat(cluster.Nodes.Select(node => node.Log)), log => log.Contains("data directory is a copy", StringComparison.Ordinal) || log.Contains("a copy of this node's data directory", StringComparison.Ordinal));
+        KvdCluster.Within(5, () => string.Concat(cluster.Nodes.Select(node => node.Log)),
+            log => log.Contains("data directory is a copy", StringComparison.Ordinal)
+                || log.Contains("a copy of this node's data directory", StringComparison.Ordinal));
         cluster.WaitUntilWritable();
     }
 

@@ -26,7 +26,8 @@ internal sealed class ForwardedPortTests
     public void Start()
     {
         _directory = Directory.CreateTempSubdirectory("kvd-test-").FullName;
-        _nodes = [.. Enumerable.Range(1, 3).Select(i => new KvdProcess($"n{i}", _directory, new Dictionary<string, string> { ["KVD_REPLICATION__TIMEOUT"] = "3s" }))];
+        _nodes = [.. Enumerable.Range(1, 3)
+            .Select(i => new KvdProcess($"n{i}", _directory, new Dictionary<string, string> { ["KVD_REPLICATION__TIMEOUT"] = "3s" }))];
         foreach (var node in _nodes) node.Start();
     }
 
@@ -90,8 +91,10 @@ internal sealed class ForwardedPortTests
 
     private void Form(params string[] options)
     {
-        var bootstrapped = KvdCluster.Order(() => _nodes[0].LocalSocket, ["cluster", "init", "--partitions", "16", "--json", "--address", _routers[0].Address, .. options]);
+        var bootstrapped = KvdCluster.Order(() => _nodes[0].LocalSocket,
+            ["cluster", "init", "--partitions", "16", "--json", "--address", _routers[0].Address, .. options]);
         foreach (var i in (int[])[1, 2])
-            KvdCluster.Order(() => _nodes[i].LocalSocket, "cluster", "join", bootstrapped.Json.GetProperty("invitation").GetString()!, "--address", _routers[i].Address);
+            KvdCluster.Order(() => _nodes[i].LocalSocket, "cluster", "join", bootstrapped.Json.GetProperty("invitation").GetString()!, "--address",
+                _routers[i].Address);
     }
 }

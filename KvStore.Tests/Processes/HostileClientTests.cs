@@ -18,13 +18,13 @@ internal sealed class HostileClientTests : ClusterUnderLoad
 
     [TestCase(false)]
     [TestCase(true)]
-    public async Task Garbage_ends_the_connection(bool greeted)
+    public async Task Garbage_ends_the_connection(bool afterHandshake)
     {
         const int connections = 100;
         var random = new Random(20261122);
         for (var i = 0; i < connections; i++)
         {
-            using var connection = greeted ? await RawConnection.HandshakeAsync(Victim) : await RawConnection.OpenAsync(Victim);
+            using var connection = afterHandshake ? await RawConnection.HandshakeAsync(Victim) : await RawConnection.OpenAsync(Victim);
             var garbage = HostileClients.Garbage(random);
             await connection.TrySendAsync(garbage);
             (await connection.IsClosedWithinAsync(Timeout)).ShouldBeTrue($"connection {i}, {garbage.Length} bytes");
@@ -33,9 +33,9 @@ internal sealed class HostileClientTests : ClusterUnderLoad
 
     [Test]
     public async Task Lengths_beyond_the_limit_are_refused_before_anything_is_awaited(
-        [Values(false, true)] bool greeted, [Values(Limits.FrameBytes + 1u, 1u << 31, uint.MaxValue, 0u)] uint length)
+        [Values(false, true)] bool afterHandshake, [Values(Limits.FrameBytes + 1u, 1u << 31, uint.MaxValue, 0u)] uint length)
     {
-        using var connection = greeted ? await RawConnection.HandshakeAsync(Victim) : await RawConnection.OpenAsync(Victim);
+        using var connection = afterHandshake ? await RawConnection.HandshakeAsync(Victim) : await RawConnection.OpenAsync(Victim);
         var head = new byte[Frame.HeaderSize];
         BinaryPrimitives.WriteUInt32LittleEndian(head, length);
         await connection.TrySendAsync(head);
@@ -134,7 +134,8 @@ internal sealed class HostileClientTests : ClusterUnderLoad
         const int connections = 20;
         var before = Victim.ResidentBytes;
         using var enough = new CancellationTokenSource();
-        var senders = Enumerable.Range(0, connections).Select(_ => HostileClients.SendForeverAsync(Victim, HostileClients.WithRubbish(type, compressed), enough.Token)).ToList();
+        var senders = Enumerable.Range(0, connections)
+            .Select(_ => HostileClients.SendForeverAsync(Victim, HostileClients.WithRubbish(type, compressed), enough.Token)).ToList();
         var most = 0L;
         for (var i = 0; i < 10; i++)
         {
@@ -172,7 +173,8 @@ internal sealed class HostileClientTests : ClusterUnderLoad
         for (var i = 0; i < 20; i++) (await RawConnection.HandshakeAsync(Victim)).Dispose();
 
         // The silent host itself has to wait for a second.
-        KvdCluster.Within(10, () => RawConnection.TryHandshakeAsync(Victim, from: "127.0.0.9").GetAwaiter().GetResult(), connection => connection is not null)!.Dispose();
+        KvdCluster.Within(10, () => RawConnection.TryHandshakeAsync(Victim, from: "127.0.0.9").GetAwaiter().GetResult(),
+            connection => connection is not null)!.Dispose();
         silent.ForEach(c => c.Dispose());
     }
 }

@@ -15,7 +15,8 @@ internal static class HostileClients
     /// <returns>The number of requests sent.</returns>
     public static async Task<int> AskAndNeverReadAsync(RawConnection connection, byte[] key, CancellationToken enough)
     {
-        var requests = Enumerable.Range(1, Enough).SelectMany(id => RawConnection.FrameOf(FrameType.Get, (ulong)id, o => GetRequest.Encode(o, ReadConsistency.Quorum, key))).ToArray();
+        var requests = Enumerable.Range(1, Enough)
+            .SelectMany(id => RawConnection.FrameOf(FrameType.Get, (ulong)id, o => GetRequest.Encode(o, ReadConsistency.Quorum, key))).ToArray();
         try
         {
             return await connection.TrySendAsync(requests, enough) ? Enough : 0;

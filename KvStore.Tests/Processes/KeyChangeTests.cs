@@ -22,8 +22,8 @@ internal sealed class KeyChangeTests
         var old = await KvClient.ConnectAsync(cluster.LineOf("token", "create", "shop"));
         await using var load = new Writing(old);
         var line = cluster.LineOf("token", "rotate", "shop");
-        await using var renewed = await KvClient.ConnectAsync(line);
-        await renewed.PutAsync("a"u8.ToArray(), "b"u8.ToArray());
+        await using var rotated = await KvClient.ConnectAsync(line);
+        await rotated.PutAsync("a"u8.ToArray(), "b"u8.ToArray());
         var early = cluster.Operate("token", "rotate", "shop", "--finish");
         early.ExitCode.ShouldBe(ConditionFailed, early.ToString());
         early.Error.ShouldContain("clients are still connected with an old line: shop (");
@@ -34,8 +34,8 @@ internal sealed class KeyChangeTests
 
         await old.DisposeAsync();
         KvdCluster.Within(10, () => cluster.Operate("token", "rotate", "shop", "--finish"), finished => finished.ExitCode == 0);
-        await renewed.PutAsync("a"u8.ToArray(), "c"u8.ToArray());
-        (await renewed.GetAsync("a"u8.ToArray())).Value.ToArray().ShouldBe("c"u8.ToArray());
+        await rotated.PutAsync("a"u8.ToArray(), "c"u8.ToArray());
+        (await rotated.GetAsync("a"u8.ToArray())).Value.ToArray().ShouldBe("c"u8.ToArray());
     }
 
     /// <summary>A host was sold with its disk. Its buyer knows the old key, which gives full access.</summary>
@@ -47,16 +47,17 @@ internal sealed class KeyChangeTests
         await using var load = new Writing(await KvClient.ConnectAsync(line));
         cluster.Operate("cluster", "rotate-key").Out.ShouldContain("sudo kvctl token rotate shop\n");
         Kvctl.Run(line, "get", "shop/1").Out.ShouldBe("book\n", "both keys count");
-        var renewed = cluster.LineOf("token", "rotate", "shop");
-        Kvctl.Run(renewed, "get", "shop/1").Out.ShouldBe("book\n");
+        var rotated = cluster.LineOf("token", "rotate", "shop");
+        Kvctl.Run(rotated, "get", "shop/1").Out.ShouldBe("book\n");
         var later = cluster.LineOf("token", "create", "later");
         cluster.Operate("cluster", "rotate-key", "--finish").ExitCode.ShouldBe(ConditionFailed, "the load has the old connection string");
         await load.StopAsync();
         load.Failures.ShouldBeEmpty();
 
-        var (old, now) = (ConnectionString.Parse(line), ConnectionString.Parse(renewed));
+        var (old, now) = (ConnectionString.Parse(line), ConnectionString.Parse(rotated));
         var mixed = now.Credentials with { Cluster = old.Credentials.Cluster };
-        using var underOldKey = (await Dialler.DialAsync(cluster.Nodes[0].Endpoint, new Hello(), TimeSpan.FromSeconds(10), CancellationToken.None, credentials: mixed)).Connection;
+        using var underOldKey =
+            (await Dialler.DialAsync(cluster.Nodes[0].Endpoint, new Hello(), TimeSpan.FromSeconds(10), CancellationToken.None, credentials: mixed)).Connection;
         var ended = underOldKey.Input.CopyToAsync(Stream.Null);
 
         cluster.Nodes[2].Stop();
@@ -64,10 +65,11 @@ internal sealed class KeyChangeTests
         cluster.Nodes[2].Start();
         KvdCluster.Within(30, () => cluster.Operate("cluster", "rotate-key", "--finish", "--force"), finished => finished.ExitCode == 0);
         Kvctl.Run(line, "get", "shop/1").ExitCode.ShouldBe(Unreachable);
-        Kvctl.Run(renewed, "get", "shop/1").Out.ShouldBe("book\n");
+        Kvctl.Run(rotated, "get", "shop/1").Out.ShouldBe("book\n");
         Kvctl.Run(later, "get", "shop/1").Out.ShouldBe("book\n", "its connection string was made with the new key");
         await ended.WaitAsync(TimeSpan.FromSeconds(10));
-        Kvctl.Run((old with { Credentials = old.Credentials with { Cluster = now.Credentials.Cluster } }).Reveal(), "get", "shop/1").ExitCode.ShouldBe(Unauthorized, "the new key is public");
+        Kvctl.Run((old with { Credentials = old.Credentials with { Cluster = now.Credentials.Cluster } }).Reveal(), "get", "shop/1")
+            .ExitCode.ShouldBe(Unauthorized, "the new key is public");
         cluster.Nodes[1].Stop();
         cluster.Nodes[1].Start();
         KvdCluster.Within(30, () => cluster.Operate("cluster", "status"), status => status.ExitCode == 0);
@@ -98,7 +100,8 @@ internal sealed class KeyChangeTests
             wiped.Stop();
             Directory.Delete(wiped.DataDirectory, recursive: true);
             wiped.Start();
-            KvdCluster.Within(30, () => Kvctl.Run(wiped.LocalSocket, "cluster", "status"), status => status.Error.Contains("not_initialized", StringComparison.Ordinal));
+            KvdCluster.Within(30, () => Kvctl.Run(wiped.LocalSocket, "cluster", "status"),
+                status => status.Error.Contains("not_initialized", StringComparison.Ordinal));
         }
 
         old.Start();
@@ -134,8 +137,8 @@ internal sealed class KeyChangeTests
         Kvctl.Run(asked.LocalSocket, "token", "revoke", "shop").ExitCode.ShouldBe(0);
         foreach (var words in (string[][])[["cluster", "rotate-key"], ["cluster", "rotate-key", "--finish"]])
         {
-            var rotated = Kvctl.Run(asked.LocalSocket, words);
-            rotated.ExitCode.ShouldBe(0, $"{string.Join(" ", words)}: {rotated}\n{string.Join("\n-----\n", cluster.Nodes.Select(node => node.Log))}");
+            var result = Kvctl.Run(asked.LocalSocket, words);
+            result.ExitCode.ShouldBe(0, $"{string.Join(" ", words)}: {result}\n{string.Join("\n-----\n", cluster.Nodes.Select(node => node.Log))}");
         }
 
         KvdCluster.Within(30, () => Kvctl.Run(asked.LocalSocket, "cluster", "status"), status => status.ExitCode == 0);

@@ -99,7 +99,8 @@ internal sealed class KvctlTests
         var all = Run("scan", "scan/", "--quorum", "--json");
         all.ExitCode.ShouldBe(0, all.ToString());
         var lines = all.Out.Split('\n', StringSplitOptions.RemoveEmptyEntries);
-        var keys = lines.Where(l => l.Contains("\"key\"")).Select(l => System.Text.Json.JsonDocument.Parse(l).RootElement.GetProperty("key").GetProperty("utf8").GetString()).ToList();
+        var keys = lines.Where(l => l.Contains("\"key\""))
+            .Select(l => System.Text.Json.JsonDocument.Parse(l).RootElement.GetProperty("key").GetProperty("utf8").GetString()).ToList();
         keys.ShouldBe(Enumerable.Range(0, 25).Select(i => $"scan/{i:d2}"));
         Run("scan", "scan/", "--quorum", "--limit", "3").Out.ShouldContain("scan/02");
     }

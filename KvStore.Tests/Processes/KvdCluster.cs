@@ -67,11 +67,11 @@ internal sealed class KvdCluster : IDisposable
     /// <summary>Repeats until the result satisfies the condition. A failure shows the last result.</summary>
     public static T Within<T>(int seconds, Func<T> attempt, Func<T, bool> condition)
     {
-        var watch = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         foreach (var result in Eventually.Poll(attempt))
         {
             if (condition(result)) return result;
-            if (watch.Elapsed.TotalSeconds >= seconds) throw new AssertionException($"not within {seconds} s; the last result: {result}");
+            if (stopwatch.Elapsed.TotalSeconds >= seconds) throw new AssertionException($"not within {seconds} s; the last result: {result}");
         }
 
         throw new UnreachableException();

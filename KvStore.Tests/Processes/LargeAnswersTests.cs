@@ -28,7 +28,8 @@ internal sealed class LargeAnswersTests
 
         foreach (var node in cluster.Nodes)
         {
-            await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [node.Endpoint], CoordinatorOnly = true, Timeout = TimeSpan.FromSeconds(60) });
+            await using var client =
+                await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [node.Endpoint], CoordinatorOnly = true, Timeout = TimeSpan.FromSeconds(60) });
             var lengths = await Task.WhenAll(Enumerable.Range(0, Gets).Select(async _ => (await client.GetAsync(key, ReadOptions.Quorum)).Value.Length));
             lengths.ShouldAllBe(length => length == Limits.ValueBytes);
         }

@@ -19,7 +19,8 @@ internal sealed class LateRequestTests
         using var cluster = new KvdCluster(KvdCluster.PatientNodes, 16);
         await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [cluster.Nodes[0].Endpoint], CoordinatorOnly = true });
         var gets = GetInVain(client, 400);
-        await Should.ThrowAsync<KvException>(async () => await client.PutAsync(s_key, "late"u8.ToArray(), WriteOptions.Fast with { Timeout = TimeSpan.FromMilliseconds(100) }));
+        await Should.ThrowAsync<KvException>(async () =>
+            await client.PutAsync(s_key, "late"u8.ToArray(), WriteOptions.Fast with { Timeout = TimeSpan.FromMilliseconds(100) }));
 
         // This write follows the late one in the log.
         var next = await client.PutAsync(s_key, "next"u8.ToArray(), new WriteOptions(Condition: WriteCondition.IfAbsent, Timeout: TimeSpan.FromSeconds(60)));

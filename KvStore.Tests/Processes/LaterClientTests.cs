@@ -38,7 +38,8 @@ internal sealed class LaterClientTests
         async Task IsRefused(FrameType type, byte[] body)
         {
             var error = ErrorReply.Decode(await connection.AskAsync(type, output => output.Write(body)));
-            (error.Code, error.Outcome).ShouldBe((KvError.InvalidRequest, type == FrameType.Write ? Outcome.NotApplied : Outcome.None), $"{type}: {error.Message}");
+            (error.Code, error.Outcome)
+                .ShouldBe((KvError.InvalidRequest, type == FrameType.Write ? Outcome.NotApplied : Outcome.None), $"{type}: {error.Message}");
         }
     }
 

@@ -39,7 +39,8 @@ internal sealed class LeavingNodeTests
         cluster["n4"].ExitCode.ShouldBe(0, cluster["n4"].Log);
         KvdCluster.Within(5, () => cluster["n4"].Log, log => log.Contains("n4 was removed from the cluster", StringComparison.Ordinal));
         await ShouldBeTrueAsync(await Task.WhenAll(guests), cluster);
-        KvdCluster.Within(30, () => Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status"), status => status.ExitCode == 0).Out.ShouldStartWith("healthy: all 3 nodes are up");
+        KvdCluster.Within(30, () => Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status"), status => status.ExitCode == 0)
+            .Out.ShouldStartWith("healthy: all 3 nodes are up");
     }
 
     /// <summary>The outcome of a write, as its client saw it.</summary>

@@ -45,7 +45,8 @@ internal sealed class LocalSocketTests
     public async Task Operators_get_in_when_all_connection_slots_are_taken()
     {
         var runtime = Directory.CreateDirectory(Path.Combine(_directory, "run")).FullName;
-        using var node = new KvdProcess("n1", _directory, new Dictionary<string, string> { ["KVD_NETWORK__MAX_CONNECTIONS"] = $"{MaxClients}", ["RUNTIME_DIRECTORY"] = runtime });
+        using var node = new KvdProcess("n1", _directory,
+            new Dictionary<string, string> { ["KVD_NETWORK__MAX_CONNECTIONS"] = $"{MaxClients}", ["RUNTIME_DIRECTORY"] = runtime });
         node.Start();
         var path = Path.Combine(runtime, "kvd.sock");
         await Eventually.HoldsAsync(() => AnswersAsync(path), Timeout);
@@ -68,7 +69,8 @@ internal sealed class LocalSocketTests
         node.Start();
         KvdCluster.Within(20, () => node.IsRunning, isRunning => !isRunning);
         node.ExitCode.ShouldBe(78, node.Log);
-        KvdCluster.Within(5, () => node.Log, log => log.Contains("the path of a socket at most 107; node.data_dir (--data-dir) sets a shorter one", StringComparison.Ordinal));
+        KvdCluster.Within(5, () => node.Log,
+            log => log.Contains("the path of a socket at most 107; node.data_dir (--data-dir) sets a shorter one", StringComparison.Ordinal));
     }
 
     private static async Task<bool> AnswersAsync(string endpoint)

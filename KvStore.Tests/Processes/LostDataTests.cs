@@ -20,7 +20,7 @@ internal sealed class LostDataTests
         Directory.Delete(node.DataDirectory, recursive: true);
         node.Start(cluster.Options);
         AwaitStatus(cluster["n1"], "n3 has lost its data directory: the node at its address is not a member", "type 'sudo kvctl cluster replace n3'");
-        TakePlaceOf("n3", cluster["n1"], node);
+        Replace("n3", cluster["n1"], node);
         cluster.WaitUntilWritable();
         Kvctl.Run(node.Endpoint, "get", "key", "--local").Out.ShouldBe("v\n");
 
@@ -44,10 +44,13 @@ internal sealed class LostDataTests
         }
 
         AwaitStatus(left, "n2 and n3 may still run", "'sudo kvctl cluster recover --lost n2 --lost n3 --plan'");
-        KvdCluster.Within(30, () => Told(Kvctl.Run(left.LocalSocket, "cluster", "replace", "n2")), said => said.Contains("no node can join now: n2 cannot be reached", StringComparison.Ordinal));
+        KvdCluster.Within(30, () => Told(Kvctl.Run(left.LocalSocket, "cluster", "replace", "n2")),
+            said => said.Contains("no node can join now: n2 cannot be reached", StringComparison.Ordinal));
         Kvctl.Run(left.Endpoint, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes").Error.ShouldContain("through its local socket");
-        Kvctl.Run(left.LocalSocket, "cluster", "recover", "--lost", "n2", "--yes").Error.ShouldContain("n3 cannot be reached, and may have what the others lack");
-        Kvctl.Run(left.LocalSocket, "cluster", "recover", "--lost", "n1", "--lost", "n2", "--lost", "n3", "--yes").Error.ShouldContain("n1 is this node itself");
+        Kvctl.Run(left.LocalSocket, "cluster", "recover", "--lost", "n2", "--yes")
+            .Error.ShouldContain("n3 cannot be reached, and may have what the others lack");
+        Kvctl.Run(left.LocalSocket, "cluster", "recover", "--lost", "n1", "--lost", "n2", "--lost", "n3", "--yes")
+            .Error.ShouldContain("n1 is this node itself");
         Told(Kvctl.Run(left.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--plan")).ShouldSatisfyAllConditions(
             said => said.ShouldContain("n1            16  2"), said => said.ShouldContain("Nothing has changed"));
         KvdCluster.Within(20, () => Kvctl.Run(left.Endpoint, "put", "alone", "v", "--fast"), put => put.ExitCode == 0);
@@ -60,7 +63,7 @@ internal sealed class LostDataTests
         foreach (var node in cluster.Nodes.Skip(1))
         {
             node.Start(cluster.Options);
-            TakePlaceOf(node.Name, left, node);
+            Replace(node.Name, left, node);
         }
 
         cluster.WaitUntilWritable();
@@ -99,7 +102,7 @@ internal sealed class LostDataTests
         var recovery = Task.Run(() => Kvctl.Run(cluster["n1"].LocalSocket, "cluster", "recover", "--yes"));
         if (isKilled)
         {
-            KvdCluster.Within(30, () => cluster["n1"].Log, log => log.Contains("n3 goes on with 16 partitions", StringComparison.Ordinal));
+            Eventually.Holds(() => cluster["n1"].Log.Contains("n3 goes on with 16 partitions", StringComparison.Ordinal), TimeSpan.FromSeconds(30));
             cluster["n3"].Kill();
             cluster["n3"].Start(cluster.Options);
         }
@@ -141,7 +144,8 @@ internal sealed class LostDataTests
         cluster.WaitUntilWritable();
         KvdCluster.Within(60, () => Kvctl.Run(witness.LocalSocket, "repair"), repair => repair.ExitCode == 0).Out.ShouldContain("equal");
         cluster.Nodes.ShouldAllBe(node => !node.Log.Contains("bug in kvd", StringComparison.Ordinal));
-        foreach (var records in saved) Kvctl.RunWithInput(witness.LocalSocket, Encoding.UTF8.GetBytes(records), "import", "--if-absent", "-").ExitCode.ShouldBe(0);
+        foreach (var records in saved)
+            Kvctl.RunWithInput(witness.LocalSocket, Encoding.UTF8.GetBytes(records), "import", "--if-absent", "-").ExitCode.ShouldBe(0);
         Kvctl.Run(witness.LocalSocket, "export", "k").Out.AsSpan().Count(" history").ShouldBe(100);
 
         string ExportAlone(KvdProcess node)
@@ -167,7 +171,8 @@ internal sealed class LostDataTests
         // Entries of a later term get the indexes of the entries that n1 has.
         foreach (var other in others) other.Stop();
         foreach (var other in others) other.Start(cluster.Options);
-        KvdCluster.Within(60, () => Kvctl.Run(others[0].Endpoint, "bench", "--mix", "put=1", "--ops", "2000", "--keys", "2000", "--no-fill"), bench => bench.ExitCode == 0);
+        KvdCluster.Within(60, () => Kvctl.Run(others[0].Endpoint, "bench", "--mix", "put=1", "--ops", "2000", "--keys", "2000", "--no-fill"),
+            bench => bench.ExitCode == 0);
         others[1].Stop();
         others[1].Start(cluster.Options);
         Put(others[0].Endpoint, "k0", "second history");
@@ -187,7 +192,7 @@ internal sealed class LostDataTests
         Fork(cluster, firstWrites: 10, secondWrites: 1);
         using var successor = new KvdProcess("n4", Path.GetDirectoryName(witness.DataDirectory)!, new Dictionary<string, string>());
         successor.Start(cluster.Options);
-        TakePlaceOf("n1", member, successor);
+        Replace("n1", member, successor);
 
         witness.Start(cluster.Options);
         AwaitStatus(member, "degraded", "n3 ran on an old copy", "'sudo kvctl cluster acknowledge'");
@@ -207,7 +212,8 @@ internal sealed class LostDataTests
         Put(cluster.Endpoints, "key", "v");
         var (lone, others) = (cluster["n1"], cluster.Nodes.Skip(1).ToList());
         foreach (var other in others) other.Signal(19);
-        KvdCluster.Within(30, () => Kvctl.Run(lone.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes"), recovered => recovered.ExitCode == 0);
+        KvdCluster.Within(30, () => Kvctl.Run(lone.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes"),
+            recovered => recovered.ExitCode == 0);
         foreach (var other in others) other.Signal(18);
         AwaitStatus(others[0], "n1 stands still, because the others go on without it", "'A recover by mistake'");
         others.ShouldAllBe(other => other.IsRunning);
@@ -218,7 +224,7 @@ internal sealed class LostDataTests
         lone.Stop();
         Directory.Move(lone.DataDirectory, kept);
         lone.Start(cluster.Options);
-        TakePlaceOf("n1", others[0], lone);
+        Replace("n1", others[0], lone);
         cluster.WaitUntilWritable();
         Kvctl.Run(lone.Endpoint, "get", "key", "--quorum").Out.ShouldBe("w\n");
 
@@ -240,10 +246,13 @@ internal sealed class LostDataTests
         Put(cluster.Endpoints, "key", "v");
         var (lone, others) = (cluster["n1"], cluster.Nodes.Skip(1).ToList());
         foreach (var other in others) other.Kill();
-        KvdCluster.Within(30, () => Kvctl.Run(lone.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes"), recovered => recovered.ExitCode == 0);
+        KvdCluster.Within(30, () => Kvctl.Run(lone.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes"),
+            recovered => recovered.ExitCode == 0);
         foreach (var other in others) other.Start(cluster.Options);
-        AwaitStatus(others[0], "n2 stands still, because the others go on without it, n3 stands still, because the others go on without it", "Before you delete any data");
-        AwaitStatus(lone, "n2 was given up, but runs, and may have newer writes", "n3 was given up, but runs, and may have newer writes", "Before you delete any data");
+        AwaitStatus(others[0], "n2 stands still, because the others go on without it, n3 stands still, because the others go on without it",
+            "Before you delete any data");
+        AwaitStatus(lone, "n2 was given up, but runs, and may have newer writes", "n3 was given up, but runs, and may have newer writes",
+            "Before you delete any data");
         Kvctl.Run(others[0].LocalSocket, "cluster", "join", InvitationFor("n2", lone)).Error.ShouldContain("this node still has its data");
 
         // The operator follows the runbook.
@@ -268,10 +277,12 @@ internal sealed class LostDataTests
         var (first, second) = (cluster["n1"], cluster["n2"]);
         cluster["n3"].Kill();
         second.Kill();
-        KvdCluster.Within(30, () => Kvctl.Run(first.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes"), recovered => recovered.ExitCode == 0);
+        KvdCluster.Within(30, () => Kvctl.Run(first.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes"),
+            recovered => recovered.ExitCode == 0);
         first.Kill();
         second.Start(cluster.Options);
-        KvdCluster.Within(30, () => Kvctl.Run(second.LocalSocket, "cluster", "recover", "--lost", "n1", "--lost", "n3", "--yes"), recovered => recovered.ExitCode == 0);
+        KvdCluster.Within(30, () => Kvctl.Run(second.LocalSocket, "cluster", "recover", "--lost", "n1", "--lost", "n3", "--yes"),
+            recovered => recovered.ExitCode == 0);
         first.Start(cluster.Options);
         AwaitStatus(first, "n2 was given up, but runs, and may have newer writes", "Before you delete any data");
         AwaitStatus(second, "n1 was given up, but runs, and may have newer writes", "Before you delete any data");
@@ -294,7 +305,8 @@ internal sealed class LostDataTests
         away.Kill();
         cluster.Add("n4");
         cluster.Add("n5");
-        foreach (var name in (string[])["n2", "n1"]) KvdCluster.Within(60, () => Kvctl.Run(cluster["n3"].Endpoint, "cluster", "leave", name), left => left.ExitCode == 0);
+        foreach (var name in (string[])["n2", "n1"])
+            KvdCluster.Within(60, () => Kvctl.Run(cluster["n3"].Endpoint, "cluster", "leave", name), left => left.ExitCode == 0);
         if (isCorrupt) Directory.Delete(Path.Combine(away.DataDirectory, "wal"), recursive: true);
         away.Start(cluster.Options);
         KvdCluster.Within(40, () => away.IsRunning, isRunning => !isRunning);
@@ -336,11 +348,13 @@ internal sealed class LostDataTests
         Directory.Move(old.DataDirectory + ".image", old.DataDirectory);
         unaware.Start(cluster.Options);
         old.Start(cluster.Options);
-        KvdCluster.Within(30, () => Kvctl.Run(old.LocalSocket, "node", "admit"), admitted => admitted.Out.StartsWith("n3 is admitted", StringComparison.Ordinal));
+        KvdCluster.Within(30, () => Kvctl.Run(old.LocalSocket, "node", "admit"),
+            admitted => admitted.Out.StartsWith("n3 is admitted", StringComparison.Ordinal));
         for (var i = 0; i < secondWrites; i++) Put(unaware.Endpoint, $"k{i}", "second history");
     }
 
-    private static void Put(string endpoints, string key, string value) => KvdCluster.Within(20, () => Kvctl.Run(endpoints, "put", key, value, "--strong"), put => put.ExitCode == 0);
+    private static void Put(string endpoints, string key, string value) =>
+        KvdCluster.Within(20, () => Kvctl.Run(endpoints, "put", key, value, "--strong"), put => put.ExitCode == 0);
 
     /// <summary>Waits until one status contains all parts, because one part may become true a heartbeat after another.</summary>
     private static void AwaitStatus(KvdProcess asked, params string[] parts) =>
@@ -354,10 +368,11 @@ internal sealed class LostDataTests
     }
 
     private static string InvitationFor(string name, KvdProcess member) =>
-        KvdCluster.Within(30, () => Kvctl.Run(member.LocalSocket, "cluster", "replace", name, "--json"), order => order.ExitCode == 0).Json.GetProperty("invitation").GetString()!;
+        KvdCluster.Within(30, () => Kvctl.Run(member.LocalSocket, "cluster", "replace", name, "--json"), order => order.ExitCode == 0)
+            .Json.GetProperty("invitation").GetString()!;
 
     /// <summary>Replaces a member with the commands that the status suggests.</summary>
-    private static void TakePlaceOf(string name, KvdProcess member, KvdProcess empty)
+    private static void Replace(string name, KvdProcess member, KvdProcess empty)
     {
         var invitation = InvitationFor(name, member);
         KvdCluster.Within(60, () => Kvctl.Run(empty.LocalSocket, "cluster", "join", invitation), join => join.ExitCode == 0);

@@ -56,7 +56,8 @@ internal sealed class ManyConnectionsTests
         var hostility = hostile ? MisbehaveAsync(cluster, enough.Token) : Task.CompletedTask;
         var figures = await load.MeasureAsync(Window);
         await TestContext.Out.WriteLineAsync(
-            $"node {node.Name} has {(node.ResidentBytes - memoryBefore) >> 20} MiB more, {staying.Count(s => s.IsCompleted)} of {Idle} idle connections were closed");
+            $"node {node.Name} has {(node.ResidentBytes - memoryBefore) >> 20} MiB more, "
+            + $"{staying.Count(s => s.IsCompleted)} of {Idle} idle connections were closed");
         staying.Count(s => s.IsCompleted).ShouldBe(0);
         await enough.CancelAsync();
         idle.ForEach(c => c.Dispose());

@@ -24,11 +24,13 @@ internal sealed class MonitoringTests
     [Test]
     public void Each_alert_fires_when_it_should_and_not_before()
     {
-        using var test = Process.Start(new ProcessStartInfo("/usr/bin/promtool", ["test", "rules", Path.Combine(s_files, "alerts-test.yml")]) { RedirectStandardOutput = true })!;
+        using var test = Process.Start(
+            new ProcessStartInfo("/usr/bin/promtool", ["test", "rules", Path.Combine(s_files, "alerts-test.yml")]) { RedirectStandardOutput = true })!;
         var said = test.StandardOutput.ReadToEnd();
         test.WaitForExit();
         test.ExitCode.ShouldBe(0, said);
-        var alerts = File.ReadLines(Path.Combine(s_files, "alerts.yml")).Where(line => line.Contains("- alert: ", StringComparison.Ordinal)).Select(line => line.Split(": ")[1]).ToList();
+        var alerts = File.ReadLines(Path.Combine(s_files, "alerts.yml")).Where(line => line.Contains("- alert: ", StringComparison.Ordinal))
+            .Select(line => line.Split(": ")[1]).ToList();
         var stories = File.ReadAllText(Path.Combine(s_files, "alerts-test.yml"));
         alerts.Count.ShouldBeGreaterThan(5);
         alerts.ShouldAllBe(alert => stories.Contains($"alertname: {alert}\n        exp_alerts:"));
@@ -48,7 +50,9 @@ internal sealed class MonitoringTests
             """);
         var port = KvdBinary.FreePort();
         using var prometheus = Process.Start(new ProcessStartInfo(
-            Prometheus, [$"--config.file={directory}/prometheus.yml", $"--storage.tsdb.path={directory}/data", $"--web.listen-address=127.0.0.1:{port}", "--log.level=error"]))!;
+            Prometheus,
+            [$"--config.file={directory}/prometheus.yml", $"--storage.tsdb.path={directory}/data", $"--web.listen-address=127.0.0.1:{port}",
+                "--log.level=error"]))!;
         try
         {
             Kvctl.Run(cluster.Endpoints, "scan", "--cursor", "AAEC_w").ExitCode.ShouldBe(5, "a request has to fail, or the board has nothing to show of such");
@@ -68,7 +72,8 @@ internal sealed class MonitoringTests
         IEnumerable<string> Unanswered()
         {
             Kvctl.Run(cluster.Endpoints, "bench", "--duration", "1s", "--keys", "100", "--mix", "get=50,put=50").ExitCode.ShouldBe(0);
-            return Queries().Where(query => !Ask(port, $"query?query={Uri.EscapeDataString(query)}").GetProperty("result").EnumerateArray().Any(series => series.GetProperty("value")[1].GetString() != "NaN"));
+            return Queries().Where(query => !Ask(port, $"query?query={Uri.EscapeDataString(query)}").GetProperty("result").EnumerateArray()
+                .Any(series => series.GetProperty("value")[1].GetString() != "NaN"));
         }
     }
 

@@ -18,7 +18,8 @@ internal sealed class MovedNodeTests
         before.Kill();
         using var moved = new KvdProcess(name, Path.GetDirectoryName(before.DataDirectory)!, new Dictionary<string, string>());
         moved.Start();
-        KvdCluster.Within(45, () => Kvctl.Run(cluster["n2"].Endpoint, "cluster", "status", "--json"), status => status.ExitCode == 0 && status.Out.Contains(moved.Endpoint, StringComparison.Ordinal));
+        KvdCluster.Within(45, () => Kvctl.Run(cluster["n2"].Endpoint, "cluster", "status", "--json"),
+            status => status.ExitCode == 0 && status.Out.Contains(moved.Endpoint, StringComparison.Ordinal));
         KvdCluster.Within(10, () => moved.Log, log => log.Contains($"the cluster knows {name} by its new address {moved.Endpoint}", StringComparison.Ordinal));
     }
 
@@ -29,7 +30,8 @@ internal sealed class MovedNodeTests
         var node = cluster["n2"];
         node.Stop();
         node.Start("--advertise", $"localhost:{node.Port}");
-        KvdCluster.Within(30, () => Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status", "--json"), status => status.ExitCode == 0 && status.Out.Contains($"localhost:{node.Port}", StringComparison.Ordinal));
+        KvdCluster.Within(30, () => Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status", "--json"),
+            status => status.ExitCode == 0 && status.Out.Contains($"localhost:{node.Port}", StringComparison.Ordinal));
     }
 
     /// <summary>An operator who saw 'healthy' would remove the old address.</summary>
@@ -41,7 +43,8 @@ internal sealed class MovedNodeTests
         var node = cluster["n2"];
         node.Stop();
         node.Start("--advertise", wrong);
-        KvdCluster.Within(30, () => Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status", "--json"), status => status.ExitCode == 10 && status.Out.Contains($"does not reach it at {wrong}", StringComparison.Ordinal));
+        KvdCluster.Within(30, () => Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status", "--json"),
+            status => status.ExitCode == 10 && status.Out.Contains($"does not reach it at {wrong}", StringComparison.Ordinal));
         node.Log.ShouldContain($"does not take the new address {wrong} of n2 yet");
         node.Stop();
         node.Start();
@@ -54,11 +57,13 @@ internal sealed class MovedNodeTests
     {
         using var cluster = new KvdCluster(16);
         foreach (var node in cluster.Nodes) node.Kill();
-        var moved = cluster.Nodes.Select(node => new KvdProcess(node.Name, Path.GetDirectoryName(node.DataDirectory)!, new Dictionary<string, string>())).ToList();
+        var moved = cluster.Nodes.Select(node => new KvdProcess(node.Name, Path.GetDirectoryName(node.DataDirectory)!, new Dictionary<string, string>()))
+            .ToList();
         try
         {
             foreach (var node in moved) node.Start();
-            KvdCluster.Within(30, () => Kvctl.Run(moved[0].LocalSocket, "cluster", "status").Out.ReplaceLineEndings(" "), status => status.Contains("If the hosts have new addresses", StringComparison.Ordinal));
+            KvdCluster.Within(30, () => Kvctl.Run(moved[0].LocalSocket, "cluster", "status").Out.ReplaceLineEndings(" "),
+                status => status.Contains("If the hosts have new addresses", StringComparison.Ordinal));
         }
         finally
         {
@@ -76,10 +81,12 @@ internal sealed class MovedNodeTests
         using var copy = new KvdProcess("n3", Path.Combine(Path.GetDirectoryName(paused.DataDirectory)!, "copy"), new Dictionary<string, string>());
         paused.CopyDataTo(copy.DataDirectory);
         copy.Start();
-        KvdCluster.Within(120, () => Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status", "--json"), status => status.ExitCode == 0 && status.Out.Contains(copy.Endpoint, StringComparison.Ordinal));
+        KvdCluster.Within(120, () => Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status", "--json"),
+            status => status.ExitCode == 0 && status.Out.Contains(copy.Endpoint, StringComparison.Ordinal));
         paused.Signal(18);
         KvdCluster.Within(20, () => paused.IsRunning, isRunning => !isRunning);
         paused.ExitCode.ShouldBe(78, paused.Log);
-        KvdCluster.Within(5, () => paused.Log, log => log.Contains($"n3 runs at {copy.Endpoint} now, on a copy of this data directory", StringComparison.Ordinal));
+        KvdCluster.Within(5, () => paused.Log,
+            log => log.Contains($"n3 runs at {copy.Endpoint} now, on a copy of this data directory", StringComparison.Ordinal));
     }
 }

@@ -17,7 +17,8 @@ internal sealed class NewerRelease : IDisposable
     public const string Unknown = "log entry kind 9";
 
     private const string AsksLevel = "Topology.Level.Number >= 2";
-    private const string ProposeWrite = "new EntryHeader(EntryKind.Write, operation.Fast, Context.Self, ticks) { IsSystem = operation.IsSystem, HasId = EntryHeader.MarksId(payload) }.Write(payload);";
+    private const string ProposeWrite = "new EntryHeader(EntryKind.Write, operation.Fast, Context.Self, ticks) "
+        + "{ IsSystem = operation.IsSystem, HasId = EntryHeader.MarksId(payload) }.Write(payload);";
     private const string AddHardState = "_buffer.AddHardState(partition.Id, new HardStateRecord(state.Term, state.Vote.Value, state.Commit));";
     private const string EncodeFormer = "if (!topology.Former.IsEmpty)";
     private const string DecodeFormer = "var former = fields.Read(FormerTag";
@@ -29,20 +30,24 @@ internal sealed class NewerRelease : IDisposable
         new("KvStore.Protocol/Messages/FeatureLevel.cs", "new(1, \"0.1\"),", "new(1, \"0.1\"), new(2, \"0.2\"),"),
 
         // Writes use another kind of log entry.
-        new("KvStore.Core/Node/Replicas/Replica.cs", ProposeWrite, $"{ProposeWrite} if (Context.{AsksLevel} || payload.IndexOf(\"{Careless}\"u8) >= 0) payload[0] = 9;"),
+        new("KvStore.Core/Node/Replicas/Replica.cs", ProposeWrite,
+            $"{ProposeWrite} if (Context.{AsksLevel} || payload.IndexOf(\"{Careless}\"u8) >= 0) payload[0] = 9;"),
         new("KvStore.Core/Node/StateMachine/LogEntry.cs", "(EntryKind)payload[0],", "payload[0] == 9 ? EntryKind.Write : (EntryKind)payload[0],"),
         new("KvStore.Core/Node/StateMachine/EntryCheck.cs", "is > (byte)EntryKind.Hash", "is > (byte)EntryKind.Hash and not 9"),
 
         // The WAL has records that an older release refuses.
-        new("KvStore.Core/Node/Replicas/Log/ShardLog.cs", AddHardState, $"{AddHardState} if (context.{AsksLevel}) {{ _owners.Add(default); _buffer.Add((WalRecordType)8, partition.Id, []); }}"),
+        new("KvStore.Core/Node/Replicas/Log/ShardLog.cs", AddHardState,
+            $"{AddHardState} if (context.{AsksLevel}) {{ _owners.Add(default); _buffer.Add((WalRecordType)8, partition.Id, []); }}"),
         new("KvStore.Core/Storage/Wal/LogReplay.cs", "or > WalRecordType.PartitionDropped", "or > (WalRecordType)8"),
 
         // The topology has another field.
-        new("KvStore.Core/Ring/TopologyCodec.cs", EncodeFormer, $"if (topology.Level.Number >= 2) AddField(document, 13, (ref WireWriter field) => field.UInt8(1)); {EncodeFormer}"),
+        new("KvStore.Core/Ring/TopologyCodec.cs", EncodeFormer,
+            $"if (topology.Level.Number >= 2) AddField(document, 13, (ref WireWriter field) => field.UInt8(1)); {EncodeFormer}"),
         new("KvStore.Core/Ring/TopologyCodec.cs", DecodeFormer, $"_ = fields.Read(13, static (ref WireReader field) => field.ReadUInt8()); {DecodeFormer}"),
 
         // Heartbeats are longer. An older release takes them for garbage.
-        new("KvStore.Core/Node/Cluster/FailureDetection/HeartbeatSender.cs", EncodeHeartbeat, $"{EncodeHeartbeat} if (context.{AsksLevel}) _buffer.Take(1)[0] = 1;"),
+        new("KvStore.Core/Node/Cluster/FailureDetection/HeartbeatSender.cs", EncodeHeartbeat,
+            $"{EncodeHeartbeat} if (context.{AsksLevel}) _buffer.Take(1)[0] = 1;"),
         new("KvStore.Core/Node/Cluster/FailureDetection/Heartbeats.cs", "Heartbeat.TryDecode(body)", "Heartbeat.TryDecode(body[..(body.Length & ~1)])"),
     ];
 

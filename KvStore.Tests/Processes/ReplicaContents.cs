@@ -23,7 +23,8 @@ internal sealed record ReplicaContents(long Records, string Hash)
             var contents = await Task.WhenAll(cluster.Nodes.Select(n => TryReadAsync(n.Endpoint)));
             if (contents is [{ } first, ..] && contents.All(c => c == first)) return first;
             if (DateTime.UtcNow >= end)
-                throw new AssertionException($"the replicas differ: {string.Join("; ", cluster.Nodes.Zip(contents, (n, c) => $"{n.Name} {c?.ToString() ?? "did not answer alone"}"))}");
+                throw new AssertionException(
+                    $"the replicas differ: {string.Join("; ", cluster.Nodes.Zip(contents, (n, c) => $"{n.Name} {c?.ToString() ?? "did not answer alone"}"))}");
         }
     }
 

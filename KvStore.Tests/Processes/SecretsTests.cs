@@ -16,7 +16,8 @@ internal sealed class SecretsTests
     public async Task Nothing_that_people_read_or_keep_has_a_secret_in_it()
     {
         using var cluster = new SecuredCluster("--secured");
-        string[] lines = [cluster.LineOf("token", "create", "shop"), cluster.LineOf("token", "rotate", "shop"), cluster.LineOf("token", "create", "short", "--expires", "1h")];
+        string[] lines = [cluster.LineOf("token", "create", "shop"), cluster.LineOf("token", "rotate", "shop"),
+            cluster.LineOf("token", "create", "short", "--expires", "1h")];
         cluster.Operate("token", "rotate", "shop", "--finish", "--force").ExitCode.ShouldBe(0);
         cluster.Operate("cluster", "rotate-key").ExitCode.ShouldBe(0);
         var file = ClusterFile.Read(new OsFileSystem(), cluster.Nodes[0].DataDirectory)!;
@@ -28,9 +29,11 @@ internal sealed class SecretsTests
         Kvctl.Run(lines[2], "--trace", "put", "shop/1", "pen").ExitCode.ShouldBe(0);
         foreach (var words in (string[][])[
             ["token", "list"], ["cluster", "status"], ["cluster", "ring"], ["cluster", "members"], ["op", "list"], ["doctor"], ["check"], ["explain", "shop/1"],
-            ["gc", "why"], ["conflicts", "list"], ["scan", "shop/"], ["export"], ["put", "--endpoints", lines[1][..^1], "a", "b"], ["cluster", "join", lines[0]]])
+            ["gc", "why"], ["conflicts", "list"], ["scan", "shop/"], ["export"], ["put", "--endpoints", lines[1][..^1], "a", "b"],
+            ["cluster", "join", lines[0]]])
         {
-            foreach (var option in (string[])["--no-color", "--json"]) read.Add(($"kvctl {words[0]} {words[1..].FirstOrDefault()}", Encoding.UTF8.GetBytes($"{cluster.Operate([option, .. words])}")));
+            foreach (var option in (string[])["--no-color", "--json"])
+                read.Add(($"kvctl {words[0]} {words[1..].FirstOrDefault()}", Encoding.UTF8.GetBytes($"{cluster.Operate([option, .. words])}")));
         }
 
         using var http = new HttpClient();
@@ -40,7 +43,9 @@ internal sealed class SecretsTests
         cluster.Operate("snapshot", "save", snapshot).ExitCode.ShouldBe(0);
         read.Add((snapshot, await File.ReadAllBytesAsync(snapshot)));
         foreach (var node in cluster.Nodes) node.Stop().ShouldBe(0);
-        foreach (var verb in (string[])["inspect", "verify"]) read.Add(($"kvd storage {verb}", Encoding.UTF8.GetBytes($"{StorageCommandTests.Kvd("storage", verb, cluster.Nodes[0].DataDirectory, "--json")}")));
+        foreach (var command in (string[])["inspect", "verify"])
+            read.Add(
+                ($"kvd storage {command}", Encoding.UTF8.GetBytes($"{StorageCommandTests.Kvd("storage", command, cluster.Nodes[0].DataDirectory, "--json")}")));
         foreach (var node in cluster.Nodes) read.Add(($"the log of {node.Name}", Encoding.UTF8.GetBytes(node.Log)));
 
         IsIn(Encoding.UTF8.GetBytes(lines[0]), secrets[0].Span).ShouldBeTrue("this is where it may be");
@@ -51,5 +56,6 @@ internal sealed class SecretsTests
 
     /// <summary>Looks for the secret as raw bytes, as hex and as Base64.</summary>
     private static bool IsIn(ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> secret) => bytes.IndexOf(secret) >= 0
-        || Encoding.UTF8.GetString(bytes) is var text && (text.Contains(Convert.ToHexString(secret), StringComparison.OrdinalIgnoreCase) || text.Contains(Convert.ToBase64String(secret), StringComparison.Ordinal));
+        || Encoding.UTF8.GetString(bytes) is var text && (text.Contains(Convert.ToHexString(secret), StringComparison.OrdinalIgnoreCase)
+            || text.Contains(Convert.ToBase64String(secret), StringComparison.Ordinal));
 }

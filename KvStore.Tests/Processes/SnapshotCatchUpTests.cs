@@ -49,7 +49,8 @@ internal sealed class SnapshotCatchUpTests
         contents.Records.ShouldBeGreaterThan(Keys / 2);
         cluster.Nodes.ShouldAllBe(n => n.IsRunning);
         var installed = away.Log.Split("installed a snapshot").Length - 1;
-        await TestContext.Out.WriteLineAsync($"{written} writes, {contents.Records} records equal on three nodes, {installed} of {Partitions} partitions by snapshot");
+        await TestContext.Out.WriteLineAsync(
+            $"{written} writes, {contents.Records} records equal on three nodes, {installed} of {Partitions} partitions by snapshot");
 
         // Writes 4 KiB values, fast and strong, and every tenth write is a delete. At least 20 MiB pass through a WAL of 2 MiB.
         async Task WriteAsync(int writer)

@@ -73,7 +73,8 @@ internal sealed class SnapshotTests
     public void A_directory_keeps_the_newest_snapshots()
     {
         var directory = Directory.CreateDirectory(Path.Combine(_directory, "nightly")).FullName;
-        foreach (var name in (string[])["kvd-20200101T000000Z.snapshot", "kvd-20200102T000000Z.snapshot"]) Done(_old, "snapshot", "save", Path.Combine(directory, name));
+        foreach (var name in (string[])["kvd-20200101T000000Z.snapshot", "kvd-20200102T000000Z.snapshot"])
+            Done(_old, "snapshot", "save", Path.Combine(directory, name));
         foreach (var name in (string[])["kvd-20200103T000000Z.snapshot.part", "other"]) File.WriteAllText(Path.Combine(directory, name), "");
         Done(_old, "snapshot", "save", directory, "--keep", "2");
         var kept = Directory.GetFiles(directory).Select(Path.GetFileName).Order(StringComparer.Ordinal).ToArray();
@@ -118,7 +119,8 @@ internal sealed class SnapshotTests
         var alone = cluster["n1"];
         cluster["n2"].Kill();
         cluster["n3"].Kill();
-        KvdCluster.Within(30, () => Kvctl.Run(alone.Endpoint, "put", "alone", "value", "--fast"), put => put.Out.Contains("detached", StringComparison.Ordinal));
+        KvdCluster.Within(30, () => Kvctl.Run(alone.Endpoint, "put", "alone", "value", "--fast"),
+            put => put.Out.Contains("detached", StringComparison.Ordinal));
         Kvctl.Run(alone.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes").ExitCode.ShouldBe(0);
         alone.Kill();
         alone.Start(cluster.Options);
@@ -128,7 +130,7 @@ internal sealed class SnapshotTests
     private void RefusesCorruption(string file)
     {
         var bytes = File.ReadAllBytes(file);
-        var corrupt = Path.Combine(_directory, "damaged.snapshot");
+        var corrupt = Path.Combine(_directory, "corrupt.snapshot");
         bytes[bytes.Length / 3] ^= 4;
         File.WriteAllBytes(corrupt, bytes);
         Kvctl.Run(_new.Endpoints, "snapshot", "verify", corrupt).ExitCode.ShouldBe(1);

@@ -30,7 +30,8 @@ internal sealed class StartingNodeTests
         node.Start(cluster.Options);
         Eventually.Holds(() => Listens(node), TimeSpan.FromSeconds(30));
         using var connection = await RawConnection.HandshakeAsync(node);
-        var refusal = ErrorReply.Decode(await connection.AskAsync(FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, WriteKind.Put, "key"u8, "value"u8)));
+        var refusal = ErrorReply.Decode(
+            await connection.AskAsync(FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, WriteKind.Put, "key"u8, "value"u8)));
         (refusal.Code, refusal.Outcome, refusal.Retryable).ShouldBe((KvError.Starting, Outcome.NotApplied, true));
         for (var i = 0; i < Writes; i++) (await client.PutAsync(Encoding.UTF8.GetBytes($"key{i}"), default)).Outcome.ShouldBe(Outcome.Applied);
         cluster.WaitUntilWritable();

@@ -49,11 +49,14 @@ internal sealed class StatusTests
         using var cluster = new KvdCluster();
         KvdCluster.Within(30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status"), r => r.ExitCode == 0);
         Page("n3", "livez").ShouldBe((200, "ok\n"));
-        Page("n3", "readyz", status: 200).Text.ShouldBe("[+] replay_done\n[+] topology_known\n[+] majority_heard\n[+] primaries_known\n[+] caught_up\n[+] not_stopping\n[+] well\n");
-        KvdCluster.Within(10, () => Page("n3", "clusterz"), page => page.Text.StartsWith("healthy: all 3 nodes are up", StringComparison.Ordinal)).Status.ShouldBe(200);
+        Page("n3", "readyz", status: 200)
+            .Text.ShouldBe("[+] replay_done\n[+] topology_known\n[+] majority_heard\n[+] primaries_known\n[+] caught_up\n[+] not_stopping\n[+] well\n");
+        KvdCluster.Within(10, () => Page("n3", "clusterz"), page => page.Text.StartsWith("healthy: all 3 nodes are up", StringComparison.Ordinal))
+            .Status.ShouldBe(200);
 
         Kvctl.Run(cluster.Endpoints, "node", "drain", "n3").ExitCode.ShouldBe(0);
-        KvdCluster.Within(10, () => Page("n3", "readyz"), page => page.Text.EndsWith("[-] well: leads nothing, because an operator drains it\n", StringComparison.Ordinal))
+        KvdCluster.Within(10, () => Page("n3", "readyz"),
+            page => page.Text.EndsWith("[-] well: leads nothing, because an operator drains it\n", StringComparison.Ordinal))
             .Status.ShouldBe(503);
         Page("n3", "clusterz").Text.ShouldContain("\nn3 leads nothing, because an operator drains it\n");
         Page("n1", "readyz").Status.ShouldBe(200);
@@ -65,7 +68,8 @@ internal sealed class StatusTests
         KvdCluster.Within(20, () => Page("n3", "readyz"), page => page.Text.Contains("[-] majority_heard\n", StringComparison.Ordinal)).Status.ShouldBe(503);
         Page("n3", "livez").Status.ShouldBe(200);
 
-        (int Status, string Text) Page(string node, string path, int? status = null) => KvdCluster.Within(20, () => Get(cluster[node], path), page => status is null || page.Status == status);
+        (int Status, string Text) Page(string node, string path, int? status = null) =>
+            KvdCluster.Within(20, () => Get(cluster[node], path), page => status is null || page.Status == status);
     }
 
     /// <summary>A browser loads the page of the surviving node.</summary>
@@ -78,7 +82,8 @@ internal sealed class StatusTests
         KvdCluster.Within(60, Read, said => said.Page == said.Kvctl);
         cluster["n2"].Kill();
         cluster["n3"].Kill();
-        KvdCluster.Within(60, Read, said => said.Page == said.Kvctl && said.Page.StartsWith("critical: n2 cannot be reached, n3 cannot be reached; 64 of 64", StringComparison.Ordinal));
+        KvdCluster.Within(60, Read, said => said.Page == said.Kvctl
+            && said.Page.StartsWith("critical: n2 cannot be reached, n3 cannot be reached; 64 of 64", StringComparison.Ordinal));
 
         (string Page, string Kvctl) Read()
         {
@@ -99,5 +104,6 @@ internal sealed class StatusTests
     /// <summary>Other nodes take over a moment after a node is down. Until then the status is critical.</summary>
     private static void AwaitDegraded(KvdCluster cluster, string node, string state) => KvdCluster.Within(
         30, () => Kvctl.Run(cluster.Nodes[0].Endpoint, "cluster", "status", "--json"),
-        r => r.ExitCode == 10 && r.Json.GetProperty("nodes").EnumerateArray().Single(n => n.GetProperty("name").GetString() == node).GetProperty("state").GetString() == state);
+        r => r.ExitCode == 10
+            && r.Json.GetProperty("nodes").EnumerateArray().Single(n => n.GetProperty("name").GetString() == node).GetProperty("state").GetString() == state);
 }

@@ -30,8 +30,12 @@ internal sealed class SteadyLoad : IAsyncDisposable
     public long Done => Volatile.Read(ref _done);
 
     /// <summary>Uses long timeouts for a busy machine. The load only has to make progress (<see cref="Advance"/>) and lose no request.</summary>
-    public static async Task<SteadyLoad> StartAsync(KvdCluster cluster) => new(await KvClient.ConnectAsync(
-        new KvClientOptions { Endpoints = [.. cluster.Nodes.Select(n => n.Endpoint)], Timeout = TimeSpan.FromSeconds(60), PingInterval = TimeSpan.FromSeconds(60) }));
+    public static async Task<SteadyLoad> StartAsync(KvdCluster cluster) => new(await KvClient.ConnectAsync(new KvClientOptions
+    {
+        Endpoints = [.. cluster.Nodes.Select(n => n.Endpoint)],
+        Timeout = TimeSpan.FromSeconds(60),
+        PingInterval = TimeSpan.FromSeconds(60),
+    }));
 
     /// <summary>Waits until this many more operations have succeeded, and fails at any error.</summary>
     public void Advance(int operations)

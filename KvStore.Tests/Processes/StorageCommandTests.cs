@@ -45,7 +45,8 @@ internal sealed class StorageCommandTests
         var sound = Kvd("storage", "verify", directory);
         sound.ExitCode.ShouldBe(0, sound.ToString());
 
-        foreach (var file in (string[])[Directory.GetFiles(Path.Combine(directory, "store"), "*.sst")[0], Directory.GetFiles(Path.Combine(directory, "wal"), "*.wal").Order().Last()])
+        foreach (var file in (string[])[Directory.GetFiles(Path.Combine(directory, "store"), "*.sst")[0],
+            Directory.GetFiles(Path.Combine(directory, "wal"), "*.wal").Order().Last()])
         {
             // The offset is in the first data block of a table, or in the states with which a segment starts.
             Flip(file, file.EndsWith(".sst", StringComparison.Ordinal) ? 100 : 4100);
@@ -83,7 +84,8 @@ internal sealed class StorageCommandTests
     /// <summary>Returns a hash of each file, except the socket that a killed process leaves behind.</summary>
     private static List<string> Contents(string directory) =>
     [
-        .. Directory.GetFiles(directory, "*", SearchOption.AllDirectories).Where(file => !file.EndsWith(".sock", StringComparison.Ordinal)).Order(StringComparer.Ordinal)
+        .. Directory.GetFiles(directory, "*", SearchOption.AllDirectories).Where(file => !file.EndsWith(".sock", StringComparison.Ordinal))
+            .Order(StringComparer.Ordinal)
             .Select(file => $"{file} {Convert.ToHexString(System.Security.Cryptography.SHA256.HashData(File.ReadAllBytes(file)))}"),
     ];
 

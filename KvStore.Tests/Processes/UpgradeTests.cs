@@ -31,7 +31,9 @@ internal sealed class UpgradeTests
             {
                 load.Advance(300);
                 cluster.Restart(node, _newer.Program);
-                if (node == cluster["n2"]) KvdCluster.Within(30, () => Finalize(cluster), end => end.Error.Contains("n3 runs an older release than other members", StringComparison.Ordinal));
+                if (node == cluster["n2"])
+                    KvdCluster.Within(30, () => Finalize(cluster),
+                        end => end.Error.Contains("n3 runs an older release than other members", StringComparison.Ordinal));
             }
 
             // Until the level rises, a node can be downgraded.
@@ -40,10 +42,13 @@ internal sealed class UpgradeTests
             load.Advance(300);
             cluster.Restart(cluster["n1"], _newer.Program);
 
-            var news = KvdCluster.Within(30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"), status => status.Json.GetProperty("upgrade").GetString()?.Contains("everywhere", StringComparison.Ordinal) == true);
-            news.Json.GetProperty("upgrade").GetString().ShouldStartWith($"kvd {NewerRelease.Version} has run everywhere for less than an hour. The way back to 0.1 is open for another 7 days.");
+            var news = KvdCluster.Within(30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"),
+                status => status.Json.GetProperty("upgrade").GetString()?.Contains("everywhere", StringComparison.Ordinal) == true);
+            news.Json.GetProperty("upgrade").GetString()
+                .ShouldStartWith($"kvd {NewerRelease.Version} has run everywhere for less than an hour. The way back to 0.1 is open for another 7 days.");
             KvdCluster.Within(30, () => Finalize(cluster), end => end.ExitCode == 0); // The leader of partition 0 may not know the last node's release yet.
-            KvdCluster.Within(30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"), status => status.Json.GetProperty("feature_level").GetInt32() == 2).Json.GetProperty("upgrade").ValueKind.ShouldBe(JsonValueKind.Null);
+            KvdCluster.Within(30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"),
+                status => status.Json.GetProperty("feature_level").GetInt32() == 2).Json.GetProperty("upgrade").ValueKind.ShouldBe(JsonValueKind.Null);
             load.Advance(1000);
         }
 
@@ -84,7 +89,8 @@ internal sealed class UpgradeTests
         using var joining = new KvdProcess("n4", Path.GetDirectoryName(old.DataDirectory)!, KvdCluster.PatientNodes);
         joining.Start(cluster.Options);
         var invitation = KvdCluster.Order(() => cluster["n2"].LocalSocket, "cluster", "invite", "--json").Json.GetProperty("invitation").GetString()!;
-        KvdCluster.Within(30, () => Kvctl.Run(joining.LocalSocket, "cluster", "join", invitation, "--timeout", "5s"), join => $"{join}".Contains("install kvd 0.2 or newer there", StringComparison.Ordinal));
+        KvdCluster.Within(30, () => Kvctl.Run(joining.LocalSocket, "cluster", "join", invitation, "--timeout", "5s"),
+            join => $"{join}".Contains("install kvd 0.2 or newer there", StringComparison.Ordinal));
     }
 
     [Test]
@@ -135,7 +141,8 @@ internal sealed class UpgradeTests
 
     private static string[] FilesOf(KvdProcess node) =>
     [
-        .. Directory.EnumerateFiles(node.DataDirectory, "*", SearchOption.AllDirectories).Where(file => Path.GetFileName(file) != "lock").Order(StringComparer.Ordinal)
+        .. Directory.EnumerateFiles(node.DataDirectory, "*", SearchOption.AllDirectories).Where(file => Path.GetFileName(file) != "lock")
+            .Order(StringComparer.Ordinal)
             .Select(file => $"{file} {Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file)))}"),
     ];
 
@@ -154,9 +161,11 @@ internal sealed class UpgradeTests
     }
 
     private static JsonElement ReplicaOn(KvdCluster cluster, KvdProcess node, string key) =>
-        Kvctl.Run(cluster.Endpoints, "explain", key, "--json").Json.GetProperty("nodes").EnumerateArray().Single(replica => replica.GetProperty("name").GetString() == node.Name);
+        Kvctl.Run(cluster.Endpoints, "explain", key, "--json").Json.GetProperty("nodes").EnumerateArray()
+            .Single(replica => replica.GetProperty("name").GetString() == node.Name);
 
     private static void StatusOf(KvdCluster cluster, KvdProcess node, params string[] states) => KvdCluster.Within(
         30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"),
-        status => status.Json.GetProperty("nodes").EnumerateArray().Any(n => n.GetProperty("name").GetString() == node.Name && states.Contains(n.GetProperty("state").GetString())));
+        status => status.Json.GetProperty("nodes").EnumerateArray()
+            .Any(n => n.GetProperty("name").GetString() == node.Name && states.Contains(n.GetProperty("state").GetString())));
 }

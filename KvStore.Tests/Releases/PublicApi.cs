@@ -30,7 +30,8 @@ internal static class PublicApi
         FieldInfo { DeclaringType.IsEnum: true } field => [$"{field.Name} = {Literal(field.GetRawConstantValue())}"],
         FieldInfo field => [$"{(field.IsLiteral ? "const " : field.IsStatic ? "static " : "")}{NameOf(field.FieldType)} {field.Name}"],
         ConstructorInfo constructor => [$"new({ParametersOf(constructor)})"],
-        PropertyInfo property => property.GetAccessors().Select(accessor => $"{StaticOf(accessor)}{NameOf(property.PropertyType)} {property.Name} {KindOf(accessor)}"),
+        PropertyInfo property =>
+            property.GetAccessors().Select(accessor => $"{StaticOf(accessor)}{NameOf(property.PropertyType)} {property.Name} {KindOf(accessor)}"),
         MethodInfo method when !method.IsSpecialName || method.Name.StartsWith("op_", StringComparison.Ordinal) =>
             [$"{StaticOf(method)}{NameOf(method.ReturnType)} {method.Name}({ParametersOf(method)})"],
         _ => [],
@@ -42,9 +43,12 @@ internal static class PublicApi
         : accessor.ReturnParameter.GetRequiredCustomModifiers().Contains(typeof(IsExternalInit)) ? "init" : "set";
 
     private static string ParametersOf(MethodBase method) => (method.IsDefined(typeof(ExtensionAttribute)) ? "this " : "") + string.Join(
-        ", ", method.GetParameters().Select(parameter => $"{PassingOf(parameter)}{NameOf(parameter.ParameterType)} {parameter.Name}{(parameter.IsOptional ? "?" : "")}"));
+        ", ",
+        method.GetParameters().Select(
+            parameter => $"{PassingOf(parameter)}{NameOf(parameter.ParameterType)} {parameter.Name}{(parameter.IsOptional ? "?" : "")}"));
 
-    private static string PassingOf(ParameterInfo parameter) => !parameter.ParameterType.IsByRef ? "" : parameter.IsOut ? "out " : parameter.IsIn ? "in " : "ref ";
+    private static string PassingOf(ParameterInfo parameter) =>
+        !parameter.ParameterType.IsByRef ? "" : parameter.IsOut ? "out " : parameter.IsIn ? "in " : "ref ";
 
     private static string Literal(object? value) => Convert.ToString(value, CultureInfo.InvariantCulture) ?? "";
 
