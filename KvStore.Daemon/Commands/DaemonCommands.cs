@@ -1,12 +1,12 @@
 using System.CommandLine;
 using System.CommandLine.Help;
 using KvStore.Core.Io;
+using KvStore.Daemon.Commands.Legacy;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Help;
 using KvStore.Daemon.Hosting;
-using KvStore.Daemon.Legacy;
 using KvStore.Daemon.Membership.Lifecycle;
 
 namespace KvStore.Daemon.Commands;

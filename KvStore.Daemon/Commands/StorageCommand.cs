@@ -1,7 +1,7 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Storage;
-using KvStore.Daemon.Legacy;
+using KvStore.Daemon.Commands.Legacy;
 
 namespace KvStore.Daemon.Commands;
 

@@ -3,9 +3,8 @@ using System.Text;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Storage;
 using KvStore.Core.Storage.Wal;
-using KvStore.Daemon.Ctl.Documents;
-using KvStore.Daemon.Ctl.Output;
-using KvStore.Daemon.Legacy;
+using KvStore.Daemon.Commands.Legacy;
+using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Commands;
 

@@ -1,6 +1,6 @@
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Snapshots;
-using KvStore.Daemon.Legacy;
+using KvStore.Daemon.Hosting.Legacy;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Hosting;

@@ -1,9 +1,9 @@
 using System.Globalization;
 using System.Text;
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Daemon.Listeners.Http;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Links;
 

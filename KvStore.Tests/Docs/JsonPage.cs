@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Reporting;
 
 namespace KvStore.Tests.Docs;
 

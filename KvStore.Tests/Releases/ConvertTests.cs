@@ -1,5 +1,5 @@
 using KvStore.Core.Io;
-using KvStore.Daemon.Legacy;
+using KvStore.Daemon.Commands.Legacy;
 using KvStore.Tests.Processes;
 using NUnit.Framework;
 using Shouldly;

@@ -42,8 +42,9 @@ public sealed partial class LayeringTests
         ("Core.Legacy", NodeLayers("DataDirectory")),
         ("Daemon.Notation", []),
         ("Daemon.Config", ["Protocol", "Daemon.Notation"]),
-        ("Daemon.Ctl", ["Protocol", "Daemon.Notation", "Daemon.Config"]),
-        ("Daemon", ServerLayers("Ctl")),
+        ("Daemon.Reporting", ["Protocol"]),
+        ("Daemon.Ctl", ["Protocol", "Daemon.Notation", "Daemon.Config", "Daemon.Reporting"]),
+        ("Daemon", ServerLayers("Reporting", "Ctl")),
     ];
 
     /// <summary>The node's context holds the transport, and the transport uses the context's fair queues. So the two folders are one layer.</summary>

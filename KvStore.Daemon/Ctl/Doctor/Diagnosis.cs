@@ -1,4 +1,4 @@
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;

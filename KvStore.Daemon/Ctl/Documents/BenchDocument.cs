@@ -1,6 +1,6 @@
 using System.Text;
 using KvStore.Daemon.Ctl.Load;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 
 namespace KvStore.Daemon.Ctl.Documents;

@@ -1,4 +1,4 @@
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Ctl.Documents;
 

@@ -1,6 +1,6 @@
 using System.Text;
 using KvStore.Daemon.Ctl.Doctor;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Ctl.Documents;
 

@@ -1,7 +1,8 @@
 using System.Globalization;
 using System.Text;
-using KvStore.Daemon.Ctl.Legacy;
 using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Reporting.Legacy;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 

@@ -1,5 +1,5 @@
 using KvStore.Daemon.Ctl.Operations;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 

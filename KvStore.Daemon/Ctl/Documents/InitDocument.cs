@@ -1,6 +1,6 @@
 using System.Globalization;
 using KvStore.Daemon.Ctl.Legacy;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 

@@ -1,6 +1,6 @@
 using System.Text;
-using KvStore.Daemon.Ctl.Legacy;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Reporting.Legacy;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Documents;

@@ -1,4 +1,5 @@
 using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Ctl.Documents;
 

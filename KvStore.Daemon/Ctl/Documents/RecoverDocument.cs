@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 

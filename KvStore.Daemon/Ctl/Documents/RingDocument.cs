@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
-using KvStore.Daemon.Ctl.Legacy;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Reporting.Legacy;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 

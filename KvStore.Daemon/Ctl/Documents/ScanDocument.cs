@@ -1,5 +1,5 @@
 using System.Buffers.Text;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Documents;

@@ -1,3 +1,5 @@
+using KvStore.Daemon.Reporting;
+
 namespace KvStore.Daemon.Ctl.Documents;
 
 /// <summary>The kinds of documents by name.</summary>

@@ -1,5 +1,5 @@
 using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Ctl.Documents;

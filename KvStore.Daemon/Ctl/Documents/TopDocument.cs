@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
 using KvStore.Daemon.Ctl.Live;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 
 namespace KvStore.Daemon.Ctl.Documents;

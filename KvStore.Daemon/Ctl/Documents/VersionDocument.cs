@@ -1,5 +1,5 @@
-using KvStore.Daemon.Ctl.Legacy;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting;
+using KvStore.Daemon.Reporting.Legacy;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Documents;

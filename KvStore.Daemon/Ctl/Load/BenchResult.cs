@@ -1,3 +1,5 @@
+using KvStore.Daemon.Reporting;
+
 namespace KvStore.Daemon.Ctl.Load;
 
 /// <summary>What a load run measured.</summary>

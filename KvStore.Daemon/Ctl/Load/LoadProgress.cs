@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Ctl.Load;
 

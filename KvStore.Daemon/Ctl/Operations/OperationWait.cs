@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;

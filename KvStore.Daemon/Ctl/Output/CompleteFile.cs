@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using KvStore.Daemon.Reporting;
 using Microsoft.Win32.SafeHandles;
 
 namespace KvStore.Daemon.Ctl.Output;

@@ -1,8 +1,8 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Live;
 using KvStore.Daemon.Ctl.Operations;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 
 namespace KvStore.Daemon.Ctl.Commands.Cluster;

@@ -1,9 +1,9 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Doctor;
-using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Help;
 using KvStore.Daemon.Ctl.Operations;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 
 namespace KvStore.Daemon.Ctl.Commands.Diagnose;

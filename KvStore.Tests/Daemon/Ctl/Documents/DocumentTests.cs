@@ -5,6 +5,7 @@ using KvStore.Daemon.Ctl.Doctor;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Operations;
 using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Snapshots;

@@ -1,4 +1,5 @@
 using KvStore.Daemon.Ctl.Load;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;

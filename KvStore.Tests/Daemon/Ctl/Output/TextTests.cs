@@ -1,5 +1,6 @@
 using System.Text;
 using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting;
 using NUnit.Framework;
 using Shouldly;
 

@@ -3,7 +3,7 @@ using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 
-namespace KvStore.Daemon.Ctl.Documents;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>A field of a document: present unless it is listed as optional, null where its shape says so.</summary>
 internal sealed record Field(string Name, Shape Shape, string Meaning);

@@ -1,11 +1,10 @@
 using System.Globalization;
 using System.Text;
-using KvStore.Daemon.Ctl.Legacy;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting.Legacy;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Documents;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>The health of the cluster.</summary>
 internal static class StatusDocument

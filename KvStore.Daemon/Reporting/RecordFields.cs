@@ -1,7 +1,6 @@
-using KvStore.Daemon.Ctl.Output;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Documents;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>Fields that several documents share.</summary>
 internal static class RecordFields

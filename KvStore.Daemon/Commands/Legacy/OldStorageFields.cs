@@ -1,7 +1,7 @@
 using KvStore.Core.Storage;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting;
 
-namespace KvStore.Daemon.Legacy;
+namespace KvStore.Daemon.Commands.Legacy;
 
 /// <summary>Fields that `kvd storage inspect --json` of commit f1293fbd printed.</summary>
 internal static class OldStorageFields

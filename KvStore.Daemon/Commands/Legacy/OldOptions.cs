@@ -2,7 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Help;
 using System.CommandLine.Parsing;
 
-namespace KvStore.Daemon.Legacy;
+namespace KvStore.Daemon.Commands.Legacy;
 
 /// <summary>The options -? and --version, which `kvd` of commit f1293fbd had. They are hidden from help.</summary>
 internal static class OldOptions

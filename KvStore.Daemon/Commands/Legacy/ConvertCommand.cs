@@ -3,7 +3,6 @@ using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using KvStore.Core.Io;
 using KvStore.Core.Legacy;
-using KvStore.Daemon.Commands;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
@@ -12,7 +11,7 @@ using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Protocol.Snapshots;
 
-namespace KvStore.Daemon.Legacy;
+namespace KvStore.Daemon.Commands.Legacy;
 
 /// <summary>`kvd storage convert DIR... --to FILE`: makes a snapshot of a stopped cluster of data format 0.</summary>
 internal static class ConvertCommand

@@ -1,6 +1,6 @@
 using System.Numerics;
 
-namespace KvStore.Daemon.Ctl.Load;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>
 /// Counts of durations in buckets of three significant digits (the bucket layout of HdrHistogram, Gil Tene): below 2,048 ns

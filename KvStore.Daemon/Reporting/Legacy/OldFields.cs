@@ -1,8 +1,6 @@
-using KvStore.Daemon.Ctl.Documents;
-using KvStore.Daemon.Ctl.Output;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Legacy;
+namespace KvStore.Daemon.Reporting.Legacy;
 
 /// <summary>JSON fields that commit f1293fbd printed. They stand beside their successors, with the shapes that they had.</summary>
 internal static class OldFields

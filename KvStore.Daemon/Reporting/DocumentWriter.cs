@@ -4,7 +4,7 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Unicode;
 
-namespace KvStore.Daemon.Ctl.Output;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>
 /// Builds one JSON document: one line, `schema` and `ok` first, snake_case names, 64-bit numbers as strings (a double cannot

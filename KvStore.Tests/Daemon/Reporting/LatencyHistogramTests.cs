@@ -1,9 +1,9 @@
 using CsCheck;
-using KvStore.Daemon.Ctl.Load;
+using KvStore.Daemon.Reporting;
 using NUnit.Framework;
 using Shouldly;
 
-namespace KvStore.Tests.Daemon.Ctl.Load;
+namespace KvStore.Tests.Daemon.Reporting;
 
 public sealed class LatencyHistogramTests
 {

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace KvStore.Daemon.Ctl.Output;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>Figures in tables and sentences.</summary>
 internal static class HumanText

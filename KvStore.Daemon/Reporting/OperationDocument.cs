@@ -1,10 +1,9 @@
 using System.Globalization;
 using System.Text;
-using KvStore.Daemon.Ctl.Output;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Documents;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>A change of the cluster that takes a while, and how far it is.</summary>
 internal static class OperationDocument

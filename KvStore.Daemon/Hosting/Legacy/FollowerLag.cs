@@ -4,7 +4,7 @@ using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 
-namespace KvStore.Daemon.Legacy;
+namespace KvStore.Daemon.Hosting.Legacy;
 
 /// <summary><see cref="Protocol.Messages.StatusReply.LagMs"/> of commit f1293fbd: the largest staleness bound among the partitions that a node follows.</summary>
 internal static class FollowerLag

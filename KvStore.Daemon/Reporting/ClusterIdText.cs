@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace KvStore.Daemon.Ctl.Documents;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>Cluster ids as text: 32 hexadecimal digits.</summary>
 internal static class ClusterIdText

@@ -1,8 +1,7 @@
-using KvStore.Daemon.Ctl.Output;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Documents;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>What a node's status page shows.</summary>
 /// <param name="Node">The node that answers.</param>

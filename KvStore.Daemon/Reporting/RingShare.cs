@@ -1,6 +1,6 @@
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Documents;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>What of the ring one member has.</summary>
 /// <param name="Owns">The share of all replicas that it holds, 0 to 1: the shares of all members add up to one.</param>

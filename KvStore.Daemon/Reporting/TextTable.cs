@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace KvStore.Daemon.Ctl.Output;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>Plain columns, two spaces apart, numbers to the right. For readers with eyes: scripts use --json.</summary>
 internal sealed class TextTable(params string[] headings)
