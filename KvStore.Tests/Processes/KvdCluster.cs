@@ -71,7 +71,7 @@ internal sealed class KvdCluster : IDisposable
         foreach (var result in Eventually.Poll(attempt))
         {
             if (condition(result)) return result;
-            if (stopwatch.Elapsed.TotalSeconds >= seconds) throw new AssertionException($"not within {seconds} s; the last result: {result}");
+            if (stopwatch.Elapsed.TotalSeconds >= seconds) throw new AssertionException($"not within {seconds} s\n{KvdProcess.DescribeAll()}the last result: {result}");
         }
 
         throw new UnreachableException();
@@ -168,7 +168,8 @@ internal sealed class KvdCluster : IDisposable
             var now = $"{result.ExitCode} {WithoutPrimary(result)} {string.Join(' ', Nodes.Select(n => $"{n.IsRunning} {n.Log.Length}"))}";
             if (now != before) still.Restart();
             before = now;
-            if (still.Elapsed > Timeout) throw new AssertionException($"nothing has changed for {Timeout.TotalSeconds} s; the last result: {result}");
+            if (still.Elapsed > Timeout)
+                throw new AssertionException($"nothing has changed for {Timeout.TotalSeconds} s\n{KvdProcess.DescribeAll()}the last result: {result}");
         }
     }
 

@@ -1,13 +1,18 @@
+using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text;
+using NUnit.Framework;
 
 namespace KvStore.Tests.Processes;
 
 /// <summary>One real kvd with a data directory and ports of its own.</summary>
 internal sealed class KvdProcess(string name, string directory, IReadOnlyDictionary<string, string> environment) : IDisposable
 {
+    /// <summary>The nodes that were started and are not disposed, with the id of their test.</summary>
+    private static readonly ConcurrentDictionary<KvdProcess, string> Started = new();
+
     private readonly StringBuilder _log = new();
     private Process? _process;
 
@@ -44,6 +49,14 @@ internal sealed class KvdProcess(string name, string directory, IReadOnlyDiction
         }
     }
 
+    /// <summary>One line for each node of the current test: whether it runs, and the last line of its log.</summary>
+    public static string DescribeAll() => string.Concat(
+        from started in Started
+        where started.Value == TestContext.CurrentContext.Test.ID
+        let node = started.Key
+        orderby node.Name
+        select $"{node.Name} {(node.IsRunning ? "runs" : $"has exited with {node.ExitCode}")}: {node.Log.TrimEnd().Split('\n')[^1]}\n");
+
     /// <summary>The value of a metric without labels at GET /metrics.</summary>
     public async Task<double> MetricAsync(string metric)
     {
@@ -62,6 +75,7 @@ internal sealed class KvdProcess(string name, string directory, IReadOnlyDiction
         // A run of tests that is cut short disposes of nothing.
         if (_process is null) AppDomain.CurrentDomain.ProcessExit += OnExit;
         _process = Process.Start(start)!;
+        Started[this] = TestContext.CurrentContext.Test.ID;
         _process.OutputDataReceived += (_, line) => Append(line.Data);
         _process.ErrorDataReceived += (_, line) => Append(line.Data);
         _process.BeginOutputReadLine();
@@ -104,6 +118,7 @@ internal sealed class KvdProcess(string name, string directory, IReadOnlyDiction
 
     public void Dispose()
     {
+        Started.TryRemove(this, out _);
         AppDomain.CurrentDomain.ProcessExit -= OnExit;
         Kill();
         _process?.Dispose();

@@ -38,6 +38,7 @@ internal sealed class StoredDataTests
         }
         finally
         {
+            foreach (var node in nodes) await TestContext.Out.WriteLineAsync($"--- {node.Name}\n{node.Log}");
             foreach (var node in nodes) node.Dispose();
         }
     }
