@@ -1,5 +1,6 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.Cluster.Rollback;
+using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Protocol.Wire;

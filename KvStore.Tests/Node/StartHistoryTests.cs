@@ -1,4 +1,4 @@
-using KvStore.Core.Node.Cluster.Rollback;
+using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Primitives;
 using NUnit.Framework;
 using Shouldly;

@@ -65,6 +65,26 @@ public sealed class DiskImageTests
         cluster.Running.ShouldAllBe(node => node.Report().RolledBack.Count == 0);
     }
 
+    /// <summary>The witness runs, because no peer has reached it since its restart. So it keeps its id in the forced recovery.</summary>
+    [Test]
+    public void A_forced_recovery_ends_the_quarantine_of_a_witness_that_runs()
+    {
+        var failures = new List<(int Node, Exception Cause)>();
+        using var cluster = Diverged(1, failures);
+        cluster.Restart(2);
+        cluster.World.RunFor(3 * Second);
+        failures.ShouldContain(failure => failure.Node == 2 && failure.Cause is DivergedLogException, cluster.Told);
+        failures.Clear();
+        foreach (var node in (int[])[1, 3]) cluster.Crash(node);
+        cluster.Restart(2);
+
+        cluster.ForceRecovery().Partitions.Length.ShouldBe(16);
+        cluster.World.RunFor(10 * Second);
+        failures.ShouldBeEmpty(cluster.Told);
+        cluster.EveryPartitionIsLed().ShouldBeTrue(cluster.Told);
+        cluster[2].Report().RolledBack.ShouldBe(["sim1"]);
+    }
+
     private static SimCluster Diverged(ulong seed, List<(int Node, Exception Cause)> failures)
     {
         var cluster = new SimCluster(seed).Led();

@@ -1,5 +1,6 @@
 using KvStore.Core.Node;
 using KvStore.Core.Node.Cluster.Rollback;
+using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using NUnit.Framework;

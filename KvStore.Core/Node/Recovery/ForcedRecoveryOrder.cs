@@ -134,6 +134,9 @@ public sealed record ForcedRecoveryOrder(ClusterFile Cluster, NodeId Self, IRead
         }
 
         Cluster.Write(files, directory);
+
+        // The operator has decided which data counts. A witness that was still running keeps its id, and would be quarantined again by the first peer.
+        StartsFile.ClearWitness(files, directory);
     }
 
     /// <summary>The cluster counts on this data, so a store that cannot be read must not pass for an empty one.</summary>

@@ -5,9 +5,9 @@ using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 
-namespace KvStore.Core.Node.Cluster.Rollback;
+namespace KvStore.Core.Node.DataDirectory;
 
-/// <summary>What <see cref="RollbackDetector"/> keeps across restarts.</summary>
+/// <summary>What the rollback detector keeps across restarts.</summary>
 /// <remarks>File <c>starts</c>, little-endian: 8 bytes "KVDSTART", u16 witness, the <see cref="StartHistory"/>, u64 XXH3-64 of all before.</remarks>
 /// <param name="Witness">This node's number while it keeps its data away from the others because of a rollback. Otherwise none.</param>
 internal sealed record StartsFile(StartHistory History, NodeId Witness)
@@ -20,16 +20,16 @@ internal sealed record StartsFile(StartHistory History, NodeId Witness)
     public static StartsFile Read(IFileSystem files, string directory, INodeLog log)
     {
         var path = Path.Combine(directory, FileName);
-        if (!files.FileExists(path)) return new StartsFile(StartHistory.Empty, default);
-        var bytes = SmallFile.Read(files, path);
-        if (bytes.Length >= HeadSize + 8 && SmallFile.IsIntact(bytes, "KVDSTART"u8)
-            && PeerBody.TryRead(bytes.AsSpan(HeadSize..^8), StartHistory.Decode, out var history))
-        {
-            return new StartsFile(history, new NodeId(BinaryPrimitives.ReadUInt16LittleEndian(bytes.AsSpan(8))));
-        }
-
+        if (TryRead(files, path) is { } file) return file;
         log.Warn($"{path} is corrupt: this node takes its content from the other nodes");
         return new StartsFile(StartHistory.Empty, default);
+    }
+
+    /// <summary>Ends the quarantine of a witness, and keeps the history. Call this while no node runs in the directory.</summary>
+    /// <exception cref="DiskException">The file is unchanged.</exception>
+    public static void ClearWitness(IFileSystem files, string directory)
+    {
+        if (TryRead(files, Path.Combine(directory, FileName)) is { Witness.IsNone: false } file) (file with { Witness = default }).Write(files, directory);
     }
 
     /// <exception cref="DiskException">The old file is still there.</exception>
@@ -42,5 +42,16 @@ internal sealed record StartsFile(StartHistory History, NodeId Witness)
         byte[] bytes = [.. "KVDSTART"u8, 0, 0, .. body.Written, .. new byte[8]];
         BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(8), Witness.Value);
         return SmallFile.Seal(bytes);
+    }
+
+    /// <summary>Returns null if the file is corrupt.</summary>
+    private static StartsFile? TryRead(IFileSystem files, string path)
+    {
+        if (!files.FileExists(path)) return new StartsFile(StartHistory.Empty, default);
+        var bytes = SmallFile.Read(files, path);
+        return bytes.Length >= HeadSize + 8 && SmallFile.IsIntact(bytes, "KVDSTART"u8)
+            && PeerBody.TryRead(bytes.AsSpan(HeadSize..^8), StartHistory.Decode, out var history)
+            ? new StartsFile(history, new NodeId(BinaryPrimitives.ReadUInt16LittleEndian(bytes.AsSpan(8))))
+            : null;
     }
 }

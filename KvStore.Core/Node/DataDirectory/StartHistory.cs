@@ -1,10 +1,9 @@
 using System.Buffers;
 using System.Collections.Immutable;
-using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Cluster.Rollback;
+namespace KvStore.Core.Node.DataDirectory;
 
 /// <summary>A start of a member that another member has admitted.</summary>
 /// <param name="Name">The member's name. It outlives the member, which gets another number when it rejoins. Empty if it is not known.</param>
