@@ -71,7 +71,8 @@ internal sealed class KvdCluster : IDisposable
         foreach (var result in Eventually.Poll(attempt))
         {
             if (condition(result)) return result;
-            if (stopwatch.Elapsed.TotalSeconds >= seconds) throw new AssertionException($"not within {seconds} s\n{KvdProcess.DescribeAll()}the last result: {result}");
+            if (stopwatch.Elapsed.TotalSeconds >= seconds)
+                throw new AssertionException($"not within {seconds} s\n{KvdProcess.DescribeAll()}the last result: {result}");
         }
 
         throw new UnreachableException();

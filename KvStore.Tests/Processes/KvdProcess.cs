@@ -28,7 +28,7 @@ internal sealed class KvdProcess(string name, string directory, IReadOnlyDiction
 
     public string Endpoint => $"127.0.0.1:{Port}";
 
-    /// <summary>What the next start runs.</summary>
+    /// <summary>The executable that the next start runs.</summary>
     public string Program { get; set; } = KvdBinary.Path;
 
     public bool IsRunning => _process is { HasExited: false };
@@ -39,7 +39,8 @@ internal sealed class KvdProcess(string name, string directory, IReadOnlyDiction
 
     /// <summary>Memory in use (VmRSS).</summary>
     public long ResidentBytes =>
-        long.Parse(File.ReadLines($"/proc/{Id}/status").First(l => l.StartsWith("VmRSS:", StringComparison.Ordinal)).Split(' ', StringSplitOptions.RemoveEmptyEntries)[1]) << 10;
+        long.Parse(File.ReadLines($"/proc/{Id}/status").First(l => l.StartsWith("VmRSS:", StringComparison.Ordinal))
+            .Split(' ', StringSplitOptions.RemoveEmptyEntries)[1]) << 10;
 
     public string Log
     {
@@ -57,7 +58,7 @@ internal sealed class KvdProcess(string name, string directory, IReadOnlyDiction
         orderby node.Name
         select $"{node.Name} {(node.IsRunning ? "runs" : $"has exited with {node.ExitCode}")}: {node.Log.TrimEnd().Split('\n')[^1]}\n");
 
-    /// <summary>The value of a metric without labels at GET /metrics.</summary>
+    /// <summary>Returns the value of a metric from GET /metrics.</summary>
     public async Task<double> MetricAsync(string metric)
     {
         using var http = new HttpClient();
@@ -69,10 +70,11 @@ internal sealed class KvdProcess(string name, string directory, IReadOnlyDiction
     public void Start(params string[] more)
     {
         var start = new ProcessStartInfo(Program) { RedirectStandardOutput = true, RedirectStandardError = true };
-        foreach (var argument in (string[])["run", "--data-dir", DataDirectory, "--listen", Endpoint, "--http", $"127.0.0.1:{HttpPort}", "--name", Name, .. more])
+        foreach (var argument in (string[])["run", "--data-dir", DataDirectory, "--listen", Endpoint, "--http", $"127.0.0.1:{HttpPort}", "--name", Name,
+            .. more])
             start.ArgumentList.Add(argument);
         foreach (var (variable, value) in environment) start.Environment[variable] = value;
-        // A run of tests that is cut short disposes of nothing.
+        // An interrupted test run disposes of nothing.
         if (_process is null) AppDomain.CurrentDomain.ProcessExit += OnExit;
         _process = Process.Start(start)!;
         Started[this] = TestContext.CurrentContext.Test.ID;
@@ -82,10 +84,11 @@ internal sealed class KvdProcess(string name, string directory, IReadOnlyDiction
         _process.BeginErrorReadLine();
     }
 
-    /// <summary>Without its socket and its lock, which a process may hold.</summary>
+    /// <summary>Copies the data directory, except the socket and the lock file, which a process may hold.</summary>
     public void CopyDataTo(string directory)
     {
-        foreach (var file in Directory.EnumerateFiles(DataDirectory, "*", SearchOption.AllDirectories).Where(file => file != LocalSocket && Path.GetFileName(file) != "lock"))
+        foreach (var file in Directory.EnumerateFiles(DataDirectory, "*", SearchOption.AllDirectories)
+            .Where(file => file != LocalSocket && Path.GetFileName(file) != "lock"))
         {
             var target = Path.Combine(directory, Path.GetRelativePath(DataDirectory, file));
             Directory.CreateDirectory(Path.GetDirectoryName(target)!);
@@ -93,7 +96,7 @@ internal sealed class KvdProcess(string name, string directory, IReadOnlyDiction
         }
     }
 
-    /// <summary>kill -9.</summary>
+    /// <summary>Sends SIGKILL, and waits for the exit.</summary>
     public void Kill() => Signal(9);
 
     public void Signal(int number)
@@ -103,7 +106,7 @@ internal sealed class KvdProcess(string name, string directory, IReadOnlyDiction
         if (number == 9) _process.WaitForExit();
     }
 
-    /// <summary>SIGTERM, and the exit code.</summary>
+    /// <summary>Sends SIGTERM, and returns the exit code.</summary>
     public int Stop()
     {
         Signal(15);

@@ -54,7 +54,7 @@ internal sealed class ConvertTests : IDisposable
     }
 
     [Test]
-    public void Damage_in_one_directory_costs_no_committed_record(
+    public void Corruption_in_one_directory_costs_no_committed_record(
         [Values("n1", "n2", "n3")] string node,
         [Values("identity", "cluster", "CURRENT", "MANIFEST-*", "*.sst", "*.wal")] string files, [Values] bool isDeleted)
     {
@@ -120,7 +120,7 @@ internal sealed class ConvertTests : IDisposable
     }
 
     [Test]
-    public void A_node_that_runs_is_noticed()
+    public void A_running_node_is_detected()
     {
         using var running = new OsFileSystem().Lock(_release.PathOf("n2/lock"));
         var (status, said) = Convert("n1 n2 n3");

@@ -27,7 +27,7 @@ internal sealed class InitWithNodesTests : IDisposable
         var (a, b, c) = (Start("a"), Start("b"), Start("c"));
         var nodes = $"{c.Endpoint},{a.Endpoint},{b.Endpoint}";
 
-        // A node that is down binds nobody.
+        // A failed attempt leaves the reachable nodes free.
         var missing = Init($"{c.Endpoint},{a.Endpoint},127.0.0.1:{KvdBinary.FreePort()}");
         (missing.ExitCode, missing.Json.GetProperty("error").GetString()).ShouldBe((5, "unavailable"));
 
@@ -106,7 +106,8 @@ internal sealed class InitWithNodesTests : IDisposable
     [TestCase("cluster init --help")]
     [TestCase("help --man")]
     [TestCase("completion bash")]
-    public void The_options_are_hidden(string command) => StorageCommandTests.Kvd(["ctl", .. command.Split(' ')]).Out.Replace("\\", "").ShouldSatisfyAllConditions(
+    public void The_options_are_hidden(string command) =>
+        StorageCommandTests.Kvd(["ctl", .. command.Split(' ')]).Out.Replace("\\", "").ShouldSatisfyAllConditions(
         text => text.ShouldContain("--secured"), text => text.ShouldNotContain("--cluster-id"), text => text.ShouldNotContain("--abort"));
 
     public void Dispose()

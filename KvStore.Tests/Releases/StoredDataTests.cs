@@ -25,7 +25,7 @@ internal sealed class StoredDataTests
 
             foreach (var node in nodes) node.Start();
 
-            // Each node's own replicas, so the lagging one must catch up, and the fast write must reach the others.
+            // Each node scans its own replicas, so the lagging one must catch up, and the fast write must reach the others.
             var expected = release.Acknowledged;
             foreach (var node in nodes)
             {
@@ -66,11 +66,12 @@ internal sealed class StoredDataTests
     [TestCase("dev --listen 127.0.0.1:{0} --data-dir", "")]
     [TestCase("storage inspect", "n1")]
     [TestCase("storage verify", "n1")]
-    public void A_directory_of_format_0_is_not_called_damaged(string command, string directory)
+    public void A_directory_of_format_0_is_not_called_corrupt(string command, string directory)
     {
         using var release = new Release(Release.First);
         var before = release.Fingerprint();
-        var result = StorageCommandTests.Kvd([.. string.Format(null, command, KvdBinary.FreePort(), KvdBinary.FreePort()).Split(' '), release.PathOf(directory)]);
+        var result =
+            StorageCommandTests.Kvd([.. string.Format(null, command, KvdBinary.FreePort(), KvdBinary.FreePort()).Split(' '), release.PathOf(directory)]);
         result.ExitCode.ShouldBe(70);
         result.Error.ShouldContain("kvd storage convert DIR... --to FILE");
         $"{result}".ShouldNotContain("damaged");
