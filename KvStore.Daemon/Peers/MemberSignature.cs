@@ -5,16 +5,17 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Peers;
 
-/// <summary>What one member says to another on a client connection begins with a signature, which takes the cluster's secret.</summary>
+/// <summary>Signs and verifies the requests that one member sends to another on a client connection. The signature needs the cluster's secret.</summary>
 internal static class MemberSignature
 {
     private const int Bytes = 32;
 
-    public static byte[] Put(ClusterFile cluster, PeerFrame type, ReadOnlySpan<byte> payload) => [.. PeerProof.OfMember(cluster.Secret.Span, type, payload), .. payload];
+    public static byte[] Put(ClusterFile cluster, PeerFrame type, ReadOnlySpan<byte> payload) =>
+        [.. PeerProof.OfMember(cluster.Secret.Span, type, payload), .. payload];
 
-    /// <summary>The payload, if a member of this cluster has signed it.</summary>
-    /// <param name="cluster">Null if this node is in none.</param>
-    /// <exception cref="KvException">Nobody has, or this node cannot tell.</exception>
+    /// <summary>Verifies the signature, and returns the payload.</summary>
+    /// <param name="cluster">Null if this node is not a member.</param>
+    /// <exception cref="KvException">The signature is invalid, or this node is not a member.</exception>
     public static ReadOnlySpan<byte> PayloadOf(ClusterFile? cluster, PeerFrame type, ReadOnlySpan<byte> body)
     {
         if (cluster is null) throw new KvException(KvError.NotInitialized, "this node is not a member of a cluster");
@@ -27,7 +28,8 @@ internal static class MemberSignature
         throw new KvException(KvError.Unauthorized, "only a member of the cluster may ask that");
     }
 
-    /// <summary>Whether whoever has signed it knows the newest secret.</summary>
-    /// <param name="body">Of which <see cref="PayloadOf"/> has returned the payload.</param>
-    public static bool IsNewest(ClusterFile cluster, PeerFrame type, ReadOnlySpan<byte> body) => PeerProof.Matches(PeerProof.OfMember(cluster.Secret.Span, type, body[Bytes..]), body[..Bytes]);
+    /// <summary>Whether the sender signed with the newest secret.</summary>
+    /// <param name="body">A body that <see cref="PayloadOf"/> has accepted.</param>
+    public static bool IsNewest(ClusterFile cluster, PeerFrame type, ReadOnlySpan<byte> body) =>
+        PeerProof.Matches(PeerProof.OfMember(cluster.Secret.Span, type, body[Bytes..]), body[..Bytes]);
 }

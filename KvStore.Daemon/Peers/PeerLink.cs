@@ -11,7 +11,7 @@ internal sealed class PeerLink : IDisposable
     private readonly CancellationTokenSource _end;
 
     /// <param name="member">The other member.</param>
-    /// <param name="stop">Ends all links.</param>
+    /// <param name="stop">Cancels all links.</param>
     public PeerLink(ClusterMember member, CancellationToken stop)
     {
         Member = member;
@@ -24,10 +24,10 @@ internal sealed class PeerLink : IDisposable
     /// <summary>Cancelled when the link ends. Then the member is not dialled any more.</summary>
     public CancellationToken Ended { get; }
 
-    /// <summary>When the member went, in <see cref="Environment.TickCount64"/>. Null as long as it is one.</summary>
+    /// <summary>When the member left the cluster, in <see cref="Environment.TickCount64"/>. Null while it is a member.</summary>
     public long? LeftAtMs { get; private set; }
 
-    /// <summary>What the log last said about the DNS lookups of its name.</summary>
+    /// <summary>The last DNS problem that was logged for the member's host name.</summary>
     public string DnsProblem { get; set; } = "";
 
     public IEnumerable<FrameConnection> Connections => _lanes.OfType<FrameConnection>();
@@ -39,7 +39,7 @@ internal sealed class PeerLink : IDisposable
         set => Volatile.Write(ref _lanes[(int)lane], value);
     }
 
-    /// <summary>It is no member any more. What it has taken from clients still needs answers, so its connections stay for now.</summary>
+    /// <summary>Marks the member as removed. Its connections stay open for now, because the requests that it has forwarded still need replies.</summary>
     public void Leave()
     {
         LeftAtMs ??= Environment.TickCount64;

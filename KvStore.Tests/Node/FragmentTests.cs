@@ -47,7 +47,7 @@ internal sealed class FragmentTests
     {
         var lane = new Lane();
         lane.TrySend(1, new byte[100 * AppendBytes]).ShouldBeTrue();
-        lane.BytesUnderWay.ShouldBeInRange(4 * AppendBytes, 5 * AppendBytes);
+        lane.BytesInFlight.ShouldBeInRange(4 * AppendBytes, 5 * AppendBytes);
     }
 
     [Test]
@@ -166,7 +166,7 @@ internal sealed class FragmentTests
 
         public List<ulong> Lost { get; } = [];
 
-        public int BytesUnderWay => _frames.Sum(frame => frame.Body.Length);
+        public int BytesInFlight => _frames.Sum(frame => frame.Body.Length);
 
         /// <summary>How many pieces the lane takes before it is down.</summary>
         public int FragmentsLeft { get; set; } = int.MaxValue;

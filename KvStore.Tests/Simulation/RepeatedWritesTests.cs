@@ -71,7 +71,7 @@ internal sealed class RepeatedWritesTests
 
         var late = cluster.Await(cluster.Put(3, Key, "value", id: id)).Error.ShouldNotBeNull();
         (late.Code, late.Outcome, late.Advice).ShouldBe((KvError.IdReused, Outcome.NotApplied, "send it with a new id"));
-        late.Message.ShouldContain("a question for its outcome has ended the write");
+        late.Message.ShouldContain("an outcome query has cancelled the write");
         cluster.Await(cluster.Get(3, Key)).Value.ShouldBeNull();
     }
 

@@ -41,7 +41,8 @@ public readonly ref struct RequestFrame
         where TRequest : IRequest<TRequest>, allows ref struct
     {
         var (type, body, context) = (Type, Body.ToArray(), Context);
-        if (!coordinator.ThisNode.LongWork.TryPost(context.Client, body.Length, () => new RequestFrame { Type = type, Body = body, Context = context }.Submit<TRequest>(coordinator)))
+        if (!coordinator.ThisNode.LongWork.TryPost(context.Client, body.Length, () =>
+            new RequestFrame { Type = type, Body = body, Context = context }.Submit<TRequest>(coordinator)))
             coordinator.Refuse<TRequest>(context, new RequestFault(KvError.Overloaded, Failure.TooMuchWaits));
     }
 

@@ -16,7 +16,7 @@ internal sealed class SlowRequests(Coordinator coordinator)
     private const int MaxPerSecond = 10;
     private const long SecondNs = 1_000_000_000;
 
-    /// <summary>For the other nodes to say what they know.</summary>
+    /// <summary>How long the log line waits for the times of the other nodes.</summary>
     private const long TimeoutNs = SecondNs;
 
     private readonly long _slowNs = coordinator.ThisNode.Options.SlowRequestMs is > 0 and var ms ? ms * 1_000_000L : long.MaxValue;
@@ -25,22 +25,22 @@ internal sealed class SlowRequests(Coordinator coordinator)
     private int _told;
     private int _untold;
 
-    /// <summary>A request of a client has ended.</summary>
+    /// <summary>Logs a client's completed request if it was slow.</summary>
     public void LookAt(RoutedRequest request, in RequestTimes times, KvError error)
     {
-        if (times.AnsweredNs - times.ArrivedNs <= _slowNs || !MayTell(times.AnsweredNs, out var untold)) return;
-        var line = new Line(coordinator.ThisNode, request.Kind, request.NeedsMajority, request.Partition, times, error, untold);
+        if (times.AnsweredNs - times.ArrivedNs <= _slowNs || !MayLog(times.AnsweredNs, out var suppressed)) return;
+        var line = new Line(coordinator.ThisNode, request.Kind, request.NeedsMajority, request.Partition, times, error, suppressed);
         if (times.Id.Number == 0) line.Write([]);
         else coordinator.Submit(new TraceRequest(times.Id), new RequestContext { Sink = line, Id = 1, DeadlineNs = times.AnsweredNs + TimeoutNs });
     }
 
-    /// <param name="untold">How many were left out since the last line.</param>
-    private bool MayTell(long nowNs, out int untold)
+    /// <param name="suppressed">How many were left out since the last line.</param>
+    private bool MayLog(long nowNs, out int suppressed)
     {
         lock (_gate)
         {
             if (nowNs >= _secondEndsNs) (_secondEndsNs, _told) = (nowNs + SecondNs, 0);
-            untold = _untold;
+            suppressed = _untold;
             if (_told == MaxPerSecond)
             {
                 _untold++;
@@ -54,7 +54,8 @@ internal sealed class SlowRequests(Coordinator coordinator)
     }
 
     /// <summary>Waits for the times of the other nodes.</summary>
-    private sealed class Line(NodeContext node, RequestKind kind, bool isMajority, PartitionId partition, RequestTimes own, KvError error, int untold) : IReplySink
+    private sealed class Line(NodeContext node, RequestKind kind, bool isMajority, PartitionId partition, RequestTimes own, KvError error, int suppressed)
+        : IReplySink
     {
         public void Reply(ulong requestId, in Answer answer) =>
             Write(answer.TryRead(FrameType.TimesReply, TimesReply.Decode, out var reply) ? reply.Nodes : []);
@@ -66,9 +67,11 @@ internal sealed class SlowRequests(Coordinator coordinator)
             var isWrite = kind is RequestKind.Put or RequestKind.Delete or RequestKind.Batch;
             var mode = isWrite ? isMajority ? "strong " : "fast " : isMajority ? "quorum " : "";
             var failure = error == KvError.None ? "" : $", {error.Name()}";
-            var more = untold == 0 ? "" : $" ({untold} more were slow since the last such line)";
+            var more = suppressed == 0 ? "" : $" ({suppressed} more were slow since the last such line)";
             var steps = Timeline.Of(isWrite, nodes, seen.Arrived).Where(step => step.TookUs >= 1000).Select(Describe);
-            node.Log.Info($"slow: {mode}{kind.ToString().ToLowerInvariant()}, partition {partition.Value}, {(own.AnsweredNs - own.ArrivedNs) / 1_000_000} ms{failure}: {string.Join(", ", steps)}{more}");
+            node.Log.Info(
+                $"slow: {mode}{kind.ToString().ToLowerInvariant()}, partition {partition.Value}, {(own.AnsweredNs - own.ArrivedNs) / 1_000_000} ms{failure}: "
+                + $"{string.Join(", ", steps)}{more}");
         }
 
         private string Describe(TimelineStep step) => $"{step.Describe(NameOf)} {step.TookUs / 1000}{(step.To == 0 ? $" on {NameOf(step.Node)}" : "")}";

@@ -5,8 +5,8 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Transport;
 
 /// <summary>
-/// A growing array for building the bodies of frames. One owner, who uses it for one frame after the other. A small array is not rented, unlike that of
-/// a <see cref="FrameBuffer"/>, and a large one need not be returned. So the owner can keep it for ever, or give it away.
+/// A growing array for building frame bodies. One owner reuses it for one frame after the other. A small array is not rented, unlike that of a
+/// <see cref="FrameBuffer"/>, and a large one need not be returned. So the owner can keep it forever, or give it away.
 /// </summary>
 public sealed class ByteBuffer : IBufferWriter<byte>
 {
@@ -41,7 +41,7 @@ public sealed class ByteBuffer : IBufferWriter<byte>
         _bytes = [];
     }
 
-    /// <summary>Gives the written bytes to somebody who releases them. They are copied only if the buffer would keep their array.</summary>
+    /// <summary>Gives the written bytes to the caller, which must release them. They are copied only if the buffer would keep their array.</summary>
     public PooledBytes HandOver()
     {
         var written = IsLarge ? PooledBytes.Rented(_bytes, Length) : PooledBytes.CopyOf(Written);
@@ -77,7 +77,7 @@ public sealed class ByteBuffer : IBufferWriter<byte>
     {
         if (_bytes.Length - Length >= count) return;
 
-        // Nobody reads behind the written part, so a large array need not be cleared first.
+        // The bytes after the written part are never read, so a large array need not be cleared first.
         var size = Math.Max(Length + count, Math.Max(4096, _bytes.Length * 2));
         var larger = size > FrameMemory.MostPooledBytes ? FrameMemory.Rent(size) : GC.AllocateUninitializedArray<byte>(size);
         Written.CopyTo(larger);

@@ -3,13 +3,13 @@ using KvStore.Core.Node.Runtime;
 namespace KvStore.Core.Node.Transport;
 
 /// <summary>
-/// The frames that go to one peer in pieces: those that wait, and those whose pieces are under way, one behind the other. The node's own frames and those
-/// of clients take turns, and so do the clients. One thread at a time.
+/// The frames that go to one peer in fragments, one after the other: those that wait, and those in flight. The node's own frames and those of clients are
+/// queued fairly, and so are the clients among themselves. The caller holds a lock.
 /// </summary>
 /// <param name="firstNumber">Greater than the numbers of earlier starts.</param>
 internal sealed class FragmentQueue(ulong firstNumber)
 {
-    /// <summary>How much of the clients' frames may be here. Their hosts share it. The node's own may take as much again.</summary>
+    /// <summary>The memory limit for the clients' frames, which their hosts share. The node's own frames may take as much again.</summary>
     public const long MaxBytes = 64L << 20;
 
     private const ulong Own = 0;
@@ -19,7 +19,7 @@ internal sealed class FragmentQueue(ulong firstNumber)
     private readonly FairShares _capacity = new(MaxBytes);
     private readonly Queue<FragmentedFrame> _begun = new();
 
-    /// <summary>Of all frames here.</summary>
+    /// <summary>The type and request id of every frame in the queue.</summary>
     private readonly HashSet<(PeerFrame Type, ulong RequestId)> _names = [];
     private FragmentedFrame? _newest;
     private ulong _nextNumber = firstNumber;
@@ -27,17 +27,17 @@ internal sealed class FragmentQueue(ulong firstNumber)
 
     public bool IsEmpty => _names.Count == 0;
 
-    /// <summary>Sent, as far as is known not arrived.</summary>
-    public int BytesUnderWay { get; private set; }
+    /// <summary>The bytes that were sent and not acknowledged.</summary>
+    public int BytesInFlight { get; private set; }
 
-    /// <summary>When the peer last said that something has arrived, or the first frame was sent (ns since boot).</summary>
+    /// <summary>When the peer last acknowledged a fragment, or the first frame was sent (ns since boot).</summary>
     public long LastProgressNs { get; set; }
 
     public bool Holds(PeerFrame type, ulong requestId) => _names.Contains((type, requestId));
 
     public long CapacityFor(in ClientAddress client) => _capacity.CapacityOf(client.Host);
 
-    /// <summary>False if too much waits.</summary>
+    /// <summary>Returns false if the queue is full.</summary>
     public bool TryAdd(FragmentedFrame frame)
     {
         if (frame.Client is { } client)
@@ -56,7 +56,7 @@ internal sealed class FragmentQueue(ulong firstNumber)
         return true;
     }
 
-    /// <summary>The frame that the next piece belongs to. Null if all are sent.</summary>
+    /// <summary>The frame that the next fragment belongs to. Null if all are sent.</summary>
     public FragmentedFrame? Next()
     {
         if (_newest is { IsSent: false }) return _newest;
@@ -65,31 +65,31 @@ internal sealed class FragmentQueue(ulong firstNumber)
         return _newest;
     }
 
-    /// <summary>So many more bytes of it were sent.</summary>
+    /// <summary>Records that more bytes of a frame were sent.</summary>
     public void OnSent(FragmentedFrame frame, int bytes)
     {
         frame.Sent += bytes;
-        BytesUnderWay += bytes;
+        BytesInFlight += bytes;
     }
 
-    /// <summary>The peer has the first bytes of a frame. False if that is nothing new.</summary>
+    /// <summary>Records that the peer has the first bytes of a frame. Returns false if the acknowledgement is stale.</summary>
     public bool OnArrived(ulong number, uint received)
     {
         if (!_begun.TryPeek(out var frame) || frame.Number != number || received <= frame.Received || received > frame.Sent) return false;
-        BytesUnderWay -= (int)received - frame.Received;
+        BytesInFlight -= (int)received - frame.Received;
         frame.Received = (int)received;
         if (frame.Received == frame.Length) End(_begun.Dequeue());
         return true;
     }
 
-    /// <summary>Empties the line.</summary>
-    /// <returns>What was in it.</returns>
+    /// <summary>Empties the queue.</summary>
+    /// <returns>The frames that were in it.</returns>
     public List<(PeerFrame Type, ulong RequestId)> LoseAll()
     {
         while (_begun.Count < _names.Count) _waiting.Take()();
         List<(PeerFrame, ulong)> lost = [.. _begun.Select(frame => frame.Name)];
         while (_begun.TryDequeue(out var frame)) End(frame);
-        BytesUnderWay = 0;
+        BytesInFlight = 0;
         return lost;
     }
 

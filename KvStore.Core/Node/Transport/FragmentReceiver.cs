@@ -6,11 +6,13 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Transport;
 
 /// <summary>
-/// Assembles the frames that a peer's <see cref="FragmentSender"/> sends in pieces. There is one frame per peer at a time, so the largest frame limits
+/// Assembles the frames that a peer's <see cref="FragmentSender"/> sends in fragments. There is one frame per peer at a time, so the largest frame limits
 /// the memory. Any thread.
 /// </summary>
-/// <param name="transport">Takes the acknowledgements.</param>
-/// <param name="deliver">Gets each whole frame, and releases it. One for the log comes in an array for good; behind it is room for what the log writes there.</param>
+/// <param name="transport">Sends the acknowledgements.</param>
+/// <param name="deliver">
+/// Gets each whole frame, and releases it. A Raft frame comes in an array that the receiver may keep, with spare bytes at its end for the WAL's trailer.
+/// </param>
 internal sealed class FragmentReceiver(IPeerTransport transport, Action<NodeId, PeerFrame, ulong, PooledBytes> deliver)
 {
     private readonly Dictionary<NodeId, Assembly> _assemblies = [];
@@ -32,7 +34,7 @@ internal sealed class FragmentReceiver(IPeerTransport transport, Action<NodeId, 
         public int Received { get; set; }
     }
 
-    /// <summary>A piece arrived. If it is not the next piece of the newest frame, it belongs to a lost frame, and is ignored.</summary>
+    /// <summary>Takes a fragment. If it is not the next fragment of the newest frame, it belongs to a lost frame, and is ignored.</summary>
     public void Receive(NodeId from, ulong number, ReadOnlySpan<byte> fragment)
     {
         if (fragment.Length <= FragmentSender.HeadBytes) return;
@@ -56,7 +58,7 @@ internal sealed class FragmentReceiver(IPeerTransport transport, Action<NodeId, 
         lock (_gate) _assemblies.Remove(peer);
     }
 
-    /// <summary>Returns the whole frame once, when its last piece has arrived.</summary>
+    /// <summary>Returns the whole frame once, when its last fragment has arrived.</summary>
     private byte[]? Take(NodeId from, ulong number, PeerFrame type, int length, int offset, ReadOnlySpan<byte> bytes, out int received)
     {
         lock (_gate)

@@ -2,13 +2,15 @@ using KvStore.Core.Node.Runtime;
 
 namespace KvStore.Core.Node.Transport;
 
-/// <summary>A frame on its way through a <see cref="FragmentQueue"/>. Its body has two parts, so that a large entry need not be copied behind its head.</summary>
-/// <param name="type">Of the frame, not of its pieces.</param>
-/// <param name="requestId">Of the frame.</param>
-/// <param name="client">For whom it is. Null: for the node itself.</param>
-/// <param name="head">Nobody changes it before the frame is released.</param>
-/// <param name="rest">As the head.</param>
-/// <param name="rented">What is returned when the frame is not needed any more.</param>
+/// <summary>
+/// A frame on its way through a <see cref="FragmentQueue"/>. Its body has two parts, so that a large entry need not be copied behind its head.
+/// </summary>
+/// <param name="type">The type of the whole frame.</param>
+/// <param name="requestId">The request id of the whole frame.</param>
+/// <param name="client">The client that the frame is for. Null if it is the node's own.</param>
+/// <param name="head">The first part of the body. It must not change before the frame is released.</param>
+/// <param name="rest">The second part, under the same rule.</param>
+/// <param name="rented">The buffer to return when the frame is released.</param>
 internal sealed class FragmentedFrame(
     PeerFrame type, ulong requestId, ClientAddress? client, ReadOnlyMemory<byte> head, ReadOnlyMemory<byte> rest = default, PooledBytes? rented = null)
 {
@@ -16,7 +18,7 @@ internal sealed class FragmentedFrame(
 
     public ClientAddress? Client => client;
 
-    /// <summary>Given when the first piece leaves.</summary>
+    /// <summary>The sequence number, which is assigned when the first fragment is sent.</summary>
     public ulong Number { get; set; }
 
     public int Length { get; } = head.Length + rest.Length;
@@ -27,7 +29,7 @@ internal sealed class FragmentedFrame(
 
     public bool IsSent => Sent == Length;
 
-    /// <summary>Fills a piece with the bytes after those that were sent.</summary>
+    /// <summary>Fills a fragment with the bytes after those that were sent.</summary>
     public void CopyNext(Span<byte> fragment)
     {
         var fromHead = Math.Clamp(head.Length - Sent, 0, fragment.Length);

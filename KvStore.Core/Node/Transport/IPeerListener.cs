@@ -3,7 +3,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Transport;
 
-/// <summary>What the network tells a node. Any thread.</summary>
+/// <summary>Receives the events of the peer connections. Any thread.</summary>
 public interface IPeerListener
 {
     /// <summary>A frame from a peer. The body is copied before the call returns.</summary>
@@ -12,13 +12,13 @@ public interface IPeerListener
     /// <summary>A lane to a peer came up, or went down with whatever was in flight on it.</summary>
     void OnPeerLane(NodeId peer, PeerLane lane, bool up);
 
-    /// <summary>A peer stops: of the requests that it was sent, those without an answer have no effect.</summary>
+    /// <summary>A peer is stopping. The requests that it has not answered have no effect.</summary>
     void OnPeerGoodbye(NodeId peer);
 
     /// <summary>The last record that this start found in its log. Whatever was durable before is at or below it.</summary>
     Lsn Recovered { get; }
 
-    /// <summary>Whether a start of a peer has been let in before.</summary>
+    /// <summary>Whether a start of a peer has been admitted before.</summary>
     bool HasMet(NodeId peer, ulong boot);
 
     /// <summary>
@@ -26,12 +26,12 @@ public interface IPeerListener
     /// else.
     /// </summary>
     /// <param name="peer">Another member.</param>
-    /// <param name="boot">Its boot number.</param>
-    /// <param name="recovered">Its <see cref="Recovered"/>.</param>
+    /// <param name="boot">The boot number of the peer's start.</param>
+    /// <param name="recovered">The peer's <see cref="Recovered"/>.</param>
     string? RefusalOf(NodeId peer, ulong boot, Lsn recovered);
 
-    /// <summary>Another member has refused this start for good.</summary>
+    /// <summary>Another member has refused this start permanently.</summary>
     /// <param name="reason"><see cref="KvError.Removed"/>, <see cref="KvError.Forgot"/> or <see cref="KvError.Copy"/>.</param>
-    /// <param name="message">What that member says.</param>
+    /// <param name="message">The message of that member.</param>
     void OnRefused(KvError reason, string message);
 }

@@ -29,53 +29,56 @@ public enum PeerFrame : byte
     /// <summary>The dialling node's answer to the accepting node's nonce. This is the first frame after the handshake.</summary>
     Proof = 0x47,
 
-    /// <summary>A new node asks to get into the cluster, and the answer. On a client connection.</summary>
+    /// <summary>The join application of a new node, and the answer. Sent on a client connection.</summary>
     Arrival = 0x48,
     Welcome = 0x49,
 
-    /// <summary>What does a member still have, and what it has. On a client connection, signed.</summary>
+    /// <summary>Asks which replicas a member still has for a forced recovery, and the answer. Sent signed, on a client connection.</summary>
     Survey = 0x4a,
     Survivor = 0x4b,
 
-    /// <summary>What a member has to do, so that the cluster goes on, and that it has done it. On a client connection, signed.</summary>
+    /// <summary>A member's order in a forced recovery, and its confirmation. Sent signed, on a client connection.</summary>
     ForceRecovery = 0x4c,
     ForceRecovered = 0x4d,
 
-    /// <summary>A part of a large frame, and how much of it has arrived.</summary>
+    /// <summary>A fragment of a large frame, and its acknowledgement.</summary>
     Fragment = 0x4e,
     FragmentAck = 0x4f,
 
     /// <summary>The sender's report about itself and the others, once a second: a StatusReply.</summary>
     Status = 0x50,
 
-    /// <summary>The members of a partition's group, and the question for them.</summary>
+    /// <summary>The Raft configuration of a partition, and the request for it.</summary>
     GroupConfig = 0x51,
     GroupConfigWanted = 0x52,
 
-    /// <summary>Asks for the receiver's topology document, and brings it.</summary>
+    /// <summary>The request for the receiver's topology, and the topology.</summary>
     DocumentRequest = 0x54,
     Topology = 0x55,
 
-    /// <summary>Fast writes of the sender that are not in the partition's log, for its primary, and how far they are merged.</summary>
+    /// <summary>The sender's detached writes for the partition's leader, and how far they are merged.</summary>
     Merge = 0x58,
     Merged = 0x59,
 
-    /// <summary>Fast writes of a node that is no member any more, for their primary, and how far they are merged. On a client connection, signed.</summary>
+    /// <summary>The detached writes of a previous member for their leader, and how far they are merged. Sent signed, on a client connection.</summary>
     Former = 0x56,
     FormerMerged = 0x57,
 
-    /// <summary>What a replica holds, for the primary that compares it with others, and that it differs from them.</summary>
+    /// <summary>A replica's digest for the leader that scrubs, and the verdict that the replica differs from the others.</summary>
     Digest = 0x5A,
     Different = 0x5B,
 
-    /// <summary>The receiver went on alone after a rescue, but others are a majority, and go on without it. On a client connection, signed.</summary>
+    /// <summary>
+    /// Tells a node that continued alone after a forced recovery that a majority continues without it, and its confirmation. Sent signed, on a client
+    /// connection.
+    /// </summary>
     GiveWay = 0x5C,
     GaveWay = 0x5D,
 
     /// <summary>The starts of members that the sender knows to be admitted. Sent first on each connection, and again after a change.</summary>
     Starts = 0x5E,
 
-    /// <summary>Asks the receiver who answers at the sender's address, and what it found. On a client connection, signed.</summary>
+    /// <summary>Asks the receiver which process answers at the sender's address, and the answer. Sent signed, on a client connection.</summary>
     Probe = 0x60,
     Probed = 0x61,
 

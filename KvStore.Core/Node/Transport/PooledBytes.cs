@@ -3,8 +3,8 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Transport;
 
 /// <summary>
-/// Bytes that live longer than the call that brought them. They are in a rented array (<see cref="FrameMemory"/>), or in one that belongs to them. Whoever
-/// handles the event releases them, once.
+/// Bytes that outlive the call that brought them, in a rented array (<see cref="FrameMemory"/>) or in one of their own. The handler of the event releases them,
+/// once.
 /// </summary>
 public sealed class PooledBytes
 {
@@ -19,10 +19,10 @@ public sealed class PooledBytes
 
     public int Length { get; }
 
-    /// <summary>The array that they are the start of, for whoever wants to keep it; null if it is rented.</summary>
+    /// <summary>The array that begins with these bytes, which the caller may keep. Null if it is rented.</summary>
     public byte[]? OwnArray => _isRented ? null : _array;
 
-    /// <summary>Takes over an array for good, of which the first <paramref name="length"/> bytes count.</summary>
+    /// <summary>Takes ownership of an array, of which the first <paramref name="length"/> bytes count.</summary>
     public static PooledBytes Of(byte[] array, int length) => new(array, length, isRented: false);
 
     /// <summary>Takes over an array of <see cref="FrameMemory.Rent"/>.</summary>

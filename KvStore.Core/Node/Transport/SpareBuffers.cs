@@ -9,7 +9,7 @@ internal static class SpareBuffers
     [ThreadStatic]
     private static Stack<ByteBuffer>? t_spare;
 
-    /// <summary>An empty one; <see cref="Return"/> it.</summary>
+    /// <summary>Returns an empty buffer. The caller must <see cref="Return"/> it.</summary>
     public static ByteBuffer Rent() => t_spare is { } spare && spare.TryPop(out var buffer) ? buffer : new ByteBuffer();
 
     public static void Return(ByteBuffer buffer)

@@ -27,7 +27,7 @@ internal static class CloneDetection
         return origin;
     }
 
-    /// <summary>Makes the link if it is missing. 0 if the file system has no links.</summary>
+    /// <summary>Creates the link if it is missing. Returns 0 if the file system has no symbolic links.</summary>
     private static ulong StampOf(string link)
     {
         try

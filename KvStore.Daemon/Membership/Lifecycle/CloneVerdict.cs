@@ -5,7 +5,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Membership.Lifecycle;
 
-/// <summary>Decides whether a node on a cloned directory may take part in the cluster, from what the other members report. Pure.</summary>
+/// <summary>Decides from the other members' reports whether a node on a cloned directory may take part in the cluster. It does no I/O.</summary>
 internal abstract record CloneVerdict
 {
     /// <summary>No member can have an acknowledged write that the vote of this node would override.</summary>
@@ -14,14 +14,14 @@ internal abstract record CloneVerdict
     /// <param name="Reason">A clause without the full stop.</param>
     public sealed record Waiting(string Reason) : CloneVerdict;
 
-    /// <summary>A member has heard of more than the clone has.</summary>
+    /// <summary>A member knows that the original's WAL was durable beyond the end of the clone's.</summary>
     public sealed record Outdated(string Witness, Lsn Durable) : CloneVerdict;
 
-    /// <summary>The cluster has gone on without this member.</summary>
+    /// <summary>The member was removed from the cluster.</summary>
     public sealed record Removed : CloneVerdict;
 
     /// <param name="recovered">The last LSN in the log of the clone.</param>
-    /// <param name="reports">Of the other members that have answered.</param>
+    /// <param name="reports">The reports of the other members that have answered.</param>
     public static CloneVerdict Of(Topology topology, NodeId self, Lsn recovered, IReadOnlyList<StatusReply> reports)
     {
         var members = topology.Members.Where(member => member.Id != self && !member.IsVacant)
@@ -38,7 +38,7 @@ internal abstract record CloneVerdict
         if (Named(report => report is null) is { } silent) return new Waiting($"there is no answer from {silent}");
         if (Named(report => report!.Peers.Count == 0) is { } idle) return new Waiting($"no store is open on {idle}");
 
-        // Two clones that came in together would be a majority. So they come in one by one, and each learns from those before it.
+        // Two clones that were admitted together would be a majority. So they are admitted one by one, and each catches up from those before it.
         if (Named(report => report!.State == NodeState.Cloned && report.Node < self.Value) is { } first) return new Waiting($"the clones on {first} go first");
         return AreSettled(topology, [.. members.Select(member => member.Report!).Where(report => report.State != NodeState.Cloned)])
             ? new Admitted()
@@ -49,8 +49,8 @@ internal abstract record CloneVerdict
     }
 
     /// <summary>
-    /// What the members have heard of this node's log lags by up to two seconds, so the clone may still lack acknowledged writes. That does no harm when the
-    /// others have elected their primaries without it: such a primary has every committed entry.
+    /// The members' watermarks of this node's WAL lag by up to two seconds, so the clone may still lack acknowledged writes. That does no harm when the others
+    /// have elected their leaders without it, because such a leader has every committed entry.
     /// </summary>
     private static bool AreSettled(Topology topology, IReadOnlyList<StatusReply> running)
     {

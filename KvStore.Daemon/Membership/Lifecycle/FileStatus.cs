@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace KvStore.Daemon.Membership.Lifecycle;
 
-/// <summary>What the kernel knows of a file: struct statx, which is the same on all machines. Times are nanoseconds since the Unix epoch.</summary>
+/// <summary>The kernel's struct statx, which has the same layout on all architectures. Times are nanoseconds since the Unix epoch.</summary>
 [StructLayout(LayoutKind.Explicit, Size = 256)]
 internal readonly partial struct FileStatus
 {
@@ -32,14 +32,14 @@ internal readonly partial struct FileStatus
     [FieldOffset(140)]
     public readonly uint DeviceMinor;
 
-    /// <summary>Null if the file system does not record it.</summary>
+    /// <summary>The birth time. Null if the file system does not record it.</summary>
     public long? BornNs => (_fields & BirthField) != 0 && _born.Ns != 0 ? _born.Ns : null;
 
     public long ChangedNs => _changed.Ns;
 
     public long ModifiedNs => _modified.Ns;
 
-    /// <summary>Of a symbolic link itself, not of its target. Null if the file is missing, or the system does not say.</summary>
+    /// <summary>Returns the status of a path, without following a symbolic link. Returns null if statx fails.</summary>
     public static FileStatus? Of(string path) => Statx(CurrentDirectory, path, NoFollow, BasicFields | BirthField, out var status) == 0 ? status : null;
 
     [LibraryImport("libc.so.6", EntryPoint = "statx", StringMarshalling = StringMarshalling.Utf8)]

@@ -9,20 +9,20 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Daemon.Membership.Lifecycle;
 
 /// <summary>
-/// Notices that this node runs on a copy of a data directory from before the cluster changed its key. No member can tell it that it was removed, because
-/// the TLS handshake fails. It would take itself for cut off, and acknowledge fast writes that are never merged.
+/// Detects that this node runs on a clone of a data directory from before a key rotation. No member can tell it that it was removed, because the TLS handshake
+/// fails. The node would assume a network partition, and acknowledge fast writes that are never merged.
 /// </summary>
-/// <remarks>The evidence is not authenticated. So the node only refuses these writes, and takes them again after it has heard a majority.</remarks>
+/// <remarks>The evidence is not authenticated. So the node only refuses these writes, and accepts them again when it reaches a majority.</remarks>
 internal sealed class KeyCheck(NodeLifecycle lifecycle, ILogger log) : IDisposable
 {
-    /// <summary>Well below the three seconds after which a node takes fast writes alone.</summary>
+    /// <summary>The interval is well below the three seconds after which a node accepts detached writes.</summary>
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan s_timeout = TimeSpan.FromMilliseconds(Limits.HandshakeTimeoutMs);
 
     private readonly CancellationTokenSource _stop = new();
 
-    /// <summary>Returns when it is disposed.</summary>
+    /// <summary>Runs until the check is disposed.</summary>
     public async Task RunAsync()
     {
         var stop = _stop.Token;
@@ -30,10 +30,12 @@ internal sealed class KeyCheck(NodeLifecycle lifecycle, ILogger log) : IDisposab
         {
             if (lifecycle is not { Node: { } node, Cluster: { Topology.IsSecured: true } cluster }) continue;
             if (node.ReachesMajority) node.Coordinator.IsLockedOut = false;
-            else if (!node.Coordinator.IsLockedOut && await MostHaveOtherKeyAsync(cluster, stop))
+            else if (!node.Coordinator.IsLockedOut && await MajorityHasOtherKeyAsync(cluster, stop))
             {
                 node.Coordinator.IsLockedOut = true;
-                log.LogWarning("most members have another key than this node, so it refuses fast writes. 'sudo kvctl cluster status' on this host says what to do");
+                log.LogWarning(
+                    "a majority of the members uses a different cluster key than this node, so it refuses fast writes. "
+                    + "'sudo kvctl cluster status' on this host says what to do");
             }
         }
     }
@@ -41,11 +43,12 @@ internal sealed class KeyCheck(NodeLifecycle lifecycle, ILogger log) : IDisposab
     public void Dispose() => _stop.Cancel();
 
     /// <summary>Does not wait for silent members once the answer is known.</summary>
-    private async Task<bool> MostHaveOtherKeyAsync(ClusterFile cluster, CancellationToken stop)
+    private async Task<bool> MajorityHasOtherKeyAsync(ClusterFile cluster, CancellationToken stop)
     {
         var members = cluster.Topology.Members;
         var found = 0;
-        await foreach (var answer in Task.WhenEach(members.Where(member => member.Id != lifecycle.Self).Select(member => HasOtherKeyAsync(member, cluster, stop))))
+        await foreach (var answer in
+            Task.WhenEach(members.Where(member => member.Id != lifecycle.Self).Select(member => HasOtherKeyAsync(member, cluster, stop))))
             if (await answer && ++found * 2 > members.Length) return true;
         return false;
     }

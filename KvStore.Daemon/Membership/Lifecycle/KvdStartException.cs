@@ -1,4 +1,4 @@
 namespace KvStore.Daemon.Membership.Lifecycle;
 
-/// <summary>Why the daemon cannot start with this data directory; for the operator.</summary>
+/// <summary>The daemon cannot start with this data directory. The message is for the operator.</summary>
 internal sealed class KvdStartException(string message) : Exception(message);

@@ -6,13 +6,13 @@ using KvStore.Daemon.Config;
 namespace KvStore.Daemon.Membership.Lifecycle;
 
 /// <summary>
-/// Tells a member's data directory from its copies. The member writes into its lock file which file that is: the run of the host's kernel, the device and
-/// the inode. No other file has these three. So whoever holds the lock of a directory with a true mark has the original, and no other process can have
-/// it. After a restart of the host the mark proves nothing, and is written again.
+/// Tells a member's data directory from its clones. The member writes the identity of its lock file into that file: the kernel's boot id, the device and the
+/// inode. No other file has these three. So the process that holds the lock of a directory with a valid mark has the original. After a reboot the mark proves
+/// nothing, and the member writes it again.
 /// </summary>
 internal static class OriginalMark
 {
-    private const string KernelRun = "/proc/sys/kernel/random/boot_id";
+    private const string BootIdPath = "/proc/sys/kernel/random/boot_id";
 
     /// <summary>Marks the directory in which this process is the member.</summary>
     public static void Put(IFileSystem files, string directory)
@@ -26,11 +26,11 @@ internal static class OriginalMark
         }
         catch (IOException)
         {
-            // The disk may be full. Without the mark, the others only wait longer if the node gets another address.
+            // The disk may be full. Without the mark, a change of address only takes longer.
         }
     }
 
-    /// <summary>Whether the directory has a true mark.</summary>
+    /// <summary>Whether the directory has a valid mark.</summary>
     public static bool IsIn(IFileSystem files, string directory)
     {
         try
@@ -47,8 +47,8 @@ internal static class OriginalMark
         }
     }
 
-    /// <exception cref="IOException">The system does not say which file it is.</exception>
+    /// <exception cref="IOException">statx failed.</exception>
     private static byte[] MarkOf(string path) => FileStatus.Of(path) is { } status
-        ? Encoding.ASCII.GetBytes($"{InputFile.ReadLines(KernelRun)[0]} {status.DeviceMajor:x8}:{status.DeviceMinor:x8} {status.Inode:x16}\n")
+        ? Encoding.ASCII.GetBytes($"{InputFile.ReadLines(BootIdPath)[0]} {status.DeviceMajor:x8}:{status.DeviceMinor:x8} {status.Inode:x16}\n")
         : throw new IOException($"statx of {path} failed");
 }

@@ -5,8 +5,8 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Core.Node.Requests.Admin;
 
 /// <summary>
-/// Asks for a change of the cluster, or what it would lead to. Answered by a <see cref="ChangeReply"/>. It may be asked again if the answer was lost:
-/// it then finds what it began.
+/// Asks for a change of the topology, or for its plan. Answered by a <see cref="ChangeReply"/>. A retry after a lost reply is safe: it finds the change that
+/// the first attempt began.
 /// </summary>
 public readonly ref struct ChangeTopology(ChangeRequest change) : IRequest<ChangeTopology>
 {

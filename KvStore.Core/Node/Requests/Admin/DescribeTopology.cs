@@ -7,7 +7,7 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Requests.Admin;
 
-/// <summary>Asks for the topology document with this node's view of who lives and who leads. Answered by a <see cref="TopologyReply"/>.</summary>
+/// <summary>Asks for the topology, with this node's view of liveness and leaders. Answered by a <see cref="TopologyReply"/>.</summary>
 public readonly ref struct DescribeTopology : IRequest<DescribeTopology>
 {
     public static bool IsWrite => false;
@@ -23,11 +23,12 @@ public readonly ref struct DescribeTopology : IRequest<DescribeTopology>
     void IRequest<DescribeTopology>.Run(Coordinator coordinator, in RequestContext context) =>
         context.Reply(FrameType.TopologyReply, Now(coordinator.ThisNode, coordinator.Heartbeats).Encode);
 
-    /// <summary>The document as of now. Any thread.</summary>
+    /// <summary>Returns the current topology. Any thread.</summary>
     internal static TopologyReply Now(NodeContext node, Heartbeats heartbeats) => Of(
-        node.Topology, heartbeats.LeaderHint, member => heartbeats.IsReachable(member) ? Liveness.Up : heartbeats.KnowsWhoIsDown ? Liveness.Down : Liveness.Unknown);
+        node.Topology, heartbeats.LeaderHint, member =>
+            heartbeats.IsReachable(member) ? Liveness.Up : heartbeats.KnowsWhoIsDown ? Liveness.Down : Liveness.Unknown);
 
-    /// <summary>The document for a client.</summary>
+    /// <summary>Converts a topology to its reply.</summary>
     public static TopologyReply Of(Topology topology, Func<PartitionId, NodeId> leaderOf, Func<NodeId, Liveness> livenessOf) => new()
     {
         ClusterId = topology.ClusterId,

@@ -17,7 +17,10 @@ public readonly ref struct DrainNode(DrainRequest request) : IRequest<DrainNode>
 
     void IRequest<DrainNode>.Run(Coordinator coordinator, in RequestContext context)
     {
-        if (coordinator.ThisNode.Drained == _isUndo) coordinator.ThisNode.Log.Info(_isUndo ? "this node may lead partitions again" : "an operator drains this node: until it restarts, it leads only what no other node can");
+        if (coordinator.ThisNode.Drained == _isUndo)
+            coordinator.ThisNode.Log.Info(_isUndo
+                ? "this node may lead partitions again"
+                : "an operator has drained this node: until it restarts, it leads only partitions that no other node can lead");
         context.Reply(FrameType.DrainReply, coordinator.Drain(_isUndo).Encode);
     }
 }

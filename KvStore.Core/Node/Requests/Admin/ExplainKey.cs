@@ -31,7 +31,7 @@ public readonly ref struct ExplainKey(ExplainRequest request) : IRequest<Explain
         else new GatheredViews(coordinator, context, partition, _key, coordinator.Reads.HoldersOf(partition)).Ask();
     }
 
-    /// <summary>On a thread that may wait for the disk, because the record may be in a table.</summary>
+    /// <summary>Runs on a thread that may wait for the disk, because the record may be in a table.</summary>
     private static void ExplainHere(Coordinator coordinator, RequestContext context, PartitionId partition, byte[] key)
     {
         var isPosted = coordinator.ThisNode.ClientReads.TryPost(context.Client, key.Length, () =>
@@ -40,7 +40,7 @@ public readonly ref struct ExplainKey(ExplainRequest request) : IRequest<Explain
             {
                 if (coordinator.ThisNode.NowNs >= context.DeadlineNs)
                 {
-                    coordinator.Refuse<ExplainKey>(context, new RequestFault(KvError.DeadlineExceeded, Failure.DiskWasLate));
+                    coordinator.Refuse<ExplainKey>(context, new RequestFault(KvError.DeadlineExceeded, Failure.DiskReadTimedOut));
                     return;
                 }
 
@@ -78,7 +78,8 @@ public readonly ref struct ExplainKey(ExplainRequest request) : IRequest<Explain
         protected override void Take(int position, in Answer answer) =>
             _replicas[position] = answer.TryRead(FrameType.ExplainReply, ExplainReply.Decode, out var reply) && reply.Replicas.Count > 0
                 ? reply.Replicas[0]
-                : Coordinator.Explanation.Unknown(nodes[position], Coordinator.Heartbeats.IsReachable(nodes[position]) ? "did not answer" : "is down", isReachable: false);
+                : Coordinator.Explanation.Unknown(nodes[position], Coordinator.Heartbeats.IsReachable(nodes[position]) ? "did not answer" : "is down",
+                    isReachable: false);
 
         protected override void End() => Explain(Coordinator, Context, partition, key, _replicas);
     }

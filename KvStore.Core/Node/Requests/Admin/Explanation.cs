@@ -16,7 +16,7 @@ namespace KvStore.Core.Node.Requests.Admin;
 internal sealed class Explanation(NodeContext node, LocalReads reads, Heartbeats heartbeats, HealthReporter health)
 {
     /// <summary>See <see cref="Coordinator.IsLockedOut"/>.</summary>
-    public const string LockedOut = "most members have another key than this node, so a fast write here would never be merged";
+    public const string LockedOut = "a majority of the members uses a different cluster key than this node, so a fast write here would never be merged";
 
     private const string StoresNothing = "cannot store anything";
 
@@ -37,13 +37,16 @@ internal sealed class Explanation(NodeContext node, LocalReads reads, Heartbeats
         var seen = health.Health;
         var members = seen?.Members.ToDictionary(member => member.Member.Node) ?? [];
         var reach = reads.ReachOf(
-            partition, voter => heartbeats.IsReachable(voter) && members.GetValueOrDefault(voter.Value) is not { State: HealthState.Forgetful or HealthState.Stranger });
+            partition, voter =>
+                heartbeats.IsReachable(voter) && members.GetValueOrDefault(voter.Value) is not { State: HealthState.Forgetful or HealthState.Stranger });
         var quorum = !reach.IsMajority
             ? new ExplainVerdict(false, reach.Refusal)
             : leader.IsNone ? new ExplainVerdict(false, "the partition has no primary at the moment")
             : new ExplainVerdict(true, $"{node.Topology.NameOf(leader)} is primary and {reach.Live} of {reach.Voters} replicas can be reached");
         var storing = reads.ReachOf(partition, voter => !reach.Missing.Contains(voter) && BlockedReasonOf(voter, members) != StoresNothing);
-        var refusal = !leader.IsNone && BlockedReasonOf(leader, members) is { } blockedReason ? $"{node.Topology.NameOf(leader)} is primary and {blockedReason}" : null;
+        var refusal = !leader.IsNone && BlockedReasonOf(leader, members) is { } blockedReason
+            ? $"{node.Topology.NameOf(leader)} is primary and {blockedReason}"
+            : null;
         return new ExplainReply
         {
             Hash = KeyPartition.HashOf(key),
@@ -51,23 +54,27 @@ internal sealed class Explanation(NodeContext node, LocalReads reads, Heartbeats
             PartitionCount = (uint)node.Topology.PartitionCount,
             RingPosition = KeyPartition.StartOf(partition.Value, node.Topology.PartitionCount),
             Leader = leader.Value,
-            Replicas = [.. replicas.Select(replica => members.GetValueOrDefault(replica.Node) is { IsWell: false, State: not HealthState.Down } sick && replica is { Reachable: true, Reason: "" } ? replica with { Reason = sick.Findings[0].What } : replica)],
+            Replicas = [.. replicas.Select(replica => members.GetValueOrDefault(replica.Node) is { IsWell: false, State: not HealthState.Down } sick
+                && replica is { Reachable: true, Reason: "" } ? replica with { Reason = sick.Findings[0].What } : replica)],
 
-            // A sick node still answers. One that holds no replica, or has halted, says nothing of a role.
+            // An unhealthy node still answers. One that holds no replica, or whose replica has halted, reports no role.
             LocalRead = replicas.Any(replica => replica is { Reachable: true, Role: not ReplicaRole.Unknown })
-                ? new ExplainVerdict(true, leader.IsNone ? "answered by any replica, because no primary is known" : "answered by the primary, or by another replica if it cannot be reached")
+                ? new ExplainVerdict(true, leader.IsNone ? "answered by any replica, because no primary is known"
+                    : "answered by the primary, or by another replica if it cannot be reached")
                 : new ExplainVerdict(false, reach.Live > 0 ? "no node that can be reached has a replica that works" : "no replica can be reached"),
             QuorumRead = quorum,
             StrongWrite = !quorum.Possible ? quorum
                 : refusal is not null ? new ExplainVerdict(false, refusal)
                 : seen?.IsUndecided(partition.Value) == true ? new ExplainVerdict(false, "fewer than two of the partition's replicas can store writes")
                 : storing.Live < reach.Live
-                    ? new ExplainVerdict(storing.IsMajority, $"{node.Topology.NameOf(leader)} is primary and {storing.Live} of {storing.Voters} replicas can store writes")
+                    ? new ExplainVerdict(storing.IsMajority,
+                        $"{node.Topology.NameOf(leader)} is primary and {storing.Live} of {storing.Voters} replicas can store writes")
                 : quorum,
             FastWrite = refusal is not null ? new ExplainVerdict(false, refusal)
                 : !leader.IsNone ? new ExplainVerdict(true, $"{node.Topology.NameOf(leader)} is primary and answers when its own log has the write")
                 : isLockedOut ? new ExplainVerdict(false, LockedOut)
-                : !replicas.Any(replica => replica is { Reachable: true, Role: not ReplicaRole.Unknown } && BlockedReasonOf(new NodeId(replica.Node), members) is null)
+                : !replicas.Any(replica =>
+                    replica is { Reachable: true, Role: not ReplicaRole.Unknown } && BlockedReasonOf(new NodeId(replica.Node), members) is null)
                     ? new ExplainVerdict(false, "no replica that can be reached can store writes")
                 : reach.IsMajority ? new ExplainVerdict(true, "after a primary has been elected")
                 : new ExplainVerdict(true, "one replica takes it without a primary; it is merged later, and may lose against another write"),

@@ -42,7 +42,7 @@ public readonly ref struct ExportPartition(ExportRequest export) : IRequest<Expo
         SpareBuffers.Return(body);
     }
 
-    /// <summary>Begins at the primary.</summary>
+    /// <summary>Begins at the leader.</summary>
     private sealed class RoutedBeginning(Coordinator coordinator, in RequestContext context, ReadOnlySpan<byte> body, PartitionId partition)
         : ConfirmedRequest(coordinator, context, FrameType.Export, body, partition), IReplySink
     {

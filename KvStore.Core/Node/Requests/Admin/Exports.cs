@@ -11,13 +11,13 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Admin;
 
 /// <summary>
-/// The partitions that clients copy from this node, each as of one moment. A client asks for one part after the other. If it stops asking, its copy ends, because a
-/// copy keeps old memtables and tables.
+/// The exports of partitions that clients read from this node, each as of one moment. A client asks for one part after the other. If it stops asking, its
+/// export ends, because an export pins old memtables and tables.
 /// </summary>
-/// <param name="starts">How often the node has started, so that no copy of an earlier one is taken for one of these.</param>
+/// <param name="starts">How often the node has started, so that the export ids of different starts differ.</param>
 internal sealed class Exports(NodeContext context, ulong starts, ReplicaMap replicaMap) : IDisposable
 {
-    /// <summary>Copies that one host may have open at the same time. A client needs four.</summary>
+    /// <summary>The exports that one host may have open at the same time. A client needs four.</summary>
     private const int MaxExports = 64;
 
     private const long SilenceNs = 30_000_000_000;
@@ -29,31 +29,32 @@ internal sealed class Exports(NodeContext context, ulong starts, ReplicaMap repl
     private const int PartBytes = 1 << 20;
 
     private readonly Lock _gate = new();
-    private readonly Dictionary<ulong, Copy> _idle = [];
+    private readonly Dictionary<ulong, Export> _idle = [];
     private readonly FairShares _places = new(MaxExports);
     private ulong _last = starts << 32;
 
-    private sealed record Copy(ulong Id, ulong Host, LocalReplica From, PinnedRecords Records)
+    private sealed record Export(ulong Id, ulong Host, LocalReplica From, PinnedRecords Records)
     {
         public uint Sent { get; set; }
 
         public long LastNs { get; set; }
     }
 
-    /// <summary>Begins a copy, and answers with its first part.</summary>
+    /// <summary>Begins an export, and answers with its first part.</summary>
     public void Begin(PartitionId partition, RequestContext request) => RunElsewhere(request, () =>
     {
         var from = replicaMap.Readable(partition);
         if (!_places.TryTake(request.Client.Host, 1))
         {
-            Refuse(request, KvError.Overloaded, $"{MaxExports} partitions are being copied from this node already: let one of your copies end first");
+            Refuse(request, KvError.Overloaded, $"{MaxExports} partitions are already being exported from this node: wait until one of these exports ends");
             return;
         }
 
-        Copy copy;
+        Export export;
         try
         {
-            copy = new Copy(Interlocked.Increment(ref _last), request.Client.Host, from, ReadFrom(from, () => replicaMap.StillHeld(from, from.Store.PinRecords())));
+            export = new Export(Interlocked.Increment(ref _last), request.Client.Host, from,
+                ReadFrom(from, () => replicaMap.StillHeld(from, from.Store.PinRecords())));
         }
         catch
         {
@@ -61,60 +62,60 @@ internal sealed class Exports(NodeContext context, ulong starts, ReplicaMap repl
             throw;
         }
 
-        Reply(copy, request);
+        Reply(export, request);
     });
 
-    /// <summary>Answers with the next part of a copy.</summary>
+    /// <summary>Answers with the next part of an export.</summary>
     public void Continue(ExportRequest wanted, RequestContext request)
     {
-        Copy? copy;
-        lock (_gate) _idle.Remove(wanted.Copy, out copy);
-        if (copy is null || copy.Sent != wanted.Number || copy.From.Id.Value != wanted.Partition || replicaMap.Find(copy.From.Id) != copy.From)
+        Export? export;
+        lock (_gate) _idle.Remove(wanted.Copy, out export);
+        if (export is null || export.Sent != wanted.Number || export.From.Id.Value != wanted.Partition || replicaMap.Find(export.From.Id) != export.From)
         {
-            if (copy is not null) End(copy);
-            Refuse(request, KvError.NotFound, "this copy of the partition has ended, or is not there: begin another one");
+            if (export is not null) End(export);
+            Refuse(request, KvError.NotFound, "this export of the partition has expired or is unknown: start another one");
             return;
         }
 
-        RunElsewhere(request, () => Reply(copy, request), () => End(copy));
+        RunElsewhere(request, () => Reply(export, request), () => End(export));
     }
 
-    /// <summary>Ends copies that nobody asks for.</summary>
+    /// <summary>Ends idle exports.</summary>
     public void Tick()
     {
-        List<Copy> silent;
+        List<Export> silent;
         lock (_gate)
         {
-            silent = [.. _idle.Values.Where(copy => context.NowNs - copy.LastNs > SilenceNs)];
-            foreach (var copy in silent) _idle.Remove(copy.Id);
+            silent = [.. _idle.Values.Where(export => context.NowNs - export.LastNs > SilenceNs)];
+            foreach (var export in silent) _idle.Remove(export.Id);
         }
 
-        foreach (var copy in silent) End(copy);
+        foreach (var export in silent) End(export);
     }
 
-    /// <summary>When no part is being read any more.</summary>
+    /// <summary>Call this when no part is being read any more.</summary>
     public void Dispose()
     {
-        foreach (var copy in _idle.Values) End(copy);
+        foreach (var export in _idle.Values) End(export);
         _idle.Clear();
     }
 
-    private void Reply(Copy copy, in RequestContext request)
+    private void Reply(Export export, in RequestContext request)
     {
         var (records, reply) = (SpareBuffers.Rent(), SpareBuffers.Rent());
         var more = false;
         try
         {
-            more = ReadFrom(copy.From, () => Read(copy.Records, records));
-            var state = copy.Records.State;
-            var body = new ExportReply(context.Self.Value, copy.Id, more, state.Term.Value, state.Index.Value, records.Detach());
+            more = ReadFrom(export.From, () => Read(export.Records, records));
+            var state = export.Records.State;
+            var body = new ExportReply(context.Self.Value, export.Id, more, state.Term.Value, state.Index.Value, records.Detach());
             body.Encode(reply);
         }
         finally
         {
-            // Before the answer: the next request may come at once.
-            if (more) Keep(copy);
-            else End(copy);
+            // The export is stored before the reply, because the next request may come at once.
+            if (more) Keep(export);
+            else End(export);
             SpareBuffers.Return(records);
         }
 
@@ -122,7 +123,9 @@ internal sealed class Exports(NodeContext context, ulong starts, ReplicaMap repl
         SpareBuffers.Return(reply);
     }
 
-    /// <summary>If this replica is damaged, another one must lead the partition: the next copy is then a sound one, and this replica is rebuilt.</summary>
+    /// <summary>
+    /// If this replica is corrupt, another one must lead the partition. The next export then reads a healthy replica, and this one is rebuilt.
+    /// </summary>
     private static T ReadFrom<T>(LocalReplica replica, Func<T> read)
     {
         try
@@ -136,7 +139,7 @@ internal sealed class Exports(NodeContext context, ulong starts, ReplicaMap repl
         }
     }
 
-    /// <summary>Whether there are more.</summary>
+    /// <summary>Reads one part, and returns whether more records follow.</summary>
     private bool Read(PinnedRecords records, ByteBuffer part)
     {
         // Records that expire later are kept with their expiry, and those that have expired are gone for readers, too.
@@ -163,20 +166,20 @@ internal sealed class Exports(NodeContext context, ulong starts, ReplicaMap repl
         return !records.IsAtEnd;
     }
 
-    private void Keep(Copy copy)
+    private void Keep(Export export)
     {
-        copy.Sent++;
-        copy.LastNs = context.NowNs;
-        lock (_gate) _idle.Add(copy.Id, copy);
+        export.Sent++;
+        export.LastNs = context.NowNs;
+        lock (_gate) _idle.Add(export.Id, export);
     }
 
-    private void End(Copy copy)
+    private void End(Export export)
     {
-        copy.Records.Dispose();
-        _places.Return(copy.Host, 1);
+        export.Records.Dispose();
+        _places.Return(export.Host, 1);
     }
 
-    /// <summary>On a thread that may wait for the disk. If there is no place for it, or none until the deadline, it is refused.</summary>
+    /// <summary>Runs a read on a thread that may wait for the disk. The read is refused if the queue is full, or if its deadline passes there.</summary>
     /// <param name="giveUp">Called in that case.</param>
     private void RunElsewhere(RequestContext request, Action read, Action? giveUp = null)
     {
@@ -185,7 +188,7 @@ internal sealed class Exports(NodeContext context, ulong starts, ReplicaMap repl
             if (context.NowNs >= request.DeadlineNs)
             {
                 giveUp?.Invoke();
-                Refuse(request, KvError.DeadlineExceeded, Failure.DiskWasLate);
+                Refuse(request, KvError.DeadlineExceeded, Failure.DiskReadTimedOut);
                 return;
             }
 

@@ -8,7 +8,7 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Requests.Admin;
 
-/// <summary>Reads the journal of conflicts of a partition, from a place on. Answered by a <see cref="ConflictsReply"/>.</summary>
+/// <summary>Reads the conflict journal of a partition from a position on. Answered by a <see cref="ConflictsReply"/>.</summary>
 public readonly ref struct ListConflicts(ConflictId from) : IRequest<ListConflicts>
 {
     private readonly ConflictId _from = from;
@@ -40,7 +40,7 @@ public readonly ref struct ListConflicts(ConflictId from) : IRequest<ListConflic
         {
             if (Coordinator.ThisNode.NowNs >= DeadlineNs)
             {
-                EndWithError(KvError.DeadlineExceeded, Failure.DiskWasLate);
+                EndWithError(KvError.DeadlineExceeded, Failure.DiskReadTimedOut);
                 return;
             }
 

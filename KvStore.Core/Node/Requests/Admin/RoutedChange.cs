@@ -13,14 +13,14 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Admin;
 
 /// <summary>
-/// A change of the topology. The primary of its record makes the next document, and writes it on the condition that the record is still the one that it
-/// read. If another change came first, it starts again from that one. It reads the record when a majority has confirmed it, because "nothing to change" and
-/// refusals need no write that would show that another node leads.
+/// A change of the topology. The leader of the topology's record computes the next version, and writes it with a compare-and-swap. If another change came
+/// first, it starts again from that one. It reads the record behind a read barrier, because "nothing to change" and refusals involve no write that would show
+/// that another node leads.
 /// </summary>
 internal sealed class RoutedChange(Coordinator coordinator, in RequestContext context, ChangeRequest change, ReadOnlySpan<byte> body)
     : RoutedEntry(coordinator, context, FrameType.ChangeTopology, body, TopologyRecord.Partition), IBarrierCompletion
 {
-    /// <summary>How long a change waits for primaries, and for members that do not act on the last one yet: their disks may be full.</summary>
+    /// <summary>How long a change waits for leaders, and for members that do not act on the last one yet: their disks may be full.</summary>
     public const long TimeoutNs = 2_000_000_000;
 
     private const long LookAgainNs = 20_000_000;
@@ -35,7 +35,7 @@ internal sealed class RoutedChange(Coordinator coordinator, in RequestContext co
 
     protected override bool IsObserved => false;
 
-    /// <summary>Errors name no partition: that of the topology's record means nothing to whoever asks for a change.</summary>
+    /// <summary>Errors name no partition, because that of the topology's record means nothing to an operator.</summary>
     protected override PartitionId? Concerns => null;
 
     /// <summary>Placing thousands of partitions takes a while, and the record may be on the disk.</summary>
@@ -43,7 +43,8 @@ internal sealed class RoutedChange(Coordinator coordinator, in RequestContext co
     {
         if (verdict == BarrierVerdict.NotPrimary) OnNotPrimary(leader);
         else if (verdict == BarrierVerdict.Expired) EndWithError(KvError.DeadlineExceeded, "a majority did not confirm the primary in time");
-        else if (!Coordinator.ThisNode.Changes.TryPost(partition, _bytes, () => Run(_shard!))) EndWithError(KvError.Overloaded, "too many requests are waiting on this node");
+        else if (!Coordinator.ThisNode.Changes.TryPost(partition, _bytes, () => Run(_shard!)))
+            EndWithError(KvError.Overloaded, "too many requests are waiting on this node");
     }
 
     protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body)
@@ -80,11 +81,11 @@ internal sealed class RoutedChange(Coordinator coordinator, in RequestContext co
             return;
         }
 
-        // After a rescue, the nodes have a newer one than the record.
+        // After a forced recovery, the nodes have a newer topology than the record.
         var (topology, revision) = TopologyRecord.Read(store) ?? (Coordinator.ThisNode.Topology, Revision.None);
         if (topology.Version < Coordinator.ThisNode.Topology.Version) topology = Coordinator.ThisNode.Topology;
 
-        // Only a primary is sure to know the newest voters. So a member may begin anew only when other nodes lead its partitions.
+        // Only a leader is sure to know the newest voters. So a member may rejoin only when other nodes lead its partitions.
         var sight = Coordinator.Health.Sight(topology, gone: (change as ChangeRequest.Replace)?.By.Address);
         if ((!sight.IsCurrent || sight.WithoutPrimary.Count > 0) && Coordinator.ThisNode.NowNs - StartedNs < TimeoutNs)
         {

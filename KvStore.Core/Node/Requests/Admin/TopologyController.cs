@@ -6,9 +6,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Requests.Admin;
 
-/// <summary>
-/// What the cluster does with its topology by itself. Only the primary of the topology's record does it, and the next primary continues.
-/// </summary>
+/// <summary>Makes the automatic changes of the topology. Only the leader of the topology's record acts, and the next leader continues.</summary>
 internal sealed class TopologyController(Coordinator coordinator, HealthReporter health) : IReplySink
 {
     private const long EveryNs = 1_000_000_000;
@@ -19,7 +17,7 @@ internal sealed class TopologyController(Coordinator coordinator, HealthReporter
     /// <summary>When the present hour of the trial of a newer release began.</summary>
     private long _hourBeganNs;
 
-    /// <summary>For which document the last hour was counted, and when. It takes a moment until there is another one.</summary>
+    /// <summary>The topology version for which the last hour was counted, and when. The next version takes a moment to arrive.</summary>
     private (ulong Version, long AtNs) _counted;
 
     /// <summary>Called on the heartbeats' thread, at every beat.</summary>
@@ -59,10 +57,11 @@ internal sealed class TopologyController(Coordinator coordinator, HealthReporter
     private Dictionary<NodeId, ulong> Away()
     {
         var peers = coordinator.Heartbeats.Peers.ToList();
-        return _absences.Look(peers.Select(peer => (peer.Id, peer.Alive || peers.Exists(other => other.Alive && other.Hears(peer.Id)))), coordinator.ThisNode.Clock.BootTimeNs);
+        return _absences.Look(peers.Select(peer => (peer.Id, peer.Alive || peers.Exists(other => other.Alive && other.Hears(peer.Id)))),
+            coordinator.ThisNode.Clock.BootTimeNs);
     }
 
-    /// <summary>Whatever came of it, the next look shows what is left to do.</summary>
+    /// <summary>Ignores the outcome, because the next tick finds what is left to do.</summary>
     public void Reply(ulong requestId, in Answer answer)
     {
     }

@@ -12,7 +12,7 @@ namespace KvStore.Core.Node.Requests.Admin;
 /// <summary>Asks where the time of a request went: each node that took part is asked for its own times. Answered by a <see cref="TimesReply"/>.</summary>
 public readonly ref struct TraceRequest(TimesRequest request) : IRequest<TraceRequest>
 {
-    /// <summary>A node that stands still is not waited for.</summary>
+    /// <summary>The trace does not wait for a paused node.</summary>
     private const long TimeoutNs = 500_000_000;
 
     public static bool IsWrite => false;

@@ -96,7 +96,7 @@ internal sealed class GatheredBatch : ScatterGather
         Revision = error.Operation == operation ? error.CurrentRevision ?? WireRevision.None : WireRevision.None,
     };
 
-    /// <param name="Operations">As they came.</param>
-    /// <param name="Places">Where they stand in the batch.</param>
+    /// <param name="Operations">The encoded operations of this part.</param>
+    /// <param name="Places">Their positions in the batch.</param>
     private sealed record Part(PartitionId Partition, ByteBuffer Operations, List<int> Places);
 }

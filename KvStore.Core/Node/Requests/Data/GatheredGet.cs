@@ -8,8 +8,8 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Data;
 
 /// <summary>
-/// A get of several keys that different nodes answer. Each node is asked once, for all its keys, so that it reads no more than one reply has room
-/// for. A key that it cannot answer becomes a request of its own, which looks for the primary. Each key has its own answer or error.
+/// A get of several keys that different nodes answer. Each node is asked once, for all its keys, so that it reads no more than fits into one reply. A key that
+/// it cannot answer becomes a request of its own, which looks for the leader. Each key has its own answer or error.
 /// </summary>
 internal sealed class GatheredGet : ScatterGather
 {
@@ -59,7 +59,7 @@ internal sealed class GatheredGet : ScatterGather
         if (Keep(answer) is { } refusal) _results[position] = Failed(refusal);
         else Put(position, answer.TryRead(FrameType.GetReply, GetReply.DecodeSingle, out var result) ? result : Failed(answer.Error));
 
-        // Not on this stack, because each of a thousand answers may come at once.
+        // The next key is asked on another thread, because a thousand answers may come at once and would overflow the stack.
         if (_next[position] is { } next) Continue(() => AskFor(next, _results[position] is { Error: KvError.None, Achieved: ReadConsistency.Nearest }));
     }
 
@@ -97,7 +97,8 @@ internal sealed class GatheredGet : ScatterGather
         {
             var body = SpareBuffers.Rent();
             GetRequest.Encode(body, view, places);
-            Coordinator.Route(new RequestToNode(Coordinator, ContextOf(part++), FrameType.Get, body.Written, node, isReplaceable: view.Consistency != ReadConsistency.Quorum));
+            Coordinator.Route(new RequestToNode(Coordinator, ContextOf(part++), FrameType.Get, body.Written, node,
+                isReplaceable: view.Consistency != ReadConsistency.Quorum));
             SpareBuffers.Return(body);
         }
 
@@ -112,7 +113,7 @@ internal sealed class GatheredGet : ScatterGather
             return;
         }
 
-        // One key has the reply of one key, which has no room for an error of its own.
+        // The reply for a single key has no field for an error of that key.
         if (answer.TryRead(FrameType.GetReply, GetReply.Decode, out var results) && results.Length == places.Count)
         {
             for (var i = 0; i < results.Length; i++)
@@ -130,8 +131,8 @@ internal sealed class GatheredGet : ScatterGather
     }
 
     /// <summary>
-    /// The keys of a partition go one after the other, because each may bring as much as the whole reply has room for. Those that wait for the newest
-    /// revisions come last, so that they hold up no others.
+    /// Asks for the keys of a partition one after the other, because each may fill the whole reply. Those that wait for the newest revisions come last, so that
+    /// they delay no others.
     /// </summary>
     private void AskAlone(List<int> places)
     {
@@ -147,7 +148,7 @@ internal sealed class GatheredGet : ScatterGather
         }
     }
 
-    /// <param name="isPrimaryMissing">The key before this one has waited for the primary in vain, so this one does not wait again.</param>
+    /// <param name="isPrimaryMissing">The key before this one has waited for the leader in vain, so this one does not wait again.</param>
     private void AskFor(int place, bool isPrimaryMissing)
     {
         var view = GetRequestView.Decode(_request.Span);
@@ -161,15 +162,15 @@ internal sealed class GatheredGet : ScatterGather
         }
 
         var one = GetRequestView.Decode(body.Written);
-        if (Volatile.Read(ref _capacity) < 0) ContextOf(place).Reply(NoRoomIn(ThisNode.Topology.PartitionOf(one.First.Key)));
+        if (Volatile.Read(ref _capacity) < 0) ContextOf(place).Reply(ReplyIsFull(ThisNode.Topology.PartitionOf(one.First.Key)));
         else Coordinator.Submit(new GetKeys(one), ContextOf(place));
         SpareBuffers.Return(body);
     }
 
-    private static ErrorReply NoRoomIn(PartitionId partition) => Failure.Refusal(KvError.TooLarge, Failure.ReplyIsFull, isWrite: false, partition);
+    private static ErrorReply ReplyIsFull(PartitionId partition) => Failure.Refusal(KvError.TooLarge, Failure.ReplyIsFull, isWrite: false, partition);
 
     /// <summary>A value that no longer fits into the reply is dropped when it arrives.</summary>
     private void Put(int place, in ReadResult result) => _results[place] = Interlocked.Add(ref _capacity, -result.Value.Length) >= 0
         ? result
-        : Failed(NoRoomIn(new PartitionId(result.Partition)));
+        : Failed(ReplyIsFull(new PartitionId(result.Partition)));
 }

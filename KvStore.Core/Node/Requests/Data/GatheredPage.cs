@@ -8,8 +8,8 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Data;
 
 /// <summary>
-/// One page of a scan: the shares of all nodes, merged in key order when the last one is there. A share that fails fails the page. While a
-/// partition may soon have another primary, the page is asked for anew. One that can do without primaries has some patience, no more.
+/// One page of a scan: the shares of all nodes, merged in key order when the last one has arrived. A failed share fails the page. While a partition may soon
+/// have another leader, the page is retried. A scan that does not need leaders retries only for a short time.
 /// </summary>
 internal sealed class GatheredPage : ScatterGather
 {
@@ -58,7 +58,8 @@ internal sealed class GatheredPage : ScatterGather
     protected override void Take(int position, in Answer answer)
     {
         var refusal = Keep(answer);
-        if (refusal is null && answer.TryRead(FrameType.ScanReply, ScanReply.Decode, out var share) && (!share.More || !share.Cursor.IsEmpty)) _shares[position] = share;
+        if (refusal is null && answer.TryRead(FrameType.ScanReply, ScanReply.Decode, out var share) && (!share.More || !share.Cursor.IsEmpty))
+            _shares[position] = share;
         else Interlocked.CompareExchange(ref _error, refusal ?? answer.Error, null);
     }
 
@@ -71,7 +72,9 @@ internal sealed class GatheredPage : ScatterGather
     private void Ask(ReadConsistency consistency)
     {
         var shares = Assign(consistency, out var orphan);
-        var isLost = orphan is { } lost ? !Coordinator.MayHavePrimarySoon(lost) : _error?.Code == KvError.Unavailable && shares.Keys.Any(node => Coordinator.Heartbeats.IsSilent(node));
+        var isLost = orphan is { } lost
+            ? !Coordinator.MayHavePrimarySoon(lost)
+            : _error?.Code == KvError.Unavailable && shares.Keys.Any(node => Coordinator.Heartbeats.IsSilent(node));
         if (consistency == ReadConsistency.Local && isLost)
         {
             Ask(ReadConsistency.Nearest);
@@ -103,7 +106,9 @@ internal sealed class GatheredPage : ScatterGather
                 End = _range.End,
                 Cursor = partitions.Bits,
                 LimitRecords = _end is null ? ShareOf(_scan.LimitRecords, MinRecords, shares.Count) : 1,
-                LimitBytes = _end is null ? ShareOf((uint)Math.Min(_scan.LimitBytes, _scan.LimitRecords * LikelyRecordBytes), MinBytes, shares.Count) : Limits.ReplyBytes,
+                LimitBytes = _end is null
+                    ? ShareOf((uint)Math.Min(_scan.LimitBytes, _scan.LimitRecords * LikelyRecordBytes), MinBytes, shares.Count)
+                    : Limits.ReplyBytes,
             }).Encode(body);
             Coordinator.Route(new RequestToNode(
                 Coordinator, ContextOf(position++), FrameType.Scan, body.Written, node, isReplaceable: _consistency != ReadConsistency.Quorum));
@@ -120,11 +125,11 @@ internal sealed class GatheredPage : ScatterGather
     protected override void End()
     {
         ForgetAnswers();
-        var mayPass = MayPass(_error);
+        var isTransient = IsTransient(_error);
 
-        // A client that hears 'stopping' asks another node.
-        var error = mayPass && Coordinator.IsLeaving ? ErrorReply.Refusal(KvError.ShuttingDown, Failure.IsStopping, isWrite: false) : _error;
-        if (mayPass && !Coordinator.IsLeaving && IsOpen && ThisNode.NowNs + PauseNs < Context.DeadlineNs)
+        // A client that gets 'stopping' retries on another node.
+        var error = isTransient && Coordinator.IsLeaving ? ErrorReply.Refusal(KvError.ShuttingDown, Failure.IsStopping, isWrite: false) : _error;
+        if (isTransient && !Coordinator.IsLeaving && IsOpen && ThisNode.NowNs + PauseNs < Context.DeadlineNs)
         {
             _shares = [];
             Continue(PauseNs, Begin);
@@ -152,8 +157,8 @@ internal sealed class GatheredPage : ScatterGather
         ThisNode.Observe(RequestKind.Scan, _scan.Consistency == ReadConsistency.Quorum, error?.Code ?? KvError.None, Outcome.None, _startedNs);
     }
 
-    /// <summary>Whether an error has a cause that may soon be over.</summary>
-    private bool MayPass(ErrorReply? error) => error?.Code switch
+    /// <summary>Whether an error is transient.</summary>
+    private bool IsTransient(ErrorReply? error) => error?.Code switch
     {
         null or KvError.Overloaded => false,
         KvError.NotLeader => true,
@@ -161,7 +166,7 @@ internal sealed class GatheredPage : ScatterGather
         _ => error.Retryable,
     };
 
-    /// <summary>Who answers for which partitions of a scan.</summary>
+    /// <summary>Assigns the partitions of a scan to nodes.</summary>
     /// <param name="orphan">A partition for which no node can answer. The result is then useless.</param>
     private Dictionary<NodeId, PartitionSet> Assign(ReadConsistency consistency, out PartitionId? orphan)
     {
@@ -198,7 +203,7 @@ internal sealed class GatheredPage : ScatterGather
         Begin();
     }
 
-    /// <param name="shares">Of all nodes.</param>
+    /// <param name="shares">The shares of all nodes.</param>
     /// <param name="end">Where a share was cut short, if one was. Nothing is known beyond it, so the page ends there at the latest.</param>
     private ScanPage Merge(ScanPage[] shares, ReadOnlyMemory<byte>? end)
     {

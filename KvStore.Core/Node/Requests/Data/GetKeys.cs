@@ -33,7 +33,10 @@ public readonly ref struct GetKeys(GetRequestView view) : IRequest<GetKeys>
         else GatheredGet.Start(coordinator, context, _view);
     }
 
-    /// <summary>Answers at once if the answer is in memory here, and small. Otherwise another thread or another node answers, because this thread also serves other connections and shards.</summary>
+    /// <summary>
+    /// Answers at once if the answer is in memory here, and small. Otherwise another thread or another node answers, because this thread also serves other
+    /// connections and shards.
+    /// </summary>
     private void GetOne(Coordinator coordinator, in RequestContext context)
     {
         var key = _view.First;
@@ -60,7 +63,7 @@ public readonly ref struct GetKeys(GetRequestView view) : IRequest<GetKeys>
         }
         catch (ReplicaGoneException)
         {
-            // Other nodes have the partition.
+            // The replica has moved to another node.
             coordinator.Route(new RoutedGet(coordinator, context, partition, _view));
         }
         finally

@@ -9,8 +9,8 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Data;
 
 /// <summary>
-/// Several keys that this node answers, all or its share of them. It reads no more than one reply has room for. Each key has its own answer. A key
-/// that this node may not answer, or not soon, is answered <see cref="KvError.NotLeader"/>.
+/// Several keys that this node answers: a whole get, or its share of one. It reads no more than fits into one reply. Each key has its own answer. A key that
+/// this node may not answer, or not soon, gets <see cref="KvError.NotLeader"/>.
 /// </summary>
 internal sealed class GetShare
 {
@@ -38,7 +38,7 @@ internal sealed class GetShare
         else coordinator.Refuse<GetKeys>(context, new RequestFault(KvError.Overloaded, Failure.TooMuchWaits));
     }
 
-    /// <summary>Waits for what the primaries must confirm, but not until the deadline: the caller has other ways, and needs time for them.</summary>
+    /// <summary>Waits for what the leaders must confirm, but not until the deadline: the caller has other ways, and needs time for them.</summary>
     private void Confirm(in GetRequestView view)
     {
         var deadlineNs = Math.Min(_coordinator.TimeoutEndsNs, ThisNode.NowNs + ((_context.DeadlineNs - ThisNode.NowNs) / 2));
@@ -90,7 +90,7 @@ internal sealed class GetShare
         {
             if (startedNs >= _context.DeadlineNs)
             {
-                Refuse(new RequestFault(KvError.DeadlineExceeded, Failure.DiskWasLate));
+                Refuse(new RequestFault(KvError.DeadlineExceeded, Failure.DiskReadTimedOut));
                 return;
             }
 
@@ -106,7 +106,7 @@ internal sealed class GetShare
         }
         catch (ReplicaGoneException) when (_context.By != Identity.Node)
         {
-            // Other nodes have the partition.
+            // A replica has moved to another node.
             _coordinator.Submit(GetKeys.Of(_body.Span), _context);
         }
         catch (Exception cause)
@@ -125,24 +125,27 @@ internal sealed class GetShare
         var view = GetRequestView.Decode(_body.Span);
         var writer = GetReply.Begin(reply, view.Count);
 
-        // A client that hears 'too large' never tries again. So it hears that only if memory was no reason.
+        // A client never retries after 'too large'. So it gets that error only if a lack of memory was not the cause.
         var free = _context.Sink.CapacityBytes;
         var capacity = Math.Min(Limits.ReplyBytes, free);
-        var noRoom = free < Limits.ReplyBytes ? new RequestFault(KvError.Overloaded, Failure.AnswersWait) : new RequestFault(KvError.TooLarge, Failure.ReplyIsFull);
+        var doesNotFit = free < Limits.ReplyBytes
+            ? new RequestFault(KvError.Overloaded, Failure.AnswersWait)
+            : new RequestFault(KvError.TooLarge, Failure.ReplyIsFull);
         var position = 0;
         foreach (var key in view)
         {
             var partition = ThisNode.Topology.PartitionOf(key.Key);
-            var fault = _isRefused[position++] ? s_notHere : ReadOne(ref writer, partition, key.Key, view.Consistency, key.AtLeast, ref capacity, noRoom);
+            var fault = _isRefused[position++] ? s_notHere : ReadOne(ref writer, partition, key.Key, view.Consistency, key.AtLeast, ref capacity, doesNotFit);
             if (fault is { } reason) AppendError(ref writer, partition, reason);
         }
 
         writer.Complete();
     }
 
-    /// <summary>Adds the answer for a key, or says why there is none. A damaged record must not fail the other keys.</summary>
+    /// <summary>Adds the answer for a key, or says why there is none. A corrupt record must not fail the other keys.</summary>
     private RequestFault? ReadOne(
-        ref WireWriter writer, PartitionId partition, ReadOnlySpan<byte> key, ReadConsistency consistency, in WireRevision atLeast, ref int capacity, in RequestFault noRoom)
+        ref WireWriter writer, PartitionId partition, ReadOnlySpan<byte> key, ReadConsistency consistency, in WireRevision atLeast, ref int capacity,
+        in RequestFault doesNotFit)
     {
         try
         {
@@ -150,7 +153,7 @@ internal sealed class GetShare
             capacity -= valueBytes;
             return end switch
             {
-                ReadEnd.NoRoom => noRoom,
+                ReadEnd.DoesNotFit => doesNotFit,
                 ReadEnd.NotReached => s_notHere,
                 _ => null,
             };
@@ -176,7 +179,7 @@ internal sealed class GetShare
         _body.Release();
     }
 
-    /// <summary>One key that waits for its primary.</summary>
+    /// <summary>One key that waits for its leader.</summary>
     private sealed class Waiting(GetShare share, int position) : IBarrierCompletion
     {
         public void OnBarrier(PartitionId partition, BarrierVerdict verdict, NodeId leader) => share.OnConfirmed(position, verdict == BarrierVerdict.Ready);

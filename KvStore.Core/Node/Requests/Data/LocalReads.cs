@@ -18,8 +18,8 @@ internal enum ReadEnd
 {
     Answered,
 
-    /// <summary>There is a value, but no room for it.</summary>
-    NoRoom,
+    /// <summary>The value does not fit into the reply.</summary>
+    DoesNotFit,
 
     /// <summary>This replica shows neither the write that the reader names, nor what beat it.</summary>
     NotReached,
@@ -35,18 +35,18 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
 
     public ReplicaStatus? Status(PartitionId partition) => replicaMap.Find(partition)?.Status;
 
-    /// <summary>What a replica has, whatever that is. It may still lack most records.</summary>
-    /// <exception cref="ReplicaGoneException">It was here a moment ago.</exception>
+    /// <summary>Pins the state of a replica, even if it still lacks most records.</summary>
+    /// <exception cref="ReplicaGoneException">The replica was closed meanwhile.</exception>
     public ReadView PinAny(PartitionId partition) => Pin(replicaMap.Find(partition) ?? throw new ReplicaGoneException(partition));
 
-    /// <summary>For a range of keys. Throws as <see cref="ReplicaMap.Readable"/>.</summary>
+    /// <summary>Opens a scan of a range of keys. Throws as <see cref="ReplicaMap.Readable"/>.</summary>
     public PartitionScan OpenScan(PartitionId partition, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool showsOverlay)
     {
         var held = replicaMap.Readable(partition);
         return replicaMap.StillHeld(held, held.Store.OpenScan(start, end, showsOverlay, context.Clock.WallMs));
     }
 
-    /// <summary>For the records that the cluster keeps for itself. Throws as <see cref="ReplicaMap.Readable"/>.</summary>
+    /// <summary>Pins the system records. Throws as <see cref="ReplicaMap.Readable"/>.</summary>
     public ReadView PinSystem(PartitionId partition)
     {
         var held = replicaMap.Readable(partition);
@@ -54,15 +54,16 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
     }
 
     /// <summary>
-    /// Whether this node may answer a read at once. A local one needs a primary that knows of everything acknowledged before it was elected:
+    /// Whether this node may answer a read at once. A local one needs a leader that knows of everything acknowledged before it was elected:
     /// until then it may be as old as any replica.
     /// </summary>
     public bool CanAnswer(ReadConsistency consistency, PartitionId partition, in WireRevision atLeast) =>
         replicaMap.Find(partition) is { HasData: true } held
         && (consistency == ReadConsistency.Nearest || (consistency == ReadConsistency.Local && held.Status.Read().HoldsAllAcknowledged))
-        && (IsDetached(atLeast) ? held.Store.ShowsDetached && atLeast.Node == context.Self.Value : atLeast.IsNone || held.Store.Applied.Index >= new LogIndex(atLeast.Index));
+        && (IsDetached(atLeast) ? held.Store.ShowsDetached && atLeast.Node == context.Self.Value : atLeast.IsNone
+        || held.Store.Applied.Index >= new LogIndex(atLeast.Index));
 
-    /// <summary>Whether a revision is that of a write without a primary: it has a time, and no place in the log.</summary>
+    /// <summary>Whether a revision is that of a write without a leader: it has a time, and no place in the log.</summary>
     public static bool IsDetached(in WireRevision revision) => revision is { Index: 0, Ticks: not 0 };
 
     /// <summary>The nodes that have a replica, including learners if this node knows them, in the order of preference.</summary>
@@ -74,7 +75,7 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
         ? ReachableVoters.Of(group, isReachable)
         : ReachableVoters.Of(VotersOf(partition), isReachable);
 
-    /// <summary>The bound of a replica's staleness in ms, and whether no primary is reachable from here.</summary>
+    /// <summary>The bound of a replica's staleness in ms, and whether no leader is reachable from here.</summary>
     public (long? BoundMs, bool Detached, bool IsPrimary) Origin(PartitionId partition, long baseNs)
     {
         var leads = Status(partition)?.Role == RaftRole.Leader;
@@ -93,7 +94,9 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
         return end;
     }
 
-    /// <summary>As <see cref="Get"/>, for a thread that many wait for: false, and no reply, if only the disk can tell, or if the value is large.</summary>
+    /// <summary>
+    /// As <see cref="Get"/>, for a thread that must not block. Returns false without a reply if the read needs the disk, or if the value is large.
+    /// </summary>
     /// <param name="largeBytes">The size of the value, if that is the reason.</param>
     public bool TryGetFromMemory(
         ByteBuffer reply, PartitionId partition, ReadOnlySpan<byte> key, ReadConsistency consistency, in WireRevision atLeast, out int largeBytes)
@@ -105,11 +108,12 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
     }
 
     /// <summary>Reads one key, and adds the answer to a reply if there is one. May wait for the disk.</summary>
-    /// <param name="atLeast">Checked here if it is that of a write without a primary. For others, <see cref="CanAnswer"/> is enough.</param>
+    /// <param name="atLeast">Checked here if it is that of a write without a leader. For others, <see cref="CanAnswer"/> is enough.</param>
     /// <param name="capacityBytes">A larger value is not read.</param>
-    /// <param name="valueBytes">What the value took of it.</param>
+    /// <param name="valueBytes">The size of the value that was read.</param>
     public ReadEnd Append(
-        ref WireWriter writer, PartitionId partition, ReadOnlySpan<byte> key, ReadConsistency consistency, in WireRevision atLeast, int capacityBytes, out int valueBytes)
+        ref WireWriter writer, PartitionId partition, ReadOnlySpan<byte> key, ReadConsistency consistency, in WireRevision atLeast, int capacityBytes,
+            out int valueBytes)
     {
         valueBytes = 0;
         var isMerged = !MustShow(atLeast, consistency) || IsMerged(partition, atLeast);
@@ -120,7 +124,7 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
         return Append(ref writer, partition, consistency, baseNs, view.LogTime, lookup, info, value, out valueBytes);
     }
 
-    /// <summary>As <see cref="Append"/>, for one key and a thread that many wait for: false, and nothing is added, if the answer takes long.</summary>
+    /// <summary>As <see cref="Append"/>, for one key and a thread that must not block. Returns false and adds nothing if the read would take long.</summary>
     private bool TryAppendFromMemory(
         ref WireWriter writer, PartitionId partition, ReadOnlySpan<byte> key, ReadConsistency consistency, in WireRevision atLeast, out int largeBytes)
     {
@@ -135,10 +139,10 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
         return true;
     }
 
-    /// <summary>Whether a read must see a write without a primary, or what beat it. A quorum read sees what the primary has.</summary>
+    /// <summary>Whether a read must see a write without a leader, or what beat it. A quorum read sees what the leader has.</summary>
     private static bool MustShow(in WireRevision atLeast, ReadConsistency consistency) => IsDetached(atLeast) && consistency != ReadConsistency.Quorum;
 
-    /// <summary>The pinned state decides, not the present one: the first entry of a new primary hides all such writes.</summary>
+    /// <summary>The pinned state decides, not the present one: the first entry of a new leader hides all such writes.</summary>
     private bool Shows(in ReadView view, in WireRevision detached) => view.ShowsDetached && detached.Node == context.Self.Value;
 
     /// <summary>Whether all states from now on have the write, or what beat it. May wait for the disk.</summary>
@@ -147,7 +151,7 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
 
     private ReadView Pin(LocalReplica held) => replicaMap.StillHeld(held, held.Store.Pin());
 
-    /// <summary>Quorum reads must not show the overlay, because a new primary may still cut those writes.</summary>
+    /// <summary>Quorum reads must not show the overlay, because a new leader may still cut those writes.</summary>
     private static bool ShowsOverlay(ReadConsistency consistency) => consistency is not ReadConsistency.Quorum;
 
     private ReadEnd Append(
@@ -157,9 +161,9 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
         valueBytes = 0;
         var found = lookup != Lookup.Absent;
 
-        // Most records do not expire, so nobody need ask the clock.
+        // Most records do not expire, and need no clock reading.
         var live = found && !info.IsTombstone && (info.ExpiresAtMs == 0 || !info.IsDead(context.Clock.ExpiryNowMs(logTime)));
-        if (live && lookup == Lookup.ValueTooLarge) return ReadEnd.NoRoom;
+        if (live && lookup == Lookup.ValueTooLarge) return ReadEnd.DoesNotFit;
         var (boundMs, detached, isPrimary) = Origin(partition, baseNs);
         var result = new ReadResult
         {
@@ -178,7 +182,7 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
         return ReadEnd.Answered;
     }
 
-    /// <summary>A live node that holds a partition; one that has been heard lately, if there is one.</summary>
+    /// <summary>Returns a live node with a replica of the partition, preferably one with recent heartbeats.</summary>
     public NodeId NearestHolder(PartitionId partition)
     {
         if (Holds(partition)) return context.Self;
@@ -194,14 +198,16 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
     }
 
     /// <summary>
-    /// The nodes that have all data of a partition: as its group says if a replica is here, or as its primary said last, or a replica if there is none, or
-    /// as the document wants.
+    /// The voters of a partition. The first source that knows counts: the local replica's Raft configuration, the last report of the leader or of another
+    /// replica, the topology.
     /// </summary>
     private NodeId[] VotersOf(PartitionId partition)
     {
         if (Status(partition)?.Configuration is { IsEmpty: false } group) return InOrder(partition, group.Voters.Select(voter => voter.Node));
         var leader = heartbeats.LeaderHint(partition);
-        var move = leader.IsNone ? heartbeats.Peers.Select(peer => MoveOf(partition, peer)).MaxBy(move => move?.VotersIndex) : MoveOf(partition, heartbeats.Find(leader));
+        var move = leader.IsNone
+            ? heartbeats.Peers.Select(peer => MoveOf(partition, peer)).MaxBy(move => move?.VotersIndex)
+            : MoveOf(partition, heartbeats.Find(leader));
         return move is null ? Named(partition) : InOrder(partition, move.Voters.Select(voter => new NodeId(voter)));
     }
 

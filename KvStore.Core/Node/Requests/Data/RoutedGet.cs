@@ -12,11 +12,11 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Data;
 
 /// <summary>
-/// A get of one key that this node could not answer at once: the primary must, or a replica that has reached the revision that the get names.
+/// A get of one key that this node could not answer at once: the leader must, or a replica that has reached the revision that the get names.
 /// </summary>
 internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
 {
-    /// <summary>More than there are threads that read at the same time. None takes more than such a part of the room, so that there is enough for all.</summary>
+    /// <summary>More than the number of reader threads. No read takes more than this fraction of the client's memory, so that all of them fit.</summary>
     private const int MaxAtOnce = 64;
 
     private const long ShortestPauseNs = 10_000_000;
@@ -44,10 +44,10 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
             ? Coordinator.Reads.CanAnswer(ReadConsistency.Nearest, Partition, _atLeast)
             : !Coordinator.Reads.NearestHolder(Partition).IsNone);
 
-    /// <summary>The primary is well and waits, too: for an entry that may never come.</summary>
+    /// <summary>The leader is healthy, and waits for an entry that may never come.</summary>
     public override string WhyLate => _atLeast.IsNone || NeedsMajority ? base.WhyLate : $"no replica is known to have reached {_atLeast.VersionText} in time";
 
-    /// <summary>If anybody has reached the revision that is asked for, it is the primary.</summary>
+    /// <summary>If any replica has reached the requested revision, the leader has.</summary>
     public static NodeId TargetOf(Coordinator coordinator, PartitionId partition, ReadConsistency consistency, in WireRevision atLeast) =>
         consistency == ReadConsistency.Nearest && atLeast.IsNone ? coordinator.Reads.NearestHolder(partition) : coordinator.Heartbeats.LeaderHint(partition);
 
@@ -66,12 +66,13 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
         var body = SpareBuffers.Rent();
         GetRequest.Encode(body, ReadConsistency.Nearest, _key, _atLeast);
         var context = new RequestContext { Sink = this, Id = 0, DeadlineNs = DeadlineNs, Client = Client };
-        Coordinator.Route(new RequestToNode(Coordinator, context, FrameType.Get, body.Written, Coordinator.Reads.NearestHolder(Partition), isReplaceable: true));
+        Coordinator.Route(
+            new RequestToNode(Coordinator, context, FrameType.Get, body.Written, Coordinator.Reads.NearestHolder(Partition), isReplaceable: true));
         SpareBuffers.Return(body);
     }
 
-    /// <summary>Reads it on a thread that may take long.</summary>
-    /// <param name="isLarge">The value may take all room, so it is read when no other large one is.</param>
+    /// <summary>Reads the key on a thread that may wait for the disk.</summary>
+    /// <param name="isLarge">The value may take all of the client's memory, so it is read while no other large one is.</param>
     public void AnswerFromDisk(PartitionId partition, ReadConsistency consistency, bool isLarge = false)
     {
         if (!IsKept)
@@ -85,7 +86,7 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
         {
             BegunNs = Coordinator.ThisNode.NowNs;
             if (IsPointless) GiveUp();
-            else if (BegunNs >= DeadlineNs) EndWithError(KvError.DeadlineExceeded, Failure.DiskWasLate);
+            else if (BegunNs >= DeadlineNs) EndWithError(KvError.DeadlineExceeded, Failure.DiskReadTimedOut);
             else if (!TryReply(partition, consistency, isLarge ? CapacityBytes : CapacityBytes / MaxAtOnce))
             {
                 if (isLarge) AwaitCapacity(0, () => AnswerFromDisk(partition, consistency, isLarge: true));
@@ -95,7 +96,7 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
         if (!isPosted) EndWithError(KvError.Overloaded, Failure.DiskIsBusy);
     }
 
-    /// <summary>The primary does not know how much room there is here. If there is too little, it has to answer again.</summary>
+    /// <summary>The leader does not know how much memory is free here. If there is too little, it is asked again.</summary>
     public override void OnAnswered(in Answer answer, ErrorReply? error)
     {
         var bytes = answer.Body.Length;
@@ -103,7 +104,7 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
         else base.OnAnswered(answer, error);
     }
 
-    /// <summary>Another replica has answered for the primary. If it has not reached the revision, the request waits for the primary again.</summary>
+    /// <summary>Another replica has answered for the leader. If it has not reached the revision, the request waits for the leader again.</summary>
     public void Reply(ulong requestId, in Answer answer)
     {
         var error = answer.Type == FrameType.Error ? answer.Error.Code : KvError.None;
@@ -132,15 +133,17 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
         AtLeast = NeedsMajority ? default : _atLeast.FromWire().Version,
     });
 
-    /// <summary>This may be the shard's thread, which must not wait for a slow disk, nor copy a large value. A later read shows at least what was confirmed.</summary>
+    /// <summary>
+    /// This may be the shard's thread, which must not wait for a slow disk, nor copy a large value. A later read shows at least what was confirmed.
+    /// </summary>
     private void AnswerHere(PartitionId partition, ReadConsistency consistency)
     {
         if (!TryReply(partition, consistency)) AnswerFromDisk(partition, consistency);
     }
 
-    /// <summary>The client has other answers to read first. The longer the request has waited, the later it looks again.</summary>
-    /// <param name="bytes">Of the answer, as far as is known.</param>
-    /// <param name="next">What to do when there is room for them.</param>
+    /// <summary>Waits until the client has read other replies. The backoff grows with the time that the request has waited.</summary>
+    /// <param name="bytes">The size of the reply, as far as it is known.</param>
+    /// <param name="next">Runs when that much memory is free.</param>
     private void AwaitCapacity(int bytes, Action next)
     {
         var now = Coordinator.ThisNode.NowNs;
@@ -155,8 +158,8 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
         }));
     }
 
-    /// <summary>The longer the request has waited, the later it looks again.</summary>
-    private void LookAgain()
+    /// <summary>Retries after a backoff that grows with the time that the request has waited.</summary>
+    private void RetryLater()
     {
         var now = Coordinator.ThisNode.NowNs;
         DueNs = Math.Min(DeadlineNs, now + ((now - StartedNs) / 8));
@@ -175,19 +178,19 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
             if (maxBytes is { } most) end = Coordinator.Reads.Get(buffer, partition, _key, consistency, _atLeast, most);
             else answered = Coordinator.Reads.TryGetFromMemory(buffer, partition, _key, consistency, _atLeast, out _);
             if (maxBytes is not null && Coordinator.IsStopping) EndWithError(KvError.ShuttingDown, Failure.IsStopping);
-            else if (end == ReadEnd.NotReached) LookAgain(); // The write is on its way from the node that took it. Most come soon, and some never do.
-            else if (end == ReadEnd.NoRoom) answered = false;
+            else if (end == ReadEnd.NotReached) RetryLater(); // The write is on its way from the node that took it. Most come soon, and some never do.
+            else if (end == ReadEnd.DoesNotFit) answered = false;
             else if (answered) End(new Answer(FrameType.GetReply, buffer.Written), KvError.None, Outcome.None);
         }
         catch (CorruptionException) when (!Coordinator.HasWaitedLong(StartedNs))
         {
-            // A sound replica takes over from a damaged primary within moments, and then replaces the damaged one.
+            // A healthy replica takes over from a corrupt leader within moments, and then replaces the corrupt one.
             _hasMetCorruption = true;
             Coordinator.Park(this);
         }
         catch (ReplicaGoneException)
         {
-            // Other nodes have the partition.
+            // The replica has moved to another node.
             OnNotPrimary(leader: default);
         }
         catch (Exception cause)

@@ -12,7 +12,7 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Requests.Data;
 
-/// <summary>A write of one partition: becomes one log entry at the primary.</summary>
+/// <summary>A write of one partition: becomes one log entry at the leader.</summary>
 internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext context, PartitionId partition, in WriteRequestView view)
     : RoutedEntry(coordinator, context, FrameType.Write, view.Encoded, partition)
 {
@@ -26,13 +26,19 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
 
     public override bool HasId { get; } = view.RequestId.Length > 0;
 
-    /// <summary>Waits a second if other nodes still reach a majority. They may name a primary soon, and a detached write stays here until the links are mended.</summary>
+    /// <summary>
+    /// The write waits a second if other nodes still reach a majority. They may name a leader soon, and a detached write would stay here until the network
+    /// partition heals.
+    /// </summary>
     public override bool MayActAlone => WillActAlone && Coordinator.IsCutOff(Partition)
         && (Forwarded || !Coordinator.MayHavePrimarySoon(Partition) || Coordinator.HasWaitedLong(StartedNs));
 
-    public override bool WillActAlone => _mode == WriteMode.Fast && (Forwarded ? Coordinator.Reads.Holds(Partition) : !Coordinator.Reads.NearestHolder(Partition).IsNone);
+    public override bool WillActAlone =>
+        _mode == WriteMode.Fast && (Forwarded ? Coordinator.Reads.Holds(Partition) : !Coordinator.Reads.NearestHolder(Partition).IsNone);
 
-    /// <summary>The replica here takes the write, to be merged when there is a primary again. If there is no replica here, the write goes to a node that has one.</summary>
+    /// <summary>
+    /// The replica here takes the write, to be merged when there is a leader again. If there is no replica here, the write goes to a node that has one.
+    /// </summary>
     public override void ActAlone()
     {
         if (Coordinator.IsLockedOut)
@@ -57,10 +63,11 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
     protected override void OnConditionFailed(in WriteEnd end)
     {
         var message = end.Revision.IsNone ? "there is no record" : $"the record's revision is {end.Revision}";
-        End(Failure.Refusal(KvError.ConditionFailed, message, isWrite: true, Partition) with { CurrentRevision = end.Revision.ToWire(), Operation = (ushort)end.FailedAt });
+        End(Failure.Refusal(KvError.ConditionFailed, message, isWrite: true,
+            Partition) with { CurrentRevision = end.Revision.ToWire(), Operation = (ushort)end.FailedAt });
     }
 
-    /// <summary>The request's operations are the entry's, byte by byte; the primary fills in the header.</summary>
+    /// <summary>The request's operations are the entry's, byte by byte; the leader fills in the header.</summary>
     protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body)
     {
         var view = WriteRequestView.Decode(body);

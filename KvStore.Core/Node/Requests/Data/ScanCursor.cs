@@ -5,7 +5,9 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Requests.Data;
 
-/// <summary>Where the next page of a scan begins: a fingerprint of the options and the last key. It names no node and no partition, so it outlives both.</summary>
+/// <summary>
+/// Where the next page of a scan begins: a fingerprint of the options and the last key. It names no node and no partition, so it outlives both.
+/// </summary>
 internal static class ScanCursor
 {
     private const int HeadSize = 8;

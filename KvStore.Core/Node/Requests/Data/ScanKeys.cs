@@ -8,7 +8,7 @@ namespace KvStore.Core.Node.Requests.Data;
 /// Reads a range of keys, one page at a time: a page assigns every partition to one replica; every node merges its partitions; this node merges the
 /// nodes. Answered by a <see cref="ScanReply"/>.
 /// </summary>
-/// <param name="scan">Of another node: its cursor names the partitions that this node is to read.</param>
+/// <param name="scan">If the request comes from another node, its cursor names the partitions that this node is to read.</param>
 public readonly ref struct ScanKeys(ScanRequest scan) : IRequest<ScanKeys>
 {
     private readonly ScanRequest _scan = scan;
@@ -22,8 +22,10 @@ public readonly ref struct ScanKeys(ScanRequest scan) : IRequest<ScanKeys>
     void IRequest<ScanKeys>.Run(Coordinator coordinator, in RequestContext context)
     {
         if (_scan.Check() is { } fault) coordinator.Refuse<ScanKeys>(context, fault);
-        else if (context.By == Identity.Node) ScanShare.Start(coordinator, context, _scan, PartitionSet.Read(_scan.Cursor.Span, coordinator.ThisNode.Topology.PartitionCount));
+        else if (context.By == Identity.Node)
+            ScanShare.Start(coordinator, context, _scan, PartitionSet.Read(_scan.Cursor.Span, coordinator.ThisNode.Topology.PartitionCount));
         else if (ScanCursor.TryResume(_scan, out var start)) GatheredPage.Start(coordinator, context, _scan, ScanRange.Of(_scan, start));
-        else coordinator.Refuse<ScanKeys>(context, new RequestFault(KvError.InvalidRequest, "the cursor does not belong to this scan: keep its options, or start again without it"));
+        else coordinator.Refuse<ScanKeys>(context,
+            new RequestFault(KvError.InvalidRequest, "the cursor does not belong to this scan: keep its options, or start again without it"));
     }
 }

@@ -7,15 +7,17 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Requests.Data;
 
-/// <summary>One node's share of a scan page: its partitions merged in key order. What this node may not answer at once for a partition waits for its primary first.</summary>
+/// <summary>
+/// One node's share of a scan page: its partitions merged in key order. What this node may not answer at once for a partition waits for its leader first.
+/// </summary>
 internal sealed class ScanShare : IBarrierCompletion
 {
     /// <summary>
     /// How many records a page may look at. Others wait until it is read, and there may be any number of deleted records that no earlier scan has passed.
     /// </summary>
-    private const int MaxLooks = Limits.ScanRecords;
+    private const int MaxVisitedRecords = Limits.ScanRecords;
 
-    /// <summary>Few pages are larger. If there is no room for so much, nothing is read.</summary>
+    /// <summary>Few pages are larger. If the client has less memory left, nothing is read.</summary>
     private const int LikelyPageBytes = 1 << 20;
 
     private readonly Coordinator _coordinator;
@@ -74,10 +76,11 @@ internal sealed class ScanShare : IBarrierCompletion
         else Fail(KvError.DeadlineExceeded, "a partition's primary was not confirmed in time");
     }
 
-    /// <summary>Not here: a scan may read much, and this thread serves connections and shards.</summary>
+    /// <summary>Runs the scan on a worker, because it may read much, and this thread serves connections and shards.</summary>
     private void RunElsewhere()
     {
-        if (!_coordinator.ThisNode.Scans.TryPost(_context.Client, _scan.Start.Length + _scan.End.Length, Run, _context.DeadlineNs)) Fail(KvError.Overloaded, "too many scans wait on this node");
+        if (!_coordinator.ThisNode.Scans.TryPost(_context.Client, _scan.Start.Length + _scan.End.Length, Run, _context.DeadlineNs))
+            Fail(KvError.Overloaded, "too many scans wait on this node");
     }
 
     private void Run()
@@ -106,7 +109,8 @@ internal sealed class ScanShare : IBarrierCompletion
             // To open the first scan after many writes takes long, because it sorts their keys.
             if (_coordinator.ThisNode.NowNs >= _context.DeadlineNs)
             {
-                Fail(KvError.DeadlineExceeded, "the scan came to no record in time: many scans wait on this node, its disk is slow, or much was written since the last scan");
+                Fail(KvError.DeadlineExceeded,
+                    "the scan found no record before its deadline: many scans wait on this node, its disk is slow, or much was written since the last scan");
                 return;
             }
 
@@ -137,12 +141,13 @@ internal sealed class ScanShare : IBarrierCompletion
                 var valueBytes = _scan.KeysOnly ? 0 : merge.ValueBytes;
                 if (bytes + valueBytes > _scan.LimitBytes) return new PageEnd(More: true, merge.Key.ToArray(), IsTooLarge: records == 0);
                 if (records == _scan.LimitRecords) return new PageEnd(More: true, merge.Key.ToArray());
-                ScanReply.AppendRecord(ref writer, merge.Key, _scan.KeysOnly ? default : merge.Value, info.Revision.ToWire(), info.ExpiresAtMs == 0 ? null : (ulong)info.ExpiresAtMs);
+                ScanReply.AppendRecord(ref writer, merge.Key, _scan.KeysOnly ? default : merge.Value, info.Revision.ToWire(),
+                    info.ExpiresAtMs == 0 ? null : (ulong)info.ExpiresAtMs);
                 bytes += merge.Key.Length + valueBytes;
                 records++;
             }
 
-            if (looks == MaxLooks) return new PageEnd(More: true, merge.Key.ToArray());
+            if (looks == MaxVisitedRecords) return new PageEnd(More: true, merge.Key.ToArray());
         }
 
         return new PageEnd(More: false, []);

@@ -30,11 +30,12 @@ public readonly ref struct WriteKeys(WriteRequestView view) : IRequest<WriteKeys
         else coordinator.Route(new RoutedWrite(coordinator, context, coordinator.ThisNode.Topology.PartitionOf(_view.First.Key), _view));
     }
 
-    /// <summary>What depends on the cluster: its time, and what can be atomic in it.</summary>
+    /// <summary>Checks what depends on the cluster: the expiry of the idempotency id, and whether the batch can be atomic.</summary>
     private RequestFault? CheckHere(Coordinator coordinator)
     {
         if (_view.RequestId.Length > 0 && EndsTooLate(IdempotencyId.EndOf(_view.RequestId), coordinator))
-            return new RequestFault(KvError.InvalidRequest, "the idempotency id ends more than a day from now: the cluster would have to remember it until then");
+            return new RequestFault(KvError.InvalidRequest,
+                "the idempotency id expires more than a day from now: the cluster would have to remember it until then");
         if (_view.PerPartition || _view.Count == 1) return null;
         var topology = coordinator.ThisNode.Topology;
         var partition = topology.PartitionOf(_view.First.Key);
@@ -42,7 +43,9 @@ public readonly ref struct WriteKeys(WriteRequestView view) : IRequest<WriteKeys
         foreach (var operation in _view)
         {
             if (topology.PartitionOf(operation.Key) != partition)
-                return new RequestFault(KvError.InvalidRequest, "the keys lie in several partitions, and a batch is atomic only within one: give them a common {hash tag}, or let each partition have its own outcome (--per-partition)", position);
+                return new RequestFault(KvError.InvalidRequest,
+                    "the keys lie in several partitions, and a batch is atomic only within one: "
+                    + "give them a common {hash tag}, or let each partition have its own outcome (--per-partition)", position);
             position++;
         }
 

@@ -7,7 +7,7 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Requests.Routing;
 
-/// <summary>A request that the primary of a partition answers as soon as a majority has confirmed that it still is the primary.</summary>
+/// <summary>A request that the leader of a partition answers as soon as a majority has confirmed that it still is the leader.</summary>
 internal abstract class ConfirmedRequest(Coordinator coordinator, in RequestContext context, FrameType type, ReadOnlySpan<byte> body, PartitionId partition)
     : RoutedRequest(coordinator, context, type, body, partition), IBarrierCompletion
 {
@@ -24,7 +24,7 @@ internal abstract class ConfirmedRequest(Coordinator coordinator, in RequestCont
         else EndWithError(KvError.DeadlineExceeded, "a majority did not confirm the primary in time");
     }
 
-    /// <summary>On the shard's thread, which must not wait for the disk.</summary>
+    /// <summary>Runs on the shard's thread, which must not wait for the disk.</summary>
     protected abstract void OnConfirmed();
 
     protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body) =>

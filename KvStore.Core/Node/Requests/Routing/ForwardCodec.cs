@@ -7,7 +7,10 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Routing;
 
 /// <summary>A client's request inside a peer frame, and its reply: the bodies are those of the client protocol, so they are passed on as they are.</summary>
-/// <remarks>Forward: u8 frame type, u16 node that is to answer, u64 nanoseconds left, u64 host and u16 port of the client, body. ForwardReply: u8 frame type, body. The request id is the forwarding node's own.</remarks>
+/// <remarks>
+/// Forward: u8 frame type, u16 node that is to answer, u64 nanoseconds left, u64 host and u16 port of the client, body. ForwardReply: u8 frame type, body. The
+/// request id is the forwarding node's own.
+/// </remarks>
 internal static class ForwardCodec
 {
     private const int HeadSize = 21;

@@ -3,7 +3,7 @@ using KvStore.Core.Primitives;
 
 namespace KvStore.Core.Node.Requests.Routing;
 
-/// <summary>Requests that wait for a primary, or for what it does not have yet. Any thread.</summary>
+/// <summary>Requests that wait for a leader, or for a revision that it has not reached. Any thread.</summary>
 internal sealed class ParkedRequests
 {
     private const int Most = 16_384;
@@ -13,7 +13,7 @@ internal sealed class ParkedRequests
     private readonly List<RoutedRequest> _parked = [];
     private bool _isClosed;
 
-    /// <summary>False if there are too many, or if it is closed.</summary>
+    /// <summary>Returns false if the list is full or closed.</summary>
     public bool TryAdd(RoutedRequest request)
     {
         lock (_gate)
@@ -24,13 +24,13 @@ internal sealed class ParkedRequests
         }
     }
 
-    /// <summary>Those that are to be tried again now (ns since boot). All, if it is closed.</summary>
+    /// <summary>Takes the requests that are due for a retry (ns since boot), or all if the list is closed.</summary>
     public List<RoutedRequest> TakeDue(long nowNs) => Take(request => _isClosed || request.DueNs <= nowNs);
 
-    /// <summary>In the order in which they came.</summary>
+    /// <summary>Takes the requests of a partition, in order of arrival.</summary>
     public List<RoutedRequest> TakeOf(PartitionId partition) => Take(request => request.Partition == partition);
 
-    /// <summary>Takes no more; what is there is still to be taken.</summary>
+    /// <summary>Refuses further requests. The parked ones can still be taken.</summary>
     public void Close()
     {
         lock (_gate) _isClosed = true;

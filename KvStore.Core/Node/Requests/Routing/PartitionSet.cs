@@ -14,7 +14,7 @@ internal sealed class PartitionSet(int partitionCount)
 
     public bool Contains(PartitionId partition) => (_bits[partition.Value / 8] & (1 << (partition.Value % 8))) != 0;
 
-    /// <exception cref="WireException">Of another length than the partitions need.</exception>
+    /// <exception cref="WireException">The length does not fit the number of partitions.</exception>
     public static PartitionSet Read(ReadOnlySpan<byte> bits, int partitionCount)
     {
         if (bits.Length != partitionCount / 8) throw new WireException(WireError.Malformed, "a share of a scan without its partitions");

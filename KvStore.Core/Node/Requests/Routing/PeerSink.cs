@@ -16,7 +16,7 @@ internal sealed class PeerSink(NodeContext node, NodeId peer, ClientAddress clie
     public void Forget(int bytes) => node.PassedOn.Return(client.Host, bytes);
 
     /// <summary>
-    /// Answers to reads may be large, and many. They wait behind those of the same client. All others are small, and must not be overtaken: a node that
+    /// Replies to reads may be large and many, and queue behind those of the same client. All other replies are small, and must not be overtaken: a node that
     /// stops says on the same lane that it has answered everything.
     /// </summary>
     public void Reply(ulong requestId, in Answer answer)

@@ -14,7 +14,7 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
 {
     private string NodeName => Coordinator.ThisNode.Member.Name;
 
-    /// <summary>Called on the shard's thread, which must not end with the request.</summary>
+    /// <summary>Called on the shard's thread, so a failure must not escape.</summary>
     public void Complete(PendingWrite write, in WriteEnd end)
     {
         write.Release();
@@ -29,7 +29,7 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
         }
     }
 
-    /// <summary>A strong write of a record that the cluster keeps for itself. This request is its completion.</summary>
+    /// <summary>Creates a strong write of a system record, which completes this request.</summary>
     protected PendingWrite SystemWrite(WriteKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in WriteCondition condition)
     {
         var operation = new ByteBuffer();
@@ -67,7 +67,8 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
                 OnNotPrimary(end.Leader);
                 break;
             case WriteVerdict.IdExpired:
-                End(Failure.NoVerdict(KvError.IdExpired, "the time of the idempotency id is over: the cluster no longer knows whether an earlier attempt took effect", isWrite: true, Partition) with { CurrentRevision = end.Revision.ToWire() });
+                End(Failure.NoVerdict(KvError.IdExpired, "the idempotency id has expired: the cluster no longer knows whether an earlier attempt took effect",
+                    isWrite: true, Partition) with { CurrentRevision = end.Revision.ToWire() });
                 break;
             case WriteVerdict.IdReused:
                 End(Failure.Refusal(KvError.IdReused, "the idempotency id belongs to another request", isWrite: true, Partition));
@@ -76,16 +77,19 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
                 End(Failure.Refusal(KvError.NotFound, "the write has had no effect, and never will", isWrite: true, Partition));
                 break;
             case WriteVerdict.IdTooLate:
-                End(Failure.Refusal(KvError.IdReused, "a question for its outcome has ended the write with this idempotency id: it never took effect, and never will", isWrite: true, Partition) with { Advice = "send it with a new id" });
+                End(Failure.Refusal(KvError.IdReused, "an outcome query has cancelled the write with this idempotency id: it never took effect, and never will",
+                    isWrite: true, Partition) with { Advice = "send it with a new id" });
                 break;
             case WriteVerdict.Overloaded:
-                EndWithError(KvError.Overloaded, write.IsDetached ? $"too many fast writes on {NodeName} wait to be applied or merged" : "too much is waiting to be written");
+                EndWithError(KvError.Overloaded,
+                    write.IsDetached ? $"too many fast writes on {NodeName} wait to be applied or merged" : "too many writes are queued");
                 break;
             case WriteVerdict.NoMajority:
                 EndWithError(KvError.NoQuorum, "fewer than two of the partition's replicas can store writes");
                 break;
             case WriteVerdict.TimeUnknown:
-                EndWithError(KvError.NoQuorum, $"{NodeName} has not reached the others since it started, so it cannot trust its clock, and takes no write with a time to live");
+                EndWithError(KvError.NoQuorum,
+                    $"{NodeName} has not reached its peers since it started, so it cannot trust its clock, and refuses writes with a time to live");
                 break;
             case WriteVerdict.DiskFull:
                 EndWithError(KvError.DiskFull, write.IsDetached ? $"the disk of {NodeName} is full" : "the primary's disk is full");

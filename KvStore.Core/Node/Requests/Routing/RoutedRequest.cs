@@ -9,17 +9,17 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Routing;
 
 /// <summary>
-/// A request that belongs to one partition's primary: a write, or a read that needs it. It finds the primary, here or one hop away,
+/// A request that belongs to one partition's leader: a write, or a read that needs it. It finds the leader, here or one hop away,
 /// waits while there is none, and ends with exactly one reply.
 /// </summary>
 /// <remarks>
 /// A write with an idempotency id may always be sent again, and so may reads, and changes of the cluster. Any other write is sent again only if it certainly
-/// had no effect: it never left this node, the primary refused it, or the peer said Goodbye without an answer to it. If its connection died, its outcome is
+/// had no effect: it never left this node, the leader refused it, or the peer said Goodbye without an answer to it. If its connection died, its outcome is
 /// unknown.
 /// </remarks>
 internal abstract class RoutedRequest
 {
-    /// <summary>Of a request, beside its body.</summary>
+    /// <summary>The memory of a request without its body.</summary>
     private const int Overhead = 512;
 
     private readonly IReplySink _sink;
@@ -32,10 +32,10 @@ internal abstract class RoutedRequest
     private volatile Outcome _known;
 
     /// <param name="coordinator">Finds the node that must answer.</param>
-    /// <param name="context">Of the request.</param>
-    /// <param name="type">Of the frame that takes it to another node.</param>
-    /// <param name="body">Of that frame.</param>
-    /// <param name="partition">That it is about.</param>
+    /// <param name="context">The context of the request.</param>
+    /// <param name="type">The type of the frame that forwards the request.</param>
+    /// <param name="body">The body of that frame.</param>
+    /// <param name="partition">The partition of the request.</param>
     protected RoutedRequest(Coordinator coordinator, in RequestContext context, FrameType type, ReadOnlySpan<byte> body, PartitionId partition)
     {
         Coordinator = coordinator;
@@ -74,7 +74,7 @@ internal abstract class RoutedRequest
     /// <inheritdoc cref="IReplySink.IsOpen"/>
     public bool IsOpen => _sink.IsOpen;
 
-    /// <summary>It has no effect, and the client has left.</summary>
+    /// <summary>Whether the request is a read whose client has disconnected.</summary>
     public bool IsPointless => !Type.HasEffect() && !IsOpen;
 
     /// <summary>When it must be answered (ns since boot).</summary>
@@ -85,10 +85,10 @@ internal abstract class RoutedRequest
     /// <summary>When it was last passed on, or given to the shard here (ns since boot).</summary>
     public long RoutedNs { get; set; }
 
-    /// <summary>When it is to be tried again (ns since boot), if it waits, and there is no news of its primary.</summary>
+    /// <summary>When a parked request is retried (ns since boot), unless a leader becomes known earlier.</summary>
     public long DueNs { get; protected set; }
 
-    /// <summary>The node that was to answer, when somebody looked last.</summary>
+    /// <summary>The target of the last attempt.</summary>
     public NodeId Asked { get; set; }
 
     /// <summary>Whether the request came from another node. Then this node answers it, or passes it on once.</summary>
@@ -97,7 +97,7 @@ internal abstract class RoutedRequest
     /// <summary>Puts and deletes. Only one that <see cref="HasId"/> may be sent twice.</summary>
     public bool IsWrite => Type == FrameType.Write;
 
-    /// <summary>A write with an idempotency id: whoever leads next knows what became of it.</summary>
+    /// <summary>Whether the write has an idempotency id, by which the next leader knows its outcome.</summary>
     public virtual bool HasId => false;
 
     public abstract RequestKind Kind { get; }
@@ -108,13 +108,13 @@ internal abstract class RoutedRequest
     /// <summary>Waits, until its deadline, for a node that can answer; otherwise it is refused at once when there is none.</summary>
     public virtual bool MayWait => true;
 
-    /// <summary>Whether a node that is not the primary may answer now.</summary>
+    /// <summary>Whether a node that is not the leader may answer now.</summary>
     public virtual bool MayActAlone => false;
 
-    /// <summary>Whether <see cref="MayActAlone"/> will be true if there is still no primary after a while.</summary>
+    /// <summary>Whether <see cref="MayActAlone"/> will be true if there is still no leader after a while.</summary>
     public virtual bool WillActAlone => false;
 
-    /// <summary>What it means if another node does not answer by the deadline.</summary>
+    /// <summary>The message if another node does not answer by the deadline.</summary>
     public virtual string WhyLate => "the primary did not answer in time";
 
     /// <summary>Counts as a request of its own in the metrics.</summary>
@@ -128,16 +128,16 @@ internal abstract class RoutedRequest
     /// <inheritdoc cref="NodeTimes.Confirmed"/>
     protected long ConfirmedNs { get; set; }
 
-    /// <summary>The node that must answer, as far as is known now; None if nobody can.</summary>
+    /// <summary>The node that must answer, as far as is known now. None if no node can.</summary>
     public virtual NodeId TargetOf(Heartbeats heartbeats) => heartbeats.LeaderHint(Partition);
 
     /// <summary>The next node on the way to the one that must answer. None if there is no way, or if another node has passed the request on already.</summary>
     public virtual NodeId NextTo(NodeId target, Heartbeats heartbeats) => Forwarded ? default : heartbeats.WayTo(target);
 
-    /// <summary>It waits, and another attempt will follow. How far this one got does not count any more.</summary>
+    /// <summary>Discards the times of this attempt, because another one will follow.</summary>
     public void OnParked() => (RoutedNs, BegunNs, ConfirmedNs) = (0, 0, 0);
 
-    /// <summary>Hands it to the primary on this node. False when the shard's queue is full.</summary>
+    /// <summary>Hands it to the leader on this node. False when the shard's queue is full.</summary>
     public bool TryRunHere(Shard shard)
     {
         // The gate keeps the body alive: a deadline may end the request on another thread meanwhile.
@@ -145,8 +145,8 @@ internal abstract class RoutedRequest
     }
 
     /// <summary>Hands it to the connection to another node. False when not a byte of it was or will be sent.</summary>
-    /// <param name="to">Must answer.</param>
-    /// <param name="next">Gets it: that node, or one that passes it on.</param>
+    /// <param name="to">The node that must answer.</param>
+    /// <param name="next">The next hop: that node, or a relay.</param>
     public bool TryForward(FragmentSender sender, NodeId to, NodeId next, ulong id, long nowNs)
     {
         lock (_gate)
@@ -161,14 +161,14 @@ internal abstract class RoutedRequest
         }
     }
 
-    /// <summary>Refused, without effect, because the node that was asked is not the primary: it may be sent elsewhere.</summary>
+    /// <summary>Refused, without effect, because the node that was asked is not the leader: it may be sent elsewhere.</summary>
     public void OnNotPrimary(NodeId leader)
     {
         if (Forwarded) EndWithError(KvError.NotLeader, "this node is not the partition's primary", leader: leader);
         else Coordinator.WaitForPrimary(this);
     }
 
-    /// <summary>Goes on without the primary, which cannot be reached. Only if <see cref="MayActAlone"/>.</summary>
+    /// <summary>Continues without the leader, which cannot be reached. Called only if <see cref="MayActAlone"/>.</summary>
     public virtual void ActAlone() => throw new InvalidOperationException($"{Kind} needs the primary");
 
     /// <summary>This attempt had no effect. If an earlier one may have had one, the outcome is unknown.</summary>
@@ -185,10 +185,10 @@ internal abstract class RoutedRequest
     /// <summary>Ends a request that <see cref="IsPointless"/>: it would keep its memory until the deadline.</summary>
     public void GiveUp() => EndWithError(KvError.Unavailable, Failure.ClientHasLeft);
 
-    /// <summary>No verdict: a write may be in effect, or come to be.</summary>
+    /// <summary>Ends the request with an unknown outcome: a write may have taken effect, or may still do so.</summary>
     public void EndUnknown(KvError code, string message) => End(Failure.NoVerdict(code, message, Type.HasEffect(), Concerns));
 
-    /// <summary>The outcome of the write is not known. If it has an id, the next primary is asked.</summary>
+    /// <summary>The outcome of the write is not known. If it has an id, the next leader is asked.</summary>
     public void OnLost(KvError code, string message)
     {
         if (!HasId || Forwarded || Coordinator.ThisNode.NowNs >= DeadlineNs)
@@ -203,10 +203,10 @@ internal abstract class RoutedRequest
 
     /// <summary>An attempt has failed.</summary>
     /// <param name="told">What is known of its effect.</param>
-    /// <param name="code">Why, if another node says so.</param>
+    /// <param name="code">The error code, if another node sent one.</param>
     public void OnAttempt(Outcome told, KvError code = KvError.None) => _known = _known.After(told, HasId && code.IsVerdict());
 
-    /// <summary>The answer of the primary on another node. If it is an error, <see cref="OnAttempt"/> has heard of it.</summary>
+    /// <summary>Takes the answer of the leader on another node. If it is an error, <see cref="OnAttempt"/> was called before.</summary>
     public virtual void OnAnswered(in Answer answer, ErrorReply? error)
     {
         if (error is { Outcome: Outcome.NotApplied } && _known == Outcome.Unknown) EndUnknown(error.Code, error.Message);
@@ -220,12 +220,14 @@ internal abstract class RoutedRequest
         EndUnknown(fault.Code, fault.Message);
     }
 
-    /// <summary>The answer, made here or passed on from the primary as it is. Shards, heartbeats and timers call this, and must not end with the request.</summary>
+    /// <summary>
+    /// Sends the answer, which was made here or comes unchanged from the leader. Shards, heartbeats and timers call this, so a failure must not escape.
+    /// </summary>
     public void End(in Answer answer, KvError error, Outcome outcome)
     {
         if (!TryEnd()) return;
 
-        // Before the reply, because whoever gets it may ask at once where the time went.
+        // The times are recorded before the reply, because the client may ask for its trace at once.
         var times = IsObserved ? Note(answer, error, outcome) : default;
         try
         {
@@ -240,7 +242,7 @@ internal abstract class RoutedRequest
 
     protected abstract bool RunHere(Shard shard, ReadOnlySpan<byte> body);
 
-    /// <summary>By what the nodes remember the request, now that it is done.</summary>
+    /// <summary>The id under which the nodes keep the times of the completed request.</summary>
     protected virtual TimesRequest IdOf(in Answer answer) => default;
 
     protected void End(ErrorReply error)
@@ -256,12 +258,13 @@ internal abstract class RoutedRequest
         var answeredNs = node.NowNs;
         node.Observer.OnRequest(Kind, NeedsMajority, error, outcome, answeredNs - StartedNs);
         var isDoneHere = Asked == node.Self || BegunNs != 0 || ConfirmedNs != 0;
-        var times = new RequestTimes(error == KvError.None ? IdOf(answer) : default, isDoneHere ? default : Asked, StartedNs, RoutedNs, BegunNs, ConfirmedNs, answeredNs);
+        var times = new RequestTimes(error == KvError.None ? IdOf(answer) : default, isDoneHere ? default : Asked, StartedNs, RoutedNs, BegunNs, ConfirmedNs,
+            answeredNs);
         if (error == KvError.None) Coordinator.ShardOf(Partition).Latest.Add(times);
         return times;
     }
 
-    /// <summary>False if it has ended already.</summary>
+    /// <summary>Returns false if the request has already ended.</summary>
     private bool TryEnd()
     {
         lock (_gate)

@@ -20,10 +20,10 @@ internal abstract class ScatterGather(Coordinator coordinator, in RequestContext
 
     protected NodeContext ThisNode => coordinator.ThisNode;
 
-    /// <summary>Of the request.</summary>
+    /// <summary>The context of the whole request.</summary>
     protected ref readonly RequestContext Context => ref _context;
 
-    /// <summary>One part's answer; its request id is its position.</summary>
+    /// <summary>Takes the answer to one part. Its request id is its position.</summary>
     public void Reply(ulong requestId, in Answer answer)
     {
         try
@@ -48,15 +48,14 @@ internal abstract class ScatterGather(Coordinator coordinator, in RequestContext
 
     public void Forget(int bytes) => _context.Sink.Forget(bytes);
 
-    /// <summary>Before the first part is sent: its answer may come at once.</summary>
+    /// <summary>Sets the number of parts. Call this before the first part is sent, because its answer may come at once.</summary>
     protected void Expect(int parts) => _left = parts;
 
-    /// <summary>While a part is being taken, or before the first one is sent.</summary>
+    /// <summary>Adds parts. Call this while an answer is being taken, or before the first part is sent.</summary>
     protected void ExpectMore(int parts) => Interlocked.Add(ref _left, parts);
 
     /// <summary>
-    /// One that was expected is done. To put much together takes long, so another thread does it: many wait for this one if it serves the network or a shard,
-    /// or sends the heartbeats.
+    /// Counts a part as done. Another thread combines large results, because the calling thread may serve the network, a shard or the heartbeats.
     /// </summary>
     protected void OnPart()
     {
@@ -65,13 +64,13 @@ internal abstract class ScatterGather(Coordinator coordinator, in RequestContext
         else if (!ThisNode.LongWork.TryPost(_context.Client, 0, () => Run(End))) Continue(End);
     }
 
-    /// <summary>Goes on in a moment, on another thread.</summary>
+    /// <summary>Continues on another thread.</summary>
     protected void Continue(Action step) => ThisNode.Scheduler.Post(new WorkItem(() => Run(step)));
 
-    /// <summary>Goes on after a pause.</summary>
+    /// <summary>Continues after a delay.</summary>
     protected void Continue(long pauseNs, Action step) => ThisNode.Scheduler.PostAfter(pauseNs, new WorkItem(() => Run(step)));
 
-    /// <summary>Takes memory for one part's answer until <see cref="ForgetAnswers"/>. The others may not be there before the deadline.</summary>
+    /// <summary>Reserves memory for one part's answer until <see cref="ForgetAnswers"/>. The other answers may take until the deadline.</summary>
     /// <returns>The refusal, if there is no memory for it. Null if there is.</returns>
     protected ErrorReply? Keep(in Answer answer)
     {
@@ -85,7 +84,7 @@ internal abstract class ScatterGather(Coordinator coordinator, in RequestContext
         return ErrorReply.Refusal(KvError.Overloaded, Failure.TooMuchWaits, isWrite: false);
     }
 
-    /// <summary>The answers wait for no others any more.</summary>
+    /// <summary>Releases the memory of the answers.</summary>
     protected void ForgetAnswers() => Forget(Interlocked.Exchange(ref _kept, 0));
 
     protected RequestContext ContextOf(int position) => _context with { Sink = this, Id = (ulong)position };
@@ -93,7 +92,7 @@ internal abstract class ScatterGather(Coordinator coordinator, in RequestContext
     /// <summary>Keeps one part's answer. Any thread, and several at a time, but each position once.</summary>
     protected abstract void Take(int position, in Answer answer);
 
-    /// <summary>All answers are there.</summary>
+    /// <summary>Combines the answers, when all have arrived.</summary>
     protected abstract void End();
 
     private void Run(Action step)
@@ -108,7 +107,7 @@ internal abstract class ScatterGather(Coordinator coordinator, in RequestContext
         }
     }
 
-    /// <summary>Answers may come on the thread of a shard, which must not end with the request.</summary>
+    /// <summary>Answers may come on the thread of a shard, so a failure must not escape.</summary>
     private void Fail(Exception cause)
     {
         var fault = Failure.Of(cause, ThisNode.Log, _context.Trace);
