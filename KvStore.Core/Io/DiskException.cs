@@ -19,15 +19,15 @@ public sealed class DiskException(string call, string path, int errno, string re
     public bool IsShortage => Errno is 12 or 23 or 24; // ENOMEM, ENFILE, EMFILE
 }
 
-/// <summary>A newer release wrote something that this one does not know. Nothing is damaged.</summary>
+/// <summary>A newer release wrote something that this one does not know. Nothing is corrupt.</summary>
 public sealed class NewerReleaseException(string message) : IOException(message);
 
-/// <summary>A replica's records are not what they should be, although no file is damaged.</summary>
+/// <summary>A replica's records are not what they should be, although no file is corrupt.</summary>
 public sealed class DivergenceException(string message) : IOException(message);
 
 /// <summary>Bytes on disk have a wrong checksum or a wrong structure. Names the file and the offset.</summary>
 public sealed class CorruptionException(string path, long offset, string what)
-    : IOException($"{path} is damaged at offset {offset}: {what}")
+    : IOException($"{path} is corrupt at offset {offset}: {what}")
 {
     public string Path { get; } = path;
 
@@ -35,12 +35,12 @@ public sealed class CorruptionException(string path, long offset, string what)
 
     public string What { get; } = what;
 
-    /// <summary>Whether the same can be read without what is damaged, if it is asked for again.</summary>
+    /// <summary>Whether a retry can read the same data without the corrupt part.</summary>
     public bool IsDispensable { get; init; }
 
     /// <summary>
-    /// The damage that a failed read means. A file that cannot be read at all is as lost as one with a wrong checksum. Null if the reason will pass
-    /// (<see cref="DiskException.IsShortage"/>), or says nothing about the file.
+    /// Returns the corruption that a failed read means. A file that cannot be read at all is as lost as one with a wrong checksum. Returns null if the cause is
+    /// transient (<see cref="DiskException.IsShortage"/>), or says nothing about the file.
     /// </summary>
     public static CorruptionException? Of(Exception cause) => cause switch
     {

@@ -7,7 +7,7 @@ using KvStore.Protocol.Links;
 namespace KvStore.Core.Io;
 
 /// <summary>The event loops of a node. Each owns some of its partitions, and serves some of its connections.</summary>
-/// <param name="count">How many there are: <see cref="CountFor"/>.</param>
+/// <param name="count">The number of loops, see <see cref="CountFor"/>.</param>
 /// <param name="onFatal">See <see cref="EventLoop"/>.</param>
 public sealed class EventLoops(int count, Action<Exception> onFatal) : IDisposable
 {
@@ -27,13 +27,14 @@ public sealed class EventLoops(int count, Action<Exception> onFatal) : IDisposab
 
     /// <summary>Connects to the first address that answers.</summary>
     /// <exception cref="SocketException">The name is not known.</exception>
-    /// <exception cref="IOException">None answers, for this reason.</exception>
+    /// <exception cref="IOException">No address answers.</exception>
     public async Task<(LoopLink Link, IPEndPoint Remote)> ConnectAsync(EndPoint to, CancellationToken cancellation)
     {
         IPEndPoint[] addresses = to is DnsEndPoint name
             ? [.. (await DnsCache.Shared.ResolveAsync(name.Host, cancellation).ConfigureAwait(false)).Select(address => new IPEndPoint(address, name.Port))]
             : [(IPEndPoint)to];
-        return await HappyEyeballs.ConnectAsync(addresses, (remote, lost) => LoopLink.ConnectAsync(LeastBusy, remote, lost), cancellation).ConfigureAwait(false);
+        return await HappyEyeballs.ConnectAsync(addresses, (remote, lost) => LoopLink.ConnectAsync(LeastBusy, remote, lost), cancellation)
+            .ConfigureAwait(false);
     }
 
     public void Dispose()

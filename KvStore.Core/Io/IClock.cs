@@ -3,7 +3,7 @@ namespace KvStore.Core.Io;
 /// <summary>The clock seam. Any thread.</summary>
 public interface IClock
 {
-    /// <summary>Nanoseconds since boot, including suspend (CLOCK_BOOTTIME). Never runs backwards. For timeouts, leases and staleness.</summary>
+    /// <summary>Nanoseconds since boot, including suspend (CLOCK_BOOTTIME). Never runs backwards. For timeouts and staleness.</summary>
     long BootTimeNs { get; }
 
     /// <summary>Milliseconds since the Unix epoch (CLOCK_REALTIME). May jump. Only for timestamps and expiry.</summary>

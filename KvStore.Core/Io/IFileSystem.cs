@@ -57,12 +57,12 @@ public interface IFile : IDisposable
     int Read(long offset, Span<byte> buffer);
 
     /// <summary>
-    /// Fills the buffer if the operating system has all of the data in memory, so that nobody waits for the disk. Otherwise false, for any reason,
-    /// and the buffer's content is undefined. <see cref="Read"/> then says more.
+    /// Fills the buffer if all of the data is in the page cache, so that the caller never waits for the disk. Otherwise returns false, for any reason, and the
+    /// buffer's content is undefined. <see cref="Read"/> then reports the cause.
     /// </summary>
     bool TryReadNow(long offset, Span<byte> buffer);
 
-    /// <summary>The next read of this range comes from the disk itself, not from the memory of the operating system. Of what was synced; a hint.</summary>
+    /// <summary>Drops synced data from the page cache, so that the next read of the range comes from the disk. This is only a hint.</summary>
     /// <returns>The range that was dropped, which may be larger.</returns>
     (long From, long To) DropCached(long offset, long length);
 

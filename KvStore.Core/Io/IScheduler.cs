@@ -16,8 +16,8 @@ public interface IScheduler
     void Post(IWorkItem item);
 
     /// <summary>Runs a shard soon, on its event loop if there are any.</summary>
-    /// <param name="number">Of the shard.</param>
-    /// <param name="shard">It must not wait.</param>
+    /// <param name="number">The number of the shard.</param>
+    /// <param name="shard">The work of the shard. It must not block.</param>
     void PostShard(int number, IWorkItem shard) => Post(shard);
 
     /// <summary>
@@ -30,8 +30,8 @@ public interface IScheduler
     /// Creates a lane: a queue with its own thread (the WAL writer, flush, heartbeats). Its items run one at a time, in order, and may block on the
     /// disk.
     /// </summary>
-    /// <param name="name">Of the thread.</param>
-    /// <param name="inBackground">For long work that nobody waits for. If there are more threads than processors, other threads come first.</param>
+    /// <param name="name">The name of the thread.</param>
+    /// <param name="inBackground">Gives the thread a low priority, for long work that no request waits for.</param>
     ILane CreateLane(string name, bool inBackground = false);
 }
 

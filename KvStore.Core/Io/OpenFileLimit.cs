@@ -5,7 +5,7 @@ public static unsafe class OpenFileLimit
 {
     private const int NumberOfOpenFiles = 7;
 
-    /// <summary>More than log and store write at a time, together with the files that the log keeps open.</summary>
+    /// <summary>More descriptors than the WAL and the engine write at a time, together with those that the WAL keeps open.</summary>
     private const ulong KeptForWriters = 256;
 
     /// <summary>
@@ -22,8 +22,8 @@ public static unsafe class OpenFileLimit
     }
 
     /// <summary>
-    /// Whether a new descriptor is one of the last that this process may have. They belong to those who write files, because a log that cannot open its
-    /// next one has to wait. So whoever opens a file to read it, or accepts a connection, gives such a descriptor back.
+    /// Whether a new descriptor is one of the last that this process may have. These are reserved for writers, because a WAL that cannot open its next segment
+    /// has to wait. So a reader or a listener closes such a descriptor at once.
     /// </summary>
     /// <param name="descriptor">The system gives the lowest number that is free. So a high one means that few are left.</param>
     public static bool IsNear(nint descriptor)

@@ -7,7 +7,7 @@ namespace KvStore.Core.Io;
 /// </remarks>
 internal sealed class ThreadLane : ILane
 {
-    /// <summary>With this priority, the thread gets a tenth of the processor time of a normal one, and all of it if nobody else needs it.</summary>
+    /// <summary>With this priority, the thread gets a tenth of the processor time of a normal one, and all of it on an idle host.</summary>
     private const int BackgroundNice = 10;
 
     private readonly Queue<IWorkItem> _queue = new();
@@ -62,7 +62,7 @@ internal sealed class ThreadLane : ILane
 
     private void Serve()
     {
-        // The call may fail, because the priority is only a wish. Threads of .NET have no priority of their own on Linux.
+        // A failure is ignored, because the priority is only a hint. Threads of .NET have no priority of their own on Linux.
         if (_inBackground) _ = Native.SetPriority(Native.PriorityOfThread, 0, BackgroundNice);
         try
         {

@@ -10,7 +10,7 @@ public static class Format0
     internal const string IdentityName = "identity";
     private const int IdentityBytes = 40;
 
-    /// <summary>Whether the directory has format 0. Either of its two small files proves that, so one of them may be damaged.</summary>
+    /// <summary>Whether the directory has format 0. Either of its two small files proves that, so one of them may be corrupt.</summary>
     /// <exception cref="DiskException">A file cannot be read.</exception>
     public static bool Wrote(IFileSystem fs, string directory) =>
         TryDecodeIdentity(Content(fs, directory, IdentityName)) is not null || HasCluster(fs, directory);

@@ -15,7 +15,7 @@ public sealed class Format0Cluster : IDisposable
 
     /// <summary>Reads the small files, the manifests and the logs.</summary>
     /// <param name="directories">Full paths.</param>
-    /// <param name="warn">Gets a sentence for each directory that is damaged or missing.</param>
+    /// <param name="warn">Gets a sentence for each directory that is corrupt or missing.</param>
     /// <exception cref="WrongDirectoriesException">A directory has another format or belongs to another cluster, or two are of the same node.</exception>
     /// <exception cref="DiskException">A node runs on a directory, or this process may not read one.</exception>
     public Format0Cluster(IFileSystem fs, IReadOnlyList<string> directories, Action<string> warn)
@@ -32,7 +32,7 @@ public sealed class Format0Cluster : IDisposable
             foreach (var node in _nodes)
             {
                 node.ReadLogs(AppliedEverywhere);
-                if (node.LogCorruption is { } corruption) warn($"the log of {node.Member.Name} is read only up to its damage: {corruption.Message}");
+                if (node.LogCorruption is { } corruption) warn($"the log of {node.Member.Name} is read only up to its corruption: {corruption.Message}");
             }
         }
         catch
@@ -99,7 +99,7 @@ public sealed class Format0Cluster : IDisposable
         var directories = new Dictionary<Format0Member, string>();
         foreach (var (directory, incarnation, _) in found)
         {
-            if (incarnation is null) warn($"'{directory}' is left out: its file 'identity' is damaged or missing");
+            if (incarnation is null) warn($"'{directory}' is left out: its file 'identity' is corrupt or missing");
             else if (Topology.Members.FirstOrDefault(member => member.Incarnation == incarnation) is not { } member)
                 warn($"'{directory}' is left out: its node is not a member of this cluster");
             else if (!directories.TryAdd(member, directory))

@@ -17,8 +17,8 @@ public sealed class IncompleteDataException(string message) : Exception(message)
 /// end, as if its replica had become the primary. So the snapshot also has the fast writes that only the last primary had.
 /// </remarks>
 /// <param name="append">Takes a part for <see cref="SnapshotWriter.Append"/>.</param>
-/// <param name="allowPartial">Goes on with what is left of a partition that may lack committed records.</param>
-/// <param name="warn">Gets a sentence for everything that is damaged or left out.</param>
+/// <param name="allowPartial">Continues with what is left of a partition that may lack committed records.</param>
+/// <param name="warn">Gets a sentence for everything that is corrupt or left out.</param>
 public sealed class Format0Conversion(Format0Cluster cluster, Action<FrameBuffer> append, bool allowPartial, Action<string> warn)
 {
     private const int Majority = 2;
@@ -77,7 +77,7 @@ public sealed class Format0Conversion(Format0Cluster cluster, Action<FrameBuffer
         LogIndex AppliedBy(Format0Node node) => node.Manifest.Partitions[partition].Applied.Index;
     }
 
-    /// <summary>Null if a file is damaged. Readers of the snapshot skip the parts of such an attempt.</summary>
+    /// <summary>Null if a file is corrupt. Readers of the snapshot skip the parts of such an attempt.</summary>
     private SnapshotPartition? TryWrite(PartitionId partition, ushort attempt, Format0Node tables, Format0Node leader)
     {
         // The cache knows tables by their numbers, and those repeat from node to node.

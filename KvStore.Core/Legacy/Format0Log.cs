@@ -36,7 +36,7 @@ internal sealed class Format0Log(LogIndex appliedEverywhere)
         else _entries.RemoveRange((int)(from.Value - _first), (int)(Next - from.Value));
     }
 
-    /// <summary>The log goes on behind a snapshot.</summary>
+    /// <summary>Restarts the log after a snapshot.</summary>
     public void RestartAfter(LogIndex index, Term term)
     {
         Restart(index.Value + 1);

@@ -11,7 +11,7 @@ internal sealed class Format0Node : IDisposable
 {
     private readonly Dictionary<PartitionId, Format0Log> _logs = [];
 
-    /// <exception cref="CorruptionException">The manifest is damaged or missing.</exception>
+    /// <exception cref="CorruptionException">The manifest is corrupt or missing.</exception>
     /// <exception cref="DiskException">It cannot be read.</exception>
     public Format0Node(IFileSystem fs, string directory, Format0Member member)
     {
@@ -29,7 +29,7 @@ internal sealed class Format0Node : IDisposable
 
     public Format0Wal Wal { get; }
 
-    /// <summary>If set, the logs end at this damage, and may lack entries that the node has acknowledged.</summary>
+    /// <summary>If set, the logs end at this corruption, and may lack entries that the node has acknowledged.</summary>
     public CorruptionException? LogCorruption { get; private set; }
 
     /// <summary>The log of a partition of the manifest, after <see cref="ReadLogs"/>.</summary>

@@ -23,7 +23,7 @@ internal sealed class Format0Wal(IFileSystem fs, string directory, ulong incarna
         IFile File, ulong Number, ulong Epoch, ulong FirstLsn, ulong Durable, ulong Previous, ulong PreviousEnd, uint Bytes, int FirstBatch);
 
     /// <summary>Visits all records in order. A torn tail ends the log, as it did at a start of the node.</summary>
-    /// <exception cref="CorruptionException">The log is damaged or incomplete. The records before the damage were visited.</exception>
+    /// <exception cref="CorruptionException">The log is corrupt or incomplete. The records before the corruption were visited.</exception>
     /// <exception cref="DiskException">A segment cannot be opened.</exception>
     public void Replay(RecordVisitor visit)
     {
@@ -94,7 +94,7 @@ internal sealed class Format0Wal(IFileSystem fs, string directory, ulong incarna
         return (offset, lsn);
     }
 
-    /// <summary>The log is damaged, and not torn, if its header or a later batch says that the missing record was durable.</summary>
+    /// <summary>The log is corrupt, and not torn, if its header or a later batch says that the missing record was durable.</summary>
     private void CheckTail(Segment segment, int tail, ulong nextLsn)
     {
         if (segment.Durable >= nextLsn) throw BrokenBatch(segment, tail);

@@ -1,7 +1,7 @@
 namespace KvStore.Core.Primitives;
 
 /// <summary>
-/// Items in a row, which grows at its end and shrinks at both. They stand in small pages. So the memory follows the number of items, and no item ever
+/// A sequence that grows at its end and shrinks at both ends. The items are stored in small pages. So the memory follows the number of items, and no item ever
 /// moves, although there may be millions.
 /// </summary>
 internal sealed class PagedQueue<T>
@@ -9,7 +9,7 @@ internal sealed class PagedQueue<T>
 {
     private const int PageItems = 128;
 
-    /// <summary>Free pages are kept up to this number, so that a row whose length goes up and down allocates nothing.</summary>
+    /// <summary>Free pages are kept up to this number, so that a queue whose length goes up and down allocates nothing.</summary>
     private const int MaxSpare = 8;
 
     private readonly List<T[]> _pages = [];

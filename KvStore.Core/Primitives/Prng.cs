@@ -34,7 +34,10 @@ public sealed class Prng
         return result;
     }
 
-    /// <summary>A number from 0 to <paramref name="exclusiveMax"/> - 1, without modulo bias (Lemire, 2019, without the rejection step: the bias is below 2^-32 for the ranges used here).</summary>
+    /// <summary>
+    /// A number from 0 to <paramref name="exclusiveMax"/> - 1, without modulo bias (Lemire, 2019, without the rejection step: the bias is below 2^-32 for the
+    /// ranges used here).
+    /// </summary>
     public int Next(int exclusiveMax)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(exclusiveMax);

@@ -1,6 +1,6 @@
 namespace KvStore.Core.Primitives;
 
-/// <summary>What happened last, for those who ask where the time of a request went. Any thread.</summary>
+/// <summary>A ring buffer of the latest events, for request traces. Any thread.</summary>
 internal sealed class Recent<T>
     where T : struct
 {
@@ -20,13 +20,13 @@ internal sealed class Recent<T>
         }
     }
 
-    /// <summary>The latest that is meant. Null if there is none, or if it was so long ago.</summary>
-    public T? Find(Predicate<T> isMeant)
+    /// <summary>Returns the latest matching event. Null if there is none, or it has been overwritten.</summary>
+    public T? Find(Predicate<T> matches)
     {
         lock (_gate)
         {
             for (var i = 1; i <= Kept; i++)
-                if (_items[(_next + Kept - i) % Kept] is var item && isMeant(item)) return item;
+                if (_items[(_next + Kept - i) % Kept] is var item && matches(item)) return item;
             return null;
         }
     }

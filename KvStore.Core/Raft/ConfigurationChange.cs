@@ -57,7 +57,9 @@ public readonly record struct ConfigurationChange
         };
     }
 
-    /// <summary>The configuration after the change; its index is 0 until the entry has one (<see cref="RaftConfiguration.At"/>). The change must not be refused.</summary>
+    /// <summary>
+    /// The configuration after the change; its index is 0 until the entry has one (<see cref="RaftConfiguration.At"/>). The change must not be refused.
+    /// </summary>
     public static RaftConfiguration Apply(RaftConfiguration current, ConfigurationChange change)
     {
         if (Refusal(current, change) is { } reason) Invariant.Fail($"configuration change: {reason}");

@@ -52,7 +52,7 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
         if (state.MayLead) Campaign(nowMs, transfer);
     }
 
-    // A pre-vote that is won is never repeated. Each repeat restarts the timer, so a rival that keeps asking would postpone the election for ever.
+    // A pre-vote that is won is never repeated. Each repeat restarts the timer, so a rival that keeps asking would postpone the election forever.
     private void ContinueCampaign(long nowMs)
     {
         if (state.Role == RaftRole.PreCandidate && _tally.IsWon(state.Configuration)) BecomeCandidate(nowMs, transfer: false);
@@ -105,51 +105,51 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
     }
 
     /// <summary>A pre-vote and its grant promise nothing, so neither waits for the disk.</summary>
-    public void OnPreVote(in RaftMessage question, long nowMs)
+    public void OnPreVote(in RaftMessage request, long nowMs)
     {
-        if (state.IsLed) Deny(question, RejectReason.LeaderAlive);
-        else if (!log.IsCoveredBy(question.Index, question.LogTerm)) DenyAndCampaign(question, nowMs);
-        else if (question.Term <= state.Term) Deny(question, RejectReason.AlreadyVoted);
-        else if (state.Role == RaftRole.PreCandidate) AnswerRival(question);
-        else if (AwaitsVoteOf(question.From)) RepeatRound(nowMs);
-        else outbox.Grant(question, afterDurable: false);
+        if (state.IsLed) Deny(request, RejectReason.LeaderAlive);
+        else if (!log.IsCoveredBy(request.Index, request.LogTerm)) DenyAndCampaign(request, nowMs);
+        else if (request.Term <= state.Term) Deny(request, RejectReason.AlreadyVoted);
+        else if (state.Role == RaftRole.PreCandidate) AnswerRival(request);
+        else if (AwaitsVoteOf(request.From)) RepeatRound(nowMs);
+        else outbox.Grant(request, afterDurable: false);
     }
 
     // The voter's timer has run out while the request or its vote waited for a disk. A grant would end an election that is about to be won.
     private bool AwaitsVoteOf(ReplicaId voter) => state.Role == RaftRole.Candidate && state.Configuration.IsVoter(voter) && !_tally.HasAnswered(voter);
 
-    // On a slow link, the pre-votes of two replicas cross. If both won, both would vote for themselves, and the split vote would cost two more
-    // syncs. So only one goes on: the one with the longer log, else the one that has won already, else the one with the lower id.
-    private void AnswerRival(in RaftMessage question)
+    // On a slow link, the pre-votes of two replicas cross. If both won, both would vote for themselves, and the split vote would cost two more syncs. So only
+    // one continues: the one with the longer log, else the one that has won already, else the one with the lower id.
+    private void AnswerRival(in RaftMessage request)
     {
-        var isLonger = question.Index != log.Entries.LastIndex || question.LogTerm != log.Entries.LastTerm;
+        var isLonger = request.Index != log.Entries.LastIndex || request.LogTerm != log.Entries.LastTerm;
         if (!isLonger && _tally.IsWon(state.Configuration))
         {
-            Deny(question, RejectReason.AlreadyVoted);
+            Deny(request, RejectReason.AlreadyVoted);
             return;
         }
 
-        outbox.Grant(question, afterDurable: false);
-        if (isLonger ? !_hasGivenWay : question.From.Value < state.Self.Value) GiveWay();
+        outbox.Grant(request, afterDurable: false);
+        if (isLonger ? !_hasGivenWay : request.From.Value < state.Self.Value) Yield();
     }
 
-    public void OnVote(in RaftMessage question, long nowMs)
+    public void OnVote(in RaftMessage request, long nowMs)
     {
-        var isFree = state.Vote == question.From || (state.Vote.IsNone && state.Leader.IsNone);
-        if (!isFree || !log.IsCoveredBy(question.Index, question.LogTerm))
+        var isFree = state.Vote == request.From || (state.Vote.IsNone && state.Leader.IsNone);
+        if (!isFree || !log.IsCoveredBy(request.Index, request.LogTerm))
         {
-            Deny(question, isFree ? RejectReason.LogBehind : RejectReason.AlreadyVoted);
+            Deny(request, isFree ? RejectReason.LogBehind : RejectReason.AlreadyVoted);
             return;
         }
 
-        state.Vote = question.From;
+        state.Vote = request.From;
         if (state.Role == RaftRole.PreCandidate) state.Role = state.RoleAtRest;
         _timer.Restart(nowMs);
-        outbox.Grant(question, afterDurable: true);
+        outbox.Grant(request, afterDurable: true);
     }
 
-    public void Deny(in RaftMessage question, RejectReason reason) =>
-        outbox.Deny(question, state.Term, reason, log.Commit, log.Entries.TermAt(log.Commit), state.AfterTermDurable);
+    public void Deny(in RaftMessage request, RejectReason reason) =>
+        outbox.Deny(request, state.Term, reason, log.Commit, log.Entries.TermAt(log.Commit), state.AfterTermDurable);
 
     /// <summary>Counts an answer to the current campaign, and ignores all others. After a denial the next campaign comes sooner.</summary>
     public void OnReply(in RaftMessage reply, long nowMs)
@@ -161,7 +161,7 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
         var granted = reply.Reject == RejectReason.None;
         _tally.Record(reply.From, granted);
         if (!granted) _timer.Retry(nowMs, reply.Reject);
-        if (isPreVote && reply.Reject == RejectReason.LogBehind && !_hasGivenWay) GiveWay();
+        if (isPreVote && reply.Reject == RejectReason.LogBehind && !_hasGivenWay) Yield();
         else Decide(nowMs);
     }
 
@@ -175,19 +175,19 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
 
     // The asker may be unable to win, while this replica can. So this replica campaigns at once instead of waiting for its timer. Logs are ordered,
     // so only one of two replicas does this to the other. A replica that already campaigns asks again if it has waited for a while, because its
-    // questions may have gone to a node that was down. Even a replica that may not lead campaigns here, because nobody else may have its entries. It
+    // questions may have gone to a node that was down. Even a replica that may not lead campaigns here, because it may be the only one with its entries. It
     // has no timer, so if its questions are lost, it asks again when the asker does.
-    private void DenyAndCampaign(in RaftMessage question, long nowMs)
+    private void DenyAndCampaign(in RaftMessage request, long nowMs)
     {
-        Deny(question, RejectReason.LogBehind);
+        Deny(request, RejectReason.LogBehind);
         var hasAskedBefore = state.Role == RaftRole.PreCandidate && nowMs >= _patientUntilMs;
         if (state.Role == RaftRole.Follower || hasAskedBefore || !state.MayLead) ContinueCampaign(nowMs);
     }
 
     // A majority can elect a leader without the longest log, and cut entries that an earlier leader acknowledged on its own disk alone. The
-    // replica with that log campaigns now, because it was asked. This one gives way to a longer log once only: a replica that cannot win must not
+    // replica with that log campaigns now, because it was asked. This one yields to a longer log once only: a replica that cannot win must not
     // block the others. A tie has no such limit, because on a slow link the pre-votes of each round cross again.
-    private void GiveWay()
+    private void Yield()
     {
         _hasGivenWay = true;
         state.Role = state.RoleAtRest;
@@ -265,15 +265,15 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
     {
         var isPreVote = state.Role == RaftRole.PreCandidate;
         if (isPreVote) _patientUntilMs = nowMs + options.PreVoteTimeoutMs;
-        var question = isPreVote
+        var request = isPreVote
             ? new RaftMessage { Type = RaftMessageType.PreVote, Term = state.Term.Next, Context = _preVoteRound }
             : new RaftMessage { Type = RaftMessageType.Vote, Term = state.Term, Context = state.Term.Value, Transfer = transfer };
-        question = question with { Index = log.Entries.LastIndex, LogTerm = log.Entries.LastTerm };
+        request = request with { Index = log.Entries.LastIndex, LogTerm = log.Entries.LastTerm };
         var configuration = state.Configuration;
         foreach (var voter in configuration.Voters)
-            if (IsSilent(voter)) outbox.Send(voter.Replica, question, afterDurable: !isPreVote);
+            if (IsSilent(voter)) outbox.Send(voter.Replica, request, afterDurable: !isPreVote);
         foreach (var voter in configuration.VotersOutgoing)
-            if (IsSilent(voter) && !configuration.Voters.Contains(voter)) outbox.Send(voter.Replica, question, afterDurable: !isPreVote);
+            if (IsSilent(voter) && !configuration.Voters.Contains(voter)) outbox.Send(voter.Replica, request, afterDurable: !isPreVote);
     }
 
     private bool IsSilent(Member voter) => voter.Replica != state.Self && !_tally.HasAnswered(voter.Replica);

@@ -38,7 +38,7 @@ internal sealed class ElectionTimer(RaftOptions options, RaftState state, Prng r
     /// <summary>There is a leader, so earlier rivals no longer matter.</summary>
     public void OnLeader() => (_hasMetRival, _rivalries) = (false, 0);
 
-    /// <summary>A round of questions has begun. This limits how long it waits for a verdict.</summary>
+    /// <summary>Starts a round of vote requests, and limits how long it waits for a result.</summary>
     public void StartCampaign(long nowMs)
     {
         _backoffs = 0;

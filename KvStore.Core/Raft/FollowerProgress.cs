@@ -32,7 +32,7 @@ internal sealed class FollowerProgress(ReplicaId replica, LogIndex next, int ret
 
     public InflightWindow Inflight { get; } = new();
 
-    /// <summary>While probing, only one message may be under way. This one is.</summary>
+    /// <summary>While probing, only one message may be in flight. This one is.</summary>
     public bool ProbeSent { get; set; }
 
     /// <summary>Probes have no entries, because the follower went silent. A dead node must not be sent the same data again and again.</summary>
@@ -47,22 +47,22 @@ internal sealed class FollowerProgress(ReplicaId replica, LogIndex next, int ret
     /// <summary>When the commit index is sent alone, if no entry has taken it along by then. long.MaxValue if it need not be sent.</summary>
     public long NoticeDueMs { get; set; } = long.MaxValue;
 
-    /// <summary>The commit index of the newest message that had nothing else. At most one such message is under way.</summary>
+    /// <summary>The commit index of the newest message that had nothing else. At most one such message is in flight.</summary>
     public LogIndex NoticedCommit { get; set; }
 
     public RetransmitTimer Timer = new();
 
     public int RetransmitMs { get; private set; } = retransmitMs;
 
-    /// <summary>The follower had no room for entries, so it gets none for a while.</summary>
+    /// <summary>The follower's buffers were full, so it gets no entries for a while.</summary>
     public bool IsHeld { get; private set; }
 
     /// <summary>How long the last such pause was. 0 when the follower has accepted something since.</summary>
     private int _holdMs;
 
     /// <summary>
-    /// How many bytes may be under way to the follower. One entry is always permitted. After the follower had no room, this starts with one entry and
-    /// doubles with each answer, because many groups want the same room.
+    /// How many bytes may be in flight to the follower. One entry is always permitted. After the follower was busy, the window starts with one entry and
+    /// doubles with each answer, because many groups compete for the follower's memory.
     /// </summary>
     public int Window { get; private set; } = int.MaxValue;
 
@@ -135,9 +135,7 @@ internal sealed class FollowerProgress(ReplicaId replica, LogIndex next, int ret
         else Timer.Stop();
     }
 
-    /// <summary>
-    /// The follower's node is heard again. Messages without an answer are repeated now, and not only when the timeout ends that grew in its absence.
-    /// </summary>
+    /// <summary>The follower's node is reachable again. Unanswered messages are resent now, without waiting for the backoff that grew in its absence.</summary>
     public void OnReturned()
     {
         RetransmitMs = _retransmitMs;
@@ -152,7 +150,7 @@ internal sealed class FollowerProgress(ReplicaId replica, LogIndex next, int ret
     }
 
     /// <summary>
-    /// Sends nothing until the follower reports room. This pause lasts at most twice as long as the last one. Then a single entry asks again.
+    /// Sends nothing until the follower reports capacity. This pause lasts at most twice as long as the last one. Then a single entry probes again.
     /// </summary>
     /// <param name="next">The first entry that may differ. A new leader has no acknowledgement yet that would say this.</param>
     public void Hold(LogIndex next, long nowMs, int maxMs)
@@ -165,7 +163,7 @@ internal sealed class FollowerProgress(ReplicaId replica, LogIndex next, int ret
 
     /// <summary>
     /// The follower refused a probe at <see cref="Match"/>, so it has lost entries. Late answers to earlier messages cannot be confused with this
-    /// one, because only one probe is under way.
+    /// one, because only one probe is in flight.
     /// </summary>
     public void Forget() => HasForgotten = true;
 
@@ -178,7 +176,7 @@ internal sealed class FollowerProgress(ReplicaId replica, LogIndex next, int ret
         Timer.Stop();
     }
 
-    /// <summary>Treats everything under way as lost. If the follower had no room, this asks again.</summary>
+    /// <summary>Treats everything in flight as lost. If the follower was busy, this probes again.</summary>
     public void Retry(int maxRetransmitMs)
     {
         if (IsHeld)

@@ -9,7 +9,7 @@ internal sealed class FollowerRole(RaftState state, ReplicaLog log, Outbox outbo
     private const int SlowSyncMs = 50;
 
     /// <summary>
-    /// Accepts as much of an append as there is room for, or refuses it. False, and no answer, if no correct leader sends this message.
+    /// Accepts as many entries of an append as the driver can take, or refuses it. Returns false, and sends no answer, if no correct leader sends this message.
     /// </summary>
     public bool TryAppend(in RaftMessage append, ReadOnlySpan<EntryMeta> entries, int capacity, out AppendDecision decision)
     {

@@ -250,7 +250,9 @@ internal sealed class LeaderRole(RaftOptions options, RaftState state, ReplicaLo
     public bool TryGetProgress(ReplicaId replica, out Progress progress)
     {
         var follower = _replicator.Find(replica);
-        progress = follower is null ? default : new Progress(follower.Match, follower.Next, follower.State, follower.Inflight.Bytes, follower.HasForgotten, follower.StoredMs);
+        progress = follower is null
+            ? default
+            : new Progress(follower.Match, follower.Next, follower.State, follower.Inflight.Bytes, follower.HasForgotten, follower.StoredMs);
         return follower is not null;
     }
 

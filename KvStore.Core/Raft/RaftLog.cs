@@ -48,7 +48,9 @@ public sealed class RaftLog
         return _sizes[(int)(index - FirstIndex)];
     }
 
-    /// <summary>The highest index, not above <paramref name="index"/>, whose term is not above <paramref name="term"/>; SnapshotIndex if no retained entry qualifies.</summary>
+    /// <summary>
+    /// The highest index, not above <paramref name="index"/>, whose term is not above <paramref name="term"/>; SnapshotIndex if no retained entry qualifies.
+    /// </summary>
     public LogIndex LastAtOrBelow(LogIndex index, Term term)
     {
         index = LogIndex.Min(index, LastIndex);

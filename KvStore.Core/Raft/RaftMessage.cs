@@ -17,13 +17,23 @@ public readonly record struct RaftMessage
     /// <summary>The sender's term; in PreVote and a granted PreVoteReply the term the candidate would campaign in.</summary>
     public Term Term { get; init; }
 
-    /// <summary>Append: the index before the first entry. PreVote, Vote: the candidate's last index. AppendReply: the index through which the log matches the leader's, the rejected previous index, or the index before the first entry there was no room for. TimeoutNow: the leader's last index, behind which it acknowledges nothing in this term.</summary>
+    /// <summary>
+    /// Append: the index before the first entry. PreVote, Vote: the candidate's last index. AppendReply: the index through which the log matches the leader's,
+    /// the rejected previous index, or the index before the first entry that the receiver could not take. TimeoutNow: the leader's last index, behind which it
+    /// acknowledges nothing in this term.
+    /// </summary>
     public LogIndex Index { get; init; }
 
-    /// <summary>Append: the term at <see cref="Index"/>. PreVote, Vote: the candidate's last term. Rejecting AppendReply: the term at <see cref="Hint"/>. Rejecting PreVoteReply and VoteReply: the term at <see cref="Commit"/>.</summary>
+    /// <summary>
+    /// Append: the term at <see cref="Index"/>. PreVote, Vote: the candidate's last term. Rejecting AppendReply: the term at <see cref="Hint"/>. Rejecting
+    /// PreVoteReply and VoteReply: the term at <see cref="Commit"/>.
+    /// </summary>
     public Term LogTerm { get; init; }
 
-    /// <summary>Append: the leader's commit index. ReadConfirm: the same, bounded by what the receiver is known to have. Their replies, and rejecting PreVoteReply and VoteReply: the commit index of the sender.</summary>
+    /// <summary>
+    /// Append: the leader's commit index. ReadConfirm: the same, bounded by what the receiver is known to have. Their replies, and rejecting PreVoteReply and
+    /// VoteReply: the commit index of the sender.
+    /// </summary>
     public LogIndex Commit { get; init; }
 
     /// <summary>Append: entries Index + 1 to Index + EntryCount follow.</summary>

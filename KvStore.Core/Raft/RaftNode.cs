@@ -11,9 +11,9 @@ namespace KvStore.Core.Raft;
 /// A group without traffic is silent: there are no heartbeats. The driver knows from elsewhere whether the leader lives and says so by
 /// <see cref="LeaderAlive"/> and <see cref="CheckQuorum"/>.
 ///
-/// Whose questions are answered: a candidate's if the configuration known here names it a voter, or if its log reaches past that
-/// configuration's entry, because an entry not applied here may have added it. A replica without any configuration answers nobody:
-/// it is empty, and may be so because it forgot. A learner does answer: it is asked only by a candidate whose configuration, newer than
+/// A replica answers a candidate if the configuration known here names it a voter, or if its log reaches past that
+/// configuration's entry, because an entry not applied here may have added it. A replica without any configuration answers no candidate:
+/// it is empty, and may be so because it lost its state. A learner does answer: it is asked only by a candidate whose configuration, newer than
 /// its own, has made it a voter. Appends are taken from any leader of the term.
 /// </summary>
 public sealed class RaftNode
@@ -81,15 +81,15 @@ public sealed class RaftNode
     /// <summary>This leader has committed an entry of its own term. Only then does it know what is committed (Raft paper, section 8).</summary>
     public bool HasCommittedInTerm => _leadership.HasCommittedInTerm;
 
-    /// <summary>The replica that leadership is being handed to; None if no transfer is under way.</summary>
+    /// <summary>The replica that leadership is being handed to; None if no transfer is in flight.</summary>
     public ReplicaId TransferTarget => _leadership.TransferTarget;
 
     /// <summary>Messages dropped because no correct replica of this group sends them.</summary>
     public long IgnoredMessages { get; private set; }
 
     /// <summary>
-    /// The leader lacks an entry that a follower has committed, and this replica is one of the two. That happens only if a voter has forgotten what it
-    /// acknowledged. The two logs can never become one, so the driver has to give this replica up.
+    /// The leader lacks an entry that a follower has committed, and this replica is one of the two. That happens only if a voter has lost acknowledged state.
+    /// The logs have diverged for good, so the driver has to give this replica up.
     /// </summary>
     public bool HasForked { get; private set; }
 
@@ -110,9 +110,7 @@ public sealed class RaftNode
     /// <summary>When <see cref="Tick"/> is due, in the driver's ms; long.MaxValue if nothing is. 0 asks for a tick at once, to set a timer.</summary>
     public long NextDeadlineMs => !_state.Leads ? _election.DeadlineMs : MustHandOver ? 0 : _leadership.NextDeadlineMs;
 
-    /// <summary>
-    /// This leader must not go on: it has promised leadership to another replica, or it may not lead, and nobody is about to take over.
-    /// </summary>
+    /// <summary>Whether this leader must step aside: it has promised leadership to another replica, or it may not lead and no transfer is in flight.</summary>
     private bool MustHandOver =>
         _leadership.IsPromisedAway || (!_state.MayLead && TransferTarget.IsNone && !_leadership.IsBeginning);
 
@@ -128,7 +126,9 @@ public sealed class RaftNode
     /// <param name="message">The message.</param>
     /// <param name="entries">As many as the message says.</param>
     /// <param name="nowMs">The driver's clock.</param>
-    /// <param name="capacity">How many of the entries the driver can take now; the leader is told to keep the others until <see cref="ReportCapacity"/>.</param>
+    /// <param name="capacity">
+    /// How many of the entries the driver can take now; the leader is told to keep the others until <see cref="ReportCapacity"/>.
+    /// </param>
     public AppendDecision Step(in RaftMessage message, ReadOnlySpan<EntryMeta> entries, long nowMs, int capacity = int.MaxValue)
     {
         SeeTime(nowMs);
@@ -164,7 +164,7 @@ public sealed class RaftNode
 
     /// <summary>
     /// Starts an election with a pre-vote. A transfer, which the leader itself asked for, skips the pre-vote. Leaders and non-voters ignore this
-    /// call. So does everybody while the leader is alive, unless it is a transfer. It is put off while a committed configuration is not applied here.
+    /// call. So does every replica while the leader is alive, unless it is a transfer. It is put off while a committed configuration is not applied here.
     /// </summary>
     public void Campaign(long nowMs, bool transfer = false)
     {
@@ -182,7 +182,8 @@ public sealed class RaftNode
     public ProposeResult Propose(int size, out LogIndex index) => Propose(size, isConfiguration: false, out index);
 
     /// <summary>
-    /// Proposes an entry whose payload is a configuration (<see cref="EntryMeta.IsConfiguration"/> on every replica), one <see cref="ConfigurationChange"/> away from <see cref="Configuration"/>.
+    /// Proposes an entry whose payload is a configuration (<see cref="EntryMeta.IsConfiguration"/> on every replica), one <see cref="ConfigurationChange"/>
+    /// away from <see cref="Configuration"/>.
     /// Refused until every entry that may hold an earlier one is applied here: majorities of configurations two steps apart need not meet.
     /// </summary>
     public ProposeResult ProposeConfiguration(int size, out LogIndex index) => Propose(size, isConfiguration: true, out index);
@@ -216,7 +217,9 @@ public sealed class RaftNode
         if (_log.RaiseDurable(term, index) && _state.Leads) _leadership.CommitByMajority();
     }
 
-    /// <summary>The hard state of <paramref name="term"/> is durable. Needed for every one taken with MustPersistHardState: a candidate's own vote counts from here.</summary>
+    /// <summary>
+    /// The hard state of <paramref name="term"/> is durable. Needed for every one taken with MustPersistHardState: a candidate's own vote counts from here.
+    /// </summary>
     public void OnHardStateDurable(Term term)
     {
         Invariant.Check(term <= Term);
@@ -265,7 +268,7 @@ public sealed class RaftNode
     }
 
     /// <summary>
-    /// The state machine stands still, so this replica must not lead until <see cref="AllowLeading"/>. It still votes and takes entries.
+    /// The state machine is stalled, so this replica must not lead until <see cref="AllowLeading"/>. It still votes and takes entries.
     /// It campaigns only when a candidate's log is behind its own, because its log may be the only complete one that is left.
     /// If it leads now, it hands over to the voter whose log is nearest to its own, and waits while that one catches up, so that no entry
     /// is lost. Then it tries the next voter, and steps down when none takes over.
@@ -321,7 +324,7 @@ public sealed class RaftNode
     /// <summary>The bytes of entries in this leader's log that are not committed. 0 if this replica does not lead.</summary>
     public long UncommittedBytes => Role == RaftRole.Leader ? _leadership.UncommittedBytes : 0;
 
-    /// <summary>There is room again for entries that <see cref="Step"/> did not accept. This tells the leader, so that it need not ask.</summary>
+    /// <summary>The driver can take entries again that <see cref="Step"/> did not accept. This tells the leader, so that it need not probe.</summary>
     public void ReportCapacity()
     {
         if (!Leader.IsNone && Leader != Self && _log.Matched > LogIndex.Zero) _followership.ConfirmMatch(Leader);
@@ -336,7 +339,7 @@ public sealed class RaftNode
     /// </summary>
     public void ResumeReplication(ReplicaId to) => _leadership.Resume(to);
 
-    /// <summary>The node of a replica is heard again. Nothing that was sent to it lately need be lost, but what it did not answer before may be.</summary>
+    /// <summary>The node of a replica is reachable again. Messages that it did not answer before may be lost, but recent ones need not be.</summary>
     public void OnReturned(ReplicaId replica, long nowMs)
     {
         if (_state.Leads) _leadership.OnReturned(replica);
@@ -389,7 +392,7 @@ public sealed class RaftNode
         return ProposeResult.NotLeader;
     }
 
-    // A pre-vote changes nobody's term, and neither does a vote that a live leader did not ask for: a replica that was cut off must not
+    // A pre-vote changes no replica's term, and neither does a vote that a live leader did not ask for: a replica that was cut off must not
     // depose the leader when it comes back (thesis, 4.2.3).
     private bool TryAnswerInAnyTerm(in RaftMessage message)
     {
@@ -435,7 +438,7 @@ public sealed class RaftNode
         }
     }
 
-    // A leader of an old term must hear about the new one, because it would continue otherwise. So must a candidate, because it would ask for ever. A
+    // A leader of an old term must learn of the new one, because it would continue otherwise. So must a candidate, because it would ask forever. A
     // denial comes from a replica that did not follow the candidate into its term.
     private void OnOldTerm(in RaftMessage message)
     {

@@ -15,7 +15,7 @@ public sealed class RaftOptions
     /// </summary>
     public int PreVoteTimeoutMs { get; init; }
 
-    /// <summary>If a candidate was denied because another replica still hears the leader, it asks again after this time.</summary>
+    /// <summary>If a candidate was denied because another replica still has a live leader, it asks again after this time.</summary>
     public int LeaderAliveRetryMs => ElectionTimeoutMs / 10;
 
     /// <summary>A candidate that lost waits a random time from here ...</summary>
@@ -43,7 +43,7 @@ public sealed class RaftOptions
     /// <summary>How many messages with entries may be sent to one follower before it acknowledges them.</summary>
     public int MaxInflightMessages { get; init; } = 256;
 
-    /// <summary>The size of the entries in one message. A larger entry is sent alone, with nothing else under way to the follower.</summary>
+    /// <summary>The size of the entries in one message. A larger entry is sent alone, with nothing else in flight to the follower.</summary>
     public int MaxAppendBytes { get; init; } = 256 << 10;
 
     /// <summary>An empty follower gets a snapshot if the committed entries are larger than this. Their effect is smaller than they are.</summary>

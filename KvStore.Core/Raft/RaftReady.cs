@@ -16,7 +16,10 @@ public sealed class RaftReady
     /// <summary>The hard state, if it changed since it was last taken.</summary>
     public HardState? HardState { get; internal set; }
 
-    /// <summary>Term or vote changed: the hard state must be durable before a message marked so leaves, and <see cref="RaftNode.OnHardStateDurable"/> reports it. Otherwise only the commit index changed, and writing it may wait for any other write.</summary>
+    /// <summary>
+    /// Term or vote changed: the hard state must be durable before a message marked so leaves, and <see cref="RaftNode.OnHardStateDurable"/> reports it.
+    /// Otherwise only the commit index changed, and writing it may wait for any other write.
+    /// </summary>
     public bool MustPersistHardState { get; internal set; }
 
     public List<OutgoingMessage> Messages { get; } = new(16);

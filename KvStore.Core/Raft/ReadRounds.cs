@@ -3,7 +3,7 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Raft;
 
 /// <summary>
-/// Read confirmations (thesis, 6.4) in batches: one round is under way while the next one gathers reads. A read only joins the gathering round.
+/// Read confirmations (thesis, 6.4) in batches: one round is in flight while the next one gathers reads. A read only joins the gathering round.
 /// Answers to a question from before the read would not prove that this replica still leads. Round numbers never repeat in a process.
 /// </summary>
 internal sealed class ReadRounds
@@ -11,7 +11,7 @@ internal sealed class ReadRounds
     private readonly VoteTally _answers = new();
     private ulong _gathering = 1;
 
-    /// <summary>The round that is under way, or 0.</summary>
+    /// <summary>The round that is in flight, or 0.</summary>
     public ulong Asked { get; private set; }
 
     /// <summary>A read waits for the next round.</summary>
@@ -46,7 +46,7 @@ internal sealed class ReadRounds
         return true;
     }
 
-    /// <summary>If a majority has answered, ends the round under way and returns its number. Otherwise returns 0.</summary>
+    /// <summary>If a majority has answered, ends the round in flight and returns its number. Otherwise returns 0.</summary>
     public ulong TakeConfirmed(RaftConfiguration configuration)
     {
         if (Asked == 0 || !_answers.IsWon(configuration)) return 0;

@@ -5,7 +5,7 @@ public enum RejectReason : byte
 {
     None,
 
-    /// <summary>Votes: the replica hears a leader in its own term, or is that leader.</summary>
+    /// <summary>Votes: the replica has a live leader in its own term, or is that leader.</summary>
     LeaderAlive,
 
     /// <summary>Votes: the candidate's log is older than the voter's (Raft paper, 5.4.1).</summary>
@@ -17,6 +17,6 @@ public enum RejectReason : byte
     /// <summary>Appends: the entry before the first one sent is not in the log, or the sender's term is over.</summary>
     LogMismatch,
 
-    /// <summary>Appends: the receiver has no room for more entries now.</summary>
+    /// <summary>Appends: the receiver cannot take more entries now.</summary>
     Busy,
 }

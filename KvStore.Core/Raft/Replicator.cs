@@ -84,7 +84,7 @@ internal sealed class Replicator(RaftOptions options, ReplicaId self, RaftLog lo
         follower.Heard(nowMs);
     }
 
-    /// <summary>A follower had no room for an append. If several appends were under way together, only the first answer counts.</summary>
+    /// <summary>A follower was too busy for an append. If several appends were in flight together, only the first answer counts.</summary>
     public void OnBusy(FollowerProgress follower, in RaftMessage reply, long nowMs)
     {
         if (IsCurrent(follower, reply) && !follower.IsHeld) follower.Hold(LogIndex.Min(reply.Index, log.LastIndex).Next, nowMs, options.MaxRetransmitMs);
@@ -147,7 +147,7 @@ internal sealed class Replicator(RaftOptions options, ReplicaId self, RaftLog lo
         {
             var capacity = Math.Min(follower.Window, options.MaxInflightBytes) - follower.Inflight.Bytes;
             var size = log.SizeAt(follower.Next);
-            if (follower.Inflight.Count > 0 && (size > capacity || size > options.MaxAppendBytes || IsLargeUnderWay(follower))) break;
+            if (follower.Inflight.Count > 0 && (size > capacity || size > options.MaxAppendBytes || IsLargeInFlight(follower))) break;
             var count = Batch(follower.Next, Math.Min(capacity, options.MaxAppendBytes), out var bytes);
             SendAppend(follower, count, term, commit);
             follower.Next += (ulong)count;
@@ -155,14 +155,14 @@ internal sealed class Replicator(RaftOptions options, ReplicaId self, RaftLog lo
             follower.Timer.Start(nowMs, follower.RetransmitMs);
         }
 
-        if (IsLargeUnderWay(follower))
+        if (IsLargeInFlight(follower))
         {
             follower.NoticeDueMs = long.MaxValue;
             return;
         }
 
         // No entry has taken the newest commit index along, so it is sent alone. This waits for a while, because an entry may still come, and only
-        // one such message is under way.
+        // one such message is in flight.
         var news = LogIndex.Min(commit, follower.Next.Previous);
         if (news <= follower.SentCommit)
         {
@@ -182,7 +182,7 @@ internal sealed class Replicator(RaftOptions options, ReplicaId self, RaftLog lo
     /// <summary>
     /// An entry that is larger than a normal message is sent alone, and nothing overtakes it. So the driver may choose a slower way for it.
     /// </summary>
-    private bool IsLargeUnderWay(FollowerProgress follower) => follower.Inflight.Count == 1 && follower.Inflight.Bytes > options.MaxAppendBytes;
+    private bool IsLargeInFlight(FollowerProgress follower) => follower.Inflight.Count == 1 && follower.Inflight.Bytes > options.MaxAppendBytes;
 
     /// <summary>Rounds the time, so that the notices of many groups share a timer, a frame and a wake-up.</summary>
     private long NoticeTime(long nowMs)

@@ -3,7 +3,7 @@ using KvStore.Core.Primitives;
 
 namespace KvStore.Core.Raft;
 
-/// <summary>The voters' answers to one round of questions: votes, pre-votes or read confirmations.</summary>
+/// <summary>The voters' answers to one round of requests: votes, pre-votes or read confirmations.</summary>
 internal sealed class VoteTally
 {
     private readonly List<ReplicaId> _granted = new(8);

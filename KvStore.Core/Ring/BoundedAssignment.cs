@@ -3,7 +3,7 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Ring;
 
 /// <summary>
-/// Gives every item a fixed number of nodes, so that each node's load stays between its floor and its cap, with as few changes as possible.
+/// Gives every item a fixed number of nodes, so that each node's load stays between its minimum and its cap, with as few changes as possible.
 /// Consistent hashing with bounded loads (Mirrokni, Thorup and Zadimoghaddam, 2016) decides which node comes first. If this gets stuck, a shortest
 /// augmenting path (Ford and Fulkerson, 1956) finds an exchange that helps. So all bounds that can be met are met.
 /// </summary>
@@ -32,7 +32,7 @@ internal abstract class BoundedAssignment
 
     protected int ItemCount { get; }
 
-    /// <summary>The nodes that an item has. <see cref="Vacant"/> marks free places.</summary>
+    /// <summary>The nodes that an item has. <see cref="Vacant"/> marks free slots.</summary>
     public ReadOnlySpan<int> NodesOf(int item) => _slots.AsSpan(item * _slotsPerItem, _slotsPerItem);
 
     /// <summary>Whether an item may have a node if it loses another one (<see cref="Vacant"/>: if it loses none).</summary>
@@ -52,7 +52,7 @@ internal abstract class BoundedAssignment
         place = node;
     }
 
-    /// <summary>Fills free places, then raises nodes to their floor, and then relieves those above their cap.</summary>
+    /// <summary>Fills free slots, then raises nodes to their minimum, and then relieves those above their cap.</summary>
     public void Balance()
     {
         for (var item = 0; item < ItemCount; item++)
@@ -78,7 +78,7 @@ internal abstract class BoundedAssignment
     {
         var node = FirstFitting(item, _gcHorizons);
         if (node == Vacant) node = FirstFitting(item, _caps);
-        if (node == Vacant) node = MakeRoom(item);
+        if (node == Vacant) node = FreeSlot(item);
         Put(item, slot, node);
     }
 
@@ -86,7 +86,7 @@ internal abstract class BoundedAssignment
     /// Every suitable node is full, so one of them must first give away an item. The path must be the shortest from any of them. A longer one could
     /// pass through this very item, and leave it with a node that excludes the new one.
     /// </summary>
-    private int MakeRoom(int item)
+    private int FreeSlot(int item)
     {
         for (var longestPath = 1; longestPath <= _loads.Length; longestPath++)
         {
@@ -96,7 +96,7 @@ internal abstract class BoundedAssignment
             }
         }
 
-        throw new InvariantException("no place for a replica although the caps leave room");
+        throw new InvariantException("no slot for a replica although the caps allow one");
     }
 
     private int FirstFitting(int item, int[] limits)
@@ -109,7 +109,7 @@ internal abstract class BoundedAssignment
         return Vacant;
     }
 
-    /// <summary>Takes one item from the node that can best spare one. Direct gifts come first, because they move only one thing.</summary>
+    /// <summary>Takes one item from the node that can best spare one. Direct transfers come first, because they move only one item.</summary>
     private void Raise(int node)
     {
         var donors = Enumerable.Range(0, _loads.Length).Where(donor => _loads[donor] > _gcHorizons[donor]).ToArray();
@@ -122,7 +122,7 @@ internal abstract class BoundedAssignment
             }
         }
 
-        Invariant.Fail("the floors can be met");
+        Invariant.Fail("the minimums can be met");
     }
 
     private void Relieve(int node)
@@ -199,6 +199,6 @@ internal abstract class BoundedAssignment
         }
     }
 
-    /// <summary>How a node was reached: who gives it which item, the rank of the node for this item, and the number of gifts.</summary>
+    /// <summary>How the search reached a node: which node gives it which item, the rank of the node for this item, and the number of transfers.</summary>
     private readonly record struct Step(int Giver, int Item, int Rank, int Depth);
 }

@@ -7,111 +7,121 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Ring;
 
 /// <summary>
-/// Makes the next topology document from what somebody wants. These are pure functions. A document only says where the data should be, and the
-/// primaries of the partitions bring it there.
+/// Computes the next version of the topology from a change request. These are pure functions. The topology only says where the replicas should be, and the
+/// leaders of the partitions move them there.
 /// </summary>
 public static class Change
 {
     private const int SecretBytes = 32;
 
     /// <exception cref="ChangeRefusedException">The cluster cannot be changed like this.</exception>
-    public static ChangeResult Apply(Topology topology, ChangeRequest request, ClusterView sight) => request switch
+    public static ChangeResult Apply(Topology topology, ChangeRequest request, ClusterView view) => request switch
     {
-        ChangeRequest.Join join => Join(topology, join.Node, sight),
+        ChangeRequest.Join join => Join(topology, join.Node, view),
         ChangeRequest.Leave leave when DepartureOf(topology, leave.Node) is { } done => new ChangeResult(topology, done),
-        ChangeRequest.Leave leave => Leave(topology, Named(topology, leave.Node), OperationKind.Leave, sight),
-        ChangeRequest.Retire retire => Leave(topology, Named(topology, retire.Node), OperationKind.Retire, sight),
+        ChangeRequest.Leave leave => Leave(topology, Named(topology, leave.Node), OperationKind.Leave, view),
+        ChangeRequest.Retire retire => Leave(topology, Named(topology, retire.Node), OperationKind.Retire, view),
         ChangeRequest.Relocate relocate => Relocate(topology, Named(topology, relocate.Node), relocate.Address),
         ChangeRequest.Replace { IsPlan: true } replace when DepartureOf(topology, replace.Node) is { } done => new ChangeResult(topology, done),
-        ChangeRequest.Replace replace => Replace(topology, replace, sight),
-        ChangeRequest.Rebalance rebalance => Rebalance(topology, rebalance, sight),
-        ChangeRequest.Cancel cancel => Cancel(topology, cancel.Operation, sight),
+        ChangeRequest.Replace replace => Replace(topology, replace, view),
+        ChangeRequest.Rebalance rebalance => Rebalance(topology, rebalance, view),
+        ChangeRequest.Cancel cancel => Cancel(topology, cancel.Operation, view),
         ChangeRequest.Forget forget => Forget(topology, new NodeId(forget.Node)),
         ChangeRequest.Admit admit => Admit(topology, admit.Token, admit.Before.Span),
         ChangeRequest.Revoke revoke => Revoke(topology, revoke.Token),
-        ChangeRequest.ChangeSecrets change => ChangeSecrets(topology, change, sight),
-        ChangeRequest.FinalizeUpgrade => new ChangeResult(Upgrade.Finalize(topology, sight), Operation: null),
-        ChangeRequest.CountTrial => new ChangeResult(Upgrade.Count(topology, sight), Operation: null),
-        ChangeRequest.Finish => new ChangeResult(Finish(topology, sight), Operation: null),
+        ChangeRequest.ChangeSecrets change => ChangeSecrets(topology, change, view),
+        ChangeRequest.FinalizeUpgrade => new ChangeResult(Upgrade.Finalize(topology, view), Operation: null),
+        ChangeRequest.CountTrial => new ChangeResult(Upgrade.Count(topology, view), Operation: null),
+        ChangeRequest.Finish => new ChangeResult(Finish(topology, view), Operation: null),
         _ => Pause(topology, request is ChangeRequest.Pause),
     };
 
     /// <summary>
-    /// Removes leaving members when nobody needs their data any more. One that has fallen silent meanwhile may have fast writes that nobody else has, so it
-    /// gets time to come back. Ends each operation when its own nodes have what they should have, whatever else is still to be copied. Only a rebalance is
-    /// about all nodes. Forgets former members after a while. Returns the given document if there is nothing to end.
+    /// Completes operations, and removes leaving members whose data is no longer needed. A member that has gone down meanwhile may have the only copy of some
+    /// fast writes, so it gets time to come back. Each operation ends when its own nodes have their replicas, whatever else is still to be copied; only a
+    /// rebalance concerns all nodes. Previous members are forgotten after a while. Returns the given topology if nothing changes.
     /// </summary>
-    public static Topology Finish(Topology topology, ClusterView sight)
+    public static Topology Finish(Topology topology, ClusterView view)
     {
         var members = topology.Members.RemoveAll(member =>
-            !member.TakesReplicas && sight.IsReleased(member.Id) && (sight.IsGone(member.Id, OpenOperation(topology, member)?.StartedMs ?? sight.NowMs) || sight.Empty.Contains(member.Id)));
+            !member.TakesReplicas && view.IsReleased(member.Id)
+                && (view.IsGone(member.Id, OpenOperation(topology, member)?.StartedMs ?? view.NowMs) || view.Empty.Contains(member.Id)));
         bool IsDone(ClusterOperation operation) => operation.Kind == OperationKind.Rebalance
-            ? sight.IsSettled
-            : !members.Any(member => member.Id.Value == operation.Node && !member.TakesReplicas) && sight.HasItsShare(topology, new NodeId(operation.Brings));
-        var operations = topology.Operations.Select(operation => operation.IsOpen && IsDone(operation) ? Ended(operation, OperationResult.Done, sight) : operation);
-        return members.Length == topology.Members.Length && operations.SequenceEqual(topology.Operations) && !topology.Former.Any(sight.IsForgotten)
+            ? view.IsSettled
+            : !members.Any(member => member.Id.Value == operation.Node && !member.TakesReplicas) && view.HasItsShare(topology, new NodeId(operation.Brings));
+        var operations =
+            topology.Operations.Select(operation => operation.IsOpen && IsDone(operation) ? Ended(operation, OperationResult.Done, view) : operation);
+        return members.Length == topology.Members.Length && operations.SequenceEqual(topology.Operations) && !topology.Former.Any(view.IsForgotten)
             ? topology
-            : Next(topology, members, topology.Wanted, operations, sight);
+            : Next(topology, members, topology.Wanted, operations, view);
     }
 
-    private static ChangeResult Join(Topology topology, NewMember node, ClusterView sight)
+    private static ChangeResult Join(Topology topology, NewMember node, ClusterView view)
     {
         if (Known(topology, node) is { } known) return new ChangeResult(topology, OpenOperation(topology, known));
         var joining = MemberOf(node, topology, replaced: null);
         var members = topology.Members.Add(joining);
-        return Begin(topology, OperationKind.Join, joining, successor: null, members, Placed(topology, members, sight), sight);
+        return Begin(topology, OperationKind.Join, joining, successor: null, members, Placed(topology, members, view), view);
     }
 
-    private static ChangeResult Leave(Topology topology, ClusterMember leaving, OperationKind kind, ClusterView sight)
+    private static ChangeResult Leave(Topology topology, ClusterMember leaving, OperationKind kind, ClusterView view)
     {
         if (leaving.State == MemberState.Leaving)
         {
             var open = OpenOperation(topology, leaving);
-            return open is null || sight.IsUp(leaving.Id) || sight.IsGone(leaving.Id, open.StartedMs) ? new ChangeResult(topology, open) : TellAgain(topology, open, sight);
+            return open is null || view.IsUp(leaving.Id) || view.IsGone(leaving.Id, open.StartedMs)
+                ? new ChangeResult(topology, open)
+                : TellAgain(topology, open, view);
         }
 
-        // Without the successor, the old node keeps its places.
-        if (topology.Operations.FirstOrDefault(operation => operation.IsOpen && operation.Successor == leaving.Id.Value && topology.Find(new NodeId(operation.Node)) is not null) is { } replacement)
-            return Cancel(topology, replacement.Id, sight);
+        // Without the successor, the old node keeps its replicas.
+        if (topology.Operations.FirstOrDefault(operation => operation.IsOpen && operation.Successor == leaving.Id.Value
+            && topology.Find(new NodeId(operation.Node)) is not null) is { } replacement)
+            return Cancel(topology, replacement.Id, view);
         var members = WithoutDataOn(leaving, topology);
-        RequireTakers(members, leaving, sight);
-        return Begin(topology, kind, leaving, successor: null, members, Placed(topology, members, sight), sight);
+        RequireTakers(members, leaving, view);
+        return Begin(topology, kind, leaving, successor: null, members, Placed(topology, members, view), view);
     }
 
-    /// <summary>The node has fallen silent since it was told to leave. Whoever repeats that knows it, and nobody waits for the node any more.</summary>
-    private static ChangeResult TellAgain(Topology topology, ClusterOperation open, ClusterView sight)
+    /// <summary>
+    /// The node has gone down since it was told to leave. An operator who repeats the command knows that, so the cluster stops waiting for the node.
+    /// </summary>
+    private static ChangeResult TellAgain(Topology topology, ClusterOperation open, ClusterView view)
     {
-        var again = open with { StartedMs = sight.NowMs };
+        var again = open with { StartedMs = view.NowMs };
         return new ChangeResult(topology.Next(topology.Members, operations: topology.Operations.Replace(open, again)), again);
     }
 
     /// <summary>
-    /// The new node takes exactly the places that the old one has. If it is the same host with an empty disk, the old member is removed at once, because
-    /// two members cannot have one address. So is one that is only the place of a lost node. Another host may have the same name: then the old one gets
-    /// another name.
+    /// The new node takes exactly the replicas of the old one. If it is the same host with an empty disk, the old member is removed at once, because two
+    /// members cannot have one address. So is the placeholder of a lost node. If another host has the same name, the old member is renamed.
     /// </summary>
-    private static ChangeResult Replace(Topology topology, ChangeRequest.Replace request, ClusterView sight)
+    private static ChangeResult Replace(Topology topology, ChangeRequest.Replace request, ClusterView view)
     {
         if (Known(topology, request.By) is { } known) return new ChangeResult(topology, OpenOperation(topology, known));
         var old = Named(topology, request.Node);
-        if (topology.Operations.FirstOrDefault(operation => operation is { IsOpen: true, Kind: OperationKind.Replace } && operation.Node == old.Id.Value) is { } open)
-            throw new ChangeRefusedException($"{open.SuccessorName} takes the place of {old.Name} already. To let another node do that, first type 'sudo kvctl op cancel {open.Id}'");
+        if (topology.Operations.FirstOrDefault(
+            operation => operation is { IsOpen: true, Kind: OperationKind.Replace } && operation.Node == old.Id.Value) is { } open)
+            throw new ChangeRefusedException(
+                $"{open.SuccessorName} takes the place of {old.Name} already. To let another node do that, first type 'sudo kvctl op cancel {open.Id}'");
         var successor = MemberOf(request.By with { Weight = (uint)old.Weight }, topology, old);
         var isSameHost = successor.Address == old.Address;
-        if (isSameHost) RequireDispensable(topology, old, sight);
-        var others = GoesAtOnce(old, successor.Address) ? topology.Members.Remove(old) : topology.Members.Replace(old, MakingWay(old, successor.Name, topology));
-        var held = sight.Held(topology);
+        if (isSameHost) RequireDispensable(topology, old, view);
+        var others = GoesAtOnce(old, successor.Address)
+            ? topology.Members.Remove(old)
+            : topology.Members.Replace(old, MakingWay(old, successor.Name, topology));
+        var held = view.Held(topology);
         var wanted = topology.Wanted.With((partition, nodes) =>
         {
-            // If the old node was leaving already, others were named for its places. The new node takes over from those that have no data yet.
+            // If the old node was already leaving, other nodes were chosen for its replicas. The new node takes over from those that have no data yet.
             var holders = held.NodesOf(partition).ToArray();
             var given = nodes.Contains(old.Id) || !holders.Contains(old.Id) ? old.Id : nodes.FirstOrDefault(node => !holders.Contains(node));
             return [.. nodes.Select(node => node == given ? successor.Id : node)];
         });
-        return Begin(topology, OperationKind.Replace, old, successor, others.Add(successor), wanted, sight);
+        return Begin(topology, OperationKind.Replace, old, successor, others.Add(successor), wanted, view);
     }
 
-    private static ChangeResult Rebalance(Topology topology, ChangeRequest.Rebalance request, ClusterView sight)
+    private static ChangeResult Rebalance(Topology topology, ChangeRequest.Rebalance request, ClusterView view)
     {
         var members = topology.Members;
         foreach (var (name, weight) in request.Weights)
@@ -124,10 +134,10 @@ public static class Change
         var isBalanced = Placement.Place(members, topology.PartitionCount, wanted).Nodes.SequenceEqual(wanted.Nodes);
         return isBalanced && members.SequenceEqual(topology.Members)
             ? new ChangeResult(topology, topology.Operations.LastOrDefault(operation => operation is { IsOpen: true, Kind: OperationKind.Rebalance }))
-            : Begin(topology, OperationKind.Rebalance, about: null, successor: null, members, Placed(topology, members, sight), sight);
+            : Begin(topology, OperationKind.Rebalance, about: null, successor: null, members, Placed(topology, members, view), view);
     }
 
-    private static ChangeResult Cancel(Topology topology, ulong id, ClusterView sight)
+    private static ChangeResult Cancel(Topology topology, ulong id, ClusterView view)
     {
         var operation = topology.Operations.FirstOrDefault(operation => operation.Id == id)
             ?? throw new ChangeRefusedException($"there is no operation {id}: 'sudo kvctl op list' shows all", KvError.NotFound);
@@ -135,13 +145,14 @@ public static class Change
         if (!operation.IsOpen) throw new ChangeRefusedException($"operation {id} ({operation.Title}) has ended already");
         var node = topology.Find(new NodeId(operation.Node));
         if (node is null && operation.Kind != OperationKind.Rebalance)
-            throw new ChangeRefusedException($"operation {id} cannot be cancelled, because the old {operation.Name} is no member any more. Wait until it has ended");
+            throw new ChangeRefusedException(
+                $"operation {id} cannot be cancelled, because the old {operation.Name} is no member any more. Wait until it has ended");
         var members = topology.Members;
         switch (operation.Kind)
         {
             case OperationKind.Join:
                 members = WithoutDataOn(node!, topology);
-                return Begin(topology, OperationKind.Leave, node, successor: null, members, Kept(topology, members, sight), sight);
+                return Begin(topology, OperationKind.Leave, node, successor: null, members, Kept(topology, members, view), view);
             case OperationKind.Replace:
                 if (topology.Find(new NodeId(operation.Successor)) is not { TakesReplicas: true } successor)
                 {
@@ -150,8 +161,9 @@ public static class Change
                     break;
                 }
 
-                members = members.Replace(node!, node! with { State = MemberState.Active, Name = operation.Name }).Replace(successor, MakingWay(successor, operation.Name, topology));
-                return Begin(topology, OperationKind.Leave, successor, successor: null, members, Kept(topology, members, sight), sight);
+                members = members.Replace(node!, node! with { State = MemberState.Active, Name = operation.Name })
+                    .Replace(successor, MakingWay(successor, operation.Name, topology));
+                return Begin(topology, OperationKind.Leave, successor, successor: null, members, Kept(topology, members, view), view);
             case OperationKind.Leave or OperationKind.Retire:
                 members = members.Replace(node!, node! with { State = MemberState.Active });
                 break;
@@ -160,15 +172,18 @@ public static class Change
                 break;
         }
 
-        var ended = Ended(operation, OperationResult.Cancelled, sight);
-        var wanted = Kept(topology, members, sight);
-        return new ChangeResult(Next(topology, members, wanted, topology.Operations.Replace(operation, ended), sight), ended, wanted.MovesFrom(sight.Held(topology)));
+        var ended = Ended(operation, OperationResult.Cancelled, view);
+        var wanted = Kept(topology, members, view);
+        return new ChangeResult(Next(topology, members, wanted, topology.Operations.Replace(operation, ended), view), ended,
+            wanted.MovesFrom(view.Held(topology)));
     }
 
     private static ChangeResult Relocate(Topology topology, ClusterMember member, string address)
     {
         if (topology.Members.FirstOrDefault(other => other.Address == address) is { } there)
-            return there == member ? new ChangeResult(topology, Operation: null) : throw new ChangeRefusedException($"{there.Name} has the address {address} already");
+            return there == member
+                ? new ChangeResult(topology, Operation: null)
+                : throw new ChangeRefusedException($"{there.Name} has the address {address} already");
         return new ChangeResult(topology.Next(topology.Members.Replace(member, member with { Address = address })), Operation: null);
     }
 
@@ -179,25 +194,36 @@ public static class Change
         return new ChangeResult(others.Length == topology.Former.Length ? topology : topology.Next(topology.Members, former: others), Operation: null);
     }
 
-    /// <summary>An open cluster becomes a secured one by the token for anybody: who has none goes on as before, until that token is revoked.</summary>
+    /// <summary>
+    /// An open cluster becomes secured when it gets the anonymous token. Clients without a token then work as before, until that token is revoked.
+    /// </summary>
     private static ChangeResult Admit(Topology topology, AccessToken token, ReadOnlySpan<byte> before)
     {
         if (topology.Tokens is null && token.Name != AccessToken.Anybody)
-            throw new ChangeRefusedException($"this cluster is open: everybody who reaches a node may read and write, so a token would change nothing. To secure it, begin with 'sudo kvctl token create {AccessToken.Anybody}'");
-        if (token.Name == AccessToken.Anybody != token.Has(AccessToken.HashOf([]))) throw new ChangeRefusedException($"the token {AccessToken.Anybody}, and no other one, is for callers without a secret");
+            throw new ChangeRefusedException(
+                $"this cluster is open: any client that reaches a node may read and write, so a token would change nothing. "
+                + $"To secure it, begin with 'sudo kvctl token create {AccessToken.Anybody}'");
+        if (token.Name == AccessToken.Anybody != token.Has(AccessToken.HashOf([])))
+            throw new ChangeRefusedException($"the token {AccessToken.Anybody}, and no other one, is for callers without a secret");
 
-        // While the cluster changes its key, each new line names the new one. So it stays when the old one ends.
-        if (topology.Secrets.Length > 1 && !token.IsBeingReplaced && token.Name != AccessToken.Anybody) token = token with { Hash = AccessToken.NoHash, NextHash = token.Hash };
+        // During a key rotation, each new connection string names the new key. So it stays valid when the old key is retired.
+        if (topology.Secrets.Length > 1 && !token.IsBeingReplaced && token.Name != AccessToken.Anybody)
+            token = token with { Hash = AccessToken.NoHash, NextHash = token.Hash };
 
         // A node whose connection to the primary breaks sends the change again. It may have taken effect already.
         var known = topology.Tokens?.FirstOrDefault(other => other.Name == token.Name)?.Secrets ?? default;
         var isRepeated = token.Name != AccessToken.Anybody && token.Secrets.Span.SequenceEqual(known.Span);
-        if (!isRepeated && !before.SequenceEqual(known.Span)) throw new ChangeRefusedException($"somebody else has changed the token {token.Name} meanwhile: see 'sudo kvctl token list' before you repeat the command");
+        if (!isRepeated && !before.SequenceEqual(known.Span))
+            throw new ChangeRefusedException(
+                $"another operator has changed the token {token.Name} meanwhile: see 'sudo kvctl token list' before you repeat the command");
         var others = (topology.Tokens ?? []).RemoveAll(other => other.Name == token.Name);
-        if (others.Length == AccessToken.Most) throw new ChangeRefusedException($"the cluster has {AccessToken.Most} tokens, which is the limit: revoke one first");
-        if (token.Name.Length is 0 or > AccessToken.MostNameBytes || !token.Name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-' or '_'))
+        if (others.Length == AccessToken.Most)
+            throw new ChangeRefusedException($"the cluster has {AccessToken.Most} tokens, which is the limit: revoke one first");
+        if (token.Name.Length is 0 or > AccessToken.MostNameBytes
+            || !token.Name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-' or '_'))
             throw new ChangeRefusedException($"the name of a token has 1 to {AccessToken.MostNameBytes} letters, digits, dots, hyphens or underscores");
-        if (token.Prefixes.Any(prefix => prefix.Length is 0 or > Limits.KeyBytes)) throw new ChangeRefusedException($"a prefix has 1 to {Limits.KeyBytes} bytes: without one, a token allows all keys");
+        if (token.Prefixes.Any(prefix => prefix.Length is 0 or > Limits.KeyBytes))
+            throw new ChangeRefusedException($"a prefix has 1 to {Limits.KeyBytes} bytes: without one, a token allows all keys");
         return new ChangeResult(topology.Next(topology.Members, tokens: others.Add(token)), Operation: null);
     }
 
@@ -210,99 +236,115 @@ public static class Change
     }
 
     /// <summary>
-    /// First two secrets count, until all members know the newer one; then the older one only lets clients in; then it ends. A node that missed this would know
-    /// nobody any more. So all must be there, and have heard of the last change.
+    /// A key rotation has three steps. Both secrets are valid until all members know the newer one. Then the older one only admits clients. Then it is retired.
+    /// A node that missed this could reach no peer any more, so all members must be up and have the newest topology.
     /// </summary>
-    private static ChangeResult ChangeSecrets(Topology topology, ChangeRequest.ChangeSecrets change, ClusterView sight)
+    private static ChangeResult ChangeSecrets(Topology topology, ChangeRequest.ChangeSecrets change, ClusterView view)
     {
         if (!topology.IsSecured) throw new ChangeRefusedException("this cluster is open, so it uses no key");
         var (known, next) = (topology.Secrets, change.Secrets);
         bool IsKnown(int secret, int at) => known[at].Span.SequenceEqual(next[secret].Span);
 
         // A node whose connection to the primary breaks sends the change again.
-        if (topology.IsOldKeyForClients == change.IsOldForClients && known.Length == next.Count && Enumerable.Range(0, next.Count).All(i => IsKnown(i, i))) return new ChangeResult(topology, Operation: null);
-        if (sight.Down.Count > 0) throw new ChangeRefusedException($"{Spoken.And(sight.Down.Select(topology.NameOf))} would be locked out, because the new key does not reach {(sight.Down.Count == 1 ? "it: start it, or remove it" : "them: start them, or remove them")} from the cluster", KvError.Unavailable);
-        if (!sight.IsCurrent) throw new ChangeRefusedException("not all members have heard of the last change of the cluster yet: repeat the command in a moment", KvError.Unavailable);
+        if (topology.IsOldKeyForClients == change.IsOldForClients && known.Length == next.Count && Enumerable.Range(0, next.Count).All(i => IsKnown(i, i)))
+            return new ChangeResult(topology, Operation: null);
+        if (view.Down.Count > 0)
+            throw new ChangeRefusedException(
+                $"{Spoken.And(view.Down.Select(topology.NameOf))} would be locked out, because the new key does not reach "
+                + $"{(view.Down.Count == 1 ? "it: start it, or remove it" : "them: start them, or remove them")} from the cluster", KvError.Unavailable);
+        if (!view.IsCurrent)
+            throw new ChangeRefusedException("not all members have the newest topology yet: repeat the command in a moment", KvError.Unavailable);
         if (topology.Former.FirstOrDefault() is { } former)
-            throw new ChangeRefusedException($"{former.Name} was removed, and may still have fast writes that nobody else has. Start it once more, and it hands them over. If its data is gone for good: 'sudo kvctl gc forget {former.Node}'");
+            throw new ChangeRefusedException(
+                $"{former.Name} was removed, and may still have the only copy of some fast writes. Start it once more, and it hands them over. "
+                + $"If its data is gone for good: 'sudo kvctl gc forget {former.Node}'");
         var (begins, ends) = (next.Count == 2 && !change.IsOldForClients, next.Count == 1);
         var follows = begins ? known.IsEmpty || (known.Length == 1 && IsKnown(0, 0))
             : ends ? topology.IsOldKeyForClients && IsKnown(0, 1)
             : next.Count == 2 && known.Length == 2 && IsKnown(0, 0) && IsKnown(1, 1);
-        if (!follows || next.Any(secret => secret.Length != SecretBytes)) throw new ChangeRefusedException("somebody else has changed the key of the cluster meanwhile: see 'sudo kvctl token list' before you repeat the command");
+        if (!follows || next.Any(secret => secret.Length != SecretBytes))
+            throw new ChangeRefusedException(
+                "another operator has changed the cluster key meanwhile: see 'sudo kvctl token list' before you repeat the command");
         if (begins && topology.Tokens!.Value.FirstOrDefault(token => token.IsBeingReplaced) is { } pending)
-            throw new ChangeRefusedException($"{pending.Name} has two lines, and both name the present key. First end the old one: 'sudo kvctl token rotate {pending.Name} --finish'");
+            throw new ChangeRefusedException(
+                $"{pending.Name} has two connection strings, and both name the current key. First retire the old one: "
+                + $"'sudo kvctl token rotate {pending.Name} --finish'");
         return new ChangeResult(
-            topology.Next(topology.Members, secrets: [.. next], isOldKeyForClients: change.IsOldForClients, tokens: ends ? WithoutOlderLines(topology.Tokens!.Value) : null), Operation: null);
+            topology.Next(topology.Members, secrets: [.. next], isOldKeyForClients: change.IsOldForClients,
+                tokens: ends ? WithoutOlderSecrets(topology.Tokens!.Value) : null), Operation: null);
     }
 
-    /// <summary>The key of the cluster is no secret. So an old line would work again if somebody wrote the new key into it.</summary>
-    private static ImmutableArray<AccessToken> WithoutOlderLines(ImmutableArray<AccessToken> tokens) =>
-        [.. tokens.Where(token => token.Name == AccessToken.Anybody || token.IsBeingReplaced).Select(token => token.IsBeingReplaced ? token.Replaced() : token)];
+    /// <summary>The cluster's key pin is public. So an old connection string would work again if its holder wrote the new key into it.</summary>
+    private static ImmutableArray<AccessToken> WithoutOlderSecrets(ImmutableArray<AccessToken> tokens) =>
+        [.. tokens.Where(token => token.Name == AccessToken.Anybody || token.IsBeingReplaced)
+            .Select(token => token.IsBeingReplaced ? token.Replaced() : token)];
 
     private static ChangeResult Pause(Topology topology, bool isPaused) =>
         new(topology.IsPaused == isPaused ? topology : topology.Next(topology.Members, isPaused: isPaused), Operation: null);
 
-    /// <summary>
-    /// Begins an operation. It cancels older ones about the same node. Those by which other nodes leave go on.
-    /// </summary>
+    /// <summary>Begins an operation, and cancels older ones about the same node. Operations that remove other nodes continue.</summary>
     private static ChangeResult Begin(
-        Topology topology, OperationKind kind, ClusterMember? about, ClusterMember? successor, ImmutableArray<ClusterMember> members, Placement wanted, ClusterView sight)
+        Topology topology, OperationKind kind, ClusterMember? about, ClusterMember? successor, ImmutableArray<ClusterMember> members, Placement wanted,
+        ClusterView view)
     {
-        var replicas = wanted.MovesFrom(sight.Held(topology));
+        var replicas = wanted.MovesFrom(view.Held(topology));
         var begun = new ClusterOperation
         {
             Id = topology.Version + 1,
             Kind = kind,
-            StartedMs = sight.NowMs,
+            StartedMs = view.NowMs,
             Node = about?.Id.Value ?? 0,
             Name = about?.Name ?? "",
             Successor = successor?.Id.Value ?? 0,
             SuccessorName = successor?.Name ?? "",
             Replicas = (uint)replicas,
-            Bytes = (ulong)(replicas * sight.ReplicaBytes),
+            Bytes = (ulong)(replicas * view.ReplicaBytes),
             WeightsBefore = kind == OperationKind.Rebalance ? WeightsBefore(topology, members) : [],
         };
         var othersLeaving = members.Where(member => !member.TakesReplicas && member.Id != about?.Id).Select(member => member.Id.Value).ToHashSet();
         var operations = topology.Operations
-            .Select(older => older.IsOpen && (about is null ? older.Kind == kind : older.IsAbout(begun.Node) && !othersLeaving.Contains(older.Node)) ? Ended(older, OperationResult.Cancelled, sight) : older)
+            .Select(older => older.IsOpen && (about is null ? older.Kind == kind : older.IsAbout(begun.Node) && !othersLeaving.Contains(older.Node))
+            ? Ended(older, OperationResult.Cancelled, view)
+            : older)
             .Append(begun);
-        return new ChangeResult(Next(topology, members, wanted, operations, sight), begun, replicas);
+        return new ChangeResult(Next(topology, members, wanted, operations, view), begun, replicas);
     }
 
-    /// <summary>What members get back if a rebalance is cancelled. It goes on with an older one that is open, and ends that one.</summary>
+    /// <summary>The weights that members get back if a rebalance is cancelled. A new rebalance takes them over from an open one, which it ends.</summary>
     private static NodeWeight[] WeightsBefore(Topology topology, ImmutableArray<ClusterMember> members)
     {
         var older = topology.Operations.LastOrDefault(operation => operation is { IsOpen: true, Kind: OperationKind.Rebalance });
         return
         [
-            .. topology.Members.Select(member => new NodeWeight(member.Id.Value, older?.WeightBefore(member.Id.Value, (uint)member.Weight) ?? (uint)member.Weight))
+            .. topology.Members.Select(
+            member => new NodeWeight(member.Id.Value, older?.WeightBefore(member.Id.Value, (uint)member.Weight) ?? (uint)member.Weight))
                 .Where(before => members.Any(member => member.Id.Value == before.Node && member.Weight != before.Weight)),
         ];
     }
 
     private static Topology Next(
-        Topology topology, ImmutableArray<ClusterMember> members, Placement wanted, IEnumerable<ClusterOperation> operations, ClusterView sight)
+        Topology topology, ImmutableArray<ClusterMember> members, Placement wanted, IEnumerable<ClusterOperation> operations, ClusterView view)
     {
         var all = operations.ToImmutableArray();
         var forgotten = all.Where(operation => !operation.IsOpen).SkipLast(Topology.MaxEndedOperations).ToHashSet();
-        var former = topology.Former.RemoveAll(sight.IsForgotten).AddRange(topology.MembersNotIn(members).Select(sight.Remember).OfType<FormerMember>());
+        var former = topology.Former.RemoveAll(view.IsForgotten).AddRange(topology.MembersNotIn(members).Select(view.Remember).OfType<FormerMember>());
         return topology.Next(members, wanted, all.RemoveAll(forgotten.Contains), former: former);
     }
 
-    private static ClusterOperation Ended(ClusterOperation operation, OperationResult result, ClusterView sight) =>
-        operation with { Result = result, EndedMs = sight.NowMs };
+    private static ClusterOperation Ended(ClusterOperation operation, OperationResult result, ClusterView view) =>
+        operation with { Result = result, EndedMs = view.NowMs };
 
     /// <summary>Spreads the data over the members. What they have already counts, so that as little as possible is copied.</summary>
-    private static Placement Placed(Topology topology, ImmutableArray<ClusterMember> members, ClusterView sight) =>
-        Placement.Place(members, topology.PartitionCount, sight.Held(topology));
+    private static Placement Placed(Topology topology, ImmutableArray<ClusterMember> members, ClusterView view) =>
+        Placement.Place(members, topology.PartitionCount, view.Held(topology));
 
     /// <summary>The data stays where it is, except on members that leave.</summary>
-    private static Placement Kept(Topology topology, ImmutableArray<ClusterMember> members, ClusterView sight)
+    private static Placement Kept(Topology topology, ImmutableArray<ClusterMember> members, ClusterView view)
     {
-        var held = sight.Held(topology);
+        var held = view.Held(topology);
         var takers = members.Where(member => member.TakesReplicas).Select(member => member.Id).ToHashSet();
-        return Placed(topology, members, sight).With((partition, placed) => held.NodesOf(partition).ToArray() is var holders && holders.All(takers.Contains) ? holders : placed);
+        return Placed(topology, members, view)
+            .With((partition, placed) => held.NodesOf(partition).ToArray() is var holders && holders.All(takers.Contains) ? holders : placed);
     }
 
     private static ImmutableArray<ClusterMember> WithoutDataOn(ClusterMember leaving, Topology topology)
@@ -310,23 +352,25 @@ public static class Change
         var members = leaving.IsVacant ? topology.Members.Remove(leaving) : topology.Members.Replace(leaving, leaving with { State = MemberState.Leaving });
         return members.Count(member => member.TakesReplicas) >= Topology.MinMembers
             ? members
-            : throw new ChangeRefusedException($"{leaving.Name} cannot leave, because every partition needs {Topology.ReplicasPerPartition} nodes. To put another node in its place: 'sudo kvctl cluster replace {leaving.Name}'");
+            : throw new ChangeRefusedException(
+                $"{leaving.Name} cannot leave, because every partition needs {Topology.ReplicasPerPartition} nodes. To put another node in its place: "
+                + $"'sudo kvctl cluster replace {leaving.Name}'");
     }
 
     /// <summary>
-    /// Dead members take no data. With fewer than three live ones left, the operation would never end, and until then nobody would take the places of a
-    /// dead one.
+    /// Dead members take no data. With fewer than three live members left, the operation would never end, and would block the replacement of a dead one.
     /// </summary>
-    private static void RequireTakers(ImmutableArray<ClusterMember> members, ClusterMember leaving, ClusterView sight)
+    private static void RequireTakers(ImmutableArray<ClusterMember> members, ClusterMember leaving, ClusterView view)
     {
-        var takers = members.Where(member => member.TakesReplicas).ToLookup(member => sight.IsUp(member.Id), member => member.Name);
+        var takers = members.Where(member => member.TakesReplicas).ToLookup(member => view.IsUp(member.Id), member => member.Name);
         if (takers[true].Count() >= Topology.MinMembers) return;
         throw new ChangeRefusedException(
-            $"{leaving.Name} cannot leave now, because every partition needs {Topology.ReplicasPerPartition} nodes, and {Spoken.And(takers[false])} cannot be reached. "
+            $"{leaving.Name} cannot leave now, because every partition needs {Topology.ReplicasPerPartition} nodes, "
+                + $"and {Spoken.And(takers[false])} cannot be reached. "
             + $"Start {takers[false].First()} first. If it is lost, put another node in its place: 'sudo kvctl cluster replace {takers[false].First()}'");
     }
 
-    /// <summary>A member that leaves because another one stays, to which a name belongs from now on.</summary>
+    /// <summary>Renames a leaving member whose name now belongs to another one.</summary>
     private static ClusterMember MakingWay(ClusterMember leaving, string nameOfOther, Topology topology)
     {
         var name = leaving.Name;
@@ -336,15 +380,19 @@ public static class Change
 
     private static ClusterMember? Known(Topology topology, NewMember node) => topology.Members.FirstOrDefault(member => member.Incarnation == node.Incarnation);
 
-    /// <summary>How a member went, so that the command can be repeated when its answer was lost. Null if nobody of this name is known to have gone.</summary>
+    /// <summary>
+    /// The operation that removed a member, so that the command can be repeated when its reply was lost. Null if no member of this name is known to have left.
+    /// </summary>
     public static ClusterOperation? DepartureOf(Topology topology, string name) => topology.Members.Any(member => member.Name == name) ? null
-        : topology.Operations.LastOrDefault(operation => operation is { Result: OperationResult.Done, Kind: OperationKind.Leave or OperationKind.Retire or OperationKind.Replace } && operation.Name == name);
+        : topology.Operations.LastOrDefault(operation => operation
+            is { Result: OperationResult.Done, Kind: OperationKind.Leave or OperationKind.Retire or OperationKind.Replace } && operation.Name == name);
 
     private static ClusterOperation? OpenOperation(Topology topology, ClusterMember about) =>
         topology.Operations.LastOrDefault(operation => operation.IsOpen && operation.IsAbout(about.Id.Value));
 
     private static ClusterMember Named(Topology topology, string name) => topology.Members.FirstOrDefault(member => member.Name == name)
-        ?? throw new ChangeRefusedException($"no member is called {name}. There are {string.Join(", ", topology.Members.Select(member => member.Name))}", KvError.NotFound);
+        ?? throw new ChangeRefusedException($"no member is called {name}. There are {string.Join(", ", topology.Members.Select(member => member.Name))}",
+            KvError.NotFound);
 
     /// <summary>Whether a member is removed in the same change in which another one at this address replaces it.</summary>
     private static bool GoesAtOnce(ClusterMember replaced, string address) => replaced.Address == address || replaced.IsVacant;
@@ -357,7 +405,9 @@ public static class Change
         {
             if (member == replaced || (member.Name != node.Name && member.Address != node.Address)) continue;
             var what = member.Name == node.Name ? $"a member is called {node.Name} already" : $"{member.Name} has the address {node.Address} already";
-            throw new ChangeRefusedException($"{what}. If the new node is to take its place, type 'sudo kvctl cluster replace {member.Name}' on a member, and join with the line that this prints");
+            throw new ChangeRefusedException(
+                $"{what}. If the new node is to take its place, type 'sudo kvctl cluster replace {member.Name}' on a member, "
+                + $"and join with the invitation that this prints");
         }
 
         return new ClusterMember
@@ -376,43 +426,47 @@ public static class Change
         : throw new ChangeRefusedException($"{name} cannot have the weight {weight}: it must be 1 to {ClusterMember.MaxWeight}");
 
     /// <summary>The data on a node may only be given up while the other voters of each of its partitions are a majority.</summary>
-    private static void RequireDispensable(Topology topology, ClusterMember old, ClusterView sight)
+    private static void RequireDispensable(Topology topology, ClusterMember old, ClusterView view)
     {
-        // A host that began anew a moment ago may still be a voter by its old number, but its data is gone.
-        bool HasData(NodeId node) => node != old.Id && topology.Find(node) is not null && sight.IsUp(node);
-        var held = sight.Held(topology);
+        // A host that has just rejoined may still be a voter under its old id, but its data is gone.
+        bool HasData(NodeId node) => node != old.Id && topology.Find(node) is not null && view.IsUp(node);
+        var held = view.Held(topology);
         var needed = 0;
         var missing = new HashSet<NodeId>();
         foreach (var partition in topology.Partitions)
         {
-            var sets = sight.Joint.GetValueOrDefault(partition) ?? [held.NodesOf(partition).ToArray()];
+            var sets = view.Joint.GetValueOrDefault(partition) ?? [held.NodesOf(partition).ToArray()];
             var hasOthers = sets.All(voters => !voters.Contains(old.Id) || voters.Count(HasData) * 2 > voters.Length);
 
             // Only a primary knows who the voters are. Without one, they may be others than the wanted nodes.
-            if (hasOthers && !sight.WithoutPrimary.Contains(partition)) continue;
+            if (hasOthers && !view.WithoutPrimary.Contains(partition)) continue;
             needed++;
-            missing.UnionWith(sets.SelectMany(voters => voters).Where(node => node != old.Id && topology.Find(node) is not null && !sight.IsUp(node)));
+            missing.UnionWith(sets.SelectMany(voters => voters).Where(node => node != old.Id && topology.Find(node) is not null && !view.IsUp(node)));
         }
 
         if (needed == 0) return;
         if (missing.Count == 0)
-            throw new ChangeRefusedException($"the data of {old.Name} may still be needed, because {needed} of {topology.PartitionCount} partitions have no primary at the moment, or are being copied to another node");
+            throw new ChangeRefusedException(
+                $"the data of {old.Name} may still be needed, because {needed} of {topology.PartitionCount} partitions have no primary at the moment, "
+                + $"or are being copied to another node");
         var names = Spoken.And(missing.Select(topology.NameOf));
-        throw new ChangeRefusedException($"the data of {old.Name} is still needed: without it, {needed} of {topology.PartitionCount} partitions have no majority, because {names} cannot be reached. Start {names} first");
+        throw new ChangeRefusedException(
+            $"the data of {old.Name} is still needed: without it, {needed} of {topology.PartitionCount} partitions have no majority, "
+            + $"because {names} cannot be reached. Start {names} first");
     }
 }
 
 /// <summary>What a request leads to.</summary>
-/// <param name="Topology">The next document. The given one if everything is already as wanted.</param>
-/// <param name="Operation">What it began or ended; or what another request for the same began before.</param>
+/// <param name="Topology">The next topology. It is the given one if nothing has to change.</param>
+/// <param name="Operation">The operation that the request began or ended, or that an equal request began before.</param>
 /// <param name="Replicas">How many replicas must be copied to other nodes.</param>
 public readonly record struct ChangeResult(Topology Topology, ClusterOperation? Operation, int Replicas = 0)
 {
     /// <summary>The answer to the request.</summary>
-    /// <param name="before">The document that was changed.</param>
-    /// <param name="sight">What was known then.</param>
+    /// <param name="before">The topology before the change.</param>
+    /// <param name="view">The view of the cluster at that time.</param>
     /// <param name="moveRate">How many bytes a second a node may copy.</param>
-    public ChangeReply Reply(Topology before, ClusterView sight, long moveRate)
+    public ChangeReply Reply(Topology before, ClusterView view, long moveRate)
     {
         var begun = Operation;
         var open = Topology.Operations.Where(operation => operation.IsOpen).Select(operation => operation.Id).ToHashSet();
@@ -423,9 +477,10 @@ public readonly record struct ChangeResult(Topology Topology, ClusterOperation? 
             Ended = [.. before.Operations.Where(operation => operation.IsOpen && operation.Id != begun?.Id && !open.Contains(operation.Id))],
             Replicas = (uint)Replicas,
             AllReplicas = (uint)(Topology.PartitionCount * Topology.ReplicasPerPartition),
-            Bytes = (ulong)(Replicas * sight.ReplicaBytes),
-            Seconds = Replicas == 0 ? 0 : (uint)Math.Ceiling((double)Topology.Wanted.MaxMovesToOne(sight.Held(before)) * sight.ReplicaBytes / moveRate),
-            GivenUp = begun is { Kind: OperationKind.Leave or OperationKind.Retire or OperationKind.Replace, IsOpen: true } && !sight.IsUp(new NodeId(begun.Node))
+            Bytes = (ulong)(Replicas * view.ReplicaBytes),
+            Seconds = Replicas == 0 ? 0 : (uint)Math.Ceiling((double)Topology.Wanted.MaxMovesToOne(view.Held(before)) * view.ReplicaBytes / moveRate),
+            GivenUp = begun is { Kind: OperationKind.Leave or OperationKind.Retire or OperationKind.Replace, IsOpen: true }
+                && !view.IsUp(new NodeId(begun.Node))
                 ? $"{begun.Name} cannot be reached. Fast writes that only it has are missing until it starts"
                 : "",
         };

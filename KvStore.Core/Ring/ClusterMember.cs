@@ -3,7 +3,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Ring;
 
-/// <summary>One node as the topology document names it.</summary>
+/// <summary>One node as the topology names it.</summary>
 public sealed record ClusterMember
 {
     public const int MaxWeight = 64;

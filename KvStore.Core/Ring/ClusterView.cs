@@ -9,16 +9,16 @@ public sealed record ClusterView
     /// <summary>The cluster's time, in milliseconds since the Unix epoch.</summary>
     public required ulong NowMs { get; init; }
 
-    /// <summary>The members that have not reported: nobody hears them, or they have just come up.</summary>
+    /// <summary>The members that have not reported: they are down, or have just come up.</summary>
     public IReadOnlyCollection<NodeId> Down { get; init; } = [];
 
-    /// <summary>For how long each member has been silent; 0 if it is heard. Nobody knows anything about one that is missing.</summary>
+    /// <summary>How long each member has sent no heartbeats, or 0 if it is up. Nothing is known about a member that is missing here.</summary>
     public IReadOnlyDictionary<NodeId, ulong> SilentMs { get; init; } = new Dictionary<NodeId, ulong>();
 
-    /// <summary>For so long the cluster waits for a member that has fallen silent.</summary>
+    /// <summary>How long the cluster waits for a member that is down.</summary>
     public ulong TimeoutMs { get; init; }
 
-    /// <summary>For so long the cluster waits for the fast writes of a node that has gone. Deleted records stay so long.</summary>
+    /// <summary>How long the cluster waits for the fast writes of a removed node. Tombstones are kept for as long.</summary>
     public ulong TombstoneMs { get; init; } = ulong.MaxValue;
 
     /// <summary>
@@ -32,13 +32,13 @@ public sealed record ClusterView
     /// <summary>Whether all members that are up act on the newest topology. Others may report where an older one wanted the data.</summary>
     public bool IsCurrent { get; init; } = true;
 
-    /// <summary>No live primary that has the newest topology speaks for them, so it is not known whether they are where they should be.</summary>
+    /// <summary>The partitions that no live leader with the newest topology reports. It is not known whether their replicas are in place.</summary>
     public IReadOnlySet<PartitionId> Unreported { get; init; } = new HashSet<PartitionId>();
 
     /// <summary>Whether every partition is where it should be.</summary>
     public bool IsSettled => Unsettled.Count == 0 && Unreported.Count == 0;
 
-    /// <summary>Nobody says that he leads them, so it is not known where their data is.</summary>
+    /// <summary>The partitions that no node claims to lead. It is not known where their data is.</summary>
     public IReadOnlySet<PartitionId> WithoutPrimary { get; init; } = new HashSet<PartitionId>();
 
     /// <summary>The members that say that they hold no replica, and no write that only they have.</summary>
@@ -54,7 +54,7 @@ public sealed record ClusterView
     public long ReplicaBytes { get; init; }
 
     /// <param name="topology">The newest topology.</param>
-    /// <param name="reports">Of all members that are up.</param>
+    /// <param name="reports">The reports of all members that are up.</param>
     /// <param name="nowMs">See <see cref="NowMs"/>.</param>
     public static ClusterView Of(Topology topology, IReadOnlyCollection<StatusReply> reports, ulong nowMs)
     {
@@ -63,10 +63,12 @@ public sealed record ClusterView
         var led = new HashSet<int>();
 
         // Several nodes may speak for a partition if one has just taken over, or if it has no primary. The newest voters count.
-        var moves = reports.SelectMany(report => report.Moves.Where(move => report.LeaderOf(move.Partition) == report.Node || withoutPrimary.Contains(move.Partition)));
+        var moves =
+            reports.SelectMany(report => report.Moves.Where(move => report.LeaderOf(move.Partition) == report.Node || withoutPrimary.Contains(move.Partition)));
         var newest = new Dictionary<PartitionId, PartitionMove>();
         foreach (var move in moves.OrderBy(move => move.VotersIndex)) newest[new PartitionId(move.Partition)] = move;
-        foreach (var report in reports.Where(report => report.TopologyVersion >= topology.Version)) led.UnionWith(all.Where(i => report.LeaderOf(i) == report.Node));
+        foreach (var report in reports.Where(report => report.TopologyVersion >= topology.Version))
+            led.UnionWith(all.Where(i => report.LeaderOf(i) == report.Node));
 
         return new ClusterView
         {
@@ -74,7 +76,8 @@ public sealed record ClusterView
             NowMs = nowMs,
             Down = [.. topology.Members.Select(member => member.Id).Where(node => !reports.Any(report => report.Node == node.Value))],
             Unsettled = newest.ToDictionary(move => move.Key, move => Nodes(move.Value.Voters.Union(move.Value.VotersOutgoing))),
-            Joint = newest.Where(move => move.Value.VotersOutgoing.Count > 0).ToDictionary(move => move.Key, move => (NodeId[][])[Nodes(move.Value.Voters), Nodes(move.Value.VotersOutgoing)]),
+            Joint = newest.Where(move => move.Value.VotersOutgoing.Count > 0)
+                .ToDictionary(move => move.Key, move => (NodeId[][])[Nodes(move.Value.Voters), Nodes(move.Value.VotersOutgoing)]),
             IsCurrent = reports.All(report => report.TopologyVersion >= topology.Version),
             Unreported = all.Where(i => !led.Contains(i)).Select(i => new PartitionId((ushort)i)).ToHashSet(),
             Empty = [.. reports.Where(report => report is { Replicas: 0, DetachedWrites: 0 }).Select(report => new NodeId(report.Node))],
@@ -91,16 +94,18 @@ public sealed record ClusterView
     /// <summary>The highest feature level that all members have. Null if one of them is away: it may return with an older release.</summary>
     public byte? LevelOfAll(Topology topology) => topology.Members.All(member => IsUp(member.Id)) ? topology.Members.Min(member => Levels[member.Id]) : null;
 
-    /// <summary>Whether the cluster can remove a leaving member without waiting for it: it has been silent since it was told to leave, or for <see cref="TimeoutMs"/>.</summary>
+    /// <summary>
+    /// Whether the cluster can remove a leaving member without waiting for it: it has been silent since it was told to leave, or for <see cref="TimeoutMs"/>.
+    /// </summary>
     /// <param name="toldMs">When that was, in the cluster's time.</param>
     public bool IsGone(NodeId node, ulong toldMs) =>
         !IsUp(node) && (!SilentMs.TryGetValue(node, out var silentMs) || silentMs >= TimeoutMs || silentMs + toldMs >= NowMs);
 
-    /// <summary>A member that goes. Null if it has said that it has nothing left.</summary>
+    /// <summary>The record of a removed member. Null if the member has reported that it holds nothing.</summary>
     public FormerMember? Remember(ClusterMember leaving) =>
         Empty.Contains(leaving.Id) ? null : new FormerMember(leaving.Id.Value, leaving.Name, NowMs - Math.Min(NowMs, SilentMs.GetValueOrDefault(leaving.Id)));
 
-    /// <summary>Whether nobody waits any more for what a former member may have.</summary>
+    /// <summary>Whether the cluster has stopped waiting for the fast writes of a previous member.</summary>
     public bool IsForgotten(FormerMember former) => NowMs - Math.Min(NowMs, former.SinceMs) >= TombstoneMs;
 
     /// <summary>Whether a node has all data that a topology gives it.</summary>

@@ -23,7 +23,7 @@ internal readonly record struct FairShare(long Numerator, long Denominator)
     /// The share of each member: the mean times its weight. But no failure group can hold more than one replica of a partition. If the weight of a
     /// group asks for more, the group gets exactly one of each, and the others share the rest.
     /// </summary>
-    /// <param name="weights">Of each member.</param>
+    /// <param name="weights">The weight of each member.</param>
     /// <param name="groups">The failure group of each member, numbered from 0; at least three groups.</param>
     public static FairShare[] Of(ReadOnlySpan<int> weights, ReadOnlySpan<int> groups, int partitionCount)
     {

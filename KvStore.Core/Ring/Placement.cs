@@ -4,7 +4,7 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Ring;
 
-/// <summary>Which three nodes should hold each partition, in preference order. The topology document records it.</summary>
+/// <summary>Which three nodes should hold each partition, in preference order. The topology records it.</summary>
 public sealed class Placement
 {
     private readonly NodeId[] _nodes;

@@ -8,8 +8,8 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Ring;
 
 /// <summary>
-/// The topology document: who is in the cluster, and which three nodes hold each partition. It is immutable. A change is a new document with a higher
-/// version. The topology file on disk and the document between nodes have the same bytes.
+/// The members of the cluster, and the three nodes that hold each partition. A topology is immutable: a change makes a new one with a higher version. It has
+/// the same bytes on disk and on the wire.
 /// </summary>
 public sealed class Topology
 {
@@ -28,10 +28,10 @@ public sealed class Topology
 
     public const int MaxMembers = Limits.MaxNodes;
 
-    /// <summary>How many operations a document remembers after their end.</summary>
+    /// <summary>How many completed operations the topology remembers.</summary>
     public const int MaxEndedOperations = 32;
 
-    /// <summary>Of the document that `cluster init` makes. It alone says what the first replicas are.</summary>
+    /// <summary>The version that `cluster init` makes. Only this version defines the initial replicas.</summary>
     public const ulong FirstVersion = 1;
 
     /// <param name="clusterId">Drawn once, at `cluster init`; never 0.</param>
@@ -40,7 +40,7 @@ public sealed class Topology
     /// <param name="nextNodeId">See <see cref="NextNodeId"/>.</param>
     /// <param name="members">3 to 100, kept in the order of their ids.</param>
     /// <param name="wanted">See <see cref="Wanted"/>.</param>
-    /// <exception cref="TopologyException">The document breaks one of its rules.</exception>
+    /// <exception cref="TopologyException">The arguments break a rule of the topology.</exception>
     public Topology(
         UInt128 clusterId, ulong version, int partitionCount, NodeId nextNodeId, IEnumerable<ClusterMember> members, Placement wanted)
     {
@@ -61,7 +61,7 @@ public sealed class Topology
 
     public int PartitionCount { get; }
 
-    /// <summary>For the node that joins next. Ids are never given twice: one below this that no member has belonged to a node that was removed.</summary>
+    /// <summary>The id of the node that joins next. Ids are never reused: a lower id that no member has belonged to a removed node.</summary>
     public NodeId NextNodeId { get; }
 
     /// <summary>In the order of their ids.</summary>
@@ -78,7 +78,7 @@ public sealed class Topology
     /// <summary>Whether no replica may begin on another node, because an operator works on the cluster.</summary>
     public bool IsPaused { get; init; }
 
-    /// <summary>The nodes that have gone, and may still have fast writes that nobody else has.</summary>
+    /// <summary>The removed nodes that may still have the only copy of some fast writes.</summary>
     public ImmutableArray<FormerMember> Former { get; init; } = [];
 
     /// <summary>The cluster's secrets since it has changed its key, the newest last. While it does so, two of them count. Empty: it never has.</summary>
@@ -87,7 +87,7 @@ public sealed class Topology
     /// <summary>All members know the newer key. The older one only lets clients in that do not know it yet.</summary>
     public bool IsOldKeyForClients { get; init; }
 
-    /// <summary>Who may read and write. Null: everybody who reaches a node, and nothing is encrypted.</summary>
+    /// <summary>The access tokens. Null if the cluster is open: any client may read and write, and nothing is encrypted.</summary>
     public ImmutableArray<AccessToken>? Tokens { get; init; }
 
     public bool IsSecured => Tokens is not null;
@@ -106,15 +106,17 @@ public sealed class Topology
         Math.Clamp((int)BitOperations.RoundUpToPowerOf2((uint)(PartitionsPerMember * members)), MinPartitions, MaxPartitions);
 
     /// <summary>
-    /// The first document of a new cluster: places every partition on <paramref name="members"/>.
-    /// Depends on nothing but its arguments, so every node forms the same document.
+    /// Makes the first topology of a new cluster, with every partition placed on <paramref name="members"/>. It depends only on its arguments, so every node
+    /// forms the same one.
     /// </summary>
     /// <param name="level">Null: that of this release.</param>
     /// <exception cref="PlacementException">Fewer than three members.</exception>
-    public static Topology Form(UInt128 clusterId, int partitionCount, IReadOnlyList<ClusterMember> members, bool isSecured = false, FeatureLevel? level = null) =>
-        new(clusterId, FirstVersion, partitionCount, After(members), members, Placement.Place(members, partitionCount)) { Tokens = isSecured ? [] : null, Level = level ?? FeatureLevel.Newest };
+    public static Topology Form(UInt128 clusterId, int partitionCount, IReadOnlyList<ClusterMember> members, bool isSecured = false,
+        FeatureLevel? level = null) =>
+        new(clusterId, FirstVersion, partitionCount, After(members), members,
+            Placement.Place(members, partitionCount)) { Tokens = isSecured ? [] : null, Level = level ?? FeatureLevel.Newest };
 
-    /// <summary>The document that follows this one: with other members, or with partitions on other nodes.</summary>
+    /// <summary>Makes the next version, with other members or with partitions on other nodes.</summary>
     /// <param name="members">A new one has <see cref="NextNodeId"/> or a greater id.</param>
     /// <param name="wanted">Null: the partitions stay where they are.</param>
     /// <param name="operations">Null: as they are.</param>
@@ -125,7 +127,7 @@ public sealed class Topology
     /// <param name="secrets">The same.</param>
     /// <param name="isOldKeyForClients">The same.</param>
     /// <param name="level">The same.</param>
-    /// <exception cref="TopologyException">That breaks one of the document's rules.</exception>
+    /// <exception cref="TopologyException">The result breaks a rule of the topology.</exception>
     public Topology Next(
         IReadOnlyList<ClusterMember> members, Placement? wanted = null, ImmutableArray<ClusterOperation>? operations = null, bool? isPaused = null,
         ulong skippedVersions = 0, ImmutableArray<FormerMember>? former = null, ImmutableArray<AccessToken>? tokens = null,
@@ -150,7 +152,7 @@ public sealed class Topology
     public IEnumerable<ClusterMember> MembersNotIn(IReadOnlyCollection<ClusterMember> next) =>
         Members.Where(member => !member.IsVacant && !next.Any(other => other.Id == member.Id));
 
-    /// <summary>Whether this document takes the place of another: the newest counts.</summary>
+    /// <summary>Whether this topology supersedes another one. The higher version wins.</summary>
     /// <exception cref="TopologyException">It is newer, and cannot have come from the other one.</exception>
     public bool Replaces(Topology older)
     {
@@ -174,18 +176,19 @@ public sealed class Topology
         return null;
     }
 
-    /// <summary>The name of a node for people. A group may have a voter that was removed, or one that this document does not know yet.</summary>
-    public string NameOf(NodeId node) => Find(node)?.Name ?? (node.CompareTo(NextNodeId) < 0 ? $"removed node {FormerNameOf(node.Value)}" : $"new node {node.Value}");
+    /// <summary>The name of a node for people. A group may have a voter that was removed, or one that this topology does not know yet.</summary>
+    public string NameOf(NodeId node) =>
+        Find(node)?.Name ?? (node.CompareTo(NextNodeId) < 0 ? $"removed node {FormerNameOf(node.Value)}" : $"new node {node.Value}");
 
     /// <summary>A node that left nothing behind is no former member, but the operation that removed it still has its name.</summary>
     private string FormerNameOf(ushort node) =>
         Former.FirstOrDefault(former => former.Node == node)?.Name ?? Operations.LastOrDefault(operation => operation.Node == node)?.Name ?? $"{node}";
 
-    /// <summary>Writes the document; the format is at the head of <c>TopologyCodec</c>.</summary>
+    /// <summary>Encodes the topology; the format is at the head of <c>TopologyCodec</c>.</summary>
     public byte[] Encode() => TopologyCodec.Encode(this);
 
-    /// <exception cref="TopologyException">The document is damaged, has an unknown format, or breaks a rule. The message says which.</exception>
-    public static Topology Decode(ReadOnlySpan<byte> topology) => TopologyCodec.Decode(topology);
+    /// <exception cref="TopologyException">The topology is corrupt, has an unknown format, or breaks a rule. The message says which.</exception>
+    public static Topology Decode(ReadOnlySpan<byte> bytes) => TopologyCodec.Decode(bytes);
 
     private void CheckNumbers()
     {

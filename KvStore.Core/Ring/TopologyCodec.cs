@@ -7,7 +7,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Ring;
 
 /// <summary>
-/// Bytes of a topology document, little-endian: "KVTP", fields of u8 tag, u32 length and content, u64 XXH3-64 of everything before.
+/// Bytes of a topology, little-endian: "KVTP", fields of u8 tag, u32 length and content, u64 XXH3-64 of everything before.
 /// <code>
 /// 1 u128 cluster id      2 u64 version      3 u32 partition count
 /// 4 members, each: u16 node id, u8 state, u8 weight, u64 incarnation, then name, address and zone, each u8 length and UTF-8
@@ -75,9 +75,11 @@ internal static class TopologyCodec
         }
 
         if (topology.Tokens is { } tokens)
-            AddField(document, TokensTag, (ref WireWriter field) => field.List(tokens, static (ref WireWriter element, AccessToken token) => token.Encode(ref element)));
+            AddField(document, TokensTag,
+                (ref WireWriter field) => field.List(tokens, static (ref WireWriter element, AccessToken token) => token.Encode(ref element)));
         if (!topology.Former.IsEmpty)
-            AddField(document, FormerTag, (ref WireWriter field) => field.List(topology.Former, static (ref WireWriter element, FormerMember former) => former.Encode(ref element)));
+            AddField(document, FormerTag,
+                (ref WireWriter field) => field.List(topology.Former, static (ref WireWriter element, FormerMember former) => former.Encode(ref element)));
         document.Write(topology.LaterFields.Span);
         var end = new WireWriter(document);
         end.UInt64(StableHash.Of(document.WrittenSpan));
@@ -154,7 +156,8 @@ internal static class TopologyCodec
             {
                 Next();
                 if (_last < FirstOptionalTag)
-                    throw new TopologyException($"the topology document has field {_last}, which this release does not know: install the newer release that wrote it", isOfNewerRelease: true);
+                    throw new TopologyException($"the topology has field {_last}, which this release does not know: install the newer release that wrote it",
+                        isOfNewerRelease: true);
             }
 
             return later;
@@ -228,5 +231,5 @@ internal static class TopologyCodec
         writer.Complete();
     }
 
-    private static TopologyException Corrupt(string how) => new($"the topology document is damaged: {how}");
+    private static TopologyException Corrupt(string how) => new($"the topology is corrupt: {how}");
 }

@@ -4,7 +4,7 @@ namespace KvStore.Core.Storage;
 
 /// <summary>
 /// A file that only takes up space. When other files have filled the disk, its owner deletes it, to do what must not fail for lack of space. The file
-/// returns when there is room. Any thread.
+/// returns when enough space is free. Any thread.
 /// </summary>
 internal sealed class Ballast(IFileSystem fs, string path, long bytes)
 {

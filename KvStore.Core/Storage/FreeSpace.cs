@@ -3,9 +3,8 @@ using KvStore.Core.Io;
 namespace KvStore.Core.Storage;
 
 /// <summary>
-/// Checks the free space of the disk once a second. Below the reserve, writes are refused. They resume when there is a quarter more than the reserve,
-/// so that the state does not flutter, and when there is enough for whoever was refused and waits. The ballast is the last resort, when even the
-/// reserve is used up.
+/// Checks the free space of the disk once a second. Below the reserve, writes are refused. They resume when there is a quarter more than the reserve, so that
+/// the state does not flap, and enough for a refused flush that waits. The ballast is the last resort, when even the reserve is used up.
 /// </summary>
 internal sealed class FreeSpace : IWorkItem, IDisposable
 {
@@ -28,7 +27,7 @@ internal sealed class FreeSpace : IWorkItem, IDisposable
     private long _freeBytes;
     private volatile bool _isShort;
 
-    /// <param name="awaitedBytes">How much space a refused caller waits for. 0 if nobody waits. With less, the caller would only be refused again.</param>
+    /// <param name="awaitedBytes">How much space a refused caller waits for. 0 if none waits. With less, the caller would only be refused again.</param>
     public FreeSpace(
         IFileSystem fs, string directory, long reserve, Ballast ballast, IScheduler scheduler, Func<long> awaitedBytes, Action onLooked,
         Action<DiskException> onFailed)

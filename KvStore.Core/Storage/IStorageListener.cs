@@ -14,7 +14,7 @@ public interface IStorageListener
     /// <summary>A write or a sync failed. Nothing can be made durable any more, so the node must stop.</summary>
     void OnFailed(Exception cause);
 
-    /// <summary>A table is damaged. <paramref name="p"/> is null if the partition is not known.</summary>
+    /// <summary>A table is corrupt. <paramref name="p"/> is null if the partition is not known.</summary>
     void OnCorruption(CorruptionException e, PartitionId? p);
 
     /// <summary>Called each second while the disk is short of space, and once with 0 when it has enough again.</summary>

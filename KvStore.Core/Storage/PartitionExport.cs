@@ -8,7 +8,7 @@ namespace KvStore.Core.Storage;
 /// </summary>
 public sealed class PartitionExport : IDisposable
 {
-    /// <summary>A chunk ends when so many records were passed over, because whoever waits for it takes a long silence for the end of the stream.</summary>
+    /// <summary>A chunk ends when so many records were passed over, because the receiver takes a long silence for a broken stream.</summary>
     internal const int MaxPassedOver = 10_000;
 
     private readonly PinnedRecords _records;
@@ -16,7 +16,7 @@ public sealed class PartitionExport : IDisposable
     private uint _number;
     private bool _ended;
 
-    /// <param name="records">Of all spaces. The export disposes them.</param>
+    /// <param name="records">The records of all key spaces. The export disposes them.</param>
     internal PartitionExport(PinnedRecords records, byte[] configuration)
     {
         _records = records;
@@ -34,7 +34,7 @@ public sealed class PartitionExport : IDisposable
     /// Appends the next chunk, which has about <paramref name="maxBytes"/> at most, or a single larger record. It has none at all if only records that are
     /// gone come next, or if nothing is left. False if this was the last chunk.
     /// </summary>
-    /// <exception cref="Io.CorruptionException">A table is damaged: the export cannot go on.</exception>
+    /// <exception cref="Io.CorruptionException">A table is corrupt: the export cannot continue.</exception>
     public bool Read(IBufferWriter<byte> chunk, int maxBytes)
     {
         ArgumentNullException.ThrowIfNull(chunk);

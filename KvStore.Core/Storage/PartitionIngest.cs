@@ -39,7 +39,7 @@ public sealed class PartitionIngest
     public bool IsComplete => _isComplete;
 
     /// <summary>Takes the next chunk.</summary>
-    /// <exception cref="CorruptionException">The chunk is damaged, or is not the next one. Abort, and ask for a new snapshot.</exception>
+    /// <exception cref="CorruptionException">The chunk is corrupt, or is not the next one. Abort, and ask for a new snapshot.</exception>
     /// <exception cref="DiskException">The disk refused a write. Abort. Unless space was lacking, the engine has failed.</exception>
     public void Write(ReadOnlySpan<byte> chunk)
     {

@@ -40,11 +40,11 @@ public sealed class PartitionScan : IDisposable
     public int ValueBytes => _cursor.ValueBytes;
 
     /// <summary>A large value is read from the disk only now.</summary>
-    /// <exception cref="CorruptionException">It is damaged.</exception>
+    /// <exception cref="CorruptionException">It is corrupt.</exception>
     public ReadOnlySpan<byte> Value => _context.ValueOf(_cursor);
 
     /// <summary>Moves to the next record. It may be a tombstone or have expired, which the caller must judge. False at the end.</summary>
-    /// <exception cref="CorruptionException">A table in the way is damaged.</exception>
+    /// <exception cref="CorruptionException">A table in the way is corrupt.</exception>
     public bool MoveNext() => _context.MoveNext(_cursor, ref _started);
 
     public void Dispose() => _context.End(_lease);

@@ -7,7 +7,7 @@ using KvStore.Core.Storage.MemTable;
 namespace KvStore.Core.Storage;
 
 /// <summary>
-/// One partition on this node. The writing methods belong to the shard that owns the partition, and one thread at a time calls them. Everybody may
+/// One partition on this node. The writing methods belong to the shard that owns the partition, and one thread at a time calls them. Any thread may
 /// read.
 /// </summary>
 /// <remarks>
@@ -66,13 +66,18 @@ public sealed class PartitionStore
     /// <summary>What is dead at or below this index counts as if it had never been there. Zero until a log entry has raised it.</summary>
     public LogIndex GcHorizon => Volatile.Read(ref _view).GcHorizon;
 
-    /// <summary>The newest entry that deleted something, or wrote something that expires. After a start, that may be anything that was there. Any thread.</summary>
+    /// <summary>
+    /// The newest entry that deleted something, or wrote something that expires. After a start, that may be anything that was there. Any thread.
+    /// </summary>
     public LogIndex NewestPerishable => new(Volatile.Read(ref _newestPerishable));
 
     /// <summary>Whether something was deleted, may expire, or may be dropped that the manifest does not know. Any thread.</summary>
     internal bool HasPerishableInMemory => NewestPerishable > Durable.Index || GcHorizon.Value > Volatile.Read(ref _durableGcHorizon);
 
-    /// <summary>Why some of the applied records cannot be read. Null while nobody has met damage, after it went away, and after the partition was replaced. Any thread.</summary>
+    /// <summary>
+    /// Why some of the applied records cannot be read. Null while no read has met corruption, after it went away, and after the partition was replaced. Any
+    /// thread.
+    /// </summary>
     public Io.CorruptionException? Corruption => Volatile.Read(ref _corruption) is [var first, ..] ? first : null;
 
     internal StorageEngine Engine => _engine;
@@ -90,12 +95,15 @@ public sealed class PartitionStore
     public void Put(LogIndex index, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RecordInfo info) =>
         Put(StorageKey.UserSpace, index, key, value, info);
 
-    /// <summary>As <see cref="Put(LogIndex, ReadOnlySpan{byte}, ReadOnlySpan{byte}, in RecordInfo)"/>, for a record that the node keeps for itself: gets and scans do not show it, snapshots carry it.</summary>
+    /// <summary>
+    /// As <see cref="Put(LogIndex, ReadOnlySpan{byte}, ReadOnlySpan{byte}, in RecordInfo)"/>, for a system record: gets and scans do not show it, snapshots
+    /// carry it.
+    /// </summary>
     /// <param name="info">With the mark of a tombstone: a deletion.</param>
     public void PutSystem(LogIndex index, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RecordInfo info) =>
         Put(StorageKey.SystemSpace, index, key, value, info);
 
-    /// <summary>An array in which values of this entry stand, and which nobody changes any more: it is kept in memory until they are in tables.</summary>
+    /// <summary>An array in which values of this entry stand, and which must not change any more: it is kept in memory until they are in tables.</summary>
     public void Lend(byte[] array)
     {
         EnterEntry();
@@ -106,7 +114,7 @@ public sealed class PartitionStore
     /// <summary>As <see cref="Put(LogIndex, ReadOnlySpan{byte}, ReadOnlySpan{byte}, in RecordInfo)"/>, leaving a tombstone.</summary>
     public void Delete(LogIndex index, ReadOnlySpan<byte> key, in RecordInfo info) => Put(index, key, [], info with { IsTombstone = true });
 
-    /// <summary>Raises the floor with the entry that is being applied.</summary>
+    /// <summary>Raises the GC horizon with the entry that is being applied.</summary>
     public void SetGcHorizon(LogIndex gcHorizon)
     {
         EnterEntry();
@@ -182,12 +190,12 @@ public sealed class PartitionStore
     }
 
     /// <summary>
-    /// Whether local reads see the writes that were taken without a primary: either all of them, in front of everything else, or none. None after the next
+    /// Whether local reads see the detached writes: either all of them, in front of everything else, or none. None after the next
     /// entry is applied, because it may come from a primary that knows better. Any thread.
     /// </summary>
     public bool ShowsDetached => Volatile.Read(ref _view).Detached is not null;
 
-    /// <summary>Begins to gather all such writes anew. They take the place of those that are shown as soon as they are published.</summary>
+    /// <summary>Begins a new set of detached writes. They replace those that are shown as soon as they are published.</summary>
     public void BeginDetached()
     {
         _nextDetached?.Release();
@@ -229,7 +237,9 @@ public sealed class PartitionStore
             if (_view.Detached is not null) ReplaceView(WithDetached(null));
     }
 
-    /// <summary>Opens a scan of the records from <paramref name="start"/> (inclusive) to <paramref name="end"/> (exclusive; empty: to the last key). Any thread.</summary>
+    /// <summary>
+    /// Opens a scan of the records from <paramref name="start"/> (inclusive) to <paramref name="end"/> (exclusive; empty: to the last key). Any thread.
+    /// </summary>
     /// <param name="nowMs">The scan may leave out tombstones, and records that have expired by this time or by log time (ms since the Unix epoch).</param>
     public PartitionScan OpenScan(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool includeOverlay, long nowMs) =>
         new(this, start, end, includeOverlay, nowMs);
@@ -237,10 +247,10 @@ public sealed class PartitionStore
     /// <summary>Pins the applied state. Any thread.</summary>
     public ReadView Pin() => new(ReadContext.Begin(this, StorageKey.UserSpace));
 
-    /// <summary>As <see cref="Pin"/>, for the records that the node keeps for itself. They have no overlay.</summary>
+    /// <summary>As <see cref="Pin"/>, for the system records. They have no overlay.</summary>
     public ReadView PinSystem() => new(ReadContext.Begin(this, StorageKey.SystemSpace));
 
-    /// <summary>Pins the applied state for somebody who reads it later. Any thread, but not within an entry.</summary>
+    /// <summary>Pins the applied state for a later read. Any thread, but not within an entry.</summary>
     public PinnedState PinState()
     {
         lock (_gate)
@@ -251,7 +261,7 @@ public sealed class PartitionStore
     }
 
     /// <summary>Pins the applied state, so that it can be sent to another replica. Any thread, but not within an entry.</summary>
-    /// <exception cref="Io.CorruptionException">A table is damaged.</exception>
+    /// <exception cref="Io.CorruptionException">A table is corrupt.</exception>
     public PartitionExport BeginExport()
     {
         using var state = PinState();
@@ -259,14 +269,14 @@ public sealed class PartitionStore
     }
 
     /// <summary>Pins the applied state, so that the records of users can be copied. Any thread, but not within an entry.</summary>
-    /// <exception cref="Io.CorruptionException">A table is damaged.</exception>
+    /// <exception cref="Io.CorruptionException">A table is corrupt.</exception>
     public PinnedRecords PinRecords()
     {
         using var state = PinState();
         return state.Open(StorageKey.UserSpace + 1, Table.BlockAccess.Direct);
     }
 
-    /// <summary>Somebody who read pinned records has met damage.</summary>
+    /// <summary>Reports corruption that a reader of pinned records has met.</summary>
     public void Report(Io.CorruptionException corruption) => _engine.OnCorruption(corruption, Id);
 
     /// <summary>
@@ -420,7 +430,8 @@ public sealed class PartitionStore
         var before = active.Bytes;
         active.Put(index, key, value, info, space);
         if (space == StorageKey.UserSpace && !info.IsTombstone) DeadRanges.Find(key)?.Invalidate();
-        if (info.IsTombstone || (info.IsPerishable && space == StorageKey.UserSpace)) Volatile.Write(ref _newestPerishable, index.Value); // Others need no floor.
+        // Others need no GC horizon.
+        if (info.IsTombstone || (info.IsPerishable && space == StorageKey.UserSpace)) Volatile.Write(ref _newestPerishable, index.Value);
         if (active.Bytes != before) _engine.MemTables.OnGrown(active.Bytes - before);
     }
 

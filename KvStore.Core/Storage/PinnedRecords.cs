@@ -5,7 +5,7 @@ using KvStore.Core.Storage.Table;
 namespace KvStore.Core.Storage;
 
 /// <summary>
-/// The records of a partition, as of one moment, in key order. Tombstones are included. It starts at the first record. Any thread may go on with it, one at a time.
+/// The records of a partition, as of one moment, in key order. Tombstones are included. It starts at the first record. Any thread may use it, one at a time.
 /// The spans are valid until the next move.
 /// </summary>
 public sealed class PinnedRecords : IDisposable
@@ -59,7 +59,7 @@ public sealed class PinnedRecords : IDisposable
     /// too, although it may still be open.
     /// </summary>
     /// <returns>How many bytes were read. 0 if all were checked.</returns>
-    /// <exception cref="Io.CorruptionException">Something of that is damaged.</exception>
+    /// <exception cref="Io.CorruptionException">The table is corrupt.</exception>
     public long CheckTable()
     {
         _unchecked ??= new Queue<TableFile>(_view.Tables.Tables);

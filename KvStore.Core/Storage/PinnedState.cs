@@ -4,8 +4,8 @@ using KvStore.Core.Storage.Table;
 namespace KvStore.Core.Storage;
 
 /// <summary>
-/// The applied state of a partition at one moment, for somebody who reads all of it later. It is opened once, on a thread that may wait for the disk, or
-/// disposed.
+/// The applied state of a partition at one moment, for a later read of all of it. The owner opens it once, on a thread that may wait for the disk, or disposes
+/// it.
 /// </summary>
 public sealed class PinnedState : IDisposable
 {
@@ -24,15 +24,15 @@ public sealed class PinnedState : IDisposable
     /// <summary>The last entry that it reflects.</summary>
     public AppliedState State { get; }
 
-    /// <summary>The one of the same moment.</summary>
+    /// <summary>The Raft configuration at the same moment.</summary>
     public byte[] Configuration { get; }
 
-    /// <summary>The records of users and those that the node keeps for itself.</summary>
-    /// <exception cref="Io.CorruptionException">A table is damaged.</exception>
+    /// <summary>Opens the user and the system records.</summary>
+    /// <exception cref="Io.CorruptionException">A table is corrupt.</exception>
     public PinnedRecords Open() => Open(StorageKey.SpaceCount, BlockAccess.Direct);
 
     /// <summary>As <see cref="Open()"/>, but everything is read from the disk itself, even if the operating system has it in memory.</summary>
-    /// <exception cref="Io.CorruptionException">A table is damaged.</exception>
+    /// <exception cref="Io.CorruptionException">A table is corrupt.</exception>
     public PinnedRecords OpenFromDisk() => Open(StorageKey.SpaceCount, BlockAccess.Disk);
 
     /// <param name="spaces">How many spaces: from the users' on.</param>

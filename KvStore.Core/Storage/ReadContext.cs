@@ -83,7 +83,10 @@ internal sealed unsafe class ReadContext
         }
     }
 
-    /// <summary>As <see cref="Find(ReadOnlySpan{byte}, bool, int, out RecordInfo, out ReadOnlySpan{byte})"/>, without reading the disk. Damage is left to whoever then reads it.</summary>
+    /// <summary>
+    /// As <see cref="Find(ReadOnlySpan{byte}, bool, int, out RecordInfo, out ReadOnlySpan{byte})"/>, without reading the disk. The read from the disk that
+    /// follows reports corruption.
+    /// </summary>
     public Lookup FindInMemory(ReadOnlySpan<byte> key, bool includeOverlay, int maxValueBytes, out RecordInfo info, out ReadOnlySpan<byte> value)
     {
         try
@@ -98,7 +101,10 @@ internal sealed unsafe class ReadContext
         }
     }
 
-    /// <summary>A cursor on the first record from <paramref name="start"/> on, which ends before <paramref name="end"/> (empty: with the space). Ends with the lease.</summary>
+    /// <summary>
+    /// A cursor on the first record from <paramref name="start"/> on, which ends before <paramref name="end"/> (empty: with the space). It ends with this
+    /// context.
+    /// </summary>
     /// <param name="nowMs">With a time, the cursor skips the <see cref="DeadRanges"/> of user keys. Without one, it shows every record.</param>
     public RecordCursor Scan(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool includeOverlay, long? nowMs = null)
     {
@@ -165,7 +171,7 @@ internal sealed unsafe class ReadContext
         }
     }
 
-    /// <summary>Reports a damaged table. The reader gets the exception itself.</summary>
+    /// <summary>Reports a corrupt table. The reader gets the exception itself.</summary>
     public void Report(CorruptionException e) => _store!.Engine.OnCorruption(e, _store.Id);
 
     /// <summary>A cursor over everything that is applied up to an entry, at its first record. The caller holds the View as long as the cursor.</summary>

@@ -30,16 +30,19 @@ public readonly ref struct ReadView : IDisposable
     /// Finds the newest record of a key. This may be a tombstone or an expired record, which the caller must judge. The value is valid until the next
     /// call on this view, or until its end.
     /// </summary>
-    /// <exception cref="Io.CorruptionException">A table that might hold the key is damaged.</exception>
+    /// <exception cref="Io.CorruptionException">A table that might hold the key is corrupt.</exception>
     public bool TryGet(ReadOnlySpan<byte> key, bool includeOverlay, out RecordInfo info, out ReadOnlySpan<byte> value) =>
         Find(key, includeOverlay, int.MaxValue, out info, out value) == Lookup.Found;
 
     /// <summary>The same without the value. A large value is not read.</summary>
-    /// <exception cref="Io.CorruptionException">A table that might hold the key is damaged.</exception>
+    /// <exception cref="Io.CorruptionException">A table that might hold the key is corrupt.</exception>
     public bool TryGet(ReadOnlySpan<byte> key, bool includeOverlay, out RecordInfo info) => Find(key, includeOverlay, 0, out info, out _) != Lookup.Absent;
 
-    /// <summary>As <see cref="TryGet(ReadOnlySpan{byte}, bool, out RecordInfo, out ReadOnlySpan{byte})"/>, but a value above a size is not read (<see cref="Lookup.ValueTooLarge"/>).</summary>
-    /// <exception cref="Io.CorruptionException">A table that might hold the key is damaged.</exception>
+    /// <summary>
+    /// As <see cref="TryGet(ReadOnlySpan{byte}, bool, out RecordInfo, out ReadOnlySpan{byte})"/>, but a value above a size is not read
+    /// (<see cref="Lookup.ValueTooLarge"/>).
+    /// </summary>
+    /// <exception cref="Io.CorruptionException">A table that might hold the key is corrupt.</exception>
     public Lookup Find(ReadOnlySpan<byte> key, bool includeOverlay, int maxValueBytes, out RecordInfo info, out ReadOnlySpan<byte> value) =>
         _context.Find(key, includeOverlay, maxValueBytes, out info, out value);
 
@@ -57,7 +60,10 @@ public readonly ref struct ReadView : IDisposable
         return lookup == Lookup.ValueTooLarge ? Lookup.Found : lookup;
     }
 
-    /// <summary>The newest record of each key from <paramref name="start"/> (inclusive) to <paramref name="end"/> (exclusive; empty: to the last key), tombstones included.</summary>
+    /// <summary>
+    /// The newest record of each key from <paramref name="start"/> (inclusive) to <paramref name="end"/> (exclusive; empty: to the last key), tombstones
+    /// included.
+    /// </summary>
     public RecordIterator Scan(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool includeOverlay) =>
         new(_context, _context.Scan(start, end, includeOverlay));
 

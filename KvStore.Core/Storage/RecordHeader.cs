@@ -5,8 +5,8 @@ namespace KvStore.Core.Storage;
 
 /// <summary>
 /// What is stored in front of a value, in tables and in snapshot chunks (docs/reference/storage-format.md, 'Record header'):
-/// flags (1 byte), index (varint), term (varint), ticks (8 bytes), node (varint), [expiry in ms (varint)], [base (varint)]. A later release may add a second byte of
-/// flags behind the first, and an extension at the end.
+/// flags (1 byte), index (varint), term (varint), ticks (8 bytes), node (varint), [expiry in ms (varint)], [base (varint)]. A later release may add a second
+/// byte of flags behind the first, and an extension at the end.
 /// </summary>
 internal static class RecordHeader
 {

@@ -26,15 +26,15 @@ public readonly record struct RecordInfo(Revision Revision, long ExpiresAtMs, bo
     public bool IsDead(long nowMs) => IsTombstone || (ExpiresAtMs != 0 && ExpiresAtMs <= nowMs);
 
     /// <summary>
-    /// Whether it counts as if it had never been there, because it is dead at or below the floor. Some replicas have dropped it already, and all must decide
-    /// alike.
+    /// Whether it counts as if it had never been there, because it is dead at or below the GC horizon. Some replicas have dropped it already, and all must
+    /// decide alike.
     /// </summary>
     /// <param name="index">The entry that wrote it.</param>
-    /// <param name="gcHorizon">Of the partition.</param>
+    /// <param name="gcHorizon">The GC horizon of the partition.</param>
     /// <param name="nowMs">Log time, in ms since the Unix epoch.</param>
     public bool IsGone(LogIndex index, LogIndex gcHorizon, long nowMs) => index <= gcHorizon && IsDead(nowMs);
 
     /// <summary>The same record, written by a merge.</summary>
-    /// <param name="beneath">The <see cref="Base"/> of the record that it replaces; the floor if there was none.</param>
+    /// <param name="beneath">The <see cref="Base"/> of the record that it replaces; the GC horizon if there was none.</param>
     public RecordInfo MergedOver(LogIndex beneath) => this with { IsFast = true, IsMerged = true, Beneath = beneath };
 }

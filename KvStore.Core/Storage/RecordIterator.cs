@@ -21,10 +21,10 @@ public ref struct RecordIterator
     public readonly RecordInfo Info => _cursor.Info;
 
     /// <summary>A large value is read from the disk only now.</summary>
-    /// <exception cref="CorruptionException">It is damaged.</exception>
+    /// <exception cref="CorruptionException">It is corrupt.</exception>
     public readonly ReadOnlySpan<byte> Value => _context.ValueOf(_cursor);
 
     /// <summary>Moves to the next record; false at the end.</summary>
-    /// <exception cref="CorruptionException">A table in the way is damaged.</exception>
+    /// <exception cref="CorruptionException">A table in the way is corrupt.</exception>
     public bool MoveNext() => _context.MoveNext(_cursor, ref _started);
 }

@@ -8,8 +8,8 @@ using KvStore.Protocol.Checksums;
 namespace KvStore.Core.Storage;
 
 /// <summary>
-/// A piece of a partition's snapshot (docs/reference/storage-format.md, 'Snapshot chunk'): magic (4 bytes), CRC-32C of the rest (4), number from 0 (4),
-/// flags (4: 1 = last chunk), floor (8), then records up to the end: key length with the space byte (varint), value length (varint), space (1), key,
+/// A chunk of a partition's snapshot (docs/reference/storage-format.md, 'Snapshot chunk'): magic (4 bytes), CRC-32C of the rest (4), number from 0 (4),
+/// flags (4: 1 = last chunk), GC horizon (8), then records up to the end: key length with the space byte (varint), value length (varint), space (1), key,
 /// record header, value. Records come in key order, over all chunks.
 /// </summary>
 internal static class SnapshotChunk

@@ -8,7 +8,7 @@ using KvStore.Core.Storage.Table;
 namespace KvStore.Core.Storage;
 
 /// <summary>
-/// All partitions of one node: memtables, and one tree of tables. The engine knows nothing about logs and replicas. It hears what was applied, and
+/// All partitions of one node: memtables, and one tree of tables. The engine knows nothing about logs and replicas. It is told what was applied, and
 /// says when this no longer needs the log.
 /// </summary>
 /// <remarks>Locks are taken in this order: a worker's own, the tree's, a partition's gate.</remarks>
@@ -49,12 +49,13 @@ public sealed class StorageEngine : IDisposable
         foreach (var record in _tree.Partitions.Values) _partitions[record.Id.Value] = new PartitionStore(this, record, _tree.Current);
 
         // The last call of the disk. If it fails, no thread has begun yet.
-        _space = new FreeSpace(fs, directory, options.ReservedSpaceBytes, ballast, scheduler, () => _flush!.AwaitedBytes, OnSpaceLooked, Fail);
+        _space = new FreeSpace(fs, directory, options.ReservedSpaceBytes, ballast, scheduler, () => _flush!.AwaitedBytes, OnSpaceChecked, Fail);
         _flush = new FlushWorker(this, _tree, scheduler, options.StepBytes);
         _corrupt = new CorruptTables(_tree, scheduler, Find, WakeCompactions);
         var picker = new CompactionPicker(options);
         var limiter = new RateLimiter(clock, options.CompactionBytesPerSecond);
-        _compactions = [.. Enumerable.Range(0, options.CompactionLanes).Select(i => new CompactionWorker(this, _tree, picker, _corrupt, limiter, scheduler, $"compaction-{i}", options.StepBytes))];
+        _compactions = [.. Enumerable.Range(0, options.CompactionLanes)
+            .Select(i => new CompactionWorker(this, _tree, picker, _corrupt, limiter, scheduler, $"compaction-{i}", options.StepBytes))];
         _isOpen = true;
         ReportMissing(missing);
         OnTablesChanged();
@@ -94,7 +95,7 @@ public sealed class StorageEngine : IDisposable
     /// <summary>With less free space, writes are refused.</summary>
     public long ReservedSpaceBytes => _options.ReservedSpaceBytes;
 
-    /// <summary>Whether the disk has room for so much more data, and for what compaction needs besides, above the reserve. Any thread.</summary>
+    /// <summary>Whether the disk has space for so much more data, and for what compaction needs besides, above the reserve. Any thread.</summary>
     public bool HasCapacityFor(long bytes) => _space.Bytes - _options.ReservedSpaceBytes >= bytes + (bytes / 5);
 
     internal ChunkPool Chunks { get; }
@@ -112,7 +113,7 @@ public sealed class StorageEngine : IDisposable
 
     /// <summary>
     /// Whether the remaining space belongs to the next flush, so that a merge must wait. A flush lets the log shrink. But if a flush has already been
-    /// refused, a merge may make room for it.
+    /// refused, a merge may free space for it.
     /// </summary>
     internal bool FlushNeedsSpace => _space.IsShort && _flush.AwaitedBytes == 0 && _space.Ask() < MemTables.Bytes;
 
@@ -125,13 +126,13 @@ public sealed class StorageEngine : IDisposable
 
     /// <summary>Opens a data directory, creating it if it is new.</summary>
     /// <exception cref="DiskException">It cannot be read or written.</exception>
-    /// <exception cref="CorruptionException">The manifest is damaged. (Damaged tables do not prevent opening.)</exception>
+    /// <exception cref="CorruptionException">The manifest is corrupt. (Corrupt tables do not prevent opening.)</exception>
     public static StorageEngine Open(
         IFileSystem fs, string directory, StorageOptions options, IScheduler scheduler, IClock clock, IStorageListener listener) =>
         new(fs, directory, options, scheduler, clock, listener);
 
     /// <summary>Creates an empty partition. It is durable when the call returns.</summary>
-    /// <param name="id">Not here.</param>
+    /// <param name="id">A partition that does not exist here yet.</param>
     /// <param name="configuration">Kept for the node.</param>
     /// <param name="replica">Greater than <see cref="NewestReplicaOf"/>. None if replica ids do not matter.</param>
     public PartitionStore CreatePartition(PartitionId id, ReadOnlySpan<byte> configuration, ReplicaId replica = default)
@@ -162,12 +163,12 @@ public sealed class StorageEngine : IDisposable
     }
 
     /// <summary>
-    /// Begins another replica with the data of one that is here. Everything that is applied must be in tables, and nobody may write meanwhile. Durable
+    /// Begins another replica with the data of one that is here. Everything that is applied must be in tables, and no write may happen meanwhile. Durable
     /// when the call returns.
     /// </summary>
     /// <param name="state">Not before the applied one.</param>
     /// <param name="configuration">Kept for the node.</param>
-    /// <param name="replica">Greater than <see cref="NewestReplicaOf"/>. None if nobody opens it.</param>
+    /// <param name="replica">Greater than <see cref="NewestReplicaOf"/>. None if no replica opens the data.</param>
     public void Restart(PartitionStore store, AppliedState state, ReadOnlySpan<byte> configuration, ReplicaId replica)
     {
         Invariant.Check(store.Applied == store.Durable && state.Index >= store.Applied.Index);
@@ -177,7 +178,9 @@ public sealed class StorageEngine : IDisposable
         lock (_tree.Lock) Commit(edit, version => store.Install(record, version));
     }
 
-    /// <summary>Writes down that a generation of a partition differs from other replicas. Durable when the call returns. Nothing happens if it was replaced since.</summary>
+    /// <summary>
+    /// Writes down that a generation of a partition differs from other replicas. Durable when the call returns. Nothing happens if it was replaced since.
+    /// </summary>
     internal void NoteDifferent(PartitionStore store, Generation generation)
     {
         lock (_tree.Lock)
@@ -205,7 +208,7 @@ public sealed class StorageEngine : IDisposable
     /// <summary>The newest replica of a partition on this node, even if it was dropped. None if there never was one. Any thread.</summary>
     public ReplicaId NewestReplicaOf(PartitionId id) => _tree.NewestReplicaOf(id);
 
-    /// <summary>Drops a partition durably. Later compactions remove its records. Nobody may write to it any more.</summary>
+    /// <summary>Drops a partition durably. Later compactions remove its records. No write may follow.</summary>
     public void DropPartition(PartitionId id)
     {
         var edit = new VersionEdit();
@@ -246,11 +249,14 @@ public sealed class StorageEngine : IDisposable
     /// <exception cref="DiskException">It could not be made durable.</exception>
     public void FlushAll() => _flush.FlushNow();
 
-    /// <summary>Figures for metrics, and for the other nodes. Any thread. Never waits for the disk, because the thread that sends the heartbeats asks, too.</summary>
+    /// <summary>
+    /// Statistics for metrics, and for the other nodes. Any thread. Never waits for the disk, because the thread that sends the heartbeats asks, too.
+    /// </summary>
     public StorageStatistics ReadStatistics()
     {
         var version = _tree.Current;
-        LevelStatistics[] levels = [.. Enumerable.Range(0, TableVersion.LevelCount).Select(level => new LevelStatistics(version.Level(level).Length, version.LevelBytes(level)))];
+        LevelStatistics[] levels =
+            [.. Enumerable.Range(0, TableVersion.LevelCount).Select(level => new LevelStatistics(version.Level(level).Length, version.LevelBytes(level)))];
         return new StorageStatistics(
             MemTables.Bytes, Chunks.UsedBytes, Chunks.FreeBytes, _cache.UsedBytes, _cache.Hits, _cache.Misses,
             levels, Counters.Flushes, Counters.FlushedBytes, Counters.Compactions, Counters.CompactedBytes, Counters.Corruptions, _corrupt.Count,
@@ -332,8 +338,8 @@ public sealed class StorageEngine : IDisposable
         WakeCompactions();
     }
 
-    /// <summary>Somebody has met damage in a table.</summary>
-    /// <param name="partition">Whose records he wanted. Null if that is not known.</param>
+    /// <summary>Notes that a read has met corruption in a table.</summary>
+    /// <param name="partition">The partition that was read. Null if that is not known.</param>
     /// <param name="isMerge">See <see cref="CorruptTables.Note"/>.</param>
     internal void OnCorruption(CorruptionException e, PartitionId? partition, bool isMerge = false)
     {
@@ -359,7 +365,7 @@ public sealed class StorageEngine : IDisposable
     /// <summary>
     /// Called each second while space is short, and once when there is enough again. Space that one worker gives up may be enough for another.
     /// </summary>
-    private void OnSpaceLooked()
+    private void OnSpaceChecked()
     {
         _listener.OnSpaceMissing(_space.MissingBytes);
         _flush.TryAgain(_space.Bytes);
@@ -376,7 +382,7 @@ public sealed class StorageEngine : IDisposable
         if (_isOpen) _flush.Wake();
     }
 
-    /// <summary>Makes an edit durable. If that fails for any reason, the engine has failed, because nobody knows what the disk holds.</summary>
+    /// <summary>Makes an edit durable. If that fails for any reason, the engine has failed, because the content of the disk is unknown.</summary>
     internal void Commit(VersionEdit edit, Action<TableVersion> publish)
     {
         try

@@ -11,7 +11,7 @@ public static class StorageInspection
     private const long CacheBytes = 4 << 20;
 
     /// <summary>Describes the directory. Tables that cannot be described go to <paramref name="onProblem"/>.</summary>
-    /// <exception cref="CorruptionException">CURRENT or the manifest is damaged or missing.</exception>
+    /// <exception cref="CorruptionException">CURRENT or the manifest is corrupt or missing.</exception>
     public static StorageReport Inspect(IFileSystem fs, string directory, Action<StorageProblem> onProblem)
     {
         ArgumentNullException.ThrowIfNull(fs);
@@ -26,7 +26,7 @@ public static class StorageInspection
     }
 
     /// <summary>How far each partition is applied. Reads nothing but the manifest.</summary>
-    /// <exception cref="CorruptionException">CURRENT or the manifest is damaged or missing.</exception>
+    /// <exception cref="CorruptionException">CURRENT or the manifest is corrupt or missing.</exception>
     public static IReadOnlyDictionary<PartitionId, AppliedState> AppliedStates(IFileSystem fs, string directory) =>
         ManifestLog.Read(fs, directory, CurrentFile.Read(fs, directory)).Partitions.ToDictionary(entry => entry.Key, entry => entry.Value.Applied);
 

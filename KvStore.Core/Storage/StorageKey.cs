@@ -17,8 +17,8 @@ internal static class StorageKey
     public const byte UserSpace = 0;
 
     /// <summary>
-    /// Records that the node keeps for itself, such as idempotency ids. One that has expired is gone, whatever the floor: nobody asks for it any more, and its
-    /// key had no record before.
+    /// System records, such as idempotency ids. An expired one is gone whatever the GC horizon, because no request needs it any more, and its key had no record
+    /// before.
     /// </summary>
     public const byte SystemSpace = 1;
 
@@ -39,7 +39,7 @@ internal static class StorageKey
         return prefix;
     }
 
-    /// <summary>Whether the node kept a record for itself that is over at a time (ms since the Unix epoch): see <see cref="SystemSpace"/>.</summary>
+    /// <summary>Whether a system record has expired at a time (ms since the Unix epoch): see <see cref="SystemSpace"/>.</summary>
     public static bool HasEnded(ReadOnlySpan<byte> storageKey, in RecordInfo info, long nowMs) =>
         storageKey[PrefixBytes - 1] == SystemSpace && info.ExpiresAtMs != 0 && info.IsDead(nowMs);
 

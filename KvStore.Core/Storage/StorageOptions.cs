@@ -37,7 +37,7 @@ public sealed record StorageOptions
     /// <summary>Space that is reserved in advance, and given up if the disk becomes full nevertheless. 0 for none.</summary>
     public long BallastBytes { get; init; } = 64L << 20;
 
-    /// <summary>A flush or a compaction handles about this much before others on its thread get their turn.</summary>
+    /// <summary>A flush or a compaction handles about this much before it yields its thread.</summary>
     internal long StepBytes { get; init; } = 1L << 20;
 
     /// <summary>Overwrites freed memory, so that a reader that uses it too late is detected. For tests.</summary>

@@ -9,7 +9,9 @@ public sealed record StorageReport(IReadOnlyList<PartitionReport> Partitions, IR
 /// <param name="ConfigurationBytes">Length of its opaque configuration.</param>
 public sealed record PartitionReport(PartitionId Id, Generation Generation, AppliedState Applied, LogIndex GcHorizon, int ConfigurationBytes);
 
-/// <summary>A table that the manifest names. The figures after <paramref name="Level"/> and the sizes come from the table itself and are zero if it cannot be read.</summary>
+/// <summary>
+/// A table that the manifest names. The counts after <paramref name="Level"/> and the sizes come from the table itself and are zero if it cannot be read.
+/// </summary>
 /// <param name="KeyBytes">Keys before compression.</param>
 /// <param name="ValueBytes">Values before compression.</param>
 public sealed record TableReport(

@@ -1,6 +1,6 @@
 namespace KvStore.Core.Storage;
 
-/// <summary>Figures of the engine, for metrics. Totals count since the engine was opened.</summary>
+/// <summary>Statistics of the engine, for metrics. Totals count since the engine was opened.</summary>
 /// <param name="MemTableBytes">Memory of memtables, active and frozen.</param>
 /// <param name="ArenaBytes">Memory of all arenas: memtables, overlays, and what readers still pin.</param>
 /// <param name="FreeArenaBytes">Memory kept for the next arenas.</param>
@@ -8,8 +8,8 @@ namespace KvStore.Core.Storage;
 /// <param name="Levels">Tables and bytes of each level, from 0.</param>
 /// <param name="FlushedBytes">Written to level 0.</param>
 /// <param name="CompactedBytes">Written by compactions.</param>
-/// <param name="CorruptTables">In which damage was met, and which were not rewritten yet.</param>
-/// <param name="FreeSpaceBytes">On the disk, when it was last looked at.</param>
+/// <param name="CorruptTables">The tables with corruption that were not rewritten yet.</param>
+/// <param name="FreeSpaceBytes">The free disk space at the last check.</param>
 public sealed record StorageStatistics(
     long MemTableBytes, long ArenaBytes, long FreeArenaBytes, long CacheBytes, long CacheHits, long CacheMisses,
     IReadOnlyList<LevelStatistics> Levels, long Flushes, long FlushedBytes, long Compactions, long CompactedBytes, long Corruptions, int CorruptTables,
@@ -25,7 +25,8 @@ public sealed record StorageStatistics(
     public int ReadAmplification => Levels[0].Tables + Levels.Skip(1).Count(level => level.Tables > 0);
 
     /// <summary>The bytes of all levels, divided by those of the deepest level with data. 1 if there is no data.</summary>
-    public double SpaceAmplification => Levels.LastOrDefault(level => level.Tables > 0) is { Bytes: > 0 } deepest ? (double)Levels.Sum(level => level.Bytes) / deepest.Bytes : 1;
+    public double SpaceAmplification =>
+        Levels.LastOrDefault(level => level.Tables > 0) is { Bytes: > 0 } deepest ? (double)Levels.Sum(level => level.Bytes) / deepest.Bytes : 1;
 }
 
 /// <summary>One level of the tree.</summary>

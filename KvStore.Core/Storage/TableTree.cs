@@ -74,7 +74,7 @@ internal sealed class TableTree : IDisposable
     /// Reads the state, begins a new manifest with it, and deletes files that it does not name. Missing tables are named in
     /// <paramref name="missing"/>. Everything else can still be read.
     /// </summary>
-    /// <exception cref="CorruptionException">CURRENT or the manifest is damaged.</exception>
+    /// <exception cref="CorruptionException">CURRENT or the manifest is corrupt.</exception>
     public static TableTree Open(IFileSystem fs, string directory, BlockCache cache, Action onUnwanted, out IReadOnlyList<TableInfo> missing)
     {
         var files = new DirectoryContent(fs, directory);
@@ -174,7 +174,7 @@ internal sealed class TableTree : IDisposable
         }
     }
 
-    /// <summary>Closes and deletes the files that nobody reads any more.</summary>
+    /// <summary>Closes and deletes the files that have no reader any more.</summary>
     public void DeleteUnwanted()
     {
         while (_unwanted.TryDequeue(out var table))
@@ -204,7 +204,7 @@ internal sealed class TableTree : IDisposable
     }
 
     /// <summary>
-    /// Marks the last edit as durable. After a clean stop, damage there can then not be mistaken for an edit that was never synced.
+    /// Marks the last edit as durable. After a clean stop, corruption there can then not be mistaken for an edit that was never synced.
     /// </summary>
     private void SyncMark()
     {

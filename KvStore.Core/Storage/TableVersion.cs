@@ -12,7 +12,7 @@ namespace KvStore.Core.Storage;
 internal sealed class TableVersion
 {
     /// <summary>
-    /// More levels than the data of any disk needs, because damaged tables are moved down into levels that would otherwise be empty.
+    /// More levels than the data of any disk needs, because corrupt tables are moved down into levels that would otherwise be empty.
     /// </summary>
     public const int LevelCount = 12;
 
@@ -53,7 +53,7 @@ internal sealed class TableVersion
     /// <summary>Finds the newest record of a key. Its value is in <paramref name="held"/>, which the caller releases.</summary>
     /// <param name="access">Through the cache, or from it alone.</param>
     /// <param name="maxValueBytes">A larger value is not read.</param>
-    /// <exception cref="CorruptionException">A table that might hold the key is damaged. The key never counts as absent because of that.</exception>
+    /// <exception cref="CorruptionException">A table that might hold the key is corrupt. The key never counts as absent because of that.</exception>
     public Lookup Find(
         ReadOnlySpan<byte> storageKey, BlockAccess access, int maxValueBytes, out LogIndex index, out RecordInfo info, out ReadOnlySpan<byte> value,
         out BlockRef held)

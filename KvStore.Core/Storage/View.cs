@@ -35,7 +35,7 @@ internal sealed class View
     /// <summary>See <see cref="RecordInfo.IsGone"/>.</summary>
     public LogIndex GcHorizon { get; }
 
-    /// <summary>Writes that this node has taken without a primary. Null if there are none.</summary>
+    /// <summary>The detached writes of this node. Null if there are none.</summary>
     public PartitionMemTable? Detached { get; }
 
     /// <summary>Acknowledged and perhaps uncommitted writes, newest first.</summary>

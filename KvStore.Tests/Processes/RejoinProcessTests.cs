@@ -14,7 +14,7 @@ internal sealed class RejoinProcessTests
     [
         new object[] { "wal", (string path) => Directory.Delete(path, recursive: true), "wal is missing" },
         new object[] { "store", (string path) => Directory.Delete(path, recursive: true), "store is missing" },
-        new object[] { "store", (string path) => StorageCommandTests.Flip(Newest(path, "MANIFEST*"), 20), "is damaged at offset 0" },
+        new object[] { "store", (string path) => StorageCommandTests.Flip(Newest(path, "MANIFEST*"), 20), "is corrupt at offset 0" },
         new object[] { "wal", (string path) => StorageCommandTests.Flip(Newest(path, "*.wal"), 4100), "its log is damaged" },
     ];
 
@@ -29,7 +29,8 @@ internal sealed class RejoinProcessTests
         lose(Path.Combine(node.DataDirectory, part));
         var kept = Path.Combine(node.DataDirectory, part == "wal" ? "store" : "wal");
         node.Start(cluster.Options);
-        var status = KvdCluster.Within(30, () => Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status", "--json").Out, status => status.Contains("cannot begin anew yet", StringComparison.Ordinal));
+        var status = KvdCluster.Within(30, () => Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status", "--json").Out,
+            status => status.Contains("cannot begin anew yet", StringComparison.Ordinal));
         status.ShouldContain("\"standing_still\"");
         status.ShouldContain(reason);
         Kvctl.Run(node.Endpoint, "get", "key").Error.ShouldContain("n2 stands still");
@@ -37,7 +38,8 @@ internal sealed class RejoinProcessTests
         using var http = new HttpClient();
         using var ready = http.Send(new HttpRequestMessage(HttpMethod.Get, $"http://127.0.0.1:{node.HttpPort}/readyz"));
         ready.Content.ReadAsStringAsync().GetAwaiter().GetResult().ShouldContain("[-] well: stands still");
-        node.MetricAsync("kvd_corruptions_total").GetAwaiter().GetResult().ShouldBe(reason.Contains("damaged", StringComparison.Ordinal) ? 1 : 0);
+        node.MetricAsync("kvd_corruptions_total").GetAwaiter().GetResult()
+            .ShouldBe(reason.Contains("corrupt", StringComparison.Ordinal) || reason.Contains("damaged", StringComparison.Ordinal) ? 1 : 0);
 
         other.Start(cluster.Options);
         Rejoins(cluster, node);
@@ -89,12 +91,14 @@ internal sealed class RejoinProcessTests
     /// <summary>Waits until the node has a new number and all its replicas, and the files of the previous member are gone.</summary>
     private static void Rejoins(KvdCluster cluster, KvdProcess node)
     {
-        KvdCluster.Within(90, () => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"), status => status.ExitCode == 0 && NumberOf(node, status.Json) > 3);
+        KvdCluster.Within(90, () => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"),
+            status => status.ExitCode == 0 && NumberOf(node, status.Json) > 3);
         KvdCluster.Within(30, () => Directory.GetFiles(node.DataDirectory, "old-*", SearchOption.AllDirectories).Length, count => count == 0);
     }
 
     private static int NumberOf(KvdProcess node, JsonElement status) =>
-        int.Parse(status.GetProperty("nodes").EnumerateArray().Single(member => member.GetProperty("name").GetString() == node.Name).GetProperty("id").GetString()!, System.Globalization.CultureInfo.InvariantCulture);
+        int.Parse(status.GetProperty("nodes").EnumerateArray().Single(member => member.GetProperty("name").GetString() == node.Name).GetProperty("id")
+            .GetString()!, System.Globalization.CultureInfo.InvariantCulture);
 
     private static string Newest(string directory, string pattern) => Directory.GetFiles(directory, pattern).Order(StringComparer.Ordinal).Last();
 }

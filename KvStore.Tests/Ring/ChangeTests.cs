@@ -66,7 +66,8 @@ public sealed class ChangeTests
         // It was told at 1,000 ms. If it fell silent later, it may have the last fast writes.
         var sight = AllIsWell with { NowMs = 100_000, Down = [new NodeId(2)], TimeoutMs = 90_000 };
         foreach (var (silentMs, isGone) in (ReadOnlySpan<(ulong, bool)>)[(500, false), (89_999, false), (90_000, true), (99_000, true)])
-            Change.Finish(leaving.Topology, sight with { SilentMs = new Dictionary<NodeId, ulong> { [new NodeId(2)] = silentMs } }).Members.Length.ShouldBe(isGone ? 3 : 4, $"{silentMs}");
+            Change.Finish(leaving.Topology, sight with { SilentMs = new Dictionary<NodeId, ulong> { [new NodeId(2)] = silentMs } })
+                .Members.Length.ShouldBe(isGone ? 3 : 4, $"{silentMs}");
     }
 
     /// <summary>With dead_node_timeout=0, nobody else would ever end it.</summary>
@@ -74,7 +75,9 @@ public sealed class ChangeTests
     public void Whoever_repeats_the_command_does_not_wait_for_a_node_that_fell_silent()
     {
         var leaving = Change.Apply(Form(4), new ChangeRequest.Leave("n2"), AllIsWell);
-        var sight = AllIsWell with { NowMs = 100_000, Down = [new NodeId(2)], SilentMs = new Dictionary<NodeId, ulong> { [new NodeId(2)] = 500 }, TimeoutMs = ulong.MaxValue };
+        var sight =
+            AllIsWell with { NowMs = 100_000, Down = [new NodeId(2)], SilentMs = new Dictionary<NodeId, ulong> { [new NodeId(2)] = 500 },
+            TimeoutMs = ulong.MaxValue };
         Change.Finish(leaving.Topology, sight).ShouldBeSameAs(leaving.Topology);
         var again = Change.Apply(leaving.Topology, new ChangeRequest.Leave("n2"), sight);
         again.Operation.ShouldBe(leaving.Operation! with { StartedMs = 100_000 });
@@ -88,7 +91,9 @@ public sealed class ChangeTests
     public void A_node_that_goes_without_a_word_is_remembered()
     {
         var four = Form(4);
-        var isAway = AllIsWell with { NowMs = 100_000, Down = [new NodeId(2)], SilentMs = new Dictionary<NodeId, ulong> { [new NodeId(2)] = 90_000 }, TombstoneMs = 200_000 };
+        var isAway =
+            AllIsWell with { NowMs = 100_000, Down = [new NodeId(2)], SilentMs = new Dictionary<NodeId, ulong> { [new NodeId(2)] = 90_000 },
+            TombstoneMs = 200_000 };
         var retired = Change.Finish(Change.Apply(four, new ChangeRequest.Retire("n2"), isAway).Topology, isAway);
         retired.Former.ShouldBe([new FormerMember(2, "n2", 10_000)]);
         var renewed = Change.Apply(retired, new ChangeRequest.Replace("n3", new NewMember("n3", "10.0.0.3:7400", 77)), isAway with { Down = [] }).Topology;
@@ -113,7 +118,8 @@ public sealed class ChangeTests
         replaced.Operation!.Title.ShouldBe("n5 replaces n3");
         var ended = Change.Finish(replaced.Topology, AllIsWell with { Empty = [new NodeId(3)] });
         ended.Operations[0].Result.ShouldBe(OperationResult.Done);
-        Change.Apply(ended, new ChangeRequest.Replace("n3", Newcomer("n6")) { IsPlan = true }, AllIsWell).ShouldBe(new ChangeResult(ended, ended.Operations[0]), "it is done already");
+        Change.Apply(ended, new ChangeRequest.Replace("n3", Newcomer("n6")) { IsPlan = true }, AllIsWell)
+            .ShouldBe(new ChangeResult(ended, ended.Operations[0]), "it is done already");
     }
 
     /// <summary>Another new node never came, so the partitions that wait for it are not where they should be.</summary>
@@ -124,7 +130,8 @@ public sealed class ChangeTests
         var six = Change.Apply(five, new ChangeRequest.Join(Newcomer("n6")), AllIsWell).Topology;
         var topology = Change.Apply(six, new ChangeRequest.Leave("n1"), AllIsWell).Topology;
         Change.Finish(topology, Without(topology, 5, 6)).ShouldBeSameAs(topology);
-        Change.Finish(topology, Without(topology, 6) with { Empty = [new NodeId(1)], Unreported = new HashSet<PartitionId> { new(0) } }).Members.Length.ShouldBe(6, "partition 0 may still need n1");
+        Change.Finish(topology, Without(topology, 6) with { Empty = [new NodeId(1)], Unreported = new HashSet<PartitionId> { new(0) } })
+            .Members.Length.ShouldBe(6, "partition 0 may still need n1");
 
         var ended = Change.Finish(topology, Without(topology, 6) with { Empty = [new NodeId(1)] });
         Told(ended).ShouldBe("n2 Active, n3 Active, n4 Active, n5 Active, n6 Active");
@@ -155,10 +162,12 @@ public sealed class ChangeTests
     public void A_node_keeps_its_data_while_a_partition_has_no_primary()
     {
         var four = Form(4);
-        var elsewhere = Enumerable.Range(0, Partitions).Select(i => new PartitionId((ushort)i)).First(partition => !four.Wanted.NodesOf(partition).Contains(new NodeId(3)));
+        var elsewhere = Enumerable.Range(0, Partitions).Select(i => new PartitionId((ushort)i))
+            .First(partition => !four.Wanted.NodesOf(partition).Contains(new NodeId(3)));
         var request = new ChangeRequest.Replace("n3", new NewMember("n3", "10.0.0.3:7400", 77));
         Should.Throw<ChangeRefusedException>(() => Change.Apply(four, request, AllIsWell with { WithoutPrimary = new HashSet<PartitionId> { elsewhere } }))
-            .Message.ShouldBe("the data of n3 may still be needed, because 1 of 64 partitions have no primary at the moment, or are being copied to another node");
+            .Message.ShouldBe(
+            "the data of n3 may still be needed, because 1 of 64 partitions have no primary at the moment, or are being copied to another node");
         Change.Apply(four, request, AllIsWell).Operation.ShouldNotBeNull();
     }
 
@@ -183,7 +192,8 @@ public sealed class ChangeTests
         var replaced = Change.Apply(largest, new ChangeRequest.Replace("n7", new NewMember("n7", "10.0.0.7:7400", 77)), AllIsWell).Topology;
         replaced.Members.Length.ShouldBe(Topology.MaxMembers);
         Reread(replaced).ShouldBe(replaced.Encode());
-        Refused(largest, new ChangeRequest.Replace("n7", Newcomer("n101")), AllIsWell).ShouldContain("100 members", Case.Sensitive, "the old one stays until its data is copied");
+        Refused(largest, new ChangeRequest.Replace("n7", Newcomer("n101")), AllIsWell)
+            .ShouldContain("100 members", Case.Sensitive, "the old one stays until its data is copied");
     }
 
     /// <summary>The new machine has the hostname of the old one, which still runs, and must not go before its data is copied.</summary>
@@ -200,7 +210,8 @@ public sealed class ChangeTests
     {
         var four = Form(4);
         var replaced = Change.Apply(four, new ChangeRequest.Replace("n3", Newcomer("n5")), AllIsWell).Topology;
-        Refused(replaced, new ChangeRequest.Replace("n3", Newcomer("n6")), AllIsWell).ShouldBe("n5 takes the place of n3 already. To let another node do that, first type 'sudo kvctl op cancel 2'");
+        Refused(replaced, new ChangeRequest.Replace("n3", Newcomer("n6")), AllIsWell)
+            .ShouldBe("n5 takes the place of n3 already. To let another node do that, first type 'sudo kvctl op cancel 2'");
         var cancelled = Change.Apply(replaced, new ChangeRequest.Cancel(2), Moving(four)).Topology;
         Change.Apply(cancelled, new ChangeRequest.Replace("n3", Newcomer("n6")), Moving(four)).Operation!.Title.ShouldBe("n6 replaces n3");
     }
@@ -284,7 +295,8 @@ public sealed class ChangeTests
     {
         var deadN3 = AllIsWell with { Down = [new NodeId(3)] };
         Refused(Form(4), new ChangeRequest.Leave("n4"), deadN3).ShouldBe(
-            "n4 cannot leave now, because every partition needs 3 nodes, and n3 cannot be reached. Start n3 first. If it is lost, put another node in its place: 'sudo kvctl cluster replace n3'");
+            "n4 cannot leave now, because every partition needs 3 nodes, and n3 cannot be reached. Start n3 first. "
+                + "If it is lost, put another node in its place: 'sudo kvctl cluster replace n3'");
         Change.Apply(Form(4), new ChangeRequest.Leave("n3"), deadN3).Operation!.IsOpen.ShouldBeTrue();
         Change.Apply(Form(5), new ChangeRequest.Leave("n4"), deadN3).Operation!.IsOpen.ShouldBeTrue();
     }
@@ -307,8 +319,10 @@ public sealed class ChangeTests
         Refused(three, new ChangeRequest.Leave("n3"), AllIsWell).ShouldEndWith("'sudo kvctl cluster replace n3'");
         Refused(three, new ChangeRequest.Leave("n9"), AllIsWell).ShouldBe("no member is called n9. There are n1, n2, n3");
         Refused(three, new ChangeRequest.Join(Newcomer("n3")), AllIsWell).ShouldBe(
-            "a member is called n3 already. If the new node is to take its place, type 'sudo kvctl cluster replace n3' on a member, and join with the line that this prints");
-        Refused(three, new ChangeRequest.Join(Newcomer("n4") with { Address = "10.0.0.1:7400" }), AllIsWell).ShouldStartWith("n1 has the address 10.0.0.1:7400 already");
+            "a member is called n3 already. If the new node is to take its place, type 'sudo kvctl cluster replace n3' on a member, "
+                + "and join with the invitation that this prints");
+        Refused(three, new ChangeRequest.Join(Newcomer("n4") with { Address = "10.0.0.1:7400" }), AllIsWell)
+            .ShouldStartWith("n1 has the address 10.0.0.1:7400 already");
         Refused(three, new ChangeRequest.Join(Newcomer("n4") with { Weight = 65 }), AllIsWell).ShouldContain("must be 1 to 64");
         Refused(three, new ChangeRequest.Rebalance([("n1", 0)]), AllIsWell).ShouldContain("must be 1 to 64");
         Refused(three, new ChangeRequest.Cancel(7), AllIsWell).ShouldStartWith("there is no operation 7");
@@ -363,7 +377,9 @@ public sealed class ChangeTests
         for (var step = 0; step < 100; step++)
         {
             var open = topology.Operations.Where(operation => operation.IsOpen).ToList();
-            var request = open.Count > 0 && random.Chance(1, 3) ? new ChangeRequest.Cancel(open[random.Next(open.Count)].Id) : AnyRequest(random, topology, step);
+            var request = open.Count > 0 && random.Chance(1, 3)
+                ? new ChangeRequest.Cancel(open[random.Next(open.Count)].Id)
+                : AnyRequest(random, topology, step);
             try
             {
                 topology = Change.Apply(topology, request, AllIsWell).Topology;
@@ -377,8 +393,10 @@ public sealed class ChangeTests
 
             // Whoever leaves can still be kept.
             foreach (var leaving in topology.Members.Where(member => !member.TakesReplicas))
-                topology.Operations.ShouldContain(operation => operation.IsOpen && operation.Node == leaving.Id.Value, $"step {step}, {request}: {leaving.Name}");
-            if (random.Chance(1, 4)) topology = Change.Finish(topology, AllIsWell with { Empty = [.. topology.Members.Select(member => member.Id).Where(_ => random.Chance(1, 2))] });
+                topology.Operations.ShouldContain(operation => operation.IsOpen && operation.Node == leaving.Id.Value,
+                    $"step {step}, {request}: {leaving.Name}");
+            if (random.Chance(1, 4)) topology =
+                Change.Finish(topology, AllIsWell with { Empty = [.. topology.Members.Select(member => member.Id).Where(_ => random.Chance(1, 2))] });
         }
     }
 

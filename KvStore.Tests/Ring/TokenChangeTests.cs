@@ -17,7 +17,8 @@ public sealed class TokenChangeTests
         var topology = Apply(Topology.Form(1, 16, Clusters.Of(3), isSecured: true), s_shop, before: null);
         var rotated = s_shop with { NextHash = AccessToken.HashOf([2]) };
         topology = Apply(topology, rotated, s_shop);
-        Should.Throw<ChangeRefusedException>(() => Apply(topology, s_shop with { NextHash = AccessToken.HashOf([3]) }, s_shop)).Message.ShouldContain("somebody else has changed the token shop meanwhile");
+        Should.Throw<ChangeRefusedException>(() => Apply(topology, s_shop with { NextHash = AccessToken.HashOf([3]) }, s_shop))
+            .Message.ShouldContain("another operator has changed the token shop meanwhile");
         Should.Throw<ChangeRefusedException>(() => Apply(topology, s_shop with { Role = AccessRole.Read }, before: null));
         Apply(topology, rotated.Replaced(), rotated).Tokens!.Value.Single().Secrets.ToArray().ShouldBe(AccessToken.HashOf([2]));
     }

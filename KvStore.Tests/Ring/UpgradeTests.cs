@@ -19,7 +19,8 @@ public sealed class UpgradeTests
     {
         Refused(Sight(1, 1, 0)).ShouldBe("n3 runs an older release than other members. Upgrade it first");
         Refused(Sight(1, 0, 1) with { Down = [new NodeId(3)] }).ShouldBe("n3 cannot be reached, and may still have the older release. Start it first");
-        Refused(Sight(0, 0, 0) with { AwaitRestart = [new NodeId(2)] }).ShouldBe("n2 still runs the old program. It restarts by itself as soon as all others are well: try again then");
+        Refused(Sight(0, 0, 0) with { AwaitRestart = [new NodeId(2)] })
+            .ShouldBe("n2 still runs the old program. It restarts by itself as soon as all others are healthy: try again then");
         var raised = Upgrade.Finalize(s_old, Sight(1, 1, 1));
         raised.Level.ShouldBe(FeatureLevel.Newest);
         Upgrade.Finalize(raised, Sight(1, 1, 1)).ShouldBeSameAs(raised);
@@ -62,7 +63,8 @@ public sealed class UpgradeTests
 
     private static bool HasNews(Topology topology, params byte[] levels) => Upgrade.HasNews(topology, Sight(levels), HourMs - 1, HourMs);
 
-    private static string Refused(ClusterView sight) => Should.Throw<ChangeRefusedException>(() => Change.Apply(s_old, new ChangeRequest.FinalizeUpgrade(), sight)).Message;
+    private static string Refused(ClusterView sight) =>
+        Should.Throw<ChangeRefusedException>(() => Change.Apply(s_old, new ChangeRequest.FinalizeUpgrade(), sight)).Message;
 
     private static ClusterView Sight(params byte[] levels) => new()
     {

@@ -3,10 +3,10 @@ using System.Runtime.InteropServices;
 
 namespace KvStore.Core.Io.Loops;
 
-/// <summary>The sockets that a thread waits for, and a bell for the other threads. Each new event is told once (EPOLLET).</summary>
+/// <summary>The sockets that a thread waits for, and an eventfd by which other threads wake it. Events are edge-triggered (EPOLLET).</summary>
 internal sealed unsafe class Epoll : IDisposable
 {
-    /// <summary>A turn handles no more events, so that its answers leave soon. The kernel keeps the others, in their order.</summary>
+    /// <summary>A loop iteration handles no more events, so that its replies leave soon. The kernel keeps the others, in their order.</summary>
     private const int MaxEvents = 64;
 
     private const ulong Bell = 0;
@@ -22,9 +22,11 @@ internal sealed unsafe class Epoll : IDisposable
 
     public Epoll() => Add(_bell, Bell);
 
-    /// <summary>Watches a socket until it is closed.</summary>
-    /// <param name="descriptor">Of the socket.</param>
-    /// <param name="number">Not 0. Names it in <see cref="Wait"/>. A closed descriptor may soon be another socket, so the descriptor cannot name it.</param>
+    /// <summary>Registers a socket until it is closed.</summary>
+    /// <param name="descriptor">The socket's descriptor.</param>
+    /// <param name="number">
+    /// Identifies the socket in <see cref="Wait"/>, and is not 0. The descriptor cannot do that, because a closed one may soon be reused.
+    /// </param>
     public void Add(SafeHandle descriptor, ulong number)
     {
         var wanted = stackalloc byte[s_eventBytes];
@@ -34,7 +36,7 @@ internal sealed unsafe class Epoll : IDisposable
     }
 
     /// <summary>Ends a <see cref="Wait"/>, or the next one. Any thread.</summary>
-    public void Ring()
+    public void Wake()
     {
         // The count is never read: each addition is an event, and 2^64 of them do not happen.
         var one = 1UL;
@@ -63,10 +65,11 @@ internal sealed unsafe class Epoll : IDisposable
     {
         public int Count => count;
 
-        /// <summary>The number of the socket; 0 for the bell.</summary>
+        /// <summary>The number of the socket, or 0 for the eventfd.</summary>
         public ulong NumberOf(int position) => BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan((position * s_eventBytes) + s_numberOffset));
 
         public bool IsEnding(int position) =>
-            (BinaryPrimitives.ReadUInt32LittleEndian(bytes.AsSpan(position * s_eventBytes)) & (SocketCalls.OtherSideEnded | SocketCalls.Broken | SocketCalls.BothSidesEnded)) != 0;
+            (BinaryPrimitives.ReadUInt32LittleEndian(
+                bytes.AsSpan(position * s_eventBytes)) & (SocketCalls.OtherSideEnded | SocketCalls.Broken | SocketCalls.BothSidesEnded)) != 0;
     }
 }

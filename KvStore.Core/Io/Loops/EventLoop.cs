@@ -5,19 +5,21 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Io.Loops;
 
 /// <summary>
-/// A thread that serves connections and shards. It wakes up, does everything that is ready, and sends once. Such a turn costs one wake-up, and one system call
-/// per connection to send, however many requests have come.
+/// A thread that serves connections and shards. In each iteration it wakes up, does everything that is ready, and sends once. An iteration costs one wake-up,
+/// and one system call per connection to send, however many requests have come.
 /// </summary>
 /// <remarks>
-/// Nothing here may wait for a disk or another thread, because everybody else would wait, too. After an item has thrown, the state of its owner cannot be
-/// trusted: the owner's process has to end.
+/// Nothing here may wait for a disk or another thread, because all connections and shards of the loop would wait, too. After an item has thrown, the state of
+/// its owner cannot be trusted, and the process has to end.
 /// </remarks>
 public sealed class EventLoop : IDisposable
 {
-    /// <summary>What other threads bring in one turn.</summary>
+    /// <summary>The most items from other threads that one iteration runs.</summary>
     private const int MaxItems = 1024;
 
-    /// <summary>After so long, a turn runs what is due and sends, before it goes on. Otherwise the first answers would wait for the last requests.</summary>
+    /// <summary>
+    /// After this long, an iteration runs what is due and sends before it continues. Otherwise the first replies would wait for the last requests.
+    /// </summary>
     private const long PartNs = 2_000_000;
 
     [ThreadStatic]
@@ -41,8 +43,8 @@ public sealed class EventLoop : IDisposable
     private int _isAsleep;
     private bool _isStopping;
 
-    /// <param name="name">Of the thread.</param>
-    /// <param name="onFatal">Told when an item has thrown.</param>
+    /// <param name="name">The name of the thread.</param>
+    /// <param name="onFatal">Called when an item has thrown.</param>
     public EventLoop(string name, Action<Exception> onFatal)
     {
         _onFatal = onFatal;
@@ -50,11 +52,11 @@ public sealed class EventLoop : IDisposable
         _thread.Start();
     }
 
-    /// <summary>How many sockets it watches.</summary>
+    /// <summary>The number of registered sockets.</summary>
     public int Sources => Volatile.Read(ref _sourceCount);
 
     /// <summary>
-    /// Runs an item, which must not wait, at the end of a turn. If the loop itself posts it while a turn ends, it runs in the next one.
+    /// Runs an item, which must not block, at the end of an iteration. If the loop itself posts it while an iteration ends, it runs in the next one.
     /// </summary>
     public void Post(IWorkItem item)
     {
@@ -66,13 +68,13 @@ public sealed class EventLoop : IDisposable
 
         _inbox.Enqueue(item);
 
-        // This is a full fence: either this thread sees that the loop sleeps, or the loop sees the item.
-        if (Interlocked.Exchange(ref _isAsleep, 0) != 0) _epoll.Ring();
+        // This is a full memory barrier: either this thread sees that the loop sleeps, or the loop sees the item.
+        if (Interlocked.Exchange(ref _isAsleep, 0) != 0) _epoll.Wake();
     }
 
-    /// <summary>Watches a socket. Any thread.</summary>
+    /// <summary>Registers a socket. Any thread.</summary>
     /// <returns>For <see cref="Forget"/>.</returns>
-    /// <exception cref="IOException">The system watches no more sockets for this user.</exception>
+    /// <exception cref="IOException">The kernel's limit of epoll registrations for this user is reached.</exception>
     internal ulong Register(SafeHandle socket, LoopLink source)
     {
         var number = Interlocked.Increment(ref _lastNumber);
@@ -101,7 +103,7 @@ public sealed class EventLoop : IDisposable
     public void Dispose()
     {
         Volatile.Write(ref _isStopping, true);
-        _epoll.Ring();
+        _epoll.Wake();
         if (t_current != this) _thread.Join();
         _epoll.Dispose();
     }
@@ -152,7 +154,7 @@ public sealed class EventLoop : IDisposable
         FlushScope.Leave();
     }
 
-    /// <summary>First it says that it sleeps, and then it looks whether something was posted: see <see cref="Post"/>.</summary>
+    /// <summary>The loop first announces that it sleeps, and then checks whether something was posted: see <see cref="Post"/>.</summary>
     private bool MaySleep()
     {
         if (_due.Count > 0 || _links.Count > 0 || Volatile.Read(ref _isStopping)) return false;
@@ -160,7 +162,7 @@ public sealed class EventLoop : IDisposable
         return _inbox.IsEmpty;
     }
 
-    /// <summary>What these items post themselves runs in the next turn, so that every turn ends.</summary>
+    /// <summary>What these items post themselves runs in the next iteration, so that every iteration ends.</summary>
     private void RunDue()
     {
         (_running, _due) = (_due, _running);

@@ -7,8 +7,8 @@ using KvStore.Protocol.Links;
 namespace KvStore.Core.Io.Loops;
 
 /// <summary>
-/// A connection that an event loop serves. The loop receives, and runs whoever reads the <see cref="Input"/> and has nothing else to wait for. While nothing
-/// comes, the link mostly holds no buffer.
+/// A connection that an event loop serves. The loop receives, and runs the reader of <see cref="Input"/> if that waits for nothing else. An idle link mostly
+/// holds no buffer.
 /// </summary>
 public sealed class LoopLink : ILink, IWorkItem
 {
@@ -34,11 +34,14 @@ public sealed class LoopLink : ILink, IWorkItem
     private bool _isEnding;
     private bool _isDone;
 
-    /// <summary>There is more, and others come first. Who had a place in the queue for each event would get more and more of the loop's time.</summary>
+    /// <summary>
+    /// The link has more to read, and is queued behind the others. It is queued only once, because a link with an entry for each event would get more and more
+    /// of the loop's time.
+    /// </summary>
     private bool _isDue;
     private int _bufferBytes = MinBuffer;
 
-    /// <summary>Much is here already.</summary>
+    /// <summary>Receiving is paused until the reader catches up.</summary>
     private volatile bool _isPaused;
 
     private volatile bool _hasReader = true;
@@ -46,7 +49,7 @@ public sealed class LoopLink : ILink, IWorkItem
     private int _isDisposed;
 
     /// <param name="loop">Serves the link from now on.</param>
-    /// <param name="socket">Connected, or about to be. Taken over.</param>
+    /// <param name="socket">A socket that is connected or connecting. The link owns it.</param>
     internal LoopLink(EventLoop loop, Socket socket)
     {
         (_loop, _socket, _sender) = (loop, socket, new LoopSender(socket));
@@ -59,7 +62,7 @@ public sealed class LoopLink : ILink, IWorkItem
 
     public bool TakesTurns => true;
 
-    /// <exception cref="IOException">Nobody answers there, for this reason.</exception>
+    /// <exception cref="IOException">The connection failed.</exception>
     public static async Task<LoopLink> ConnectAsync(EventLoop loop, IPEndPoint remote, CancellationToken cancellation)
     {
         var socket = new Socket(remote.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true, Blocking = false };
@@ -70,7 +73,7 @@ public sealed class LoopLink : ILink, IWorkItem
             link = new LoopLink(loop, socket);
             await using var givingUp = cancellation.Register(link.Dispose).ConfigureAwait(false);
 
-            // Until there is a connection, the socket has no room. So nothing can be sent, and that ends when it is there, or refused.
+            // A connecting socket is not writable. So an empty send completes when the connection is established or refused.
             if (await link._sender.SendAsync(default).ConfigureAwait(false)) return link;
             cancellation.ThrowIfCancellationRequested();
             throw link.Failure;
@@ -96,12 +99,12 @@ public sealed class LoopLink : ILink, IWorkItem
         _loop.Forget(_number);
         _socket.Dispose();
 
-        // Whoever waits for room hears that the socket is closed. The receiving half belongs to the loop.
+        // A blocked sender learns that the socket is closed. The receiving half belongs to the loop.
         _sender.OnWritable();
         _loop.Post(this);
     }
 
-    /// <summary>Something has come, there is room to send, or the other side is gone. Only the loop calls this.</summary>
+    /// <summary>Handles that the socket is readable, writable or closed by the peer. Only the loop calls this.</summary>
     /// <param name="isEnding">The other side sends nothing more, or the connection is broken.</param>
     internal void OnReady(bool isEnding)
     {
@@ -110,7 +113,7 @@ public sealed class LoopLink : ILink, IWorkItem
         _sender.OnWritable();
     }
 
-    /// <summary>The reader has made room, there was more than others could wait for, or the link was closed.</summary>
+    /// <summary>Runs when the reader has caught up, the link has yielded to others, or the link was closed.</summary>
     void IWorkItem.Execute()
     {
         _isDue = false;
@@ -118,8 +121,9 @@ public sealed class LoopLink : ILink, IWorkItem
         Receive();
     }
 
-    /// <summary>The first of the two halves to fail hears why. The other one hears only that there is no connection.</summary>
-    private IOException Failure => new(Marshal.GetPInvokeErrorMessage(_sender.Error is 0 or SocketCalls.NotConnected or SocketCalls.BrokenPipe && _error != 0 ? _error : _sender.Error));
+    /// <summary>The first of the two halves to fail gets the errno. The other one gets only ENOTCONN or EPIPE.</summary>
+    private IOException Failure =>
+        new(Marshal.GetPInvokeErrorMessage(_sender.Error is 0 or SocketCalls.NotConnected or SocketCalls.BrokenPipe && _error != 0 ? _error : _sender.Error));
 
     private static unsafe void Begin(Socket socket, IPEndPoint remote)
     {
@@ -152,7 +156,7 @@ public sealed class LoopLink : ILink, IWorkItem
             left -= received;
             HandOver(received);
 
-            // The next bytes are a new event. The end is none, if it came with these.
+            // Further bytes raise a new event. An end of stream that came with these bytes does not.
             if (received < buffer.Length && !_isEnding)
             {
                 _bufferBytes = MinBuffer;
@@ -188,7 +192,7 @@ public sealed class LoopLink : ILink, IWorkItem
         }
     }
 
-    /// <summary>Runs the reader, if it waits. If it does not, and much is here already, no more is received until it reads on.</summary>
+    /// <summary>Runs the reader, if it waits. If it does not, and enough is buffered, receiving pauses until it reads on.</summary>
     private void HandOver(int bytes)
     {
         _pipe.Writer.Advance(bytes);

@@ -4,19 +4,18 @@ using System.Runtime.InteropServices;
 namespace KvStore.Core.Io.Loops;
 
 /// <summary>
-/// The sending half of a <see cref="LoopLink"/>. Whoever has something to send makes the system call. What the socket does not take at once, the loop sends when
-/// there is room.
+/// The sending half of a <see cref="LoopLink"/>. The sending thread makes the system call. The loop sends the rest when the socket is writable again.
 /// </summary>
 internal sealed unsafe class LoopSender(Socket socket)
 {
-    /// <summary>The loop has heard nothing of room since the last look.</summary>
+    /// <summary>The socket has not become writable since the last attempt.</summary>
     private const int Quiet = 0;
 
-    /// <summary>Somebody waits for room.</summary>
+    /// <summary>A sender waits until the socket is writable.</summary>
     private const int Waiting = 1;
 
-    /// <summary>There is room, and nobody waited for it.</summary>
-    private const int HasCapacity = 2;
+    /// <summary>The socket became writable while no sender waited.</summary>
+    private const int Writable = 2;
 
     private int _state;
     private ReadOnlyMemory<byte> _rest;
@@ -26,7 +25,7 @@ internal sealed unsafe class LoopSender(Socket socket)
 
     public long BytesSent => Volatile.Read(ref _bytesSent);
 
-    /// <summary>Why the socket takes nothing any more. 0 if it does.</summary>
+    /// <summary>The errno that ended sending, or 0.</summary>
     public int Error => Volatile.Read(ref _error);
 
     /// <inheritdoc cref="KvStore.Protocol.Links.ILink.SendAsync"/>
@@ -42,13 +41,13 @@ internal sealed unsafe class LoopSender(Socket socket)
         return new ValueTask<bool>(Error == 0);
     }
 
-    /// <summary>There may be room, or the socket is closed.</summary>
+    /// <summary>The socket may be writable, or is closed.</summary>
     public void OnWritable()
     {
-        if (Interlocked.Exchange(ref _state, HasCapacity) == Waiting && Continue()) _taken!.SetResult(Error == 0);
+        if (Interlocked.Exchange(ref _state, Writable) == Waiting && Continue()) _taken!.SetResult(Error == 0);
     }
 
-    /// <summary>Sends the rest. False if the loop will go on.</summary>
+    /// <summary>Sends the rest. Returns false if the loop will continue.</summary>
     private bool Continue()
     {
         while (!TrySend())
@@ -56,10 +55,10 @@ internal sealed unsafe class LoopSender(Socket socket)
         return true;
     }
 
-    /// <summary>After the socket has refused something. Then the kernel tells when there is room, and may have done so already.</summary>
+    /// <summary>Called after EAGAIN. The kernel then reports when the socket is writable, and may have done so already.</summary>
     private bool MustWait() => Interlocked.CompareExchange(ref _state, Waiting, Quiet) == Quiet;
 
-    /// <summary>False if the socket has no room for the rest.</summary>
+    /// <summary>Returns false if the socket's buffer is full.</summary>
     private bool TrySend()
     {
         Volatile.Write(ref _state, Quiet);

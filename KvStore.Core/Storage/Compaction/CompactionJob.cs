@@ -6,12 +6,12 @@ using KvStore.Core.Storage.Table;
 namespace KvStore.Core.Storage.Compaction;
 
 /// <summary>
-/// Merges the tables of a plan, in steps on one thread. The newest record of each key stays. Records of dead generations are dropped. So is what
-/// is dead at or below its partition's floor, if no deeper level has older records. Other records that expired by their partition's log time lose
-/// their values, and are dropped if the node kept them for itself.
+/// Merges the tables of a plan, in steps on one thread. The newest record of each key stays. Records of dead generations are dropped. So are dead records at or
+/// below their partition's GC horizon, if no deeper level has older ones. Other records that have expired by their partition's log time lose their values;
+/// expired system records are dropped.
 /// </summary>
 /// <param name="version">The version that the plan is based on. The job owns a reference.</param>
-/// <param name="tree">Says which partitions live.</param>
+/// <param name="tree">Knows which generations are live.</param>
 internal sealed class CompactionJob(CompactionPlan plan, TableVersion version, TableSequence tables, TableTree tree) : IDisposable
 {
     private readonly List<PartitionRecord> _kept = [];
@@ -33,7 +33,7 @@ internal sealed class CompactionJob(CompactionPlan plan, TableVersion version, T
     {
         if (_cursor is null)
         {
-            // The job owns the cursor before it moves, so that the cursor is released if a table turns out to be damaged.
+            // The job owns the cursor before it moves, so that the cursor is released if a table turns out to be corrupt.
             _cursor = Open();
             _cursor.Seek([]);
         }
@@ -79,7 +79,8 @@ internal sealed class CompactionJob(CompactionPlan plan, TableVersion version, T
         void Add(TableFile[] inputs, bool areOverlapping)
         {
             if (!areOverlapping && !inputs.Any(table => table.IsCorrupt)) sources.Add(new LevelCursor(inputs, BlockAccess.Direct));
-            else foreach (var table in inputs) sources.Add(table.IsCorrupt ? new LiveRecordCursor(table, tree.AliveIn(table)) : new LevelCursor([table], BlockAccess.Direct));
+            else foreach (var table in inputs)
+                sources.Add(table.IsCorrupt ? new LiveRecordCursor(table, tree.AliveIn(table)) : new LevelCursor([table], BlockAccess.Direct));
         }
     }
 

@@ -3,7 +3,7 @@ using KvStore.Core.Storage.Table;
 namespace KvStore.Core.Storage.Compaction;
 
 /// <summary>
-/// Decides what to merge next. It ignores tables that a running job has taken, and those in which living records are damaged. It chooses no place where
+/// Decides what to merge next. It ignores tables that a running job has taken, and those in which live records are corrupt. It chooses no place where
 /// a running job may write.
 /// </summary>
 internal sealed class CompactionPicker(StorageOptions options)
@@ -58,10 +58,10 @@ internal sealed class CompactionPicker(StorageOptions options)
         var first = all.Length;
         for (long bytes = 0; first > 0 && (all.Length - first < options.Level0CompactionTables || bytes < below); first--) bytes += all[first - 1].Info.Bytes;
 
-        // This stops before a damaged table, which is then the oldest one.
+        // This stops before a corrupt table, which is then the oldest one.
         var upper = all[Math.Max(first, Array.FindLastIndex(all, table => table.IsQuarantined) + 1)..];
 
-        // Nothing is merged with a damaged table below. Newer data goes into the empty levels above it.
+        // Nothing is merged with a corrupt table below. Newer data goes into the empty levels above it.
         while (target > 1 && IsOverCorrupt(version, upper, target)) target--;
         return Complete(version, running, 0, target, upper);
     }
@@ -73,7 +73,7 @@ internal sealed class CompactionPicker(StorageOptions options)
     }
 
     /// <summary>
-    /// A damaged table that is the oldest of level 0 would block everything above it. So it moves down unchanged, until a table with overlapping keys
+    /// A corrupt table that is the oldest of level 0 would block everything above it. So it moves down unchanged, until a table with overlapping keys
     /// is in the way. The order of records with the same key stays the same.
     /// </summary>
     private static CompactionPlan? PlanAway(TableVersion version, IReadOnlyCollection<CompactionPlan> running, TableFile corrupt)
@@ -102,7 +102,7 @@ internal sealed class CompactionPicker(StorageOptions options)
         return best;
     }
 
-    /// <summary>Chooses a damaged table, or one with much dead data. It is rewritten alone, into the same level.</summary>
+    /// <summary>Chooses a corrupt table, or one with much dead data. It is rewritten alone, into the same level.</summary>
     private static CompactionPlan? PlanRewrite(TableVersion version)
     {
         for (var level = TableVersion.LevelCount - 1; level > 0; level--)
@@ -116,8 +116,8 @@ internal sealed class CompactionPicker(StorageOptions options)
 
     /// <summary>
     /// Chooses a table with many records that are gone. They may cover older ones below, which take the most space. So the table is merged level by level
-    /// downwards, and where nothing is below it, it is rewritten without them. But where much lives below, it waits until more is gone: otherwise a few short-lived
-    /// records would rewrite everything again and again.
+    /// downwards, and where nothing is below it, it is rewritten without them. But where much lives below, it waits until more is gone: otherwise a few
+    /// short-lived records would rewrite everything again and again.
     /// </summary>
     private CompactionPlan? PlanSinking(TableVersion version, IReadOnlyCollection<CompactionPlan> running, int baseLevel)
     {
@@ -154,7 +154,7 @@ internal sealed class CompactionPicker(StorageOptions options)
         return running.Any(other => other.MayWriteTo(target, smallest, largest)) ? null : plan;
     }
 
-    /// <summary>Everything in it that lives can be read, but there is damage beside it.</summary>
+    /// <summary>Whether the table is corrupt, but all of its live records can be read.</summary>
     private static bool IsToBeRewritten(TableFile table) => table.IsCorrupt && IsFree(table);
 
     private static bool IsFree(TableFile table) => !table.IsBusy && !table.IsQuarantined;

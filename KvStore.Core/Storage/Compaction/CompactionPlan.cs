@@ -16,7 +16,7 @@ internal sealed record CompactionPlan(int Level, int TargetLevel, TableFile[] Up
     public bool IsMove => Upper.Length == 1 && Lower.Length == 0 && TargetLevel != Level;
 
     /// <summary>
-    /// Whether the result may have keys in a range (both ends inclusive) of a level. Nobody sees the result before the plan is done.
+    /// Whether the result may have keys in a range (both ends inclusive) of a level. The result is not visible before the plan is done.
     /// </summary>
     public bool MayWriteTo(int level, ReadOnlySpan<byte> smallest, ReadOnlySpan<byte> largest) =>
         level == TargetLevel && Largest.AsSpan().SequenceCompareTo(smallest) >= 0 && Smallest.AsSpan().SequenceCompareTo(largest) <= 0;

@@ -34,7 +34,8 @@ internal sealed class CompactionWorker : IWorkItem
     private CompactionJob? _job;
 
     public CompactionWorker(
-        StorageEngine engine, TableTree tree, CompactionPicker picker, CorruptTables corrupt, RateLimiter limiter, IScheduler scheduler, string laneName, long stepBytes)
+        StorageEngine engine, TableTree tree, CompactionPicker picker, CorruptTables corrupt, RateLimiter limiter, IScheduler scheduler, string laneName,
+        long stepBytes)
     {
         _engine = engine;
         _tree = tree;
@@ -99,7 +100,7 @@ internal sealed class CompactionWorker : IWorkItem
             if (_job is null) return false;
             if (_engine.FlushNeedsSpace)
             {
-                GiveWay(_job);
+                BackOff(_job);
                 return false;
             }
 
@@ -112,7 +113,7 @@ internal sealed class CompactionWorker : IWorkItem
         }
         catch (OutOfSpaceException)
         {
-            GiveWay(_job);
+            BackOff(_job);
             _engine.OnSpaceLacking();
         }
         catch (CorruptionException e)
@@ -140,13 +141,13 @@ internal sealed class CompactionWorker : IWorkItem
     }
 
     /// <summary>Waits until <see cref="TryAgain"/>, and then tries a smaller merge.</summary>
-    private void GiveWay(CompactionJob? job)
+    private void BackOff(CompactionJob? job)
     {
         Volatile.Write(ref _maxBytes, (job?.Plan.InputBytes ?? 0) / 2);
         job?.Abandon();
         EndJob();
 
-        // This must be set before anybody can check the space and find that there is enough.
+        // This must be set before another thread can check the space and find that there is enough.
         _lacksSpace = true;
     }
 
@@ -184,7 +185,7 @@ internal sealed class CompactionWorker : IWorkItem
         {
             _engine.UseTables(tables);
 
-            // Anybody who has searched for dead data meanwhile saw only the inputs. What is gone may have to sink further.
+            // A search for dead data in the meantime saw only the inputs. Collectable records may have to move further down.
             foreach (var record in job.Kept)
                 if (isSinking || _tree.Partitions.GetValueOrDefault(record.Id)?.Generation != record.Generation) _tree.NoteDead(record.Id);
         });

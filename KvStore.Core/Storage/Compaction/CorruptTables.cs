@@ -6,8 +6,8 @@ using KvStore.Core.Storage.Table;
 namespace KvStore.Core.Storage.Compaction;
 
 /// <summary>
-/// The tables in which somebody has met damage. Compaction leaves such a table alone until it is known what can be read of it. If all living records
-/// can be read, the table is rewritten, and the damage is gone. Otherwise the partitions that have lost records must be replaced first, by copies from
+/// The tables in which a read has met corruption. Compaction quarantines such a table until it is known what can be read of it. If all live records can be
+/// read, the table is rewritten, and the corruption is gone. Otherwise the partitions that have lost records must first be replaced by Raft snapshots from
 /// other nodes (<see cref="PartitionStore.Corruption"/>).
 /// </summary>
 /// <param name="find">Returns a partition of this node.</param>
@@ -23,9 +23,9 @@ internal sealed class CorruptTables(TableTree tree, IScheduler scheduler, Func<P
     /// <summary>How many tables wait to be rewritten. Any thread.</summary>
     public int Count => tree.Current.Tables.Count(table => table.IsCorrupt);
 
-    /// <summary>Somebody has met damage. Any thread.</summary>
+    /// <summary>Notes that a read has met corruption. Any thread.</summary>
     /// <param name="corruption">Names the table.</param>
-    /// <param name="isMerge">A merge has met it. Readers may meet damage that is known, again and again.</param>
+    /// <param name="isMerge">Whether a compaction has met it. Readers may meet known corruption again and again.</param>
     public void Note(CorruptionException corruption, bool isMerge)
     {
         lock (tree.Lock)
@@ -39,11 +39,11 @@ internal sealed class CorruptTables(TableTree tree, IScheduler scheduler, Func<P
     }
 
     /// <summary>
-    /// A partition was dropped or replaced. Tables that waited for this are examined again. If its old records were damaged, there may be more damage
-    /// that nobody has met, so all tables with such records are rewritten. Under the tree's lock; the caller then wakes the threads.
+    /// Re-examines the tables that waited until a partition was dropped or replaced. If its old records were corrupt, there may be more corruption that no read
+    /// has met, so all tables with such records are rewritten. The caller holds the tree's lock, and then wakes the threads.
     /// </summary>
-    /// <param name="old">What the manifest said about it.</param>
-    /// <param name="wasCorrupt">Whether records of it were damaged.</param>
+    /// <param name="old">The partition's previous manifest record.</param>
+    /// <param name="wasCorrupt">Whether records of it were corrupt.</param>
     public void OnReplaced(PartitionRecord old, bool wasCorrupt)
     {
         foreach (var table in tree.Current.Tables)

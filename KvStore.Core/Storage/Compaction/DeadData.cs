@@ -7,12 +7,15 @@ namespace KvStore.Core.Storage.Compaction;
 
 /// <summary>
 /// Finds data that is dead because a partition was dropped or replaced by a snapshot. An edit alone removes a table without live data. For other
-/// tables, this notes how much is dead, for the picker, and how many records the floors of their partitions let go. It reads only the properties of tables.
+/// tables, this notes how much is dead, for the picker, and how many records are below the GC horizons of their partitions. It reads only the properties of
+/// tables.
 /// </summary>
 internal sealed class DeadData(TableTree tree, Action<VersionEdit> commit, Action<CorruptionException> onCorrupt)
 {
     /// <summary>Examines the tables that may have data of newly dead generations.</summary>
-    /// <exception cref="DiskException">The edit could not be made durable. Or a table could not be opened because something was short. Then the tables are examined again.</exception>
+    /// <exception cref="DiskException">
+    /// The edit could not be made durable. Or a table could not be opened because something was short. Then the tables are examined again.
+    /// </exception>
     public void Scan()
     {
         TableVersion version;

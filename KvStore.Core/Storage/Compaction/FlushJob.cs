@@ -7,7 +7,8 @@ namespace KvStore.Core.Storage.Compaction;
 
 /// <summary>
 /// Writes frozen memtables of any number of partitions to tables of level 0, with the newest record of each key. Most idempotency ids have expired by then,
-/// and never reach a table (<see cref="StorageKey.SystemSpace"/>). Then one edit names these tables, and how far each partition is applied. Runs in steps. After <see cref="OutOfSpaceException"/> it can start again.
+/// and never reach a table (<see cref="StorageKey.SystemSpace"/>). Then one edit names these tables, and how far each partition is applied. Runs in steps.
+/// After <see cref="OutOfSpaceException"/> it can start again.
 /// </summary>
 internal sealed class FlushJob(IReadOnlyList<FrozenPart> parts, Func<TableSequence> newTables) : IDisposable
 {
@@ -31,7 +32,8 @@ internal sealed class FlushJob(IReadOnlyList<FrozenPart> parts, Func<TableSequen
             if (_cursor is null && !OpenNext()) return true;
             if (_cursor!.IsValid)
             {
-                if (!StorageKey.HasEnded(_cursor.Key, _cursor.Info, parts[_part].State.TimeMs)) _tables.Add(_cursor.Key, _cursor.Index, _cursor.Info, _cursor.Value);
+                if (!StorageKey.HasEnded(_cursor.Key, _cursor.Info, parts[_part].State.TimeMs))
+                    _tables.Add(_cursor.Key, _cursor.Index, _cursor.Info, _cursor.Value);
                 _cursor.Next();
                 continue;
             }

@@ -7,7 +7,7 @@ using KvStore.Core.Storage.Table;
 namespace KvStore.Core.Storage.Compaction;
 
 /// <summary>
-/// Goes through the records that a table has of some partitions. It passes over all others without reading them, because they may be damaged.
+/// Goes through the records that a table has of some partitions. It passes over all others without reading them, because they may be corrupt.
 /// </summary>
 /// <param name="partitions">In the order of their ids.</param>
 internal sealed class LiveRecordCursor(TableFile table, IReadOnlyList<PartitionRecord> partitions) : RecordCursor
@@ -16,7 +16,7 @@ internal sealed class LiveRecordCursor(TableFile table, IReadOnlyList<PartitionR
     private readonly IReadOnlyList<TableSection>? _sections = SectionsOf(table);
     private int _partition;
 
-    /// <summary>How many records of the partition are left, with this one. The block after the last one may be damaged.</summary>
+    /// <summary>How many records of the partition are left, with this one. The block after the last one may be corrupt.</summary>
     private long _left;
 
     public override bool IsValid => _cursor is { IsValid: true };
@@ -79,7 +79,8 @@ internal sealed class LiveRecordCursor(TableFile table, IReadOnlyList<PartitionR
             var first = StorageKey.Prefix(id, generation, StorageKey.UserSpace);
             var end = StorageKey.Prefix(id, generation, StorageKey.SpaceCount);
             if (key.SequenceCompareTo(end) >= 0) continue;
-            _left = _sections is null ? long.MaxValue : _sections.FirstOrDefault(section => section.Partition == id && section.Generation == generation).Records;
+            _left = _sections is null ? long.MaxValue : _sections.FirstOrDefault(section => section.Partition == id && section.Generation == generation)
+                .Records;
             if (_left == 0) continue;
             if (key.SequenceCompareTo(first) > 0) _left = long.MaxValue;
             _cursor = new BoundedCursor(new TableCursor(table.Reader, BlockAccess.Direct), end);

@@ -46,7 +46,7 @@ internal sealed class WriteController(IClock clock, StorageOptions options)
     }
 
     /// <summary>Announces a write. False if the caller should refuse it, because too many already wait.</summary>
-    /// <param name="pauseNs">For how many nanoseconds the write should wait. (A stall takes longer, and nobody knows how long.)</param>
+    /// <param name="pauseNs">For how many nanoseconds the write should wait. A write stall takes longer, for an unknown time.</param>
     public bool TryPace(long bytes, long memTableBytes, int level0Tables, out long pauseNs)
     {
         pauseNs = 0;
@@ -62,7 +62,7 @@ internal sealed class WriteController(IClock clock, StorageOptions options)
         }
     }
 
-    /// <summary>Announces a write that cannot wait. Other writes wait for it, but only so long that they still get their turn.</summary>
+    /// <summary>Announces a write that cannot wait. Other writes wait for it, but not so long that they starve.</summary>
     public void Charge(long bytes, long memTableBytes, int level0Tables)
     {
         if (Pressure(memTableBytes, level0Tables) != WritePressure.SlowDown) return;
@@ -118,9 +118,9 @@ internal sealed class WriteController(IClock clock, StorageOptions options)
     private double MemoryRate(long memTableBytes, long now)
     {
         if (!IsMemoryShort(memTableBytes)) return double.PositiveInfinity;
-        var room = Math.Max(options.MemTableBytes / 4096, (2 * options.MemTableBytes) - memTableBytes);
+        var freeBytes = Math.Max(options.MemTableBytes / 4096, (2 * options.MemTableBytes) - memTableBytes);
         var elapsedNs = Math.Max(1, now - _flushBeganNs);
-        return room / Math.Max(_flushNeedsNs - elapsedNs, LateShare * elapsedNs) * NsPerSecond;
+        return freeBytes / Math.Max(_flushNeedsNs - elapsedNs, LateShare * elapsedNs) * NsPerSecond;
     }
 
     private double Level0Rate(int tables)

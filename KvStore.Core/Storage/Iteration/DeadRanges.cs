@@ -3,7 +3,7 @@ using KvStore.Core.Storage.MemTable;
 namespace KvStore.Core.Storage.Iteration;
 
 /// <summary>
-/// A cache of the key ranges of one partition that hold no live record. Tombstones must stay until the floor has passed them, which takes minutes, or days
+/// A cache of the key ranges of one partition that hold no live record. Tombstones must stay until the GC horizon has passed them, which takes minutes, or days
 /// while a node is away. Without this cache, each scan of a queue would read all of them again.
 /// </summary>
 /// <remarks>
@@ -40,7 +40,9 @@ internal sealed class DeadRanges(Lock writer, Func<PartitionMemTable> activeMemT
     /// <summary>A snapshot has replaced the records. Under the writer's lock.</summary>
     public void Clear() => _ranges = [];
 
-    /// <summary>Adds what one scan has found, in place of the ranges that it overlaps. After a lost race it adds nothing, and the next scan tries again.</summary>
+    /// <summary>
+    /// Adds what one scan has found, in place of the ranges that it overlaps. After a lost race it adds nothing, and the next scan tries again.
+    /// </summary>
     /// <param name="found">Sorted and disjoint.</param>
     /// <param name="pinned">The active memtable of the scan's view. The caller still holds it.</param>
     public void Add(List<DeadRange> found, PartitionMemTable pinned)

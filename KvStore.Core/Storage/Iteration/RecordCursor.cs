@@ -22,7 +22,7 @@ internal abstract class RecordCursor : IDisposable
     public abstract int ValueBytes { get; }
 
     /// <summary>The value. A large one is read from the disk only now.</summary>
-    /// <exception cref="Io.CorruptionException">It is damaged.</exception>
+    /// <exception cref="Io.CorruptionException">It is corrupt.</exception>
     public abstract ReadOnlySpan<byte> Value { get; }
 
     /// <summary>Moves to the first record whose key is at or after <paramref name="key"/>.</summary>

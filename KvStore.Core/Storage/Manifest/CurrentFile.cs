@@ -15,7 +15,7 @@ internal static class CurrentFile
     private const ulong Magic = 0x544E455252554364; // "dCURRENT"
     private const int Bytes = 32;
 
-    /// <exception cref="CorruptionException">It is damaged or missing.</exception>
+    /// <exception cref="CorruptionException">It is corrupt or missing.</exception>
     public static ulong Read(IFileSystem fs, string directory)
     {
         var path = Path.Combine(directory, Name);
@@ -26,7 +26,8 @@ internal static class CurrentFile
         if (BinaryPrimitives.ReadUInt64LittleEndian(bytes) != Magic) throw new CorruptionException(path, 0, "wrong magic");
         if (BinaryPrimitives.ReadUInt64LittleEndian(bytes[24..]) != StableHash.Of(bytes[..24])) throw new CorruptionException(path, 24, "wrong checksum");
         var version = BinaryPrimitives.ReadUInt32LittleEndian(bytes[8..]);
-        if (version != Version) throw new NewerReleaseException($"{path} has format {version}, and this release reads format {Version}: install the newer release that wrote it");
+        if (version != Version)
+            throw new NewerReleaseException($"{path} has format {version}, and this release reads format {Version}: install the newer release that wrote it");
         return BinaryPrimitives.ReadUInt64LittleEndian(bytes[16..]);
     }
 

@@ -54,8 +54,8 @@ internal sealed class ManifestLog : IDisposable
         }
     }
 
-    /// <summary>Reads the state of a manifest. A last record that was never synced does not count. Any other broken record means damage.</summary>
-    /// <exception cref="CorruptionException">The manifest is damaged, so nobody knows what was applied.</exception>
+    /// <summary>Reads the state of a manifest. A last record that was never synced does not count. Any other broken record means corruption.</summary>
+    /// <exception cref="CorruptionException">The manifest is corrupt, so it is unknown what was applied.</exception>
     public static ManifestState Read(IFileSystem fs, string directory, ulong number)
     {
         var path = Path.Combine(directory, FileName(number));
@@ -85,7 +85,7 @@ internal sealed class ManifestLog : IDisposable
         return state;
     }
 
-    /// <summary>Writes and syncs an edit. If this fails, nothing more may be written, because nobody knows what the file holds.</summary>
+    /// <summary>Writes and syncs an edit. If this fails, nothing more may be written, because the content of the file is unknown.</summary>
     public void Append(VersionEdit edit)
     {
         Write(ManifestRecordKind.Edit, VersionEditCodec.Encode(edit));
@@ -97,7 +97,7 @@ internal sealed class ManifestLog : IDisposable
         if (_reservedThrough - _bytes < ReservedBytes / 2) Reserve();
     }
 
-    /// <summary>Makes the last mark durable. Damage of the last edit can then not be mistaken for an edit that was never synced.</summary>
+    /// <summary>Makes the last mark durable. Corruption of the last edit can then not be mistaken for an edit that was never synced.</summary>
     public void SyncMark() => _file.DataSync();
 
     public void Dispose() => _file.Dispose();

@@ -33,7 +33,8 @@ internal sealed class ManifestState
         foreach (var id in edit.Dropped) _partitions.Remove(id);
         foreach (var (id, replica) in edit.Replicas)
         {
-            if (replica.CompareTo(_replicas.GetValueOrDefault(id)) <= 0) throw new FormatException($"replica {replica} of partition {id} comes after {_replicas[id]}");
+            if (replica.CompareTo(_replicas.GetValueOrDefault(id)) <= 0)
+                throw new FormatException($"replica {replica} of partition {id} comes after {_replicas[id]}");
             _replicas[id] = replica;
         }
 
@@ -43,7 +44,8 @@ internal sealed class ManifestState
             _partitions[partition.Id] = partition with
             {
                 Configuration = partition.Configuration ?? before?.Configuration ?? throw new FormatException($"partition {partition.Id} has no configuration"),
-                IsDifferent = partition.IsDifferent || (before is { IsDifferent: true } && before.Generation == partition.Generation && !edit.Replicas.Exists(begun => begun.Partition == partition.Id)),
+                IsDifferent = partition.IsDifferent || (before is { IsDifferent: true } && before.Generation == partition.Generation
+                    && !edit.Replicas.Exists(begun => begun.Partition == partition.Id)),
             };
         }
     }
@@ -63,7 +65,8 @@ internal sealed class ManifestState
         foreach (var partition in _partitions.Values)
         {
             if (partition.Id.Value >= StorageEngine.MaxPartitions) throw new FormatException($"there is no partition {partition.Id}");
-            if (partition.Generation.CompareTo(NextGeneration) >= 0) throw new FormatException($"generation {partition.Generation} of partition {partition.Id} is still to be given");
+            if (partition.Generation.CompareTo(NextGeneration) >= 0)
+                throw new FormatException($"generation {partition.Generation} of partition {partition.Id} is still to be given");
         }
     }
 
@@ -72,7 +75,8 @@ internal sealed class ManifestState
         TableInfo? before = null;
         foreach (var table in level.Order(Comparer<TableInfo>.Create((a, b) => Compare(a.Smallest, b.Smallest))))
         {
-            if (before is not null && Compare(before.Largest, table.Smallest) >= 0) throw new FormatException($"table {table.FileNumber} overlaps table {before.FileNumber}");
+            if (before is not null && Compare(before.Largest, table.Smallest) >= 0)
+                throw new FormatException($"table {table.FileNumber} overlaps table {before.FileNumber}");
             before = table;
         }
     }

@@ -4,8 +4,8 @@ using System.Runtime.InteropServices;
 namespace KvStore.Core.Storage.MemTable;
 
 /// <summary>
-/// Memory that is taken piece by piece, and returned all at once. One writer. An arena takes nothing before the first piece. Its chunks grow from 4
-/// KiB to 256 KiB, so that a partition with little data costs little.
+/// Memory that is allocated bit by bit, and freed all at once. One writer. An arena takes nothing before the first allocation. Its chunks grow from 4 KiB to
+/// 256 KiB, so that a partition with little data costs little.
 /// </summary>
 internal sealed unsafe class Arena(ChunkPool pool)
 {
@@ -15,7 +15,7 @@ internal sealed unsafe class Arena(ChunkPool pool)
     private int _nextChunkBytes = ChunkPool.SmallestChunk;
     private List<GCHandle>? _arrays;
 
-    /// <summary>What stands at the start of a chunk.</summary>
+    /// <summary>The header of a chunk.</summary>
     private struct Chunk
     {
         public Chunk* Next;
@@ -25,13 +25,13 @@ internal sealed unsafe class Arena(ChunkPool pool)
     /// <summary>Bytes taken from the pool, and those of arrays that were lent.</summary>
     public long Bytes { get; private set; }
 
-    /// <summary>A piece aligned to 8 bytes, of undefined content.</summary>
+    /// <summary>Allocates uninitialized memory, aligned to 8 bytes.</summary>
     public byte* Allocate(int bytes)
     {
         var size = (bytes + 7) & ~7;
         if (size > _left)
         {
-            // A large piece gets separate memory of its size, so that the rest of the current chunk is not wasted.
+            // A large allocation gets separate memory of its size, so that the rest of the current chunk is not wasted.
             if (size > ChunkPool.LargestChunk / 4) return Take(size + sizeof(Chunk));
             while (_nextChunkBytes < size + sizeof(Chunk)) _nextChunkBytes *= 2;
             _next = Take(_nextChunkBytes);
@@ -45,18 +45,18 @@ internal sealed unsafe class Arena(ChunkPool pool)
         return piece;
     }
 
-    /// <summary>Keeps an array where it is: nobody changes it any more, and pointers into it are as good as those to pieces.</summary>
+    /// <summary>Pins an array that no longer changes. Pointers into it are then as stable as those into the arena.</summary>
     public void Lend(byte[] array)
     {
         (_arrays ??= []).Add(GCHandle.Alloc(array, GCHandleType.Pinned));
         Bytes += array.Length;
     }
 
-    /// <summary>Where bytes stand for as long as the arena, if they are in the array that was lent last; otherwise null.</summary>
+    /// <summary>Returns the stable address of bytes that lie in the array that was lent last, or null.</summary>
     public byte* Find(ReadOnlySpan<byte> bytes) =>
         _arrays is { } arrays && bytes.Overlaps((byte[])arrays[^1].Target!) ? (byte*)Unsafe.AsPointer(ref MemoryMarshal.GetReference(bytes)) : null;
 
-    /// <summary>Gives all memory back. Nobody may hold a pointer into it.</summary>
+    /// <summary>Gives all memory back. No pointer into it may be in use.</summary>
     public void Free()
     {
         if (_arrays is { } arrays)

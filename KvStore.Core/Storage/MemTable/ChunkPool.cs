@@ -5,7 +5,7 @@ namespace KvStore.Core.Storage.MemTable;
 
 /// <summary>
 /// Unmanaged memory for arenas. All partitions of a node share it. Freed chunks of 4 KiB to 256 KiB (powers of two) are kept for the next memtable.
-/// Pieces of other sizes come from the operating system, and return to it. Any thread.
+/// Chunks of other sizes come from the operating system, and return to it. Any thread.
 /// </summary>
 /// <param name="keepBytes">The most bytes of free chunks that are kept.</param>
 /// <param name="poison">Overwrites freed chunks, so that a reader that uses them too late gets nonsense at once.</param>

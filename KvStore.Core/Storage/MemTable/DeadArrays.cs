@@ -1,8 +1,8 @@
 namespace KvStore.Core.Storage.MemTable;
 
 /// <summary>
-/// Counts large arrays that nobody needs any more. The garbage collector comes when new memory is asked for, and the more it found alive, the later: it
-/// would let hundreds of megabytes of old values stand. So it is called as soon as enough is known to be dead. Any thread.
+/// Counts large arrays that have become garbage. The garbage collector runs when new memory is allocated, and the more it found alive, the later: it would keep
+/// hundreds of megabytes of old values. So a collection is forced as soon as enough is known to be dead. Any thread.
 /// </summary>
 internal static class DeadArrays
 {

@@ -8,7 +8,7 @@ namespace KvStore.Core.Storage.MemTable;
 /// </summary>
 /// <remarks>
 /// Extendible hashing (Fagin and others, 1979): the first bits of a hash's lower half choose a table in the directory, the last ones a slot in the
-/// table. A table that is full gives way to larger ones, and the others stay. So no insert moves all keys.
+/// table. A full table is replaced by larger ones, and the others stay. So no insert moves all keys.
 /// <para>Linear probing in a table. An address has 48 bits. A slot has that of a key, and above it 16 bits of the hash, so that a search hardly ever looks at
 /// another key. In the same way, the address of a table and of the directory has the number of their bits above it, so that readers get both at once.</para>
 /// </remarks>
@@ -22,8 +22,8 @@ internal sealed unsafe class HashedKeys
     private const int MaxHashedAtOnce = 240;
 
     /// <summary>
-    /// New in each process, so that nobody can choose keys that collide. It decides when a table is full, and so how large a memtable is. Simulations set it before
-    /// there is any, because they have to be repeatable.
+    /// New in each process, so that a client cannot choose keys that collide. It decides when a table is full, and so how large a memtable is. Simulations set
+    /// it before there is any, because they have to be repeatable.
     /// </summary>
     internal static long Seed { get; set; } = BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long)));
 
@@ -88,7 +88,7 @@ internal sealed unsafe class HashedKeys
         lock (_sorting) return _sorted = _sorted.Through(Last);
     }
 
-    /// <summary>The hash of each piece is the seed for the next one.</summary>
+    /// <summary>The hash of each part is the seed for the next one.</summary>
     private static ulong HashOf(ReadOnlySpan<byte> key)
     {
         var seed = Seed;

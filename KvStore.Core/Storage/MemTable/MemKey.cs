@@ -8,7 +8,7 @@ namespace KvStore.Core.Storage.MemTable;
 [StructLayout(LayoutKind.Sequential, Pack = 2)]
 internal unsafe struct MemKey
 {
-    /// <summary>How many keys before its turn one is fetched.</summary>
+    /// <summary>How many keys ahead the prefetch runs.</summary>
     public const int Ahead = 8;
 
     private nint _newest;
@@ -33,7 +33,7 @@ internal unsafe struct MemKey
         return record;
     }
 
-    /// <summary>Whoever reads many keys mostly waits for memory. So he asks for those that come soon. May be null.</summary>
+    /// <summary>Prefetches a key, which may be null. A reader of many keys would otherwise mostly wait for memory.</summary>
     public static void Prefetch(void* key)
     {
         if (Sse.IsSupported) Sse.Prefetch0(key);

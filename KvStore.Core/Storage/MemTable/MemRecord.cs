@@ -6,7 +6,7 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Storage.MemTable;
 
 /// <summary>
-/// A record of a key in an arena: this header, what only some records have (8 bytes each, in the order of their flags), the value. Nobody changes it.
+/// A record of a key in an arena: this header, what only some records have (8 bytes each, in the order of their flags), the value. It is immutable.
 /// </summary>
 [StructLayout(LayoutKind.Sequential, Pack = 1)]
 internal unsafe struct MemRecord
@@ -52,12 +52,12 @@ internal unsafe struct MemRecord
     }
 
     /// <summary>Takes memory from the arena, and fills it in.</summary>
-    /// <param name="arena">Of the writer.</param>
+    /// <param name="arena">The writer's arena.</param>
     /// <param name="before">So many bytes in front of the record are left to the caller.</param>
     /// <param name="older">The record of the same key before this one, or null.</param>
     /// <param name="index">The log entry.</param>
     /// <param name="value">Copied, unless it stands in an array that was lent.</param>
-    /// <param name="info">What else it has.</param>
+    /// <param name="info">The metadata of the record.</param>
     public static MemRecord* Create(Arena arena, int before, MemRecord* older, ulong index, ReadOnlySpan<byte> value, in RecordInfo info)
     {
         var lent = arena.Find(value);

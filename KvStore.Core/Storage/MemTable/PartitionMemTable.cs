@@ -12,7 +12,7 @@ internal sealed unsafe class PartitionMemTable(ChunkPool pool, AppliedState stat
     private Arena? _arena;
     private HashedKeys? _keys;
 
-    // Those of the node's own records.
+    // The keys of the system records.
     private HashedKeys? _systemKeys;
     private int _references = 1;
 
@@ -48,14 +48,16 @@ internal sealed unsafe class PartitionMemTable(ChunkPool pool, AppliedState stat
         }
     }
 
-    /// <summary>Writer only. The next values are not copied if they stand in this array, which nobody changes any more.</summary>
+    /// <summary>Writer only. The next values are not copied if they stand in this array, which must not change any more.</summary>
     public void Lend(byte[] array) => OwnArena.Lend(array);
 
     /// <summary>The newest record of the key that is not newer than <paramref name="at"/>, or null.</summary>
     public MemRecord* Find(ReadOnlySpan<byte> key, LogIndex at, byte space = StorageKey.UserSpace) =>
         KeysOf(space) is { } keys ? keys.Find(key, at.Value) : null;
 
-    /// <summary>Whether an entry after <paramref name="index"/> wrote a user key from <paramref name="start"/> up to <paramref name="end"/> (exclusive).</summary>
+    /// <summary>
+    /// Whether an entry after <paramref name="index"/> wrote a user key from <paramref name="start"/> up to <paramref name="end"/> (exclusive).
+    /// </summary>
     public bool HasWriteAfter(LogIndex index, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end)
     {
         var keys = Sort(StorageKey.UserSpace);

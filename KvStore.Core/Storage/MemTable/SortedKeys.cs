@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 
 namespace KvStore.Core.Storage.MemTable;
 
-/// <summary>Keys in order, in blocks. Nobody changes them: when keys are added, the blocks where they belong are copied.</summary>
+/// <summary>Keys in order, in blocks. The blocks are immutable: when keys are added, the blocks where they belong are copied.</summary>
 /// <remarks>The 8 bytes that it takes for each key are not counted. The key itself takes at least eight times as much in the arena, where it is.</remarks>
 internal sealed unsafe class SortedKeys
 {

@@ -9,7 +9,7 @@ internal enum BlockAccess
     /// <summary>From the disk. For compaction, export and verification, which read everything once.</summary>
     Direct,
 
-    /// <summary>As <see cref="Direct"/>, but not from the memory of the operating system either. For the search for damage.</summary>
+    /// <summary>As <see cref="Direct"/>, but not from the memory of the operating system either. For the search for corruption.</summary>
     Disk,
 
     /// <summary>

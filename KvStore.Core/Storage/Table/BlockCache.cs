@@ -59,7 +59,7 @@ internal sealed unsafe class BlockCache : IDisposable
         return new BlockRef(ShardOf(hash).Insert(block), this);
     }
 
-    /// <summary>Takes over a filled block that nobody can find in the cache. It is freed with its last reference.</summary>
+    /// <summary>Takes over a filled block that stays outside the cache. It is freed with its last reference.</summary>
     public BlockRef KeepPrivate(CachedBlock* block)
     {
         block->IsPrivate = true;
@@ -96,7 +96,7 @@ internal sealed unsafe class BlockCache : IDisposable
         NativeMemory.Free(block);
     }
 
-    /// <summary>Frees all blocks that nobody holds.</summary>
+    /// <summary>Frees all blocks that no reader holds.</summary>
     public void Dispose()
     {
         foreach (var shard in _shards) shard.Clear();

@@ -8,7 +8,9 @@ namespace KvStore.Core.Storage.Table;
 /// <summary>Turns a block's content into what is stored (compressed if that saves an eighth, with a trailer) and back.</summary>
 internal static class BlockCodec
 {
-    /// <summary>Writes content and trailer to the start of <paramref name="destination"/>, which holds <see cref="MaxStoredBytes"/>; returns the address.</summary>
+    /// <summary>
+    /// Writes content and trailer to the start of <paramref name="destination"/>, which holds <see cref="MaxStoredBytes"/>; returns the address.
+    /// </summary>
     public static BlockAddress Store(ReadOnlySpan<byte> content, BlockKind kind, bool compress, ulong fileNumber, long offset, Span<byte> destination)
     {
         var stored = compress ? LZ4Codec.Encode(content, destination[..(content.Length - (content.Length / 8))]) : 0;

@@ -99,7 +99,7 @@ internal sealed unsafe class CacheShard
                 return block;
             }
 
-            MakeRoom(capacity, bytes);
+            EvictFor(capacity, bytes);
             if (_count >= _buckets.Length) Grow();
             ref var bucket = ref _buckets[BucketOf(block->Hash)];
             block->NextInBucket = bucket;
@@ -138,9 +138,9 @@ internal sealed unsafe class CacheShard
     }
 
     /// <summary>
-    /// Evicts until the block fits. Blocks that somebody holds stay in the queue. If all are held, the cache exceeds its budget for a while.
+    /// Evicts until the block fits. Blocks that a reader holds stay in the queue. If all are held, the cache exceeds its budget for a while.
     /// </summary>
-    private void MakeRoom(long capacity, int bytes)
+    private void EvictFor(long capacity, int bytes)
     {
         for (var tries = _count * (MaxHits + 1); tries > 0 && UsedBytes + bytes > capacity; tries--)
         {

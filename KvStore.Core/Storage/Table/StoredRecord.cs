@@ -25,7 +25,8 @@ internal readonly record struct StoredRecord(LogIndex Index, RecordInfo Info, in
     public static StoredRecord Read(ReadOnlySpan<byte> payload)
     {
         var at = 0;
-        if (!RecordHeader.TryRead(payload, ref at, out var index, out var info, out var isApart)) throw new FormatException("a record header is broken, or of a newer release");
+        if (!RecordHeader.TryRead(payload, ref at, out var index, out var info, out var isApart))
+            throw new FormatException("a record header is broken, or of a newer release");
         if (!isApart) return new StoredRecord(index, info, at, payload.Length - at, null);
         if (!Varint.TryReadLength(payload, ref at, TableFormat.MaxBlockBytes, out var bytes)) throw new FormatException("the size of a value is broken");
         return new StoredRecord(index, info, at, bytes, TableReader.AddressIn(payload[at..]));

@@ -22,7 +22,8 @@ internal sealed class TableCheck(IFileSystem fs, string directory, TableInfo tab
                 for (cursor.Seek([]); cursor.IsValid; cursor.Next()) Look(reader, cursor);
             if (_records != facts.Records || _records != table.Records || _tombstones != facts.Tombstones || _valueBytes != facts.ValueBytes)
             {
-                report(_path, 0, $"{_records} records, {_tombstones} tombstones, {_valueBytes} bytes of values; its properties say {facts.Records}, {facts.Tombstones}, "
+                report(_path, 0,
+                    $"{_records} records, {_tombstones} tombstones, {_valueBytes} bytes of values; its properties say {facts.Records}, {facts.Tombstones}, "
                     + $"{facts.ValueBytes}, the manifest {table.Records} records");
             }
 
@@ -57,7 +58,7 @@ internal sealed class TableCheck(IFileSystem fs, string directory, TableInfo tab
         }
         catch (CorruptionException corruption) when (corruption.IsDispensable)
         {
-            // From now on, the reader does without what is damaged.
+            // From now on, the reader does without what is corrupt.
             report(_path, corruption.Offset, corruption.Message);
             return IsFound(reader, key, written);
         }

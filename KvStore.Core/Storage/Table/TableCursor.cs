@@ -100,7 +100,9 @@ internal sealed class TableCursor(TableReader table, BlockAccess access) : Recor
     private ReadOnlySpan<byte> ReadValue(BlockAddress address)
     {
         if (_value.IsNone) _value = ReadBlock(address, BlockKind.Value);
-        return _value.Content.Length == _record.ValueBytes ? _value.Content : throw new CorruptionException(table.Path, address.Offset, "a value of another size");
+        return _value.Content.Length == _record.ValueBytes
+            ? _value.Content
+            : throw new CorruptionException(table.Path, address.Offset, "a value of another size");
     }
 
     private void ReleaseValue()

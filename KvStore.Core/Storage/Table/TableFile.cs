@@ -5,7 +5,7 @@ namespace KvStore.Core.Storage.Table;
 
 /// <summary>
 /// A table that some version names. It is opened for the first read. References are counted. When the last version that names the table is gone,
-/// nobody needs the file, and the engine deletes it.
+/// the engine deletes the file.
 /// </summary>
 /// <param name="next">The generation that was to begin next when the table was complete. Neither it nor a later one can be in the table.</param>
 internal sealed class TableFile(
@@ -29,10 +29,12 @@ internal sealed class TableFile(
     /// <summary>How many of its records are known to be gone (<see cref="RecordInfo.IsGone"/>), 0 to 1.</summary>
     public double GoneShare { get; set; }
 
-    /// <summary>Somebody has met damage in it, and it was not rewritten yet (<see cref="Compaction.CorruptTables"/>). Changes under the engine's lock.</summary>
+    /// <summary>
+    /// Whether a read has met corruption in it, and it was not rewritten yet (<see cref="Compaction.CorruptTables"/>). Changes under the engine's lock.
+    /// </summary>
     public bool IsCorrupt { get; set; }
 
-    /// <summary>Whether compaction must leave the table alone, because living records in it cannot be read, or may be so. Under the engine's lock.</summary>
+    /// <summary>Whether compaction must leave the table alone, because live records in it cannot be read, or may be so. Under the engine's lock.</summary>
     public bool IsQuarantined { get; set; }
 
     /// <summary>Whether it has to be found out what can be read of it. Under the engine's lock.</summary>
@@ -42,21 +44,21 @@ internal sealed class TableFile(
     public long QuarantineNs { get; set; }
 
     /// <summary>The open table.</summary>
-    /// <exception cref="CorruptionException">It is missing or damaged.</exception>
+    /// <exception cref="CorruptionException">It is missing or corrupt.</exception>
     public TableReader Reader => Volatile.Read(ref _reader) ?? OpenReader();
 
-    /// <summary>The open table, or null if nobody has read it yet.</summary>
+    /// <summary>The open table, or null if it has not been read yet.</summary>
     public TableReader? ReaderIfOpen => Volatile.Read(ref _reader);
 
     /// <summary>Whether the table may have the record with a storage key.</summary>
     public bool Covers(ReadOnlySpan<byte> storageKey) => Info.Covers(storageKey) && MayHold(StorageKey.GenerationOf(storageKey));
 
-    /// <summary>Whether it may have records of a generation. So a damaged table is no obstacle for a partition that was replaced after it was written.</summary>
+    /// <summary>Whether it may have records of a generation. So a corrupt table does not affect a partition that was replaced after it was written.</summary>
     public bool MayHold(Generation generation) => generation.CompareTo(next) < 0;
 
     /// <summary>Reads from the disk what no record stands in: the end of the file, properties and filter.</summary>
     /// <returns>Its size.</returns>
-    /// <exception cref="CorruptionException">The file is missing, or some of that is damaged.</exception>
+    /// <exception cref="CorruptionException">The file is missing, or some of that is corrupt.</exception>
     public long CheckFrame()
     {
         using (var cached = TableReader.Open(fs, Path, Info, cache)) cached.DropCachedFrame();
@@ -76,7 +78,7 @@ internal sealed class TableFile(
     /// <summary>The engine closes. From now on, the end of the last reference does not mean that the file is useless.</summary>
     public void KeepFile() => Volatile.Write(ref _isKept, true);
 
-    /// <summary>Nobody reads the table any more. Closes it, and deletes the file unless it is kept.</summary>
+    /// <summary>Closes a table without readers, and deletes the file unless it is kept.</summary>
     public void Retire()
     {
         _reader?.Dispose();

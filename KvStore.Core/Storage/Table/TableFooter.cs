@@ -28,7 +28,8 @@ internal readonly record struct TableFooter(BlockAddress Filter, BlockAddress To
     public static TableFooter Read(ReadOnlySpan<byte> bytes)
     {
         if (BinaryPrimitives.ReadUInt64LittleEndian(bytes[(ChecksumAt + 8)..]) != TableFormat.Magic) throw new FormatException("not a table: wrong magic");
-        if (BinaryPrimitives.ReadUInt64LittleEndian(bytes[ChecksumAt..]) != StableHash.Of(bytes[..ChecksumAt])) throw new FormatException("wrong checksum of the footer");
+        if (BinaryPrimitives.ReadUInt64LittleEndian(bytes[ChecksumAt..]) != StableHash.Of(bytes[..ChecksumAt]))
+            throw new FormatException("wrong checksum of the footer");
         var version = BinaryPrimitives.ReadUInt32LittleEndian(bytes[36..]);
         if (version != TableFormat.Version) throw new FormatException($"table format {version}, this program knows {TableFormat.Version}");
         return new TableFooter(

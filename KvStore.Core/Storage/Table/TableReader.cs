@@ -39,7 +39,7 @@ internal sealed unsafe class TableReader : IDisposable
     private long FrameStart => Math.Clamp(Math.Min(_footer.Filter.Offset, Math.Min(_footer.Properties.Offset, _footer.TopIndex.Offset)), 0, _bytes);
 
     /// <summary>Opens the file and reads footer and top index.</summary>
-    /// <exception cref="CorruptionException">The table is missing or damaged, or its length differs from the manifest.</exception>
+    /// <exception cref="CorruptionException">The table is missing or corrupt, or its length differs from the manifest.</exception>
     public static TableReader Open(IFileSystem fs, string path, TableInfo info, BlockCache cache)
     {
         var file = OpenFile(fs, path);
@@ -175,7 +175,7 @@ internal sealed unsafe class TableReader : IDisposable
     }
 
     /// <summary>Absent is certain. Found only means that the key may be there.</summary>
-    /// <exception cref="CorruptionException">The filter is damaged. From now on, the table does without it.</exception>
+    /// <exception cref="CorruptionException">The filter is corrupt. From now on, the table does without it.</exception>
     private Lookup AskFilter(ulong hash, BlockAccess access)
     {
         try
@@ -311,7 +311,7 @@ internal sealed unsafe class TableReader : IDisposable
         }
     }
 
-    /// <summary>A file that the disk cannot open counts as damaged, like one that it cannot read. A lack of descriptors is different.</summary>
+    /// <summary>A file that the disk cannot open counts as corrupt, like one that it cannot read. A lack of descriptors is different.</summary>
     private static IFile OpenFile(IFileSystem fs, string path)
     {
         try
@@ -341,7 +341,7 @@ internal sealed unsafe class TableReader : IDisposable
         }
     }
 
-    /// <summary>Data that the disk cannot read counts as damaged, because a copy from another replica must replace it.</summary>
+    /// <summary>Data that the disk cannot read counts as corrupt, because a copy from another replica must replace it.</summary>
     private static void Read(IFile file, long offset, Span<byte> bytes)
     {
         try

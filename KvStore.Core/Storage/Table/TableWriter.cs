@@ -12,7 +12,9 @@ internal sealed class TableWriter : IDisposable
 {
     private const int WriteBufferBytes = 256 << 10;
 
-    /// <summary>After this many bytes the disk gets them, so that it works while more are prepared, and the last sync does not delay those of the log for long.</summary>
+    /// <summary>
+    /// After this many bytes the disk gets them, so that it works while more are prepared, and the last sync does not delay those of the log for long.
+    /// </summary>
     private const long WriteBackBytes = 1 << 20;
 
     /// <summary>How many blocks at most are stored without trying to compress them, after others did not compress.</summary>

@@ -6,7 +6,7 @@ namespace KvStore.Core.Storage.Wal;
 internal sealed record SegmentPlan(ulong Number, int SegmentBytes, int FirstBatchOffset);
 
 /// <summary>
-/// Encoded records on their way to the disk, with room for the header in front. The place in the log is fixed before the first record is added. The
+/// Encoded records on their way to the disk, with space for the header in front. The place in the log is fixed before the first record is added. The
 /// batch is filled under the submission queue's lock. After that the writer owns it until it is returned.
 /// </summary>
 internal sealed class Batch

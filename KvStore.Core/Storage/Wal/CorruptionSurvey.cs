@@ -4,7 +4,7 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Storage.Wal;
 
 /// <summary>
-/// Finds all damage in a log. Recovery stops at the first damage, but an operator must know what is left, and whether the disk has one bad place or
+/// Finds all corruption in a log. Recovery stops at the first corruption, but an operator must know what is left, and whether the disk has one bad place or
 /// many. Each segment is read separately. Behind a batch that cannot be read, the next whole one is searched page by page. Reads only.
 /// </summary>
 internal sealed class CorruptionSurvey(IFileSystem fs, string directory, WalIdentity identity)
@@ -13,7 +13,7 @@ internal sealed class CorruptionSurvey(IFileSystem fs, string directory, WalIden
     private readonly List<StorageProblem> _problems = [];
 
     /// <summary>Returns one problem for each place, in the order of the log. <paramref name="found"/>, which recovery found, is among them.</summary>
-    /// <param name="numbers">Of the segments, oldest first.</param>
+    /// <param name="numbers">The numbers of the segments, oldest first.</param>
     public List<StorageProblem> Run(IReadOnlyList<ulong> numbers, WalCorruption found)
     {
         var headers = new SegmentHeader?[numbers.Count];
@@ -25,7 +25,7 @@ internal sealed class CorruptionSurvey(IFileSystem fs, string directory, WalIden
         return [.. _problems.OrderBy(problem => problem.Path, StringComparer.Ordinal).ThenBy(problem => problem.Offset)];
     }
 
-    /// <summary>Null if the header is damaged, which is reported. The segment then cannot be read.</summary>
+    /// <summary>Null if the header is corrupt, which is reported. The segment then cannot be read.</summary>
     private SegmentHeader? ReadHeader(ulong number, ulong? previous)
     {
         using var file = Open(number);

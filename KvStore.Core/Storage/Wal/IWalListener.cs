@@ -3,7 +3,7 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Storage.Wal;
 
 /// <summary>
-/// Receives news from the log. All calls come from threads of the log. They must not block or throw, and should only post an event to the owner.
+/// Receives the events of the WAL. All calls come from threads of the log. They must not block or throw, and should only post an event to the owner.
 /// </summary>
 public interface IWalListener
 {

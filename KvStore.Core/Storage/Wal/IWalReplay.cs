@@ -15,8 +15,8 @@ public interface IWalReplay
     }
 
     /// <summary>
-    /// Entries up to <paramref name="through"/> that were reported before are in segments beyond the budget. After the start, the log drops them as soon as they
-    /// are applied.
+    /// Entries up to <paramref name="through"/> that were reported before are in segments beyond the budget. After the start, the log drops them as soon as
+    /// they are applied.
     /// </summary>
     void OnSurplus(PartitionId partition, LogIndex through)
     {

@@ -6,7 +6,7 @@ namespace KvStore.Core.Storage.Wal;
 internal static class LogFiles
 {
     /// <summary>Numbers of the segments in a directory, oldest first.</summary>
-    /// <param name="prefix">In front of the names of the files: those of a former log were set aside.</param>
+    /// <param name="prefix">In front of the names of the files: those of a previous member's WAL were set aside.</param>
     public static List<ulong> List(IFileSystem fileSystem, string directory, string prefix = "")
     {
         var segments = new List<ulong>();

@@ -12,7 +12,7 @@ internal sealed class LogOpening(IFileSystem fileSystem, string directory, WalOp
     /// <summary>The least space for records in a first segment.</summary>
     private const int MinFreeBytes = 1 << 20;
 
-    /// <summary>Of the new segment.</summary>
+    /// <summary>The salt of the new segment.</summary>
     public required ulong Salt { get; init; }
 
     /// <summary>The log that the new segment continues.</summary>

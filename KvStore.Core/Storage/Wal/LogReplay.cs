@@ -19,7 +19,7 @@ internal sealed class LogReplay(LogScan scan, SegmentScanner scanner, IWalReplay
 
     /// <summary>
     /// Replays everything that the log says is durable. Returns the batches behind it, as (offset, length) in the newest segment. They may exist only
-    /// in the page cache, so they must be written again. Stops at damage, which the scan then notes.
+    /// in the page cache, so they must be written again. Stops at corruption, which the scan then notes.
     /// </summary>
     public List<(int Offset, int Length)> ReplayDurable()
     {
@@ -102,7 +102,8 @@ internal sealed class LogReplay(LogScan scan, SegmentScanner scanner, IWalReplay
                 target.OnTruncate(record.Partition, record.Lsn, new LogIndex(RecordPayload.Number(payload, 0)));
                 break;
             case WalRecordType.AppliedSnapshot:
-                target.OnAppliedSnapshot(record.Partition, record.Lsn, new LogIndex(RecordPayload.Number(payload, 0)), new Term(RecordPayload.Number(payload, 1)));
+                target.OnAppliedSnapshot(record.Partition, record.Lsn, new LogIndex(RecordPayload.Number(payload, 0)),
+                    new Term(RecordPayload.Number(payload, 1)));
                 break;
             default:
                 target.OnRecord(record.Type, record.Partition, record.Lsn, address, payload);

@@ -4,8 +4,8 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Storage.Wal;
 
 /// <summary>
-/// Finds out what a log holds, and whether its end is torn or damaged. If anything in the log says that the first invalid batch was durable, it is
-/// damaged. Otherwise the log ends there. Reads only.
+/// Finds out what a log holds, and whether its end is torn or corrupt. If anything in the log says that the first invalid batch was durable, it is
+/// corrupt. Otherwise the log ends there. Reads only.
 /// </summary>
 internal sealed class LogScan(string directory, WalIdentity identity, SegmentScanner scanner, string prefix = "")
 {
@@ -20,10 +20,10 @@ internal sealed class LogScan(string directory, WalIdentity identity, SegmentSca
 
     public long TornBytes { get; private set; }
 
-    /// <summary>Set if the log is damaged. Then the rest describes what stands before the damage.</summary>
+    /// <summary>Set if the log is corrupt. Then the rest describes what stands before the corruption.</summary>
     public WalCorruption? Corruption { get; private set; }
 
-    /// <summary>Reads every header up to the first damaged one, and every batch of the last segment before that.</summary>
+    /// <summary>Reads every header up to the first corrupt one, and every batch of the last segment before that.</summary>
     /// <exception cref="WalRefusedException">The files are another node's, or of a newer format.</exception>
     /// <param name="mode">The mode in which the files are opened. A caller that continues the log must be able to write.</param>
     public void Run(IFileSystem fileSystem, IReadOnlyList<ulong> numbers, FileOpenMode mode)
@@ -38,12 +38,12 @@ internal sealed class LogScan(string directory, WalIdentity identity, SegmentSca
             break;
         }
 
-        // A damaged header does not say where the segment before it ends. The batches there do.
+        // A corrupt header does not say where the segment before it ends. The batches there do.
         if (Segments.Count > 0) FindEnd(Segments[^1]);
         if (corrupt is var (header, what)) SetCorruption(header, 0, Next, what);
     }
 
-    /// <summary>Notes damage. Only the first counts.</summary>
+    /// <summary>Notes corruption. Only the first counts.</summary>
     public void SetCorruption(IFile file, int offset, Lsn from, string what) => Corruption ??= new WalCorruption(file.Path, offset, from, KnownDurable, what);
 
     private bool TryReadHeader(IFile file, ulong number, out string fault)
@@ -74,7 +74,7 @@ internal sealed class LogScan(string directory, WalIdentity identity, SegmentSca
         if (scanner.TryReadHeader(segment.Header, offset, out var torn)) TornBytes = torn.TotalBytes;
         LookBehind(segment, offset);
 
-        // Nobody knows what the disk does not give. It may be the last acknowledged write.
+        // The content of an unreadable sector is unknown. It may be the last acknowledged write.
         if (scanner.Unreadable is var (place, reason)) SetCorruption(segment.File, place, Next, reason);
         if (KnownDurable >= Next) SetCorruption(segment.File, offset, Next, "a batch is missing or its checksum is wrong");
     }

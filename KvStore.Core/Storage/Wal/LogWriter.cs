@@ -52,13 +52,13 @@ internal sealed class LogWriter : IWorkItem
     /// <inheritdoc cref="WriteAheadLog.FindBatch"/>
     public BatchTimes? FindBatch(WalAddress address) => _recent.Find(batch => batch.Start.Value <= address.Value && address.Value < batch.End.Value);
 
-    /// <summary>Retires a segment that nobody needs any more. Set before the first submission.</summary>
+    /// <summary>Retires a segment that is no longer needed. Set before the first submission.</summary>
     public required Action<Segment> Retire { get; init; }
 
     /// <summary>Whether more space is missing than what was freed since that was found.</summary>
     public bool LacksSpace => Volatile.Read(ref _missingSpace) > 0;
 
-    /// <summary>Whether the disk has no room for the next segment, so that the log must reuse one of its own.</summary>
+    /// <summary>Whether the disk has no space for the next segment, so that the log must reuse one of its own.</summary>
     public required Func<bool> IsStarved { get; init; }
 
     public WalStatistics Statistics => new(
@@ -173,7 +173,7 @@ internal sealed class LogWriter : IWorkItem
                 return;
             }
 
-            if (!oldest.TryRetire()) return; // Somebody reads it: there is another chance when the next segment opens.
+            if (!oldest.TryRetire()) return; // A reader holds it. The next attempt comes when the next segment opens.
             _segments.RemoveOldest();
             _listener.OnSegmentRecycled(LastEntries(oldest));
             Volatile.Write(ref _recycled, _recycled + 1);

@@ -50,7 +50,8 @@ internal sealed class Retention
             {
                 var isApplied = use.LastEntry == LogIndex.Zero || (_applied.TryGetValue(partition, out var applied) && use.LastEntry <= applied);
                 if (!isApplied) lastEntries.Add(partition, use.LastEntry);
-                isNeeded |= !isApplied || use.LastDetached > Lsn.Zero || (keepsWanted && _wanted.TryGetValue(partition, out var wanted) && use.LastEntry >= wanted);
+                var isWanted = keepsWanted && _wanted.TryGetValue(partition, out var wanted) && use.LastEntry >= wanted;
+                isNeeded |= !isApplied || use.LastDetached > Lsn.Zero || isWanted;
             }
         }
 

@@ -28,10 +28,10 @@ internal sealed class Segment(ulong number, IFile file, int bytes) : IDisposable
 
     public void Leave() => Interlocked.Decrement(ref _readers);
 
-    /// <summary>Ends the reading of the segment for good. False, and no change, while somebody reads.</summary>
+    /// <summary>Ends the reading of the segment for good. False, and no change, while a reader holds it.</summary>
     public bool TryRetire() => Interlocked.CompareExchange(ref _readers, Retired, 0) == 0;
 
-    /// <summary>The file has a new name. Only while nobody can read yet.</summary>
+    /// <summary>The file has a new name. Call this only before the segment can have readers.</summary>
     public void Reopen(IFile file)
     {
         File.Dispose();

@@ -43,7 +43,9 @@ internal readonly record struct SegmentHeader(
     /// <summary>Where the first batch stands if the segment starts with the states of this many groups.</summary>
     public static int FirstBatchAfter(int groups) => WalFormat.PageBytes + WalFormat.AlignUp(groups * GroupState.Bytes);
 
-    /// <summary>Writes the header in front of the group states that are already in <paramref name="bytes"/>, which is exactly the page and the states.</summary>
+    /// <summary>
+    /// Writes the header in front of the group states that are already in <paramref name="bytes"/>, which is exactly the page and the states.
+    /// </summary>
     public void Write(Span<byte> bytes)
     {
         bytes[..WalFormat.PageBytes].Clear();
@@ -77,7 +79,9 @@ internal readonly record struct SegmentHeader(
         return true;
     }
 
-    /// <summary>Reads a header of the current format version from the first page and the group states; <paramref name="bytes"/> may be longer. False if it is damaged.</summary>
+    /// <summary>
+    /// Reads a header of the current format version from the first page and the group states; <paramref name="bytes"/> may be longer. False if it is corrupt.
+    /// </summary>
     public static bool TryRead(ReadOnlySpan<byte> bytes, out SegmentHeader header)
     {
         header = default;

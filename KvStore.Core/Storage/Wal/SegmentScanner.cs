@@ -18,7 +18,7 @@ internal sealed class SegmentScanner
     /// <summary>The length of the open file, as far as a segment can reach.</summary>
     public int FileBytes { get; private set; }
 
-    /// <summary>The first place in the open file that somebody has asked for, and that the disk did not give, and why. Null if it gave everything.</summary>
+    /// <summary>The first offset in the open file at which a read has failed, and why. Null if none has.</summary>
     public (int Offset, string What)? Unreadable { get; private set; }
 
     public void Open(IFile file)
@@ -82,7 +82,9 @@ internal sealed class SegmentScanner
     public bool TryReadHeader(in SegmentHeader segment, int offset, out BatchHeader header) =>
         BatchHeader.TryRead(Bytes(offset, BatchHeader.Bytes), segment, offset, FileBytes, out header);
 
-    /// <summary>Reads ahead until the disk refuses something. From then on it reads only what is asked for, because the rest may be what it cannot give.</summary>
+    /// <summary>
+    /// Reads ahead until the disk refuses something. From then on it reads only what is asked for, because the rest may be what it cannot give.
+    /// </summary>
     private bool TryFetch(int offset, int length)
     {
         if (_readsAhead)

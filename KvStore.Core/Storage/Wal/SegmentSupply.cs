@@ -9,10 +9,11 @@ namespace KvStore.Core.Storage.Wal;
 /// </summary>
 /// <remarks>
 /// Filling leaves the disk to others most of the time. So a log that grows fast, with large values, uses up segments faster than they are filled. It
-/// then goes on in merely allocated ones, where the sync of a large value hardly costs more.
+/// then continues in merely allocated ones, where the sync of a large value hardly costs more.
 /// </remarks>
 internal sealed class SegmentSupply(
-    IFileSystem fileSystem, string directory, int segmentBytes, IClock clock, IScheduler scheduler, Func<bool> lacksSpace, Action onStarved, Action<Exception> onFailed)
+    IFileSystem fileSystem, string directory, int segmentBytes, IClock clock, IScheduler scheduler, Func<bool> lacksSpace, Action onStarved,
+    Action<Exception> onFailed)
     : IWorkItem, IDisposable
 {
     private const int StepBytes = 1 << 20;
@@ -53,7 +54,7 @@ internal sealed class SegmentSupply(
     }
 
     /// <summary>
-    /// The disk has no room for a spare, and no segment has been retired since this was found. The log should retire one, which then becomes the
+    /// The disk has no space for a spare, and no segment has been retired since this was found. The log should retire one, which then becomes the
     /// spare.
     /// </summary>
     public bool IsStarved
@@ -68,7 +69,7 @@ internal sealed class SegmentSupply(
     public void AdoptSpare() => _spareReady = true;
 
     /// <summary>Returns the path of a file of exactly <paramref name="bytes"/>. It now belongs to the caller. Its content is arbitrary.</summary>
-    /// <exception cref="DiskException">No spare was ready, and there is no room for a new file.</exception>
+    /// <exception cref="DiskException">No spare was ready, and there is no space for a new file.</exception>
     public string Take(int bytes)
     {
         var path = Path.Combine(directory, WalFormat.RollingName);
@@ -172,7 +173,7 @@ internal sealed class SegmentSupply(
 
     /// <summary>
     /// Takes one step towards the next spare. Without a spare on a full disk the writer makes the next segment itself, and fails if there is still no
-    /// room; the node refuses writes before it comes to that (<see cref="WriteAheadLog.ReservedBytes"/>).
+    /// space; the node refuses writes before it comes to that (<see cref="WriteAheadLog.ReservedBytes"/>).
     /// </summary>
     private void FillOn()
     {
@@ -200,7 +201,8 @@ internal sealed class SegmentSupply(
     {
         try
         {
-            // The remaining space belongs to flushes, because segments come free only after them. Even an attempt that fails would take some of it for a moment.
+            // The remaining space belongs to flushes, because segments come free only after them. Even an attempt that fails would take some of it for a
+            // moment.
             if (lacksSpace()) return false;
             if (_filling is null)
             {

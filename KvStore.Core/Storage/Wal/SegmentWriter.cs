@@ -17,7 +17,7 @@ internal sealed class SegmentWriter(
     /// </summary>
     public int End { get; set; }
 
-    /// <summary>Of the newest segment.</summary>
+    /// <summary>The salt of the newest segment.</summary>
     public ulong Salt { get; set; }
 
     /// <summary>Segments opened since the log was opened.</summary>

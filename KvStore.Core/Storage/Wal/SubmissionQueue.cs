@@ -6,7 +6,7 @@ namespace KvStore.Core.Storage.Wal;
 
 /// <summary>
 /// Takes submissions from all threads, and gives them to the one writer. Every record gets its LSN and its place here. The queue gathers records into
-/// batches, and hands out the batches in order. It has one short lock. While one batch is synced, the next one gathers.
+/// batches, and hands out the batches in order. It has one short lock. This is group commit: while one batch is synced, the next one fills.
 /// </summary>
 internal sealed class SubmissionQueue(WalOptions options, IClock clock)
 {
@@ -64,7 +64,7 @@ internal sealed class SubmissionQueue(WalOptions options, IClock clock)
         lock (_lock)
         {
             ThrowIfUnusable();
-            MakeRoom(buffer.Bytes);
+            EnsureSpace(buffer.Bytes);
             NoteGroups(buffer.Encoded);
             _gathering.Append(buffer, addresses, nowNs);
             _lastSubmitted = _gathering.LastLsn.Value;
@@ -102,7 +102,7 @@ internal sealed class SubmissionQueue(WalOptions options, IClock clock)
         }
     }
 
-    /// <summary>Takes one page for a mark. False if something else waits, or if there is no room.</summary>
+    /// <summary>Takes one page for a mark. False if something else waits, or if the segment is full.</summary>
     /// <param name="last">Whether the page that every segment reserves for a clean stop may be used.</param>
     public bool TryTakeMarkPage(bool last, out int offset, out Lsn nextLsn)
     {
@@ -152,7 +152,7 @@ internal sealed class SubmissionQueue(WalOptions options, IClock clock)
         ObjectDisposedException.ThrowIf(_closed, typeof(WriteAheadLog));
     }
 
-    private void MakeRoom(int bytes)
+    private void EnsureSpace(int bytes)
     {
         if (_gathering.Records > 0
             && (_gathering.Length + bytes > options.MaxBatchBytes || !Fits(_gathering.Offset, _gathering.Length + bytes))) CloseGathering();

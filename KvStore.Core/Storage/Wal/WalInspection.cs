@@ -4,10 +4,10 @@ using KvStore.Core.Primitives;
 
 namespace KvStore.Core.Storage.Wal;
 
-/// <summary>Reads a whole log that nobody has open, in the same way as recovery. Changes nothing.</summary>
+/// <summary>Reads a whole log that no node has open, in the same way as recovery. Changes nothing.</summary>
 public static class WalInspection
 {
-    /// <summary>Describes the directory. Damage is part of the report. In this case, the groups are those before the first damage.</summary>
+    /// <summary>Describes the directory. Corruption is part of the report. In this case, the groups are those before the first corruption.</summary>
     /// <exception cref="WalRefusedException">Of a newer format, or segments of several nodes.</exception>
     public static WalReport Inspect(IFileSystem fs, string directory)
     {
@@ -18,13 +18,14 @@ public static class WalInspection
             identity,
             [.. scan.Segments.Select(segment => new SegmentReport(segment.Header.Number, segment.Header.FirstLsn, segment.File.Length, segment.End))],
             [.. groups.States().Select(group => new GroupReport(
-                group.Partition, group.HardState.Term, group.HardState.Vote, group.HardState.Commit, entries.FirstOf(group.Partition, group.LastIndex), group.LastIndex))],
+                group.Partition, group.HardState.Term, group.HardState.Vote, group.HardState.Commit, entries.FirstOf(group.Partition, group.LastIndex),
+                group.LastIndex))],
             replay.Records, new Lsn(scan.Next.Value - 1), scan.TornBytes,
             scan.Corruption is { } corruption ? new CorruptionSurvey(fs, directory, identity).Run(numbers, corruption) : [])) ?? WalReport.Empty;
     }
 
-    /// <summary>Replays what can be read of the log, up to the first damage. Returns whose log it is, and that damage.</summary>
-    /// <param name="prefix">In front of the names of the files: those of a former log were set aside.</param>
+    /// <summary>Replays what can be read of the log, up to the first corruption. Returns whose log it is, and that corruption.</summary>
+    /// <param name="prefix">In front of the names of the files: those of a previous member's WAL were set aside.</param>
     /// <exception cref="WalRefusedException">Of a newer format, or segments of several nodes.</exception>
     internal static (WalIdentity Owner, WalCorruption? Corruption) Replay(IFileSystem fs, string directory, IWalReplay target, string prefix = "") =>
         Run(fs, directory, prefix, target, new GroupTable(), static (identity, _, scan, _) => (identity, scan.Corruption));
@@ -59,7 +60,7 @@ public static class WalInspection
         }
     }
 
-    /// <summary>The oldest segment says whose log it is. If its header is damaged, the next one does.</summary>
+    /// <summary>The oldest segment says whose log it is. If its header is corrupt, the next one does.</summary>
     private static WalIdentity IdentityOf(IFileSystem fs, string directory, List<ulong> numbers, string prefix)
     {
         var scanner = new SegmentScanner();
@@ -112,9 +113,10 @@ public static class WalInspection
 /// <summary>A log, read without opening it.</summary>
 /// <param name="Identity">Whose log it is, according to the oldest readable header.</param>
 /// <param name="TornBytes">The unsynced tail of a crash. This is normal, and the next start cuts it off.</param>
-/// <param name="Problems">All damage, in the order of the log. A node starts only if there is none.</param>
+/// <param name="Problems">All corruption, in the order of the log. A node starts only if there is none.</param>
 public sealed record WalReport(
-    WalIdentity Identity, IReadOnlyList<SegmentReport> Segments, IReadOnlyList<GroupReport> Groups, long Records, Lsn LastLsn, long TornBytes, IReadOnlyList<StorageProblem> Problems)
+    WalIdentity Identity, IReadOnlyList<SegmentReport> Segments, IReadOnlyList<GroupReport> Groups, long Records, Lsn LastLsn, long TornBytes,
+    IReadOnlyList<StorageProblem> Problems)
 {
     public static readonly WalReport Empty = new(default, [], [], 0, Lsn.Zero, 0, []);
 }

@@ -56,7 +56,7 @@ internal readonly record struct WalRecordHeader(int PayloadBytes, uint Checksum,
         (WalRecordType)bytes[16],
         new PartitionId(BinaryPrimitives.ReadUInt16LittleEndian(bytes[18..])));
 
-    /// <summary>Whether a record is as it was written. Its bytes may be in two pieces: <paramref name="head"/> holds at least the header.</summary>
+    /// <summary>Whether a record is as it was written. Its bytes may be in two parts: <paramref name="head"/> holds at least the header.</summary>
     public bool IsIntact(ReadOnlySpan<byte> head, ReadOnlySpan<byte> rest)
     {
         var checksum = Crc32C.Append(Crc32C.Of(head[..4]), head[CoveredFrom..]);

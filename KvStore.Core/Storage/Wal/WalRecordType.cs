@@ -12,7 +12,9 @@ public enum WalRecordType : byte
     /// <summary>The entries from an index on are cut from the group's log.</summary>
     Truncate = 3,
 
-    /// <summary>A fast write that is not in the group's log: no primary took it, or the log gave way. Kept until a <see cref="DetachedRelease"/> covers its LSN.</summary>
+    /// <summary>
+    /// A fast write that is not in the group's log: no primary took it, or its entry was truncated. Kept until a <see cref="DetachedRelease"/> covers its LSN.
+    /// </summary>
     DetachedWrite = 4,
 
     /// <summary>The group's detached writes up to an LSN are no longer needed.</summary>
@@ -21,6 +23,8 @@ public enum WalRecordType : byte
     /// <summary>A snapshot was installed: the group's log restarts after its (index, term), whatever it held.</summary>
     AppliedSnapshot = 6,
 
-    /// <summary>The node no longer holds the partition. No entry or hard state before this record concerns it. Detached writes stay until they are released.</summary>
+    /// <summary>
+    /// The node no longer holds the partition. No entry or hard state before this record concerns it. Detached writes stay until they are released.
+    /// </summary>
     PartitionDropped = 7,
 }

@@ -3,7 +3,7 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Storage.Wal;
 
 /// <summary>
-/// The result of opening a log. <see cref="Log"/> is null if the log is damaged before its tail. Then no file was changed, everything that was
+/// The result of opening a log. <see cref="Log"/> is null if the log is corrupt before its tail. Then no file was changed, everything that was
 /// replayed is void, and the node must not vote with this log.
 /// </summary>
 public sealed record WalRecovery(WriteAheadLog? Log, WalRecoveryReport Report);
@@ -27,15 +27,15 @@ public sealed record WalRecoveryReport
     /// <summary>How many bytes behind the last whole batch were not zero. They are the unsynced tail of a crash, and are cut off.</summary>
     public required long TornBytes { get; init; }
 
-    /// <summary>Null unless the log is damaged before its tail.</summary>
+    /// <summary>Null unless the log is corrupt before its tail.</summary>
     public required WalCorruption? Corruption { get; init; }
 }
 
 /// <summary>
-/// Damage of records that were durable, or may have been. They are never cut off, and the replicas of this node must be rebuilt from others.
+/// Corruption of records that were durable, or may have been. They are never cut off, and the replicas of this node must be rebuilt from others.
 /// </summary>
 /// <param name="Path">The file.</param>
-/// <param name="Offset">Where in the file the first damaged batch or header starts.</param>
+/// <param name="Offset">Where in the file the first corrupt batch or header starts.</param>
 /// <param name="From">The first LSN that cannot be read.</param>
 /// <param name="KnownDurable">The highest LSN that the log says was durable. Below <paramref name="From"/>, if it says nothing of what cannot be read.</param>
 /// <param name="What">For the operator.</param>

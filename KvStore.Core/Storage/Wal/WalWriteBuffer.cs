@@ -17,7 +17,7 @@ public sealed class WalWriteBuffer
     /// <summary>For the rest of the last page, and for a small record or two.</summary>
     public const int SpaceBehindLarge = 2 * WalFormat.PageBytes;
 
-    /// <summary>Room for the header of a batch, then the records: so the log can take the array over instead of copying it.</summary>
+    /// <summary>Space for the header of a batch, then the records: so the log can take the array over instead of copying it.</summary>
     private byte[] _bytes = new byte[InitialBytes];
 
     /// <summary>Records in the buffer.</summary>
@@ -30,7 +30,7 @@ public sealed class WalWriteBuffer
 
     /// <summary>
     /// Whether the buffer has a large entry. Its array is then not used again. Other entries should go into the next buffer, because this one has
-    /// hardly any room left.
+    /// hardly any space left.
     /// </summary>
     public bool HoldsLarge { get; private set; }
 
@@ -44,16 +44,18 @@ public sealed class WalWriteBuffer
         return Complete(record, WalRecordType.Entry, partition);
     }
 
-    /// <summary>An array for the data of a large entry, with room around it for what the log writes there. The data belongs at <see cref="LargeDataAt"/>.</summary>
+    /// <summary>
+    /// An array for the data of a large entry, with space around it for what the log writes there. The data belongs at <see cref="LargeDataAt"/>.
+    /// </summary>
     public static byte[] NewLarge(int dataBytes) => GC.AllocateUninitializedArray<byte>(LargeDataAt + dataBytes + SpaceBehindLarge);
 
     /// <summary>
-    /// As <see cref="AddEntry"/>, for a large entry in an empty buffer. Returns the data at its new place. Nobody writes there any more, so callers
+    /// As <see cref="AddEntry"/>, for a large entry in an empty buffer. Returns the data at its new place. That memory no longer changes, so callers
     /// may keep it without a copy.
     /// </summary>
-    /// <param name="partition">The entry's.</param>
-    /// <param name="term">The entry's.</param>
-    /// <param name="index">The entry's.</param>
+    /// <param name="partition">The partition of the entry.</param>
+    /// <param name="term">The term of the entry.</param>
+    /// <param name="index">The index of the entry.</param>
     /// <param name="payload">The data.</param>
     /// <param name="around">An array that the log may have. If the data stands in it as in one of <see cref="NewLarge"/>, it is not copied.</param>
     public ReadOnlyMemory<byte> AddLargeEntry(PartitionId partition, Term term, LogIndex index, ReadOnlySpan<byte> payload, byte[]? around = null)
@@ -80,7 +82,7 @@ public sealed class WalWriteBuffer
         AddNumbers(WalRecordType.AppliedSnapshot, partition, index.Value, term.Value);
 
     /// <summary>A write that this node keeps until it is merged into the partition's log.</summary>
-    /// <param name="partition">The write's.</param>
+    /// <param name="partition">The partition of the write.</param>
     /// <param name="time">Names it, together with the node.</param>
     /// <param name="seen">The last entry of the partition's log that its author may have known.</param>
     /// <param name="replaced">The time of an earlier write that need not be kept any more; 0 for none.</param>
@@ -102,7 +104,8 @@ public sealed class WalWriteBuffer
     /// <exception cref="ArgumentException">The payload is too short for its type.</exception>
     public int Add(WalRecordType type, PartitionId partition, ReadOnlySpan<byte> payload)
     {
-        if (payload.Length < RecordPayload.MinimumBytes(type)) throw new ArgumentException($"a {type} record needs {RecordPayload.MinimumBytes(type)} bytes", nameof(payload));
+        if (payload.Length < RecordPayload.MinimumBytes(type))
+            throw new ArgumentException($"a {type} record needs {RecordPayload.MinimumBytes(type)} bytes", nameof(payload));
         var record = Reserve(payload.Length);
         payload.CopyTo(record[WalRecordHeader.Bytes..]);
         return Complete(record, type, partition);
@@ -117,7 +120,7 @@ public sealed class WalWriteBuffer
     }
 
     /// <summary>
-    /// Gives away the array if it would not be used again. It has room for the header of a batch in front of the records. Otherwise the records must
+    /// Gives away the array if it would not be used again. It has space for the header of a batch in front of the records. Otherwise the records must
     /// be copied.
     /// </summary>
     internal bool TryDetach(out byte[] bytes)

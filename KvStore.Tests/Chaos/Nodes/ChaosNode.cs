@@ -227,7 +227,8 @@ internal sealed partial class ChaosNode : IDisposable
             }
         }
 
-        if (!hadEnded && signal == SigTerm && process.ExitCode != 0) _journal.Problem("nodes", $"{Name} ended with {process.ExitCode} when it was told to stop; its log says why");
+        if (!hadEnded && signal == SigTerm && process.ExitCode != 0)
+            _journal.Problem("nodes", $"{Name} ended with {process.ExitCode} when it was told to stop; its log says why");
         process.Dispose();
     }
 
@@ -259,7 +260,7 @@ internal sealed partial class ChaosNode : IDisposable
     private void Log(string? line)
     {
         if (line is null) return;
-        if (!_hasFoundCorruption && line.Contains("is damaged at offset", StringComparison.Ordinal))
+        if (!_hasFoundCorruption && line.Contains("is corrupt at offset", StringComparison.Ordinal))
         {
             // No fault here damages anything.
             _hasFoundCorruption = true;

@@ -20,7 +20,8 @@ internal static class MoveBugs
             Story = MovingGroups,
         },
         new("refusal-without-commit", "who is refused a vote learns what is committed",
-            new PlantedEdit("KvStore.Core/Raft/Election.cs", "if (reply.Reject != RejectReason.None && !state.Leads) log.LearnCommit(reply.Commit, reply.LogTerm);", ""))
+            new PlantedEdit("KvStore.Core/Raft/Election.cs",
+                "if (reply.Reject != RejectReason.None && !state.Leads) log.LearnCommit(reply.Commit, reply.LogTerm);", ""))
         {
             Story = "RaftGoldenTests",
         },
@@ -40,7 +41,8 @@ internal static class MoveBugs
             Story = "A_replica_that_comes_back_is_another_one",
         },
         new("old-roster-closes", "a roster closes only replicas that are older than it",
-            new PlantedEdit(GroupConfigs, "!group.Contains(held.Replica) && held.Replica.CompareTo(ReplicaId.AddedAt(group.Index)) < 0", "!group.Contains(held.Replica)"))
+            new PlantedEdit(GroupConfigs, "!group.Contains(held.Replica) && held.Replica.CompareTo(ReplicaId.AddedAt(group.Index)) < 0",
+                "!group.Contains(held.Replica)"))
         {
             Story = "An_old_roster_closes_no_newer_replica",
         },
@@ -50,7 +52,7 @@ internal static class MoveBugs
             new PlantedEdit(Change, "topology.NextNodeId", "replaced?.Id ?? topology.NextNodeId"),
             new PlantedEdit("KvStore.Core/Ring/Topology.cs", "isSame || member.Id.CompareTo(older.NextNodeId) >= 0", "true")),
         new("needed-disk-given-up", "data that is needed stays where it is",
-            new PlantedEdit(Change, "if (isSameHost) RequireDispensable(topology, old, sight);", ""))
+            new PlantedEdit(Change, "if (isSameHost) RequireDispensable(topology, old, view);", ""))
         {
             Story = "A_host_with_an_empty_disk_replaces_itself",
         },

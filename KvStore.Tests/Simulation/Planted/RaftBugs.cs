@@ -10,12 +10,12 @@ internal static class RaftBugs
     public static IReadOnlyList<PlantedBug> All { get; } =
     [
         new("vote-before-sync", "a vote is durable before it is sent",
-            new PlantedEdit(Election, "outbox.Grant(question, afterDurable: true);", "outbox.Grant(question, afterDurable: false);"))
+            new PlantedEdit(Election, "outbox.Grant(request, afterDurable: true);", "outbox.Grant(request, afterDurable: false);"))
         {
             Story = "RaftGoldenTests",
         },
         new("vote-twice", "one vote in a term",
-            new PlantedEdit(Election, "state.Vote == question.From || (state.Vote.IsNone && state.Leader.IsNone)", "true")),
+            new PlantedEdit(Election, "state.Vote == request.From || (state.Vote.IsNone && state.Leader.IsNone)", "true")),
         new("vote-for-anybody", "a leader has everything that is committed",
             new PlantedEdit(
                 ReplicaLog, "lastTerm > Entries.LastTerm || (lastTerm == Entries.LastTerm && lastIndex >= Entries.LastIndex)", "true")),

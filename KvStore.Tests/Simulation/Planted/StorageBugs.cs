@@ -18,7 +18,8 @@ internal static class StorageBugs
         },
         new("cut-damaged-wal", "a log damaged before its tail is not cut",
             new PlantedEdit(
-                Wal + "LogScan.cs", "if (KnownDurable >= Next) SetCorruption(segment.File, offset, Next, \"a batch is missing or its checksum is wrong\");", ""))
+                Wal + "LogScan.cs",
+                "if (KnownDurable >= Next) SetCorruption(segment.File, offset, Next, \"a batch is missing or its checksum is wrong\");", ""))
         {
             Story = "WalCorruptionTests",
         },
@@ -27,7 +28,7 @@ internal static class StorageBugs
                 Wal + "GroupTable.cs", "RecordPayload.HardState(payload)", "RecordPayload.HardState(payload) with { Vote = 0 }")),
         new("recycle-needed-entry", "a segment goes when its entries are in tables",
             new PlantedEdit(
-                Wal + "Retention.cs", "isNeeded |= !isApplied || use.LastDetached > Lsn.Zero || (keepsWanted && _wanted.TryGetValue(partition, out var wanted) && use.LastEntry >= wanted);", ""))
+                Wal + "Retention.cs", "isNeeded |= !isApplied || use.LastDetached > Lsn.Zero || isWanted;", ""))
         {
             Story = "WriteAheadLogTests",
         },
@@ -66,7 +67,8 @@ internal static class StorageBugs
             Story = "EngineModelTests",
         },
         new("damage-unnoticed", "damage that nobody reads is found, and the replica is rebuilt",
-            new PlantedEdit("KvStore.Core/Storage/Compaction/CorruptTables.cs", "find(partition.Id)?.NoteCorruption(partition.Generation, table.Path, corruption);", ""))
+            new PlantedEdit("KvStore.Core/Storage/Compaction/CorruptTables.cs",
+                "find(partition.Id)?.NoteCorruption(partition.Generation, table.Path, corruption);", ""))
         {
             Story = "CorruptTablesTests",
         },

@@ -54,8 +54,8 @@ internal sealed class Explanation(NodeContext node, LocalReads reads, Heartbeats
             PartitionCount = (uint)node.Topology.PartitionCount,
             RingPosition = KeyPartition.StartOf(partition.Value, node.Topology.PartitionCount),
             Leader = leader.Value,
-            Replicas = [.. replicas.Select(replica => members.GetValueOrDefault(replica.Node) is { IsWell: false, State: not HealthState.Down } sick
-                && replica is { Reachable: true, Reason: "" } ? replica with { Reason = sick.Findings[0].What } : replica)],
+            Replicas = [.. replicas.Select(replica => members.GetValueOrDefault(replica.Node) is { IsWell: false, State: not HealthState.Down } unhealthy
+                && replica is { Reachable: true, Reason: "" } ? replica with { Reason = unhealthy.Findings[0].What } : replica)],
 
             // An unhealthy node still answers. One that holds no replica, or whose replica has halted, reports no role.
             LocalRead = replicas.Any(replica => replica is { Reachable: true, Role: not ReplicaRole.Unknown })

@@ -60,8 +60,9 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
     public bool CanAnswer(ReadConsistency consistency, PartitionId partition, in WireRevision atLeast) =>
         replicaMap.Find(partition) is { HasData: true } held
         && (consistency == ReadConsistency.Nearest || (consistency == ReadConsistency.Local && held.Status.Read().HoldsAllAcknowledged))
-        && (IsDetached(atLeast) ? held.Store.ShowsDetached && atLeast.Node == context.Self.Value : atLeast.IsNone
-        || held.Store.Applied.Index >= new LogIndex(atLeast.Index));
+        && (IsDetached(atLeast)
+            ? held.Store.ShowsDetached && atLeast.Node == context.Self.Value
+            : atLeast.IsNone || held.Store.Applied.Index >= new LogIndex(atLeast.Index));
 
     /// <summary>Whether a revision is that of a write without a leader: it has a time, and no place in the log.</summary>
     public static bool IsDetached(in WireRevision revision) => revision is { Index: 0, Ticks: not 0 };
