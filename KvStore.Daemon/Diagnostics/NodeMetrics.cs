@@ -22,8 +22,8 @@ public sealed class NodeMetrics : IDisposable
     private readonly LatencyWindow _syncWindow = new();
     private readonly Histogram _syncDurations;
     private readonly Histogram _batchRecords;
-    private readonly NodeFamilies _figures;
-    private readonly ProcessFamilies _process;
+    private readonly Action<NodeSample>[] _sampled;
+    private readonly ProcessMetrics _process;
     private readonly Lock _exporting = new();
     private readonly Timer _advance;
     private Func<NodeSample> _readSample = () => NodeSample.None;
@@ -44,8 +44,8 @@ public sealed class NodeMetrics : IDisposable
         _batchRecords = factory.CreateHistogram(
             "kvd_wal_batch_records", "Records that one fdatasync made durable.",
             new HistogramConfiguration { Buckets = Histogram.ExponentialBuckets(1, 2, 14) });
-        _figures = new NodeFamilies(factory);
-        _process = new ProcessFamilies(factory);
+        _sampled = [.. MetricTable.Rows.Select(row => row.Register(factory))];
+        _process = new ProcessMetrics(factory);
         factory.CreateGauge("kvd_build_info", "1, with the version in a label.", ["version"]).WithLabels(version).Set(1);
         _advance = new Timer(_ => Advance(), null, LatencyWindow.SliceTime, LatencyWindow.SliceTime);
     }
@@ -81,12 +81,12 @@ public sealed class NodeMetrics : IDisposable
     public ReadOnlyMemory<byte> ExportText()
     {
         using var text = new MemoryStream();
-        var figures = Volatile.Read(ref _readSample)();
+        var sample = Volatile.Read(ref _readSample)();
 
         // One scrape at a time: another one would find some series missing, because this one takes old ones away before it sets the new ones.
         lock (_exporting)
         {
-            _figures.Update(figures);
+            foreach (var update in _sampled) update(sample);
             _process.Update();
 
             // Nothing in it waits, because the stream is memory.

@@ -14,6 +14,11 @@ public sealed class NodeMetricsTests
 {
     private NodeMetrics _metrics = null!;
 
+    private static StatusReply Report => NodeSample.None.Report;
+
+    private static StorageStatistics Storage =>
+        new(14, 0, 0, 19, 20, 21, [new(15, 100), new(16, 400)], 22, 1000, 23, 2000, 24, 26, 25, WritePressure.SlowDown);
+
     [SetUp]
     public void Create() => _metrics = new NodeMetrics("1.2.3");
 
@@ -147,7 +152,11 @@ public sealed class NodeMetricsTests
     public void Figures_are_read_at_the_scrape_and_not_before()
     {
         var reads = 0;
-        _metrics.ReadSamplesFrom(() => new NodeSample { WalBytes = ++reads * 100, Totals = new NodeTotals { Elections = reads } });
+        _metrics.ReadSamplesFrom(() => new NodeSample
+        {
+            Report = Report with { WalBytes = (ulong)++reads * 100 },
+            Totals = NodeTotals.Of(new NodeCounters { Elections = reads }, Storage),
+        });
         reads.ShouldBe(0);
         Series(Export(), "kvd_wal_size_bytes").ShouldBe("100");
         var text = Export();
@@ -158,44 +167,39 @@ public sealed class NodeMetricsTests
     [Test]
     public void Every_figure_has_its_series()
     {
-        _metrics.ReadSamplesFrom(() => new NodeSample
+        var counters = new NodeCounters
         {
-            WalBytes = 1,
-            Peers = [new PeerLag("n2", 2, 3, 4.5, IsUp: true)],
             AtRiskWrites = 5,
             AtRiskBytes = 6,
+            Elections = 7,
+            LeaderChanges = 8,
+            Salvaged = 9,
+            Superseded = 30,
+            OverloadRejections = 13,
+            RaftMessagesDropped = 28,
+            WriteStallNs = 1_500_000_000,
+            SnapshotsSent = 17,
+            SnapshotsInstalled = 18,
+            PartitionHalts = 27,
+            ScrubbedBytes = 29,
+            PartitionsCompared = 30,
+            DifferentReplicas = 31,
+            NotComparedForNs = 2_500_000_000,
+        };
+        _metrics.ReadSamplesFrom(() => new NodeSample
+        {
+            Report = Report with { WalBytes = 1 },
+            Peers = [new PeerLag("n2", 2, 3, 4.5, IsUp: true)],
             AtRiskOldestSeconds = 0.5,
             PartitionsByRole = new Dictionary<string, int> { ["primary"] = 86 },
-            Totals = new NodeTotals
-            {
-                Elections = 7,
-                LeaderChanges = 8,
-                Salvaged = 9,
-                Superseded = 30,
-                OverloadRejections = 13,
-                RaftMessagesDropped = 28,
-                WriteStallNs = 1_500_000_000,
-                SnapshotsSent = 17,
-                SnapshotsInstalled = 18,
-                PartitionHalts = 27,
-                ScrubbedBytes = 29,
-                PartitionsCompared = 30,
-                DifferentReplicas = 31,
-                CacheHits = 20,
-                CacheMisses = 21,
-                Flushes = 22,
-                FlushedBytes = 1000,
-                Compactions = 23,
-                CompactedBytes = 2000,
-                Corruptions = 24,
-            },
+            Counters = counters,
+            Totals = NodeTotals.Of(counters, Storage),
             Connections = 10,
             FramesReceived = 11,
             AccessRefusals = 71,
             FramesSent = 12,
-            Storage = new StorageStatistics(14, 0, 0, 19, 20, 21, [new(15, 100), new(16, 400)], 22, 1000, 23, 2000, 24, 26, 25, WritePressure.SlowDown),
+            Storage = Storage,
             PartitionsHalted = 26,
-            NotComparedForSeconds = 2.5,
         });
         var text = Export();
         Series(text, "kvd_wal_size_bytes").ShouldBe("1");
@@ -249,15 +253,15 @@ public sealed class NodeMetricsTests
     [Test]
     public void Every_total_of_a_node_is_added_to_that_of_the_one_before()
     {
-        var counted = typeof(NodeTotals).GetProperties().Where(total => total.PropertyType == typeof(long)).ToList();
-        counted.Count.ShouldBeGreaterThan(20);
-        foreach (var total in counted)
-        {
-            var node = new NodeTotals();
-            total.SetValue(node, 21L);
-            var sum = node + node;
-            foreach (var other in counted) other.GetValue(sum).ShouldBe(other == total ? 42L : 0L, other.Name);
-        }
+        var counters = new NodeCounters();
+        foreach (var field in typeof(NodeCounters).GetFields().Where(field => field.FieldType == typeof(long))) field.SetValue(counters, 21L);
+        var node = NodeTotals.Of(counters, Storage);
+        var (once, twice) = (Totals(node), Totals(node + node));
+        once.Count(value => value > 0).ShouldBeGreaterThan(20);
+        twice.ShouldBe(once.Select(value => 2 * value));
+
+        static List<double> Totals(NodeTotals totals) =>
+            [.. MetricTable.Rows.Where(row => row.IsCounter).SelectMany(row => row.Read(new NodeSample { Totals = totals })).Select(series => series.Value)];
     }
 
     /// <summary>An alert on free space would ring for each new node, and never again for one that stands still.</summary>
@@ -287,7 +291,7 @@ public sealed class NodeMetricsTests
     [Test]
     public void Each_condition_of_the_node_is_told_apart()
     {
-        _metrics.ReadSamplesFrom(() => new NodeSample { Condition = NodeCondition.SlowDisk });
+        _metrics.ReadSamplesFrom(() => new NodeSample { Report = Report with { Condition = NodeCondition.SlowDisk } });
         var text = Export();
         Series(text, "kvd_node_condition{condition=\"slow_disk\"}").ShouldBe("1");
         Series(text, "kvd_node_condition{condition=\"disk_full\"}").ShouldBe("0");

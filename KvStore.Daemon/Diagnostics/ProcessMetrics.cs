@@ -6,14 +6,14 @@ using Prometheus;
 namespace KvStore.Daemon.Diagnostics;
 
 /// <summary>What Prometheus' own client libraries say of a process, under the names that dashboards and alerts know. One caller at a time.</summary>
-internal sealed class ProcessFamilies
+internal sealed class ProcessMetrics
 {
     private readonly Counter _cpu;
     private readonly Gauge _residentBytes;
     private readonly Gauge _virtualBytes;
     private readonly Gauge _descriptors;
 
-    public ProcessFamilies(IMetricFactory factory)
+    public ProcessMetrics(IMetricFactory factory)
     {
         _cpu = factory.CreateCounter("process_cpu_seconds_total", "Time of processors used, user and system.");
         _residentBytes = factory.CreateGauge("process_resident_memory_bytes", "Memory in use.");
