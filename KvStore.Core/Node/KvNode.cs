@@ -60,6 +60,7 @@ public sealed class KvNode : IPeerListener, IDisposable
     private readonly StorageEngine _storage;
     private readonly WriteAheadLog _wal;
     private readonly TopologyController _controller;
+    private readonly NodeServices _services;
     private readonly Lock _adopting = new();
     private bool _isStopped;
 
@@ -97,7 +98,9 @@ public sealed class KvNode : IPeerListener, IDisposable
         _context.LeaderOf = _heartbeats.LeaderHint;
         _context.SystemChanged = _documents.LookAtRecord;
         _context.Fragments.Lost = OnLargeFrameLost;
-        _heartbeats.Ticked = Tick;
+        _services = new NodeServices(seams.Clock);
+        RegisterServices();
+        _heartbeats.Ticked = _services.Tick;
         foreach (var stranger in data.Strangers) _replicas.GiveUpLog(stranger, data.Detached);
         notices.OnOpened(); // From here on the log wakes the shards.
         foreach (var held in _replicaMap.All) _wal.SetApplied(held.Id, held.Store.Durable.Index);
@@ -188,42 +191,7 @@ public sealed class KvNode : IPeerListener, IDisposable
     public void OnPeerFrame(NodeId from, PeerFrame type, ulong requestId, ReadOnlySpan<byte> body)
     {
         _heartbeats.Heard(from);
-        switch (type)
-        {
-            case PeerFrame.Heartbeat:
-                _heartbeats.Receive(from, body);
-                break;
-            case PeerFrame.Status:
-                _health.Receive(from, body);
-                break;
-            case PeerFrame.DocumentRequest or PeerFrame.Topology:
-                _documents.Receive(from, type, body);
-                break;
-            case PeerFrame.Raft or PeerFrame.Merge or PeerFrame.Merged:
-                _raftInbox.Take(from, type, body);
-                break;
-            case PeerFrame.GroupConfig or PeerFrame.GroupConfigWanted:
-                _groupConfigs.Receive(from, type, body);
-                break;
-            case PeerFrame.Digest or PeerFrame.Different:
-                _scrubber.Receive(from, type, body);
-                break;
-            case PeerFrame.SnapshotBegin or PeerFrame.SnapshotPart or PeerFrame.SnapshotAck:
-                _snapshotTransfer.Receive(from, type, requestId, body);
-                break;
-            case PeerFrame.Forward:
-                Coordinator.OnForwarded(from, requestId, body);
-                break;
-            case PeerFrame.ForwardReply:
-                Coordinator.OnForwardReply(from, requestId, body);
-                break;
-            case PeerFrame.Fragment:
-                _fragments.Receive(from, requestId, body);
-                break;
-            case PeerFrame.FragmentAck:
-                _context.Fragments.OnAck(from, requestId, body);
-                break;
-        }
+        _services.Dispatch(from, type, requestId, body);
     }
 
     public void OnPeerLane(NodeId peer, PeerLane lane, bool up)
@@ -339,7 +307,7 @@ public sealed class KvNode : IPeerListener, IDisposable
     public bool IsLive(long withinNs) => _shards.All(shard => _seams.Clock.BootTimeNs - shard.LastTurnNs < withinNs);
 
     /// <summary>For how long the log has now waited for the disk. 0 = it does not wait.</summary>
-    public long PendingSyncNs => _health.PendingSyncNs;
+    public long PendingSyncNs => _wal.PendingSyncNs(_context.NowNs);
 
     /// <summary>Refuses all new requests. Earlier ones still get their answers.</summary>
     public void Leave() => Coordinator.Leave();
@@ -369,16 +337,7 @@ public sealed class KvNode : IPeerListener, IDisposable
     public void Dispose()
     {
         Stop();
-        _snapshotTransfer.Dispose();
-        _scrubber.Dispose();
-        _context.ColdReads.Dispose();
-        _context.ClientReads.Dispose();
-        _context.LargeReads.Dispose();
-        _context.Scans.Dispose();
-        _context.LongWork.Dispose();
-        _context.Changes.Dispose();
-        Coordinator.Exports.Dispose();
-        _context.LogReads.Dispose();
+        _services.Dispose();
         FlushAll();
         _marks.Save();
         _wal.Dispose();
@@ -397,13 +356,13 @@ public sealed class KvNode : IPeerListener, IDisposable
             Clock = time,
             Hlc = new HybridClock(time, self),
             Scheduler = seams.Scheduler,
-            ColdReads = new ColdReads(seams.Scheduler, "cold-reads", lanes: 2),
-            ClientReads = new ClientReads(seams.Scheduler, "client-reads", ReadsAtOnce),
-            LargeReads = new ClientReads(seams.Scheduler, "large-reads", lanes: 1),
-            Scans = new ClientReads(seams.Scheduler, "scans", options.Shards),
-            LongWork = new ClientReads(seams.Scheduler, "long-work", options.Shards),
-            Changes = new ColdReads(seams.Scheduler, "changes", lanes: 1),
-            LogReads = new ColdReads(seams.Scheduler, "log-reads", lanes: 1),
+            ColdReads = new WorkerPool(seams.Scheduler, "cold-reads", threads: 2),
+            ClientReads = new WorkerPool(seams.Scheduler, "client-reads", ReadsAtOnce),
+            LargeReads = new WorkerPool(seams.Scheduler, "large-reads", threads: 1),
+            Scans = new WorkerPool(seams.Scheduler, "scans", options.Shards),
+            LongWork = new WorkerPool(seams.Scheduler, "long-work", options.Shards),
+            Changes = new WorkerPool(seams.Scheduler, "changes", threads: 1),
+            LogReads = new WorkerPool(seams.Scheduler, "log-reads", threads: 1),
             Transport = seams.Transport,
             Fragments = new FragmentSender(seams.Transport, seams.Clock, identity.Starts << 32, options.MaxAppendBytes),
             Counters = Counters,
@@ -414,19 +373,35 @@ public sealed class KvNode : IPeerListener, IDisposable
         };
     }
 
-    private void Tick()
+    /// <summary>Timers run in this order, and resources are disposed in it. The worker pools come last, because the services post work to them.</summary>
+    private void RegisterServices()
     {
-        _context.Fragments.Tick();
-        Coordinator.Tick();
-        _snapshotTransfer.Tick();
-        _mover.Tick();
-        _scrubber.Tick();
-        _gcHorizons.Tick();
-        _health.Tick();
-        _groupConfigs.Tick();
-        _documents.Tick();
-        _controller.Tick();
-        _marks.Tick(_context.NowNs, _snapshotTransfer.Run);
+        _services.Handle([PeerFrame.Heartbeat], (from, _, _, body) => _heartbeats.Receive(from, body));
+        _services.Handle([PeerFrame.Raft, PeerFrame.Merge, PeerFrame.Merged], (from, type, _, body) => _raftInbox.Take(from, type, body));
+
+        _services.EveryHeartbeat(_context.Fragments.Tick);
+        _services.Handle([PeerFrame.Fragment], (from, _, id, body) => _fragments.Receive(from, id, body));
+        _services.Handle([PeerFrame.FragmentAck], (from, _, id, body) => _context.Fragments.OnAck(from, id, body));
+
+        _services.EveryHeartbeat(Coordinator.Tick);
+        _services.Handle([PeerFrame.Forward], (from, _, id, body) => Coordinator.OnForwarded(from, id, body));
+        _services.Handle([PeerFrame.ForwardReply], (from, _, id, body) => Coordinator.OnForwardReply(from, id, body));
+
+        _services.EveryHeartbeat(_snapshotTransfer.Tick);
+        _services.Handle([PeerFrame.SnapshotBegin, PeerFrame.SnapshotPart, PeerFrame.SnapshotAck], _snapshotTransfer.Receive);
+        _services.Own(_snapshotTransfer);
+
+        _mover.Register(_services);
+        _scrubber.Register(_services);
+        _gcHorizons.Register(_services);
+        _health.Register(_services);
+        _groupConfigs.Register(_services);
+        _documents.Register(_services);
+        _services.EveryHeartbeat(_controller.Tick);
+        _services.EveryHeartbeat(() => _marks.Tick(_context.NowNs, _snapshotTransfer.Run));
+
+        _services.Own(_context.ColdReads, _context.ClientReads, _context.LargeReads, _context.Scans, _context.LongWork, _context.Changes);
+        _services.Own(Coordinator.Exports, _context.LogReads);
     }
 
     private void FlushAll()

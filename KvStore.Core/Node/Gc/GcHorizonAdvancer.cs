@@ -25,25 +25,11 @@ internal sealed class GcHorizonAdvancer(NodeContext context, ReplicaMap replicaM
 
     private readonly Standing[] _standing = new Standing[context.Topology.PartitionCount];
 
-    private long _nextNs = context.NowNs + IntervalNs(context);
+    private long IntervalNs => context.Options.GcHorizonIntervalMs * 1_000_000L;
 
-    /// <summary>Called on the heartbeats' thread, at every beat.</summary>
-    public void Tick()
-    {
-        if (context.NowNs < _nextNs) return;
-        _nextNs = context.NowNs + IntervalNs(context);
-        context.Storage().RequestFlushOfPerishable();
-        foreach (var held in replicaMap.All)
-        {
-            var isLed = held.Status.Role == RaftRole.Leader;
-            var standing = _standing[held.Id.Value] = _standing[held.Id.Value].Next(held.Store.GcHorizon, isLed && held.Store.NewestPerishable > held.Store.GcHorizon, context.NowNs);
-            if (!isLed || (standing.WaitsNs == 0 && context.NowNs - standing.RisenNs < MaxIntervals * IntervalNs(context))) continue;
-            var gcHorizon = HoldsOf(held.Status).Select(hold => hold.Index).DefaultIfEmpty().Min();
-            if (gcHorizon > held.Store.GcHorizon) held.Shard.Post(ShardEvent.GcHorizonMayRise(held.Id, gcHorizon));
-        }
+    private ulong TimeoutMs => (ulong)context.Options.TombstoneMs;
 
-        context.Counters.GcHorizonAgeNs = replicaMap.All.Select(held => _standing[held.Id.Value]).Where(standing => standing.WaitsNs != 0).Select(standing => context.NowNs - standing.WaitsNs).DefaultIfEmpty().Max();
-    }
+    public void Register(NodeServices services) => services.Every(IntervalNs, AdvanceAll, delayNs: IntervalNs);
 
     /// <summary>
     /// What holds down the floors of the partitions that this node leads. At least one element for each. A removed node is named even before something is
@@ -66,15 +52,26 @@ internal sealed class GcHorizonAdvancer(NodeContext context, ReplicaMap replicaM
         return gcHorizons;
     }
 
-    private static long IntervalNs(NodeContext context) => context.Options.GcHorizonIntervalMs * 1_000_000L;
+    private void AdvanceAll()
+    {
+        context.Storage().RequestFlushOfPerishable();
+        foreach (var held in replicaMap.All)
+        {
+            var isLed = held.Status.Role == RaftRole.Leader;
+            var standing = _standing[held.Id.Value] = _standing[held.Id.Value].Next(held.Store.GcHorizon, isLed && held.Store.NewestPerishable > held.Store.GcHorizon, context.NowNs);
+            if (!isLed || (standing.WaitsNs == 0 && context.NowNs - standing.RisenNs < MaxIntervals * IntervalNs)) continue;
+            var gcHorizon = HoldsOf(held.Status).Select(hold => hold.Index).DefaultIfEmpty().Min();
+            if (gcHorizon > held.Store.GcHorizon) held.Shard.Post(ShardEvent.GcHorizonMayRise(held.Id, gcHorizon));
+        }
 
-    private ulong TimeoutMs => (ulong)context.Options.TombstoneMs;
+        context.Counters.GcHorizonAgeNs = replicaMap.All.Select(held => _standing[held.Id.Value]).Where(standing => standing.WaitsNs != 0).Select(standing => context.NowNs - standing.WaitsNs).DefaultIfEmpty().Max();
+    }
 
     private FloorObstacle BlockedReasonOf(GcHorizonHold hold, PartitionId partition) =>
         hold.IsFormer ? FloorObstacle.Removed
         : hold.AwayMs > 0 ? FloorObstacle.Away
         : HasUnmergedWrites(hold.Node) ? FloorObstacle.Unmerged
-        : _standing[partition.Value].WaitsNs is > 0 and var waitsNs && context.NowNs - waitsNs > LateIntervals * IntervalNs(context) ? FloorObstacle.Behind
+        : _standing[partition.Value].WaitsNs is > 0 and var waitsNs && context.NowNs - waitsNs > LateIntervals * IntervalNs ? FloorObstacle.Behind
         : FloorObstacle.None;
 
     private bool HasUnmergedWrites(NodeId node) => node == context.Self ? context.Counters.DetachedWrites > 0 : heartbeats.Find(node)?.Report?.DetachedWrites > 0;

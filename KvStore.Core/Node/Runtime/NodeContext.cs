@@ -30,29 +30,29 @@ internal sealed class NodeContext
 
     public required IScheduler Scheduler { get; init; }
 
-    public required ColdReads ColdReads { get; init; }
+    public required WorkerPool ColdReads { get; init; }
 
     /// <summary>Gets of clients that need the disk. They have their own threads, so that they do not delay entries that wait to be applied.</summary>
-    public required ClientReads ClientReads { get; init; }
+    public required WorkerPool ClientReads { get; init; }
 
     /// <summary>Gets of large values, one after the other: so the room that one has found is still there when the value has been read.</summary>
-    public required ClientReads LargeReads { get; init; }
+    public required WorkerPool LargeReads { get; init; }
 
     /// <summary>Scans of clients, and their copies of partitions.</summary>
-    public required ClientReads Scans { get; init; }
+    public required WorkerPool Scans { get; init; }
 
     /// <summary>
     /// Work for clients that takes long and never waits for the disk: large requests and answers of other nodes, and answers that are made of several.
     /// </summary>
-    public required ClientReads LongWork { get; init; }
+    public required WorkerPool LongWork { get; init; }
 
     /// <summary>Changes of the topology. They have their own thread, so that no client can hold them up.</summary>
-    public required ColdReads Changes { get; init; }
+    public required WorkerPool Changes { get; init; }
 
     /// <summary>
     /// Reads of the log for followers that are far behind. They have their own thread, because there may be many, and nobody waits for them.
     /// </summary>
-    public required ColdReads LogReads { get; init; }
+    public required WorkerPool LogReads { get; init; }
 
     public required IPeerTransport Transport { get; init; }
 

@@ -1,39 +1,38 @@
-using System.Buffers.Binary;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Scrub;
 
-/// <summary>What a node tells the primary about the reading of its replica.</summary>
-/// <remarks>Layout, little-endian: u16 partition, u64 index of the entry that asked for it, u8 0 = it goes on, 1 = the digest (u128) follows, 2 = it has failed.</remarks>
-/// <param name="Index">The state that is read is that after this entry.</param>
-/// <param name="HasEnded">Whether nothing more will come.</param>
+/// <summary>A node's report to the leader on the scrub of its replica.</summary>
+/// <remarks>Layout, little-endian: u16 partition, u64 index, u8 state (0 = still reading, 1 = the u128 digest follows, 2 = failed).</remarks>
+/// <param name="Index">The entry that asked for the scrub. The node reads the state after this entry.</param>
+/// <param name="HasEnded">Whether this is the last report of the scrub.</param>
 /// <param name="Digest">Null if the replica was not read to its end.</param>
 internal sealed record ReplicaReport(PartitionId Partition, LogIndex Index, bool HasEnded, UInt128? Digest)
 {
-    private const int HeadBytes = 2 + 8 + 1;
-    private const int DigestBytes = 16;
     private const byte Continues = 0;
     private const byte HasDigest = 1;
     private const byte Failed = 2;
 
     public void Encode(ByteBuffer body)
     {
-        var head = body.Take(HeadBytes);
-        BinaryPrimitives.WriteUInt16LittleEndian(head, Partition.Value);
-        BinaryPrimitives.WriteUInt64LittleEndian(head[2..], Index.Value);
-        head[10] = Digest is not null ? HasDigest : HasEnded ? Failed : Continues;
-        if (Digest is { } digest) BinaryPrimitives.WriteUInt128LittleEndian(body.Take(DigestBytes), digest);
+        var writer = new WireWriter(body);
+        writer.UInt16(Partition.Value);
+        writer.UInt64(Index.Value);
+        writer.UInt8(Digest is not null ? HasDigest : HasEnded ? Failed : Continues);
+        if (Digest is { } digest) writer.UInt128(digest);
+        writer.Complete();
     }
 
-    /// <summary>Null if the bytes are not a report.</summary>
-    public static ReplicaReport? TryDecode(ReadOnlySpan<byte> body)
+    /// <summary>Returns null if the bytes are not a report.</summary>
+    public static ReplicaReport? TryDecode(ReadOnlySpan<byte> body) => PeerBody.TryRead(body, Decode, out var report) ? report : null;
+
+    private static ReplicaReport Decode(ReadOnlySpan<byte> body)
     {
-        if (body.Length < HeadBytes || body[10] > Failed) return null;
-        var hasDigest = body[10] == HasDigest;
-        if (hasDigest && body.Length < HeadBytes + DigestBytes) return null;
-        return new ReplicaReport(
-            new PartitionId(BinaryPrimitives.ReadUInt16LittleEndian(body)), new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(body[2..])),
-            body[10] != Continues, hasDigest ? BinaryPrimitives.ReadUInt128LittleEndian(body[HeadBytes..]) : null);
+        var reader = new WireReader(body);
+        var (partition, index, state) = (new PartitionId(reader.ReadUInt16()), new LogIndex(reader.ReadUInt64()), reader.ReadUInt8());
+        if (state > Failed) throw new WireException(WireError.Malformed, $"a scrub report has the unknown state {state}");
+        return new ReplicaReport(partition, index, state != Continues, state == HasDigest ? reader.ReadUInt128() : null);
     }
 }

@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
@@ -13,10 +12,8 @@ namespace KvStore.Core.Node.Scrub;
 /// Compares the replicas of the partitions that this node leads, one partition after the other, and each once in an interval. An entry in the log says at
 /// which state all replicas are read (<see cref="ReplicaReader"/>). A replica that differs from the majority halts, and is rebuilt as a damaged one is.
 /// </summary>
-internal sealed class Scrubber : IDisposable
+internal sealed class Scrubber
 {
-    private const long LookEveryNs = 1_000_000_000;
-
     /// <summary>A replica that says nothing for so long is gone, has restarted, or applied the entry too late. A link that is cut for a moment costs nothing.</summary>
     private const long SilenceNs = 3 * ReplicaReader.TellEveryNs;
 
@@ -29,11 +26,9 @@ internal sealed class Scrubber : IDisposable
     private readonly ReplicaMap _replicaMap;
     private readonly Func<NodeId, bool> _isUp;
     private readonly Prng _random;
-    private readonly ReplicaReader _reader;
     private readonly Lock _gate = new();
     private readonly Plan?[] _plans;
     private Round? _round;
-    private long _nextLookNs;
 
     /// <param name="isUp">Whether a node is heard.</param>
     /// <param name="random">Its own. Nobody remembers what an earlier primary compared, so a new one begins at a random place of the interval.</param>
@@ -41,8 +36,6 @@ internal sealed class Scrubber : IDisposable
     {
         (_context, _replicaMap, _isUp, _random) = (context, replicaMap, isUp, random);
         _plans = new Plan?[_context.Topology.PartitionCount];
-        _reader = new ReplicaReader(context, store => replicaMap.Find(store.Id)?.Store == store, Tell);
-        _context.HashWanted = _reader.Begin;
     }
 
     /// <summary>When a partition is due. There is one for each that this node leads.</summary>
@@ -79,20 +72,13 @@ internal sealed class Scrubber : IDisposable
 
     private long IntervalNs => _context.Options.ScrubIntervalMs * 1_000_000L;
 
-    /// <summary>Called at every beat.</summary>
-    public void Tick()
+    public void Register(NodeServices services)
     {
-        lock (_gate)
-        {
-            if (_context.NowNs < _nextLookNs) return;
-            _nextLookNs = _context.NowNs + LookEveryNs;
-            if (_round is { } round && (!Leads(round.Replica) || HasGoneSilent(round))) End(round);
-            BeginNext();
-
-            // A replica that was closed meanwhile still has a plan.
-            _context.Counters.NotComparedForNs = _replicaMap.All.Where(Leads).Select(held => _plans[held.Id.Value]).OfType<Plan>()
-                .Select(plan => _context.NowNs - plan.SinceNs).DefaultIfEmpty().Max();
-        }
+        var reader = new ReplicaReader(_context, store => _replicaMap.Find(store.Id)?.Store == store, Tell);
+        _context.HashWanted = reader.Begin;
+        services.Every(NodeServices.SecondNs, Tick);
+        services.Handle([PeerFrame.Digest, PeerFrame.Different], (from, type, _, body) => Receive(from, type, body));
+        services.Own(reader);
     }
 
     /// <summary>
@@ -123,15 +109,24 @@ internal sealed class Scrubber : IDisposable
     /// <summary>What this node has found or replaced on its own disk within a time. Any thread.</summary>
     public IReadOnlyList<RepairEvent> Events(long withinNs) => _replicaMap.Repairs.Within(withinNs, _context.NowNs);
 
-    /// <summary>A frame of another node. Any thread.</summary>
-    public void Receive(NodeId from, PeerFrame type, ReadOnlySpan<byte> body)
+    private void Tick()
     {
-        if (type == PeerFrame.Digest && ReplicaReport.TryDecode(body) is { } report) OnReport(from, report);
-        else if (type == PeerFrame.Different && body.Length >= 18)
-            Halt(new PartitionId(BinaryPrimitives.ReadUInt16LittleEndian(body)), new ReplicaId(BinaryPrimitives.ReadUInt64LittleEndian(body[2..])), new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(body[10..])));
+        lock (_gate)
+        {
+            if (_round is { } round && (!Leads(round.Replica) || HasGoneSilent(round))) End(round);
+            BeginNext();
+
+            // A replica that was closed meanwhile still has a plan.
+            _context.Counters.NotComparedForNs = _replicaMap.All.Where(Leads).Select(held => _plans[held.Id.Value]).OfType<Plan>()
+                .Select(plan => _context.NowNs - plan.SinceNs).DefaultIfEmpty().Max();
+        }
     }
 
-    public void Dispose() => _reader.Dispose();
+    private void Receive(NodeId from, PeerFrame type, ReadOnlySpan<byte> body)
+    {
+        if (type == PeerFrame.Digest && ReplicaReport.TryDecode(body) is { } report) OnReport(from, report);
+        else if (type == PeerFrame.Different && DivergenceNotice.TryDecode(body) is { } notice) Halt(notice);
+    }
 
     private static bool Leads(LocalReplica held) => held.Status.Read().Role == RaftRole.Leader;
 
@@ -260,22 +255,21 @@ internal sealed class Scrubber : IDisposable
         Interlocked.Increment(ref _context.Counters.DifferentReplicas);
         _context.Log.Warn($"partition {round.Replica.Id.Value}: the replica on {_context.NameOf(node)} differs from the others after index {round.Index}, though no file is damaged. It is replaced. This is a bug in kvd: please report it.");
         if (round.Group.ReplicaOn(node) is not { } replica) return;
+        var notice = new DivergenceNotice(round.Replica.Id, replica, round.Index);
         if (node == _context.Self)
         {
-            Halt(round.Replica.Id, replica, round.Index);
+            Halt(notice);
             return;
         }
 
-        Span<byte> body = stackalloc byte[18];
-        BinaryPrimitives.WriteUInt16LittleEndian(body, round.Replica.Id.Value);
-        BinaryPrimitives.WriteUInt64LittleEndian(body[2..], replica.Value);
-        BinaryPrimitives.WriteUInt64LittleEndian(body[10..], round.Index.Value);
-        _context.Transport.TrySend(node, PeerLane.Control, PeerFrame.Different, 0, body);
+        var body = new ByteBuffer();
+        notice.Encode(body);
+        _context.Transport.TrySend(node, PeerLane.Control, PeerFrame.Different, 0, body.Written);
     }
 
-    /// <summary>A replica on this node differs from the majority after an entry.</summary>
-    private void Halt(PartitionId partition, ReplicaId replica, LogIndex index)
+    private void Halt(DivergenceNotice notice)
     {
+        var (partition, replica, index) = notice;
         if (_replicaMap.Find(partition) is { } held && held.Replica == replica) held.Shard.Post(ShardEvent.IsDifferent(partition, index));
     }
 }

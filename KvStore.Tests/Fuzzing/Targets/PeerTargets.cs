@@ -47,6 +47,14 @@ internal static class PeerTargets
         },
         new DecoderTarget
         {
+            Name = "peer-divergence",
+            Covers = [$"{nameof(DivergenceNotice)}.{nameof(DivergenceNotice.TryDecode)}"],
+            Valid = random => BytesOf(new DivergenceNotice(new PartitionId(7), new ReplicaId((ulong)random.NextInt64()), new LogIndex(9)).Encode),
+            Read = bytes => DivergenceNotice.TryDecode(bytes.Span) is { } notice ? Decoded.Of(BytesOf(notice.Encode)) : Decoded.Refused,
+            RoundTrips = true,
+        },
+        new DecoderTarget
+        {
             Name = "peer-forward",
             Covers = [$"{nameof(ForwardCodec)}.{nameof(ForwardCodec.TryReadRequest)}", $"{nameof(ForwardCodec)}.{nameof(ForwardCodec.TryReadReply)}"],
             Valid = random => BytesOf(buffer => ForwardCodec.WriteRequest(buffer, new NodeId((ushort)random.Next(1, 4)), FrameType.Get, random.NextInt64(), new ClientAddress((ulong)random.NextInt64(), (ushort)random.Next()), RandomMessages.All[5].Make(random))),

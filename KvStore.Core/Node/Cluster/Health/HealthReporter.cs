@@ -26,8 +26,6 @@ internal sealed class HealthReporter(
     NodeContext context, NodeIdentity identity, ReplicaMap replicaMap, WriteAheadLog wal, Heartbeats heartbeats, PeerWatermarks marks,
     Func<TopologyReply> topology, Func<MoveReport> moves)
 {
-    private const long EveryNs = 1_000_000_000;
-
     /// <summary>A replica counts as up to date if its data is not older than this.</summary>
     private const long FreshMs = 1_000;
 
@@ -37,7 +35,6 @@ internal sealed class HealthReporter(
     private readonly HashSet<NodeId> _told = [];
     private readonly ByteBuffer _buffer = new();
     private ulong _toldVersion;
-    private long _nextNs;
     private ClusterHealth? _health;
     private string _seen = "";
     private string _logged = "";
@@ -57,44 +54,13 @@ internal sealed class HealthReporter(
     /// <summary>What this node waits for before it may take part on its cloned directory. Empty if it does not wait. Any thread.</summary>
     public string AdmissionBlockedReason { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = "";
 
-    /// <summary>For how long the log has now waited for the disk. 0 = it does not wait. Any thread.</summary>
-    public long PendingSyncNs => wal.OldestPendingSinceNs is not 0 and var since ? Math.Max(0, context.Clock.BootTimeNs - since) : 0;
-
-    /// <summary>A peer's report. Any thread.</summary>
-    public void Receive(NodeId from, ReadOnlySpan<byte> body)
+    public void Register(NodeServices services)
     {
-        if (heartbeats.Find(from) is { } peer && PeerBody.TryRead(body, StatusReply.Decode, out var report)) peer.TakeReport(report, context.Clock.BootTimeNs);
-    }
-
-    /// <summary>
-    /// Called on the heartbeats' thread, at every beat. A peer that has just come up gets a report at once, because it would count as silent without
-    /// one. So do all peers after a change of the topology, and after a peer has gone down: an older report would say that it is still heard.
-    /// </summary>
-    public void Tick()
-    {
-        var now = context.Clock.BootTimeNs;
-        var isDue = now >= _nextNs;
-        if (context.Counters.DetachedWrites == 0) Volatile.Write(ref _detachedSinceNs, 0);
-        else if (_detachedSinceNs == 0) Volatile.Write(ref _detachedSinceNs, now);
-        if (!_hasCaughtUp && LacksNothing(now)) Volatile.Write(ref _hasCaughtUp, true);
-        if (_toldVersion != context.Topology.Version || !_told.All(heartbeats.IsAlive)) _told.Clear();
-        _toldVersion = context.Topology.Version;
-        SetProbes(now);
-        Rollbacks.Tick();
-        var peers = heartbeats.Peers.Where(peer => peer.Alive && (isDue || !_told.Contains(peer.Id))).ToList();
-        if (!isDue && peers.Count == 0) return;
-        var own = Report();
-        _buffer.Clear();
-        own.Encode(_buffer);
-        foreach (var peer in peers)
-        {
-            _told.Add(peer.Id);
-            context.Transport.TrySend(peer.Id, PeerLane.Control, PeerFrame.Status, 0, _buffer.Written);
-        }
-
-        if (!isDue) return;
-        _nextNs = now + EveryNs;
-        Judge(own);
+        services.EveryHeartbeat(Refresh);
+        services.EveryHeartbeat(Rollbacks.Tick);
+        services.Every(NodeServices.SecondNs, () => Judge(SendReport([.. heartbeats.Peers.Where(peer => peer.Alive)])));
+        services.EveryHeartbeat(ReportEarly);
+        services.Handle([PeerFrame.Status], (from, _, _, body) => Receive(from, body));
     }
 
     /// <summary>This node's report about itself and the others. Any thread.</summary>
@@ -119,7 +85,7 @@ internal sealed class HealthReporter(
             Replicas = (uint)(replicaMap.All.Length + replicaMap.Closing),
             DataBytes = (ulong)storage.DataBytes,
             WalBytes = (ulong)wal.SizeBytes,
-            FsyncP95Us = (uint)Math.Min(PendingSyncNs / 1000, uint.MaxValue),
+            FsyncP95Us = (uint)Math.Min(wal.PendingSyncNs(context.NowNs) / 1000, uint.MaxValue),
             FreeBytes = (ulong)storage.FreeSpaceBytes,
             ReserveBytes = (ulong)context.Storage().ReservedSpaceBytes,
             Condition = heartbeats.ConditionOf(context.Self),
@@ -146,6 +112,46 @@ internal sealed class HealthReporter(
     /// <param name="gone">The address of a member whose last report does not count any more. Null if there is none.</param>
     public ClusterView Sight(Topology newest, string? gone = null) => WithSilences(ClusterView.Of(
         newest, [.. heartbeats.Peers.Select(peer => peer.Report).OfType<StatusReply>().Append(Report()).Where(report => report.Address != gone)], (ulong)context.Clock.WallMs));
+
+    private void Receive(NodeId from, ReadOnlySpan<byte> body)
+    {
+        if (heartbeats.Find(from) is { } peer && PeerBody.TryRead(body, StatusReply.Decode, out var report)) peer.TakeReport(report, context.NowNs);
+    }
+
+    private void Refresh()
+    {
+        var now = context.NowNs;
+        if (context.Counters.DetachedWrites == 0) Volatile.Write(ref _detachedSinceNs, 0);
+        else if (_detachedSinceNs == 0) Volatile.Write(ref _detachedSinceNs, now);
+        if (!_hasCaughtUp && LacksNothing(now)) Volatile.Write(ref _hasCaughtUp, true);
+        if (_toldVersion != context.Topology.Version || !_told.All(heartbeats.IsAlive)) _told.Clear();
+        _toldVersion = context.Topology.Version;
+        SetProbes(now);
+    }
+
+    /// <summary>
+    /// Reports at once to a peer that has just come up, because it would take this node for silent otherwise. All peers get an early report after the
+    /// topology has changed or a peer has gone down, because the last report would still show that peer as alive.
+    /// </summary>
+    private void ReportEarly()
+    {
+        var peers = heartbeats.Peers.Where(peer => peer.Alive && !_told.Contains(peer.Id)).ToList();
+        if (peers.Count > 0) SendReport(peers);
+    }
+
+    private StatusReply SendReport(List<PeerState> peers)
+    {
+        var own = Report();
+        _buffer.Clear();
+        own.Encode(_buffer);
+        foreach (var peer in peers)
+        {
+            _told.Add(peer.Id);
+            context.Transport.TrySend(peer.Id, PeerLane.Control, PeerFrame.Status, 0, _buffer.Written);
+        }
+
+        return own;
+    }
 
     /// <summary>Whether a silent peer that leaves is removed as soon as its replicas have moved. <see cref="Change.Finish"/> asks the same.</summary>
     private bool IsGivenUp(PeerState peer) => !peer.Alive

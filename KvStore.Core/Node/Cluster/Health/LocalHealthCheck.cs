@@ -55,7 +55,7 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
     private void ExamineLog(long nowNs)
     {
         var durable = log.Durable;
-        var waitNs = log.OldestPendingSinceNs is not 0 and var sinceNs ? nowNs - sinceNs : 0;
+        var waitNs = log.PendingSyncNs(nowNs);
         if (waitNs > SlowSyncNs) _slowDiskUntilNs = nowNs + RememberedNs;
         if (durable != _lastSeen.Durable) _slowSyncNs = _lastSeen.WaitNs > SlowSyncNs ? Math.Min(_lastSeen.WaitNs, MaxSyncNs) : 0;
         _lastSeen = (durable, waitNs);

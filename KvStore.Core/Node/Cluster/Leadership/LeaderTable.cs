@@ -33,7 +33,7 @@ internal sealed class LeaderTable(NodeContext context, ReplicaMap replicaMap, Wr
     /// <summary>Claims what is led here now.</summary>
     public void Claim(long now)
     {
-        var stallNs = StallNs(now);
+        var stallNs = log.PendingSyncNs(now);
         foreach (var held in replicaMap.All)
         {
             var status = held.Status;
@@ -108,7 +108,7 @@ internal sealed class LeaderTable(NodeContext context, ReplicaMap replicaMap, Wr
     public void HandOver(long now)
     {
         balancer.BeginRound(now);
-        var stallNs = StallNs(now);
+        var stallNs = log.PendingSyncNs(now);
         foreach (var held in replicaMap.All)
         {
             balancer.JudgeReturn(held.Status, now);
@@ -116,9 +116,6 @@ internal sealed class LeaderTable(NodeContext context, ReplicaMap replicaMap, Wr
             else if (held.Status.Role == RaftRole.Leader && DiskHangs(held.Status, stallNs)) balancer.HandToWorkingDisk(held.Status);
         }
     }
-
-    /// <summary>How long the oldest record in the WAL has waited for its sync.</summary>
-    private long StallNs(long now) => log.OldestPendingSinceNs is not 0 and var since ? now - since : 0;
 
     private bool DiskHangs(ReplicaStatus status, long stallNs) =>
         stallNs > context.Options.TimeoutNs && balancer.SyncNsWithoutSelf(status) is { } othersNs && stallNs > context.Options.TimeoutNs + (2 * othersNs);

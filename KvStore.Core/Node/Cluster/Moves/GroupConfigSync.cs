@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using KvStore.Core.Node.Cluster.FailureDetection;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Reads;
@@ -6,6 +5,7 @@ using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Cluster.Moves;
 
@@ -21,62 +21,61 @@ namespace KvStore.Core.Node.Cluster.Moves;
 /// <param name="fatal">Told when this node must not go on.</param>
 internal sealed class GroupConfigSync(NodeContext context, ulong incarnation, ReplicaMap replicaMap, ReplicaLifecycle replicas, Heartbeats heartbeats, Action<Exception> fatal)
 {
-    private const long AskEveryNs = 1_000_000_000;
-
     /// <summary>A replica whose data is older may have been removed without hearing about it.</summary>
     private const long ForsakenMs = 10_000;
 
-    private long _nextAskNs;
+    /// <summary>Only the heartbeat thread sends requests, so they share one buffer.</summary>
+    private readonly ByteBuffer _request = new();
 
-    /// <summary>Tells a node who belongs to a partition's group. Any thread.</summary>
-    public void Send(NodeId to, PartitionId partition, RaftConfiguration group)
+    public void Register(NodeServices services)
     {
-        var body = new ByteBuffer();
-        BinaryPrimitives.WriteUInt16LittleEndian(body.Take(2), partition.Value);
-        body.Append(group.Encode());
-        context.Transport.TrySend(to, PeerLane.Control, PeerFrame.GroupConfig, 0, body.Written);
+        services.Every(NodeServices.SecondNs, RequestDoubtful);
+        services.Handle([PeerFrame.GroupConfig, PeerFrame.GroupConfigWanted], (from, type, _, body) => Receive(from, type, body));
     }
 
-    /// <summary>A roster arrived, or a node asks for one. Whoever has a replica can answer, because what it has applied holds for ever. Any thread.</summary>
-    public void Receive(NodeId from, PeerFrame type, ReadOnlySpan<byte> body)
-    {
-        if (body.Length < 2) return;
-        var partition = new PartitionId(BinaryPrimitives.ReadUInt16LittleEndian(body));
-        if (partition.Value >= context.Topology.PartitionCount) return;
-        if (type == PeerFrame.GroupConfigWanted)
-        {
-            if (replicaMap.Find(partition)?.Status.Configuration is { IsEmpty: false } group) Send(from, partition, group);
-            return;
-        }
+    /// <summary>Sends a partition's Raft configuration to a node. Any thread.</summary>
+    public void Send(NodeId to, PartitionId partition, RaftConfiguration group) => Send(to, PeerFrame.GroupConfig, partition, group.Encode(), new ByteBuffer());
 
+    private void Send(NodeId to, PeerFrame type, PartitionId partition, ReadOnlySpan<byte> configuration, ByteBuffer body)
+    {
+        body.Clear();
+        var writer = new WireWriter(body);
+        writer.UInt16(partition.Value);
+        writer.Bytes(configuration);
+        writer.Complete();
+        context.Transport.TrySend(to, PeerLane.Control, type, 0, body.Written);
+    }
+
+    /// <summary>Handles a configuration or a request for one. Any replica may answer, because a configuration that it has applied is committed.</summary>
+    private void Receive(NodeId from, PeerFrame type, ReadOnlySpan<byte> body)
+    {
         try
         {
-            Follow(partition, RaftConfiguration.Decode(body[2..]));
+            var reader = new WireReader(body);
+            var partition = new PartitionId(reader.ReadUInt16());
+            if (partition.Value >= context.Topology.PartitionCount) return;
+            if (type == PeerFrame.GroupConfig) Follow(partition, RaftConfiguration.Decode(reader.ReadBytes(reader.Remaining)));
+            else if (replicaMap.Find(partition)?.Status.Configuration is { IsEmpty: false } group) Send(from, partition, group);
         }
-        catch (FormatException)
+        catch (Exception malformed) when (malformed is WireException or FormatException)
         {
-            // No correct node sends this.
+            // No correct node sends such a frame.
         }
     }
 
     /// <summary>
-    /// Asks about replicas and spare copies that are not wanted here any more, about replicas that have heard nothing from their group for long, and about
-    /// those that are wanted here and missing. Called at every beat.
+    /// Asks the leaders about replicas and spare copies that the topology no longer puts here, about replicas that have long had no contact with their group,
+    /// and about replicas that the topology puts here but that are missing.
     /// </summary>
-    public void Tick()
+    private void RequestDoubtful()
     {
-        if (context.NowNs < _nextAskNs) return;
-        _nextAskNs = context.NowNs + AskEveryNs;
         var topology = context.Topology;
-        Span<byte> body = stackalloc byte[2];
-        for (ushort i = 0; i < topology.PartitionCount; i++)
+        foreach (var partition in topology.Partitions)
         {
-            var partition = new PartitionId(i);
             var isWanted = topology.ReplicasOf(partition).Contains(context.Self);
             if (replicaMap.Find(partition) is { } held ? isWanted && !IsForsaken(held) : !isWanted && !replicas.HasSpare(partition)) continue;
-            var primary = heartbeats.LeaderHint(partition);
-            BinaryPrimitives.WriteUInt16LittleEndian(body, i);
-            if (!primary.IsNone && primary != context.Self) context.Transport.TrySend(primary, PeerLane.Control, PeerFrame.GroupConfigWanted, 0, body);
+            var leader = heartbeats.LeaderHint(partition);
+            if (!leader.IsNone && leader != context.Self) Send(leader, PeerFrame.GroupConfigWanted, partition, [], _request);
         }
     }
 

@@ -31,8 +31,10 @@ internal sealed class ReplicaMover(NodeContext context, ReplicaMap replicaMap, H
     /// </summary>
     public MoveReport Report => Volatile.Read(ref _report);
 
-    /// <summary>Takes the next step of each group for which there is one. Called at every beat.</summary>
-    public void Tick()
+    public void Register(NodeServices services) => services.EveryHeartbeat(StepAll);
+
+    /// <summary>Takes the next step of each group that has one.</summary>
+    private void StepAll()
     {
         // If a peer has a newer document, this node waits for it, because that document may take the next step back.
         var topology = context.Topology;

@@ -29,19 +29,10 @@ internal sealed class TopologyGossip(NodeContext context, Heartbeats heartbeats,
     /// <summary>Called with each document that is newer than this node's. It must write the document to the disk before the node uses it.</summary>
     public Action<Topology>? Learned { get; set; }
 
-    /// <summary>On the heartbeat lane, at every beat.</summary>
-    public void Tick()
+    public void Register(NodeServices services)
     {
-        var now = context.Clock.BootTimeNs;
-        if (now < _nextNs) return;
-        var version = context.Topology.Version;
-        var newer = heartbeats.Peers.Where(peer => peer.Report?.TopologyVersion > version).Select(peer => peer.Id).ToList();
-        if (newer.Count == 0) return;
-
-        // Another node than the last time, if there is one, because the last one may not answer.
-        _asked = newer.Find(peer => peer.CompareTo(_asked) > 0) is { IsNone: false } next ? next : newer[0];
-        _nextNs = now + TimeoutNs;
-        context.Transport.TrySend(_asked, PeerLane.Log, PeerFrame.DocumentRequest, 0, default);
+        services.EveryHeartbeat(RequestIfBehind);
+        services.Handle([PeerFrame.DocumentRequest, PeerFrame.Topology], (from, type, _, body) => Receive(from, type, body));
     }
 
     /// <summary>The record may be newer than what this node acts on. Any thread.</summary>
@@ -64,8 +55,22 @@ internal sealed class TopologyGossip(NodeContext context, Heartbeats heartbeats,
     /// <summary>Sends this node's document. Any thread.</summary>
     public void Tell(NodeId peer) => context.Transport.TrySend(peer, PeerLane.Log, PeerFrame.Topology, 0, context.Topology.Encode());
 
+    private void RequestIfBehind()
+    {
+        var now = context.Clock.BootTimeNs;
+        if (now < _nextNs) return;
+        var version = context.Topology.Version;
+        var newer = heartbeats.Peers.Where(peer => peer.Report?.TopologyVersion > version).Select(peer => peer.Id).ToList();
+        if (newer.Count == 0) return;
+
+        // Another node than the last time, if there is one, because the last one may not answer.
+        _asked = newer.Find(peer => peer.CompareTo(_asked) > 0) is { IsNone: false } next ? next : newer[0];
+        _nextNs = now + TimeoutNs;
+        context.Transport.TrySend(_asked, PeerLane.Log, PeerFrame.DocumentRequest, 0, default);
+    }
+
     /// <summary>A peer asks for this node's document, or sends its own. Any thread.</summary>
-    public void Receive(NodeId from, PeerFrame type, ReadOnlySpan<byte> body)
+    private void Receive(NodeId from, PeerFrame type, ReadOnlySpan<byte> body)
     {
         if (type == PeerFrame.DocumentRequest)
         {

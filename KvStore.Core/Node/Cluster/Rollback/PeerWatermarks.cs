@@ -1,8 +1,9 @@
-using System.Buffers.Binary;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Cluster.Rollback;
 
@@ -34,6 +35,8 @@ internal sealed class PeerWatermarks(IFileSystem fileSystem, string directory, I
     public IFileSystem Files => fileSystem;
 
     public string Directory => directory;
+
+    private static ReadOnlySpan<byte> Magic => "KVDPEERS"u8;
 
     /// <summary>Reads the file, if it is there.</summary>
     /// <exception cref="DiskException">It cannot be read.</exception>
@@ -147,27 +150,30 @@ internal sealed class PeerWatermarks(IFileSystem fileSystem, string directory, I
 
     internal byte[] Encode()
     {
-        var bytes = new byte[8 + (_marks.Count * EntrySize) + 8];
-        "KVDPEERS"u8.CopyTo(bytes);
-        var at = bytes.AsSpan(8);
+        var bytes = new ByteBuffer();
+        var writer = new WireWriter(bytes);
+        writer.Bytes(Magic);
         foreach (var (peer, mark) in _marks)
         {
-            BinaryPrimitives.WriteUInt16LittleEndian(at, peer.Value);
-            BinaryPrimitives.WriteUInt64LittleEndian(at[2..], mark.Boot);
-            BinaryPrimitives.WriteUInt64LittleEndian(at[10..], mark.Durable.Value);
-            at = at[EntrySize..];
+            writer.UInt16(peer.Value);
+            writer.UInt64(mark.Boot);
+            writer.UInt64(mark.Durable.Value);
         }
 
-        return SmallFile.Seal(bytes);
+        writer.UInt64(0); // Seal puts the checksum here.
+        writer.Complete();
+        return SmallFile.Seal(bytes.Written.ToArray());
     }
 
     private bool TryDecode(ReadOnlySpan<byte> bytes)
     {
-        if (!SmallFile.IsIntact(bytes, "KVDPEERS"u8) || (bytes.Length - 16) % EntrySize != 0) return false;
-        for (var at = bytes[8..^8]; !at.IsEmpty; at = at[EntrySize..])
+        if (!SmallFile.IsIntact(bytes, Magic)) return false;
+        var reader = new WireReader(bytes[Magic.Length..^sizeof(ulong)]);
+        if (reader.Remaining % EntrySize != 0) return false;
+        while (reader.Remaining > 0)
         {
-            _marks[new NodeId(BinaryPrimitives.ReadUInt16LittleEndian(at))] = new Mark(
-                BinaryPrimitives.ReadUInt64LittleEndian(at[2..]), new Lsn(BinaryPrimitives.ReadUInt64LittleEndian(at[10..])), false);
+            var peer = new NodeId(reader.ReadUInt16());
+            _marks[peer] = new Mark(reader.ReadUInt64(), new Lsn(reader.ReadUInt64()), HasForgotten: false);
         }
 
         return true;

@@ -1,0 +1,1 @@
+global using ClientReads = KvStore.Core.Node.Runtime.WorkerPool;
