@@ -9,9 +9,9 @@ using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Daemon.Listeners;
 using KvStore.Daemon.Listeners.Http;
-using KvStore.Daemon.Listeners.Native;
 using KvStore.Daemon.Membership;
 using KvStore.Daemon.Membership.Lifecycle;
+using KvStore.Daemon.Peers;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -20,17 +20,16 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Daemon.Hosting;
 
 /// <summary>
-/// One node in this process: its data directory, its ports, and what it is in its cluster (<see cref="KvStore.Daemon.Membership.Lifecycle.NodeLifecycle"/>).
-/// `kvd run` has one, `kvd dev` several.
+/// One node in this process: its data directory, its listeners, and its membership (<see cref="NodeLifecycle"/>). `kvd run` has one, `kvd dev` several.
 /// </summary>
-internal sealed class NodeHost : IDisposable
+internal sealed class NodeHost : IListenerHost, IDisposable
 {
     private static readonly TimeSpan HandOverTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>For requests that were taken; then they are answered without a verdict.</summary>
+    /// <summary>How long a stopping node waits for requests in flight. Then it answers them without a verdict.</summary>
     private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(3);
 
-    /// <summary>For clients to close their connections.</summary>
+    /// <summary>How long a stopping node waits for its clients to disconnect.</summary>
     private static readonly TimeSpan GoodbyeTimeout = TimeSpan.FromSeconds(1);
 
     private const long LiveWithinNs = 10_000_000_000;
@@ -46,11 +45,12 @@ internal sealed class NodeHost : IDisposable
     private readonly MembershipHandler _membershipHandler;
     private readonly AddressMonitor _addressMonitor;
     private readonly KeyCheck _keyCheck;
-    private readonly Lazy<TlsKey> _keyOfNobody = new(TlsKey.Draw);
-    private readonly Timer _glances;
+    private readonly Lazy<TlsKey> _keyWithoutCluster = new(TlsKey.Draw);
+    private readonly Timer _healthSampler;
 
-    /// <summary>Held while the ports are opened, and from the moment when the process ends before it is ready.</summary>
+    /// <summary>This lock is held while the ports are opened, and from the moment when the process exits before it is ready.</summary>
     private readonly Lock _opening = new();
+    private ConnectionLimits? _limits;
     private Listener? _listener;
     private HttpEndpoint? _http;
     private long _accessRefusals;
@@ -60,7 +60,7 @@ internal sealed class NodeHost : IDisposable
     private volatile bool _draining;
     private volatile bool _starting = true;
 
-    /// <summary>Takes the data directory. Nothing listens yet.</summary>
+    /// <summary>Locks the data directory. Nothing listens yet.</summary>
     /// <exception cref="DiskException">The directory cannot be used, or another process uses it.</exception>
     /// <exception cref="NewerReleaseException">The cluster needs a newer release.</exception>
     public NodeHost(KvdConfig config, NodeOptions options, ILogger log, Action<Exception> fatal)
@@ -82,7 +82,7 @@ internal sealed class NodeHost : IDisposable
         _addressMonitor = new AddressMonitor(Lifecycle, files, config, _log);
         _keyCheck = new KeyCheck(Lifecycle, _log);
         LastHour = new LastHour(_clock);
-        _glances = new Timer(_ => LastHour.Note(Node?.Health), null, LatencyWindow.SliceTime, LatencyWindow.SliceTime);
+        _healthSampler = new Timer(_ => LastHour.Note(Node?.Health), null, LatencyWindow.SliceTime, LatencyWindow.SliceTime);
     }
 
     public NodeLifecycle Lifecycle { get; }
@@ -92,41 +92,59 @@ internal sealed class NodeHost : IDisposable
     public LastHour LastHour { get; }
 
     /// <summary>
-    /// By which callers know this node. One of an open cluster speaks TLS, too, because the caller may know that it is secured by now. An empty one does, so
-    /// that a member sees that this is none.
+    /// A node of an open cluster answers TLS, too, because the caller may know that the cluster is secured by now. An empty node answers with a random key, so
+    /// that a member sees that it is not one of them.
     /// </summary>
-    public IReadOnlyList<TlsKey> Keys => Lifecycle.Cluster?.Keys ?? [_membershipHandler.BootstrapKey ?? _keyOfNobody.Value];
+    public IReadOnlyList<TlsKey> Keys => Lifecycle.Cluster?.Keys ?? [_membershipHandler.BootstrapKey ?? _keyWithoutCluster.Value];
+
+    public ClusterFile? Cluster => Lifecycle.Cluster;
+
+    public ulong TopologyVersion => Lifecycle.TopologyVersion;
+
+    public ulong TimeMs => Node?.Coordinator.TimeMs ?? 0;
+
+    public PeerLinks? Links => Lifecycle.Links;
 
     /// <inheritdoc cref="NodeLifecycle.Node"/>
     public KvNode? Node => Lifecycle.Node;
 
-    /// <summary>Member of a cluster, and its store is not open yet: at the start of the process, and when the cluster has just been formed.</summary>
+    /// <summary>Whether the store of a member is not open yet: at the start of the process, and right after a bootstrap or join.</summary>
     public bool IsStarting => _starting || (Lifecycle.Cluster is not null && Node is null && Lifecycle.QuarantineReason.Length == 0);
 
-    /// <summary>What clients and peers hear while there is no <see cref="Node"/>.</summary>
     public (KvError Code, string Message) WhyNot =>
         Lifecycle.OwnQuarantineReason is { Length: > 0 } reason ? (KvError.Unavailable, $"{_config.NodeName} stands still: {reason}")
         : Lifecycle.Cluster is not null ? (KvError.Starting, NodeLifecycle.Starting) : (KvError.NotInitialized, _membershipHandler.Progress);
 
-    /// <summary>The event loops have made progress within ten seconds, or there is nothing yet that could.</summary>
+    /// <summary>Whether the event loops have made progress within ten seconds. It is also true while the store is closed.</summary>
     public bool IsLive => _starting || Node is not { } node || node.IsLive(LiveWithinNs);
 
-    /// <summary>Opens the ports, then the store if this node is a member of a cluster: whoever asks meanwhile hears that it is starting. Ready when it returns.</summary>
+    /// <summary>
+    /// Opens the ports, then the store if this node is a member of a cluster. Clients get the error <c>starting</c> meanwhile. The node is ready when this
+    /// returns.
+    /// </summary>
     public void Start()
     {
         var connections = DescriptorLimit.Connections(_config.MaxConnections, _log);
         _http = Binding.Listen(_config.Http, _config.HttpOn, Settings.Http, address =>
             HttpEndpoint.Start(address, HttpRoutes.Of(this, _metrics), _log, hosts: HttpRoutes.HostsOf(this, _config)));
-        _metrics.ReadSamplesFrom(() => MetricsSource.Of(this, _clock) with { NewestSnapshot = SnapshotDirectory.Newest(_config.SnapshotDirectory, DateTime.UtcNow) });
+        _metrics.ReadSamplesFrom(() =>
+            MetricsSource.Of(this, _clock) with { NewestSnapshot = SnapshotDirectory.Newest(_config.SnapshotDirectory, DateTime.UtcNow) });
 
-        // As soon as the data port is open this node may become a member; that is then not this method's work.
+        // A bootstrap or join may make this node a member as soon as the data port is open. That code then opens the store itself.
         var isMember = Lifecycle.TryTakePlace();
         if (isMember && !Lifecycle.Cluster!.Topology.IsSecured && !_config.MayBeOpen)
-            throw new KvdStartException($"this cluster is open: at {_config.Listen}, everybody who reaches this host may read and write. If only this host should, set network.listen = 127.0.0.1:{_config.Listen.Port}. Else accept it with network.insecure = true");
+        {
+            throw new KvdStartException(
+                $"this cluster is open: at {_config.Listen}, any client that reaches this host may read and write. "
+                + $"To admit only this host, set network.listen = 127.0.0.1:{_config.Listen.Port}. Otherwise accept the risk with network.insecure = true");
+        }
+
         _membershipHandler.Start();
         lock (_opening)
         {
-            _listener = Binding.Listen(_config.Listen, _config.ListenOn, Settings.Listen, address => new Listener(address, _config.LocalSocket, this, _clock, new ThreadPoolScheduler(_fatal), _loops, _log, connections));
+            _limits = new ConnectionLimits(this, connections, _clock, _log);
+            _listener = Binding.Listen(_config.Listen, _config.ListenOn, Settings.Listen, address =>
+                new Listener(address, _config.LocalSocket, this, _limits, _clock, new ThreadPoolScheduler(_fatal), _loops, _log));
         }
 
         if (isMember) Lifecycle.Open();
@@ -134,13 +152,19 @@ internal sealed class NodeHost : IDisposable
         _ = _addressMonitor.WatchAsync(_fatal);
         _ = _keyCheck.RunAsync();
         if (isMember) Lifecycle.Begin();
-        else _log.LogInformation("no cluster yet: 'sudo kvctl cluster init' on this host founds one, 'sudo kvctl cluster join' joins one. If this host was a member, check that its disk is mounted. If the data is lost, type 'sudo kvctl cluster replace {Name}' on another member first", _config.NodeName);
-        _log.LogInformation("node {Name} listens on {Listen} and {Socket}, HTTP on {Http}", _config.NodeName, _config.Listen, _config.LocalSocket, _config.Http);
+        else
+        {
+            _log.LogInformation(
+                "no cluster yet: 'sudo kvctl cluster init' on this host bootstraps one, 'sudo kvctl cluster join' joins one. If this host was a member, "
+                + "check that its disk is mounted. If the data is lost, type 'sudo kvctl cluster replace {Name}' on another member first",
+                _config.NodeName);
+        }
+
+        _log.LogInformation("node {Name} listens on {Listen} and {Socket}, HTTP on {Http}", Name, _config.Listen, _config.LocalSocket, _config.Http);
     }
 
     /// <summary>
-    /// Ends the process with status 0 while <see cref="Start"/> runs on another thread. The log may be long, and replaying it changes nothing that the next
-    /// start needs.
+    /// Exits with status 0 while <see cref="Start"/> runs on another thread. The WAL may be long, and replaying it changes nothing that the next start needs.
     /// </summary>
     public void EndWhileStarting()
     {
@@ -154,11 +178,31 @@ internal sealed class NodeHost : IDisposable
         }
     }
 
-    /// <summary>A request of a client. Any thread; never blocks.</summary>
+    public HelloAck Introduce() => new()
+    {
+        Node = Lifecycle.Self.Value,
+        ClusterId = Lifecycle.ClusterId,
+        Incarnation = Lifecycle.Identity.Incarnation,
+        BootId = Lifecycle.Identity.Boot,
+        TopologyVersion = TopologyVersion,
+        BuildVersion = BuildInfo.Version,
+        Features = Features.AcceptsLz4 | Features.KnowsIds,
+        TimeMs = Node?.TimeMs ?? 0,
+    };
+
     public void Handle(in RequestFrame request)
     {
+        var principal = request.Context.Principal;
+        if (Authorization.FaultOf(principal, request.Type, request.Body) is { } fault)
+        {
+            if (fault.Code == KvError.Unauthorized) NoteRefusal(principal?.Origin ?? "an unknown caller", fault.Message);
+            request.Context.Reply(ErrorReply.Refusal(fault.Code, fault.Message, request.Type.HasEffect()));
+            return;
+        }
+
+        if (request.Type == FrameType.ChangeTopology) LogTokenChange(principal!.Origin, request.Body);
         if (request.Type == FrameType.ChangeTopology && ChangeRequest.IsForMembers(request.Body))
-            request.Context.Reply(ErrorReply.Refusal(KvError.Unauthorized, "only members ask for this change", isWrite: true));
+            request.Context.Reply(ErrorReply.Refusal(KvError.Unauthorized, "only a member may request this change", isWrite: true));
         else if (request.Type == FrameType.Status) ReplyStatus(request);
         else if (request.Type == FrameType.Tokens && Lifecycle.Cluster is { } cluster) ReplyTokens(request, cluster);
         else if (request.Type == FrameType.Topology && request.Body.IsEmpty && Lifecycle.QuarantineReason.Length > 0) ReplyTopology(request);
@@ -167,19 +211,12 @@ internal sealed class NodeHost : IDisposable
         else Refuse(request);
     }
 
-    /// <summary>There is no room for a request, or for a connection (id 0). The operator hears of it, too.</summary>
-    /// <param name="reason">See <see cref="Coordinator.NoteOverload"/>.</param>
-    public void RefuseAsOverloaded(FrameConnection connection, ulong requestId, string reason, bool isWrite = false)
-    {
-        Node?.Coordinator.NoteOverload(reason);
-        ServerReplies.SendError(connection, requestId, KvError.Overloaded, reason, isWrite);
-    }
+    public void NoteOverload(string reason) => Node?.Coordinator.NoteOverload(reason);
 
-    /// <summary>A client has asked for what it may not do. The log says that once a minute.</summary>
-    public void NoteRefusal(string remote, string reason)
+    public void NoteRefusal(string origin, string reason)
     {
         Interlocked.Increment(ref _accessRefusals);
-        _log.LogWarning("refused {Remote}: {Reason}", remote, reason);
+        _log.LogWarning("refused {Remote}: {Reason}", origin, reason);
     }
 
     public long AccessRefusals => Volatile.Read(ref _accessRefusals);
@@ -192,13 +229,12 @@ internal sealed class NodeHost : IDisposable
 
     public long FramesSent => Volatile.Read(ref _framesSent);
 
-    public int Connections => _listener?.Connections ?? 0;
+    public int Connections => _limits?.Count ?? 0;
 
     public bool IsDraining => _draining;
 
     /// <summary>
-    /// Hands the primaries over, as far as others can take them; answers every request and says goodbye to clients and peers; then stops
-    /// everything and flushes.
+    /// Shuts down gracefully: transfers leadership as far as other nodes can take it, drains the clients, says goodbye to the peers, then stops and flushes.
     /// </summary>
     public void Stop()
     {
@@ -208,15 +244,16 @@ internal sealed class NodeHost : IDisposable
             var deadline = Environment.TickCount64 + (long)HandOverTimeout.TotalMilliseconds;
             using var pause = new ManualResetEventSlim();
             while (node.HandOver() && Environment.TickCount64 < deadline) pause.Wait(TimeSpan.FromMilliseconds(50));
-            _log.LogInformation("{Count} primaries left after handing over", node.PrimaryCount);
+            _log.LogInformation("{Count} primaries left after the leadership transfer", node.PrimaryCount);
             node.Leave();
         }
 
-        var answered = _listener!.LeaveAsync();
-        if (!answered.Wait(AnswerTimeout)) _log.LogInformation("some requests have had no verdict within {Patience} s", AnswerTimeout.TotalSeconds);
+        _listener!.StopAccepting();
+        var answered = _limits!.DrainAsync();
+        if (!answered.Wait(AnswerTimeout)) _log.LogInformation("some requests have had no verdict within {Timeout} s", AnswerTimeout.TotalSeconds);
         Node?.Stop();
         Lifecycle.Links?.SayGoodbye();
-        SpinWait.SpinUntil(() => answered.IsCompleted && _listener.Connections == 0, GoodbyeTimeout);
+        SpinWait.SpinUntil(() => answered.IsCompleted && Connections == 0, GoodbyeTimeout);
         Dispose();
     }
 
@@ -228,27 +265,30 @@ internal sealed class NodeHost : IDisposable
         _membershipHandler.Dispose();
         _addressMonitor.Dispose();
         _keyCheck.Dispose();
+        _listener?.StopAccepting();
+        _limits?.Dispose();
         _listener?.Dispose();
         Lifecycle.Dispose();
         _loops.Dispose();
         _http?.DisposeAsync().AsTask().GetAwaiter().GetResult();
-        _glances.Dispose();
+        _healthSampler.Dispose();
         _metrics.Dispose();
         _lock.Dispose();
     }
 
-    /// <summary>The cluster logs how data moves. Who may read it is nobody else's news.</summary>
-    public void NoteChange(string remote, ReadOnlySpan<byte> body)
+    /// <summary>Logs which host asks for a token change. The nodes log the change itself when they apply it, but do not know its origin.</summary>
+    private void LogTokenChange(string remote, ReadOnlySpan<byte> body)
     {
         try
         {
-            // These are no warnings, because equal warnings stand in the log only once a minute.
-            if (ChangeRequest.Decode(body) is ChangeRequest.Admit { Token: var token }) _log.LogInformation("{Remote} asks to create or change the token {Token}", remote, token.Name);
-            else if (ChangeRequest.Decode(body) is ChangeRequest.Revoke { Token: var name }) _log.LogInformation("{Remote} asks to revoke the token {Token}", remote, name);
+            // These are not warnings, because the log shows equal warnings only once a minute.
+            var change = ChangeRequest.Decode(body);
+            if (change is ChangeRequest.Admit admit) _log.LogInformation("{Remote} asks to create or change the token {Token}", remote, admit.Token.Name);
+            else if (change is ChangeRequest.Revoke revoke) _log.LogInformation("{Remote} asks to revoke the token {Token}", remote, revoke.Token);
         }
         catch (WireException)
         {
-            // It is refused.
+            // The coordinator refuses the request.
         }
     }
 
@@ -256,11 +296,11 @@ internal sealed class NodeHost : IDisposable
     {
         if (request.Body.Length > 0)
         {
-            request.Context.Reply(ErrorReply.Refusal(KvError.InvalidRequest, "this node knows of no fields of a Status", isWrite: false));
+            request.Context.Reply(ErrorReply.Refusal(KvError.InvalidRequest, "a Status request must have an empty body", isWrite: false));
             return;
         }
 
-        // It looks at all partitions, and many wait for this thread.
+        // The report looks at all partitions, which would stall the other connections of this event loop.
         var context = request.Context;
         _ = Task.Run(() =>
         {
@@ -270,7 +310,7 @@ internal sealed class NodeHost : IDisposable
             }
             catch (Exception e)
             {
-                // The node may just be closing.
+                // The node may be closing its store.
                 context.Reply(ErrorReply.Refusal(KvError.Internal, e.Message, isWrite: false));
             }
         });
@@ -280,15 +320,19 @@ internal sealed class NodeHost : IDisposable
     {
         if (request.Body.Length > 0)
         {
-            request.Context.Reply(ErrorReply.Refusal(KvError.InvalidRequest, "this node knows of no fields of a request for tokens", isWrite: false));
+            request.Context.Reply(ErrorReply.Refusal(KvError.InvalidRequest, "a Tokens request must have an empty body", isWrite: false));
             return;
         }
 
-        var reply = new TokensReply(cluster.Topology.IsSecured, cluster.Topology.Tokens ?? []) { IsChangingKey = cluster.Secrets.Length > 1, Uses = _listener!.UsesOf(cluster) };
+        var reply = new TokensReply(cluster.Topology.IsSecured, cluster.Topology.Tokens ?? [])
+        {
+            IsChangingKey = cluster.Secrets.Length > 1,
+            Uses = _limits!.UsesOf(cluster),
+        };
         request.Context.Reply(FrameType.TokensReply, reply.Encode);
     }
 
-    /// <summary>Whoever asks a node that stands still finds the others, and hears how the cluster is.</summary>
+    /// <summary>A quarantined node still lists the members, so that a client can ask them instead.</summary>
     private void ReplyTopology(in RequestFrame request)
     {
         var reply = DescribeTopology.Of(Lifecycle.Cluster!.Topology, _ => default, member => member == Lifecycle.Self ? Liveness.Down : Liveness.Unknown);

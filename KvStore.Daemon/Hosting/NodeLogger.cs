@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging;
 
 namespace KvStore.Daemon.Hosting;
 
-/// <summary>The node's words, in the process's log.</summary>
+/// <summary>Writes the node's messages to the log of the process.</summary>
 internal sealed class NodeLogger(ILogger log) : INodeLog
 {
     public void Info(string message) => log.LogInformation(CountedLog.AnyMessage, message);
@@ -13,7 +13,7 @@ internal sealed class NodeLogger(ILogger log) : INodeLog
     public void Warn(string message) => log.LogWarning(CountedLog.AnyMessage, message);
 }
 
-/// <summary>What the node did, in its metrics.</summary>
+/// <summary>Records the node's requests and syncs in its metrics.</summary>
 internal sealed class MetricsObserver(NodeMetrics metrics) : INodeObserver
 {
     public void OnRequest(RequestKind kind, bool majority, KvError error, Outcome outcome, long durationNs)
@@ -25,7 +25,7 @@ internal sealed class MetricsObserver(NodeMetrics metrics) : INodeObserver
 
     public void OnSync(long durationNs, int records, int bytes) => metrics.ObserveWalSync(durationNs, records);
 
-    /// <summary>A disk that hangs ends no sync that could be counted, so the report may know of a longer one.</summary>
+    /// <summary>A hung disk completes no sync that could be measured, so the report may already have a longer time.</summary>
     public StatusReply Complete(StatusReply report) => report with
     {
         FsyncP95Us = metrics.WalSyncQuantileNs(0.95) / 1000 is var usual && usual > report.FsyncP95Us ? (uint)usual : report.FsyncP95Us,

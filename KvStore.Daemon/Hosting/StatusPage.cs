@@ -2,7 +2,7 @@ using KvStore.Daemon.Listeners.Http;
 
 namespace KvStore.Daemon.Hosting;
 
-/// <summary>The page for people: one file without anything from elsewhere, which reads <see cref="DataPath"/> again and again.</summary>
+/// <summary>The status page: one self-contained HTML file, which polls <see cref="DataPath"/>.</summary>
 internal static class StatusPage
 {
     public const string DataPath = "/status.json";

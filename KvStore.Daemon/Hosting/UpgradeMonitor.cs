@@ -7,30 +7,30 @@ using Microsoft.Extensions.Logging;
 
 namespace KvStore.Daemon.Hosting;
 
-/// <summary>The file of this program, or of a library that it uses, is another one now. The process ends, and systemd starts the new one.</summary>
+/// <summary>The executable or one of its libraries was replaced on disk. The process exits, and systemd starts the new one.</summary>
 internal sealed class ProgramReplacedException() : Exception("its program was replaced, and it starts again");
 
 /// <summary>
-/// Restarts this node after an upgrade, when it is its turn (<see cref="RestartTurn"/>). So nobody notices if all hosts are upgraded at the same time.
+/// Restarts this node after an upgrade, one member at a time (<see cref="RestartTurn"/>). So clients are unaffected even if all hosts are upgraded at once.
 /// </summary>
-/// <param name="sources">With which this process was started.</param>
+/// <param name="sources">The configuration sources of this process.</param>
 internal sealed class UpgradeMonitor(NodeLifecycle lifecycle, ConfigSources sources, ILogger log) : IDisposable
 {
     private static readonly TimeSpan s_every = TimeSpan.FromSeconds(1);
 
-    /// <summary>The package manager may still be at work, and the others must have heard that this node waits.</summary>
+    /// <summary>The delay before a restart. The package manager may still be at work, and the other members must have learned that this node waits.</summary>
     private static readonly TimeSpan s_notice = TimeSpan.FromSeconds(10);
 
-    /// <summary>Until the next trial of a program that did not start. Meanwhile, other nodes have their turn.</summary>
+    /// <summary>The time until a program that did not start is tried again. Other nodes may restart meanwhile.</summary>
     private static readonly TimeSpan s_timeout = TimeSpan.FromMinutes(1);
 
     private readonly CancellationTokenSource _stop = new();
 
-    /// <summary>Afterwards, the kernel calls it deleted.</summary>
+    /// <summary>The path is read at the start, because the kernel marks it as deleted after an upgrade.</summary>
     private readonly string _program = Environment.ProcessPath!;
 
     /// <summary>Returns when the node has to end, or is told to stop.</summary>
-    /// <param name="end">Ends this process in good order.</param>
+    /// <param name="end">Shuts this process down gracefully.</param>
     public async Task WatchAsync(Action<Exception> end)
     {
         while (!IsReplaced(Maps()))
@@ -54,7 +54,7 @@ internal sealed class UpgradeMonitor(NodeLifecycle lifecycle, ConfigSources sour
 
             if (blockedReason is null) continue;
             lifecycle.Node?.AwaitRestart(false);
-            log.LogWarning("the new program does not start here, so this node goes on with the old one, and tries again in a minute: {Obstacle}", blockedReason);
+            log.LogWarning("the new program does not start: {Reason}. This node keeps running the old one, and retries in 1 min", blockedReason);
             if (await IsStoppedAfter(s_timeout)) return;
         }
     }
@@ -67,7 +67,7 @@ internal sealed class UpgradeMonitor(NodeLifecycle lifecycle, ConfigSources sour
         return _stop.IsCancellationRequested;
     }
 
-    /// <summary>Empty if this process gets no descriptor for them now: then it looks again later.</summary>
+    /// <summary>Empty if this process has no free file descriptor. The next poll tries again.</summary>
     private static string[] Maps()
     {
         try
@@ -80,10 +80,11 @@ internal sealed class UpgradeMonitor(NodeLifecycle lifecycle, ConfigSources sour
         }
     }
 
-    /// <summary>Whether the file of code that runs here is gone. What the runtime compiles itself has never been a file.</summary>
-    /// <param name="maps">As in proc_pid_maps(5).</param>
+    /// <summary>Whether the file behind an executable mapping was deleted. Code that the runtime compiles has never been a file.</summary>
+    /// <param name="maps">The lines of proc_pid_maps(5).</param>
     public static bool IsReplaced(IEnumerable<string> maps) => maps.Any(line =>
-        line.EndsWith(" (deleted)", StringComparison.Ordinal) && line.Contains(" r-xp ", StringComparison.Ordinal) && !line.Contains(" /memfd:", StringComparison.Ordinal));
+        line.EndsWith(" (deleted)", StringComparison.Ordinal) && line.Contains(" r-xp ", StringComparison.Ordinal)
+        && !line.Contains(" /memfd:", StringComparison.Ordinal));
 
     /// <summary>
     /// The new program reads the configuration of this process. It names the file, because otherwise it would look for the variables of the service, too: this
@@ -92,12 +93,13 @@ internal sealed class UpgradeMonitor(NodeLifecycle lifecycle, ConfigSources sour
     internal static IReadOnlyList<string> TrialOf(ConfigSources sources)
     {
         var file = sources.File ?? (File.Exists(sources.DefaultFile) ? sources.DefaultFile : null);
-        return ["check-config", .. file is null ? Array.Empty<string>() : ["--config", file], .. sources.Flags.SelectMany(flag => (string[])[flag.Key, flag.Value])];
+        string[] config = file is null ? [] : ["--config", file];
+        return ["check-config", .. config, .. sources.Flags.SelectMany(flag => (string[])[flag.Key, flag.Value])];
     }
 
     /// <summary>
-    /// Why a program would not run: it may be incomplete, for another processor, lack a library, or refuse the configuration. Null if it would. systemd does not
-    /// start a node again whose configuration is wrong.
+    /// Why a program would not run: it may be incomplete, be built for another processor, lack a library, or refuse the configuration. Null if it would run.
+    /// systemd does not restart a node whose configuration is wrong.
     /// </summary>
     internal static string? BlockedReasonTo(string program, IReadOnlyList<string> trial)
     {

@@ -5,10 +5,10 @@ using KvStore.Protocol.Links;
 
 namespace KvStore.Daemon.Listeners;
 
-/// <summary>Opens a port, or says what is in the way.</summary>
+/// <summary>Opens a listening port, or explains why that fails.</summary>
 internal static class Binding
 {
-    /// <summary>A socket that listens there. The address [::] means all addresses of this host, also those of IPv4.</summary>
+    /// <summary>Returns a listening socket. The address [::] means all addresses of this host, also those of IPv4.</summary>
     /// <exception cref="SocketException">The address cannot be bound.</exception>
     public static Socket Open(IPEndPoint address, int backlog)
     {
@@ -44,7 +44,8 @@ internal static class Binding
                 _ => e.Message,
             };
             var allow = e.SocketErrorCode != SocketError.AccessDenied ? ""
-                : ". To allow this one, type 'sudo systemctl edit kvd', and add [Service] AmbientCapabilities=CAP_NET_BIND_SERVICE and CapabilityBoundingSet=CAP_NET_BIND_SERVICE";
+                : ". To allow this one, type 'sudo systemctl edit kvd', and add [Service] "
+                    + "AmbientCapabilities=CAP_NET_BIND_SERVICE and CapabilityBoundingSet=CAP_NET_BIND_SERVICE";
             throw new AddressException($"cannot listen on {written}: {what}", $"{setting.Key} ({setting.Flag}) sets another address{allow}");
         }
     }

@@ -4,17 +4,17 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Daemon.Listeners;
 
 /// <summary>
-/// What clients take of a node's memory: requests until they are answered, answers until they are read, frames until they are complete. Every
-/// connection has a little of its own. What it takes beyond comes from a part that the hosts share.
+/// Accounts for the memory that clients use: requests until they are answered, replies until they are read, and frames until they are complete. Every
+/// connection has a small allowance of its own. Beyond that, it draws on a pool that is divided fairly among hosts.
 /// </summary>
 internal sealed class ClientMemory(long sharedBytes = ClientMemory.SharedBytes)
 {
-    /// <summary>Connections take so much at a time. So most requests need nothing of what all share.</summary>
+    /// <summary>Connections draw on the pool in steps of this size, so most requests do not touch it.</summary>
     public const long StepBytes = 16 << 10;
 
     private const long SharedBytes = 256L << 20;
 
-    /// <summary>The own parts of all connections together.</summary>
+    /// <summary>The allowances of all connections together.</summary>
     private const long OwnBytes = 128L << 20;
 
     private const long MaxOwnBytes = 64 << 10;
@@ -22,12 +22,12 @@ internal sealed class ClientMemory(long sharedBytes = ClientMemory.SharedBytes)
     private readonly FairShares _shared = new(sharedBytes);
     private int _connections;
 
-    /// <summary>Of one connection. The more there are, the less it is.</summary>
+    /// <summary>The allowance of one connection, which shrinks as their number grows.</summary>
     private long Own => Math.Min(MaxOwnBytes, OwnBytes / Math.Max(1, Volatile.Read(ref _connections)));
 
     private static long InSteps(long bytes) => Math.Max(0, bytes + StepBytes - 1) / StepBytes * StepBytes;
 
-    /// <summary>What one connection takes. Any thread. Requests may still return something when the connection has ended.</summary>
+    /// <summary>The memory of one connection. Any thread may call it. Requests may still return memory after the connection has ended.</summary>
     internal sealed class Account : IDisposable
     {
         private readonly Lock _gate = new();
@@ -42,7 +42,7 @@ internal sealed class ClientMemory(long sharedBytes = ClientMemory.SharedBytes)
             Interlocked.Increment(ref memory._connections);
         }
 
-        /// <summary>So much more can be kept now, in any case.</summary>
+        /// <summary>A lower bound on the bytes that can still be reserved.</summary>
         public long CapacityBytes
         {
             get
@@ -51,7 +51,7 @@ internal sealed class ClientMemory(long sharedBytes = ClientMemory.SharedBytes)
             }
         }
 
-        /// <summary>False if it is too much; then nothing was taken.</summary>
+        /// <summary>Reserves memory. False if that would exceed a limit; then nothing is reserved.</summary>
         public bool TryKeep(long bytes)
         {
             lock (_gate)
@@ -80,8 +80,8 @@ internal sealed class ClientMemory(long sharedBytes = ClientMemory.SharedBytes)
     }
 
     /// <summary>
-    /// What waits in a buffer of a connection, in one direction. The first step is free: every connection needs that, and so it costs nothing to count what
-    /// does not wait. Any thread.
+    /// The bytes in the send or receive buffer of a connection. The first step is free, because every connection needs it, and so a buffer that stays small
+    /// costs no accounting. Any thread may call it.
     /// </summary>
     internal sealed class Buffered(Account account) : IDisposable
     {
@@ -89,7 +89,7 @@ internal sealed class ClientMemory(long sharedBytes = ClientMemory.SharedBytes)
         private long _counted = StepBytes;
         private bool _isOver;
 
-        /// <summary>Says how much waits now. False if there is no memory for it: then less is counted.</summary>
+        /// <summary>Sets the number of buffered bytes. False if there is no memory for them; then the previous count stays.</summary>
         public bool TrySet(long bytes)
         {
             var size = Math.Max(StepBytes, InSteps(bytes));
@@ -106,12 +106,12 @@ internal sealed class ClientMemory(long sharedBytes = ClientMemory.SharedBytes)
         }
 
         /// <summary>
-        /// So much more can wait beside what waits now. That may be more than was counted, because an answer that is being compressed does not wait yet when
-        /// the client takes an earlier one.
+        /// The capacity that is left when this many bytes are buffered. They may be more than were counted, because a reply that is being compressed is not
+        /// buffered yet when the client reads an earlier one.
         /// </summary>
         public long CapacityBeside(long bytes) => account.CapacityBytes - Math.Max(0, InSteps(bytes) - Volatile.Read(ref _counted));
 
-        /// <summary>The connection has ended, and its buffers with it.</summary>
+        /// <summary>Returns the memory when the connection has ended.</summary>
         public void Dispose()
         {
             lock (_gate)

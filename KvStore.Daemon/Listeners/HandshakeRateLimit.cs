@@ -1,20 +1,20 @@
 namespace KvStore.Daemon.Listeners;
 
 /// <summary>
-/// How many TLS handshakes a host may leave unfinished. The first message of a handshake costs the caller nothing, because it can be sent again,
-/// and costs the node a millisecond or more. Finished handshakes do not count. Any thread.
+/// A leaky bucket for the TLS handshakes that a host leaves unfinished. The first message of a handshake costs the caller nothing, because it can be replayed,
+/// and costs the node a millisecond or more. Finished handshakes do not count. Any thread may call it.
 /// </summary>
 internal sealed class HandshakeRateLimit
 {
-    public const int AtOnce = 256;
+    public const int Burst = 256;
 
-    /// <summary>So many unfinished ones are forgiven each second.</summary>
+    /// <summary>This many unfinished handshakes drain from the bucket each second.</summary>
     public const int PerSecond = 20;
 
     private const long EachNs = 1_000_000_000 / PerSecond;
 
-    /// <summary>When all unfinished handshakes of a host are forgiven (ns since boot).</summary>
-    private readonly Dictionary<ulong, long> _forgivenNs = [];
+    /// <summary>The time at which each host's bucket is empty, in nanoseconds since boot.</summary>
+    private readonly Dictionary<ulong, long> _emptyAtNs = [];
     private readonly Lock _gate = new();
 
     /// <summary>Whether the host may begin another one. It counts as unfinished until <see cref="Finish"/>.</summary>
@@ -22,9 +22,9 @@ internal sealed class HandshakeRateLimit
     {
         lock (_gate)
         {
-            var forgivenNs = Math.Max(_forgivenNs.GetValueOrDefault(host), nowNs) + EachNs;
-            if (forgivenNs - nowNs > AtOnce * EachNs) return false;
-            _forgivenNs[host] = forgivenNs;
+            var emptyAtNs = Math.Max(_emptyAtNs.GetValueOrDefault(host), nowNs) + EachNs;
+            if (emptyAtNs - nowNs > Burst * EachNs) return false;
+            _emptyAtNs[host] = emptyAtNs;
             return true;
         }
     }
@@ -32,14 +32,14 @@ internal sealed class HandshakeRateLimit
     public void Finish(ulong host)
     {
         lock (_gate)
-            if (_forgivenNs.TryGetValue(host, out var forgivenNs)) _forgivenNs[host] = forgivenNs - EachNs;
+            if (_emptyAtNs.TryGetValue(host, out var emptyAtNs)) _emptyAtNs[host] = emptyAtNs - EachNs;
     }
 
-    /// <summary>Forgets the hosts that owe nothing.</summary>
+    /// <summary>Forgets the hosts whose bucket is empty.</summary>
     public void Sweep(long nowNs)
     {
         lock (_gate)
-            foreach (var (host, forgivenNs) in _forgivenNs)
-                if (forgivenNs <= nowNs) _forgivenNs.Remove(host);
+            foreach (var (host, emptyAtNs) in _emptyAtNs)
+                if (emptyAtNs <= nowNs) _emptyAtNs.Remove(host);
     }
 }

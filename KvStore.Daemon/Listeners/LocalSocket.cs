@@ -4,12 +4,12 @@ using KvStore.Protocol.Links;
 
 namespace KvStore.Daemon.Listeners;
 
-/// <summary>The socket through which root and the node's own group reach it from its host, whatever the network looks like.</summary>
+/// <summary>The Unix socket through which root and the node's group reach it, whatever the network configuration is.</summary>
 internal static class LocalSocket
 {
     private const int Backlog = 128;
 
-    /// <summary>Listens there, in place of an earlier process of this node. The file goes when the socket is disposed.</summary>
+    /// <summary>Listens on the path, and replaces the socket file of an earlier process. Disposing the socket deletes the file.</summary>
     /// <exception cref="ConfigException">The path is too long for a socket.</exception>
     /// <exception cref="AddressException">The socket cannot be made now.</exception>
     public static Socket Listen(string path)
@@ -21,7 +21,7 @@ internal static class LocalSocket
             File.Delete(path);
             listener.Bind(NodeAddress.Parse(path));
 
-            // Nobody can connect before the socket listens, so the umask does not matter.
+            // No client can connect before the socket listens, so the umask does not matter.
             File.SetUnixFileMode(path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.GroupWrite);
             listener.Listen(Backlog);
             return listener;
@@ -29,13 +29,15 @@ internal static class LocalSocket
         catch (Exception e)
         {
             listener.Dispose();
-            if (e is FormatException) throw new ConfigException($"cannot make the local socket: {e.Message}; {Settings.DataDirectory.Key} ({Settings.DataDirectory.Flag}) sets a shorter one");
+            var setting = Settings.DataDirectory;
+            if (e is FormatException)
+                throw new ConfigException($"cannot make the local socket: {e.Message}; {setting.Key} ({setting.Flag}) sets a shorter one");
             if (e is SocketException or IOException or UnauthorizedAccessException) throw new AddressException($"cannot listen on {path}: {e.Message}");
             throw;
         }
     }
 
-    /// <summary>For a process that ends without disposing the socket.</summary>
+    /// <summary>Deletes the socket file, for a process that exits without disposing the socket.</summary>
     public static void Delete(string path)
     {
         try

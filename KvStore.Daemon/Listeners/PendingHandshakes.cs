@@ -3,81 +3,81 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Daemon.Listeners;
 
 /// <summary>
-/// The connections that have not said yet who they are. When there are too many, silent ones go first, and then the newest. The oldest of the others
-/// are nearly done: if they went, a host that opens many at once would push out its own with each retry. One thread at a time.
+/// The connections that are not authenticated yet. When there are too many, silent ones are evicted first, and then the newest. The oldest of the others are
+/// nearly done: if they were evicted, a host that opens many at once would push out its own with each retry. It is not thread-safe.
 /// </summary>
 /// <typeparam name="T">A connection.</typeparam>
 internal sealed class PendingHandshakes<T>
     where T : class
 {
-    /// <summary>When there are more, some of the host with the most have to go. So others still get in, whatever that host does.</summary>
-    public const int Most = 512;
+    /// <summary>Beyond this, connections of the host with the most are evicted. So that host cannot lock others out.</summary>
+    public const int Max = 512;
 
-    public const int MaxOfHost = Most / 2;
+    public const int MaxOfHost = Max / 2;
 
-    /// <summary>So many go at a time, because it takes a while to find them.</summary>
-    private const int GoingTogether = 64;
+    /// <summary>This many are evicted at a time, because choosing them is slow.</summary>
+    private const int EvictionBatch = 64;
 
     private const long SilentMs = 1_000;
 
-    private readonly Dictionary<T, Guest> _guests = [];
+    private readonly Dictionary<T, Entry> _entries = [];
 
-    /// <summary>Of each host, the oldest first.</summary>
-    private readonly Dictionary<ulong, List<Guest>> _hosts = [];
+    /// <summary>Each host's connections, the oldest first.</summary>
+    private readonly Dictionary<ulong, List<Entry>> _hosts = [];
 
-    public int Count => _guests.Count;
+    public int Count => _entries.Count;
 
-    public IEnumerable<T> All => _guests.Keys;
+    public IEnumerable<T> All => _entries.Keys;
 
-    /// <summary>Whether a host has as many as it may.</summary>
+    /// <summary>Whether a host has reached its limit.</summary>
     public bool IsFullFor(ulong host) => _hosts.TryGetValue(host, out var own) && own.Count >= MaxOfHost;
 
-    /// <summary>Takes out the connections of a host that are older than a second, and have not begun TLS. The caller closes them.</summary>
-    public List<T> TakeSilent(ulong host, long nowMs) => Take(_hosts.GetValueOrDefault(host, []).Where(guest => guest.IsSilent(nowMs)));
+    /// <summary>Removes and returns a host's connections that are older than a second and have not begun TLS. The caller closes them.</summary>
+    public List<T> TakeSilent(ulong host, long nowMs) => Take(_hosts.GetValueOrDefault(host, []).Where(entry => entry.IsSilent(nowMs)));
 
-    /// <summary>Returns those that have to go for it. The caller closes them.</summary>
+    /// <summary>Adds a connection, and returns those that are evicted for it. The caller closes them.</summary>
     public List<T> Enter(T connection, ulong host, long nowMs)
     {
-        var going = Count < Most ? [] : Take(_hosts.Values.MaxBy(own => (own.Count, -own[0].SinceMs))!
-            .OrderByDescending(guest => (guest.IsSilent(nowMs), guest.SinceMs)).Take(GoingTogether));
-        var entered = _guests[connection] = new Guest(connection, host, nowMs);
+        var evicted = Count < Max ? [] : Take(_hosts.Values.MaxBy(own => (own.Count, -own[0].SinceMs))!
+            .OrderByDescending(entry => (entry.IsSilent(nowMs), entry.SinceMs)).Take(EvictionBatch));
+        var entered = _entries[connection] = new Entry(connection, host, nowMs);
         if (!_hosts.TryAdd(host, [entered])) _hosts[host].Add(entered);
-        return going;
+        return evicted;
     }
 
-    /// <summary>From now on it does not count as silent, because it may be waiting for this node.</summary>
+    /// <summary>From now on the connection does not count as silent, because it may be waiting for this node.</summary>
     public void BeginTls(T connection)
     {
-        if (_guests.TryGetValue(connection, out var guest)) guest.SpeaksTls = true;
+        if (_entries.TryGetValue(connection, out var entry)) entry.SpeaksTls = true;
     }
 
-    /// <summary>The connection inside TLS takes the place of the one below, and gets its own time for the Hello. False if the one below had to go.</summary>
-    public bool Replace(T below, T secured, long nowMs)
+    /// <summary>Replaces a connection by the encrypted one on top of it, which gets a new timeout for its Hello. False if the plain one was evicted.</summary>
+    public bool Replace(T plain, T secured, long nowMs)
     {
-        if (!_guests.Remove(below, out var guest)) return false;
-        (guest.Connection, guest.DeadlineMs) = (secured, nowMs + Limits.HandshakeTimeoutMs);
-        _guests.Add(secured, guest);
+        if (!_entries.Remove(plain, out var entry)) return false;
+        (entry.Connection, entry.DeadlineMs) = (secured, nowMs + Limits.HandshakeTimeoutMs);
+        _entries.Add(secured, entry);
         return true;
     }
 
     public void Leave(T connection)
     {
-        if (!_guests.Remove(connection, out var guest)) return;
-        _hosts[guest.Host].Remove(guest);
-        if (_hosts[guest.Host].Count == 0) _hosts.Remove(guest.Host);
+        if (!_entries.Remove(connection, out var entry)) return;
+        _hosts[entry.Host].Remove(entry);
+        if (_hosts[entry.Host].Count == 0) _hosts.Remove(entry.Host);
     }
 
-    /// <summary>Those whose time is over.</summary>
-    public IEnumerable<T> Late(long nowMs) => _guests.Values.Where(guest => nowMs > guest.DeadlineMs).Select(guest => guest.Connection);
+    /// <summary>The connections whose handshake has timed out.</summary>
+    public IEnumerable<T> Late(long nowMs) => _entries.Values.Where(entry => nowMs > entry.DeadlineMs).Select(entry => entry.Connection);
 
-    private List<T> Take(IEnumerable<Guest> guests)
+    private List<T> Take(IEnumerable<Entry> entries)
     {
-        List<T> taken = [.. guests.Select(guest => guest.Connection)];
+        List<T> taken = [.. entries.Select(entry => entry.Connection)];
         taken.ForEach(Leave);
         return taken;
     }
 
-    private sealed class Guest(T connection, ulong host, long sinceMs)
+    private sealed class Entry(T connection, ulong host, long sinceMs)
     {
         public T Connection { get; set; } = connection;
 

@@ -1,15 +1,14 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.Runtime;
-using KvStore.Daemon.Listeners.Native;
 using KvStore.Protocol.Links;
 
 namespace KvStore.Daemon.Listeners;
 
 /// <summary>
-/// The threads that compute TLS greetings. Anybody can send a greeting, and each takes a millisecond or more. So the threads run in the background,
-/// and hosts take turns. A host that calls all the time delays the greeting of another host by one turn.
+/// The threads that compute TLS handshakes. Any caller can start one, and each takes a millisecond or more. So the threads have a low priority, and hosts are
+/// queued fairly. A host that floods the node delays the handshake of another host by only one of its own.
 /// </summary>
-/// <param name="threads">How many.</param>
+/// <param name="threads">The number of threads.</param>
 internal sealed class TlsHandshakePool(IScheduler scheduler, int threads) : IWorkItem, IDisposable
 {
     private readonly ILane[] _lanes = [.. Enumerable.Range(0, threads).Select(i => scheduler.CreateLane($"greetings-{i}", inBackground: true))];
@@ -18,15 +17,15 @@ internal sealed class TlsHandshakePool(IScheduler scheduler, int threads) : IWor
     private int _next;
     private bool _isDisposed;
 
-    /// <summary>Ends on one of the threads, where the caller goes on until it waits again. Cancelled if the connection is closed by then.</summary>
-    /// <param name="isMember">The hosts of members have half of all turns, however many others call.</param>
+    /// <summary>Completes on one of the threads, where the caller runs until its next await. Cancelled if the connection is closed by then.</summary>
+    /// <param name="isMember">The members' hosts get half of all handshakes, however many other hosts call.</param>
     public Task TurnAsync(FrameConnection connection, bool isMember)
     {
         var turn = new TaskCompletionSource();
         lock (_gate)
         {
             if (_isDisposed) return Task.FromCanceled(new CancellationToken(canceled: true));
-            _waiting.Add(Give, long.MaxValue, isMember ? 1UL : 0UL, ClientSession.AddressOf(connection.Remote).Host);
+            _waiting.Add(Give, long.MaxValue, isMember ? 1UL : 0UL, ClientAddress.Of(connection.Remote).Host);
             _lanes[_next = (_next + 1) % _lanes.Length].Post(this);
         }
 
@@ -39,7 +38,7 @@ internal sealed class TlsHandshakePool(IScheduler scheduler, int threads) : IWor
         }
     }
 
-    /// <summary>Each post gives one turn. The queue decides who gets it.</summary>
+    /// <summary>Each post runs one waiting handshake. The fair queue decides which.</summary>
     void IWorkItem.Execute()
     {
         Action give;

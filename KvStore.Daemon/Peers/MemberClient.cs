@@ -1,5 +1,5 @@
 using KvStore.Core.Node.DataDirectory;
-using KvStore.Daemon.Listeners.Native;
+using KvStore.Daemon.Framing;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;

@@ -2,7 +2,7 @@ using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
-using KvStore.Daemon.Listeners.Native;
+using KvStore.Daemon.Framing;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.IO.Pipelines;
 using System.Net;
 using System.Net.Sockets;
@@ -91,6 +92,10 @@ public sealed class FrameConnection : IDisposable
     /// <summary>The largest length field accepted; raised once the handshake is done.</summary>
     public int FrameLimit { get; set; } = Limits.HandshakeFrameBytes;
 
+    /// <summary>A server sets it before the handshake, if the client is of an older release.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public FrameChecksum Checksum { get; set; }
+
     internal OutgoingQueue Outgoing { get; }
 
     /// <summary>Told when <see cref="PendingBytes"/> has fallen. Any thread; must not block or throw.</summary>
@@ -107,6 +112,7 @@ public sealed class FrameConnection : IDisposable
         try
         {
             FrameWriter.Write(frame, type, requestId, body, options);
+            if (Checksum == FrameChecksum.Xxh3) LegacyChecksum.Seal(frame.From(0));
             return Outgoing.TryAppend(frame.Written);
         }
         finally

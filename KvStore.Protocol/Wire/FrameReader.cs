@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using System.ComponentModel;
 using KvStore.Protocol.Checksums;
 
 namespace KvStore.Protocol.Wire;
@@ -16,7 +17,12 @@ public static class FrameReader
     /// <param name="limitBytes">The largest accepted length field. It is checked as soon as its four bytes have arrived.</param>
     /// <param name="frame">Points into the buffer's memory.</param>
     /// <exception cref="WireException">The rest of the stream cannot be read. Close the connection.</exception>
-    public static bool TryRead(ref ReadOnlySequence<byte> buffer, int limitBytes, out Frame frame)
+    public static bool TryRead(ref ReadOnlySequence<byte> buffer, int limitBytes, out Frame frame) =>
+        TryRead(ref buffer, limitBytes, FrameChecksum.Crc32C, out frame);
+
+    /// <inheritdoc cref="TryRead(ref ReadOnlySequence{byte}, int, out Frame)"/>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public static bool TryRead(ref ReadOnlySequence<byte> buffer, int limitBytes, FrameChecksum checksum, out Frame frame)
     {
         frame = default;
         if (buffer.Length < Frame.LengthSize) return false;
@@ -28,7 +34,7 @@ public static class FrameReader
 
         var content = buffer.Slice(Frame.LengthSize, length);
         buffer = buffer.Slice(content.End);
-        frame = Parse(content);
+        frame = Parse(content, checksum);
         return true;
     }
 
@@ -64,7 +70,7 @@ public static class FrameReader
         return BinaryPrimitives.ReadUInt32LittleEndian(bytes);
     }
 
-    private static Frame Parse(in ReadOnlySequence<byte> content)
+    private static Frame Parse(in ReadOnlySequence<byte> content, FrameChecksum checksum)
     {
         Span<byte> copy = stackalloc byte[Frame.MinLength + sizeof(uint) + TraceContext.Size];
         scoped var first = content.FirstSpan;
@@ -76,8 +82,8 @@ public static class FrameReader
         }
 
         var reader = new WireReader(first);
-        var checksum = reader.ReadUInt32();
-        if (checksum != ChecksumOf(content.Slice(Frame.ChecksumSize))) throw new WireException(WireError.BadChecksum, "a frame's checksum is wrong");
+        if (reader.ReadUInt32() != ChecksumOf(content.Slice(Frame.ChecksumSize), checksum))
+            throw new WireException(WireError.BadChecksum, "a frame's checksum is wrong");
         var type = (FrameType)reader.ReadUInt8();
         var flags = (FrameFlags)reader.ReadUInt8();
         if ((flags & ~KnownFlags) != 0 || reader.ReadUInt16() != 0)
@@ -88,8 +94,9 @@ public static class FrameReader
         return new Frame(type, flags, requestId, deadlineMs, trace, content.Slice(reader.Position));
     }
 
-    private static uint ChecksumOf(in ReadOnlySequence<byte> bytes)
+    internal static uint ChecksumOf(in ReadOnlySequence<byte> bytes, FrameChecksum kind)
     {
+        if (kind == FrameChecksum.Xxh3) return LegacyChecksum.Of(bytes);
         if (bytes.IsSingleSegment) return Crc32C.Of(bytes.FirstSpan);
         var checksum = 0u;
         foreach (var segment in bytes) checksum = Crc32C.Append(checksum, segment.Span);

@@ -1,5 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using System.ComponentModel;
+using System.IO.Hashing;
 using KvStore.Protocol.Checksums;
 
 namespace KvStore.Protocol.Wire;
@@ -14,6 +16,7 @@ public sealed class PartialFrame : IDisposable
     private readonly int _size;
     private byte[]? _kept;
     private uint _droppedChecksum;
+    private XxHash3? _droppedHash;
     private int _received;
 
     /// <param name="lengthField">The length field of the frame. The caller has checked it against the limits.</param>
@@ -23,6 +26,9 @@ public sealed class PartialFrame : IDisposable
         _size = lengthField + Frame.LengthSize;
         if (isKept) _kept = FrameMemory.Rent(_size);
     }
+
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public FrameChecksum Checksum { get; init; }
 
     public bool IsKept => _kept is not null;
 
@@ -53,10 +59,10 @@ public sealed class PartialFrame : IDisposable
         if (_kept is { } kept)
         {
             var whole = new ReadOnlySequence<byte>(kept, 0, _size);
-            return FrameReader.TryRead(ref whole, _size, out var frame) ? frame : throw new InvalidOperationException("the frame is not complete");
+            return FrameReader.TryRead(ref whole, _size, Checksum, out var frame) ? frame : throw new InvalidOperationException("the frame is not complete");
         }
 
-        if (BinaryPrimitives.ReadUInt32LittleEndian(_head.AsSpan(Frame.LengthSize)) != _droppedChecksum)
+        if (BinaryPrimitives.ReadUInt32LittleEndian(_head.AsSpan(Frame.LengthSize)) != (uint)(_droppedHash?.GetCurrentHashAsUInt64() ?? _droppedChecksum))
             throw new WireException(WireError.BadChecksum, "a frame's checksum is wrong");
         return new Frame((FrameType)_head[Frame.TypeAt], default, BinaryPrimitives.ReadUInt64LittleEndian(_head.AsSpan(Frame.RequestIdAt)), 0, default, default);
     }
@@ -75,6 +81,10 @@ public sealed class PartialFrame : IDisposable
         _received += fragment.Length;
     }
 
-    private void CheckDropped(ReadOnlySpan<byte> fragment, int at) =>
-        _droppedChecksum = Crc32C.Append(_droppedChecksum, fragment[Math.Clamp(Frame.TypeAt - at, 0, fragment.Length)..]);
+    private void CheckDropped(ReadOnlySpan<byte> fragment, int at)
+    {
+        var covered = fragment[Math.Clamp(Frame.TypeAt - at, 0, fragment.Length)..];
+        if (Checksum == FrameChecksum.Xxh3) (_droppedHash ??= new XxHash3()).Append(covered);
+        else _droppedChecksum = Crc32C.Append(_droppedChecksum, covered);
+    }
 }

@@ -20,5 +20,6 @@ internal static class DecoderTargets
         .. NodeTargets.All,
         .. DaemonTargets.All,
         .. LegacyTargets.All,
+        .. LegacyProtocolTargets.All,
     ];
 }

@@ -41,7 +41,7 @@ public sealed class SecuredClusterTests
         foreach (var node in _cluster.Nodes) Kvctl.Run(line, "get", "shop/1").Out.ShouldBe("book\n");
         Kvctl.Run(line, "scan", "shop/").ExitCode.ShouldBe(0);
         foreach (var command in (string[][])[["get", "a"], ["put", "shop/1", "x"], ["scan", "s"], ["cluster", "leave", "n3"], ["token", "list"]])
-            Kvctl.Run(line, command).Error.ShouldContain("the token reader allows to read keys that begin with shop/, and nothing else");
+            Kvctl.Run(line, command).Error.ShouldContain("permission denied: the token reader may only read keys that begin with shop/");
         Kvctl.Run(_cluster.Nodes[2].LocalSocket, "token", "list").Out.ShouldContain("reader: read shop/; ");
     }
 
@@ -119,7 +119,7 @@ public sealed class SecuredClusterTests
         Create("twice", "--prefix", "a/");
         string[] changes =
         [
-            "the token twice was created: it allows to see how the cluster is", "the token twice has a second line", "the older line of the token twice has ended",
+            "the token twice was created: it allows to see the cluster status", "the token twice has a second line", "the older line of the token twice has ended",
             "the token twice was revoked", "the token twice was created: it allows to read and write keys that begin with a/",
         ];
         KvdCluster.Within(10, () => _cluster.Nodes[0].Log, log => changes.All(log.Contains) && log.AsSpan().Count("asks to create or change the token twice") >= 3);

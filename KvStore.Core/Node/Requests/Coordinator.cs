@@ -181,7 +181,7 @@ public sealed class Coordinator
     internal void OnForwarded(NodeId from, ulong requestId, ReadOnlySpan<byte> body)
     {
         if (!ForwardCodec.TryReadRequest(body, out var to, out var type, out var remainingNs, out var client, out var inner)) return;
-        var context = new RequestContext { Sink = new PeerSink(ThisNode, from, client), Id = requestId, DeadlineNs = ThisNode.NowNs + remainingNs, By = Identity.Node, Client = client };
+        var context = new RequestContext { Sink = new PeerSink(ThisNode, from, client), Id = requestId, DeadlineNs = ThisNode.NowNs + remainingNs, Principal = Principal.Peer, Client = client };
         if (to == ThisNode.Self || _leaving) new RequestFrame { Type = type, Body = inner, Context = context }.SubmitTo(this);
         else Route(new RequestToNode(this, context, type, inner, to, isReplaceable: false));
     }
@@ -291,7 +291,7 @@ public sealed class Coordinator
     internal void Leave()
     {
         _leaving = true;
-        // If ClientSession.LeaveAsync does not count a request as pending after this fence, the request sees the flag, and is refused.
+        // If ClientSession.DrainAsync does not count a request as pending after this fence, the request sees the flag, and is refused.
         Interlocked.MemoryBarrier();
         _parked.Close();
         Tick();

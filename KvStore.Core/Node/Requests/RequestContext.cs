@@ -6,18 +6,6 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Requests;
 
-/// <summary>Who asks.</summary>
-public enum Identity : byte
-{
-    Anybody = 0,
-
-    /// <summary>Another node. It expects this node to answer, or to pass the request on once.</summary>
-    Node = 1,
-
-    /// <summary>Root, or somebody in the node's group: it came through the node's local socket.</summary>
-    Operator = 2,
-}
-
 /// <summary>What comes with every request, whatever it asks: who asks, until when, and where the answer goes.</summary>
 public readonly struct RequestContext
 {
@@ -29,7 +17,10 @@ public readonly struct RequestContext
     /// <summary>Nanoseconds since boot.</summary>
     public required long DeadlineNs { get; init; }
 
-    public Identity By { get; init; }
+    /// <summary>The caller. The host authorizes each client request by it before the coordinator sees the request, and refuses one that has none.</summary>
+    public Principal? Principal { get; init; }
+
+    public Identity By => Principal?.Identity ?? Identity.Anonymous;
 
     /// <summary>The client that waits for the answer, also if another node passes its request on.</summary>
     public ClientAddress Client { get; init; }

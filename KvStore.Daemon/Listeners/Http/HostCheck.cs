@@ -11,7 +11,7 @@ namespace KvStore.Daemon.Listeners.Http;
 /// <param name="systemNames">The full names of this host. Asked only for a name that is otherwise unknown, because a name server may be slow.</param>
 public sealed class HostCheck(Func<IEnumerable<string>> ownNames, Func<Task<string[]>> systemNames)
 {
-    /// <summary>Nobody can register a public name below these.</summary>
+    /// <summary>These domains cannot be registered in the public DNS.</summary>
     private static readonly string[] s_privateDomains = [".localhost", ".localdomain", ".local", ".internal", ".home.arpa"];
 
     private Task<string[]>? _systemNames;

@@ -7,15 +7,15 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Daemon.Listeners.Http;
 
 /// <summary>
-/// A small HTTP/1.1 server for GET, HEAD and OPTIONS of a few fixed paths (<see cref="HttpRoutes"/>). One request per connection.
-/// A peer that sends slowly, too much or garbage costs at most one of <see cref="MaxConnections"/> places for <see cref="ExchangeTimeout"/>,
-/// and when all places are taken the oldest connection gives way, so that a prober is served even then.
+/// A small HTTP/1.1 server for GET, HEAD and OPTIONS of a few fixed paths, with one request per connection. A client that sends slowly, too much or garbage
+/// holds one of <see cref="MaxConnections"/> slots for at most <see cref="ExchangeTimeout"/>. When all slots are taken, the oldest connection is evicted, so
+/// that health probes are still served.
 /// </summary>
 public sealed class HttpEndpoint : IAsyncDisposable
 {
     public const int MaxConnections = 64;
 
-    /// <summary>Bytes of a request's line and header fields; more is answered 431.</summary>
+    /// <summary>The most bytes of a request line and its header fields. A longer head gets status 431.</summary>
     public const int MaxHeadBytes = 8192;
 
     private readonly IReadOnlyDictionary<string, Func<HttpResponse>> _routes;
@@ -33,13 +33,13 @@ public sealed class HttpEndpoint : IAsyncDisposable
         _accepting = AcceptLoop.RunAsync(listener, Accepted, log, _stop.Token);
     }
 
-    /// <summary>From accept to the last byte of the answer.</summary>
+    /// <summary>The time limit from accept to the last byte of the response.</summary>
     public static TimeSpan ExchangeTimeout { get; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Where it listens; with the port that the system chose if 0 was asked for.</summary>
+    /// <summary>The bound address, with the port that the system chose if 0 was asked for.</summary>
     public IPEndPoint Address => (IPEndPoint)_listener.LocalEndPoint!;
 
-    /// <summary>Connections open now.</summary>
+    /// <summary>The number of open connections.</summary>
     public int Connections
     {
         get
@@ -53,7 +53,8 @@ public sealed class HttpEndpoint : IAsyncDisposable
     /// if it throws, the answer is 500. Throws <see cref="SocketException"/> when the address cannot be bound.
     /// </summary>
     public static HttpEndpoint Start(
-        IPEndPoint address, IReadOnlyDictionary<string, Func<HttpResponse>> routes, ILogger log, TimeSpan? exchangeTimeout = null, HostCheck? hosts = null) =>
+        IPEndPoint address, IReadOnlyDictionary<string, Func<HttpResponse>> routes, ILogger log, TimeSpan? exchangeTimeout = null,
+        HostCheck? hosts = null) =>
         new(Binding.Open(address, MaxConnections), routes, hosts ?? HostCheck.Default, log, exchangeTimeout ?? ExchangeTimeout);
 
     /// <summary>Stops listening, closes every connection and waits until no route's function runs any more.</summary>
@@ -74,10 +75,10 @@ public sealed class HttpEndpoint : IAsyncDisposable
         var connection = new Connection(socket);
         lock (_connections)
         {
-            if (_connections.Count(c => !c.GaveWay) >= MaxConnections) _connections.First(c => !c.GaveWay).GiveWay();
+            if (_connections.Count(c => !c.IsEvicted) >= MaxConnections) _connections.First(c => !c.IsEvicted).Evict();
             _connections.Add(connection);
 
-            // Its end needs the lock, so it cannot leave the list before the task is known.
+            // The task needs the lock to finish, so the connection cannot leave the list before Done is set.
             connection.Done = Task.Run(() => ServeAsync(connection));
         }
     }
@@ -92,7 +93,7 @@ public sealed class HttpEndpoint : IAsyncDisposable
         }
         catch (Exception e) when (e is SocketException or OperationCanceledException or ObjectDisposedException)
         {
-            // The peer went away, was too slow or had to give way: it has nothing to be told.
+            // The client has disconnected, timed out or been evicted, so it gets no response.
         }
         finally
         {
@@ -120,7 +121,9 @@ public sealed class HttpEndpoint : IAsyncDisposable
         }
 
         var valid = HttpRequestHead.TryParse(buffer.AsSpan(0, headBytes), out var request);
-        var response = valid ? await RespondAsync(request, ((IPEndPoint)socket.LocalEndPoint!).Address, deadline) : HttpResponse.Text(400, "not an HTTP/1.1 request\n");
+        var response = valid
+            ? await RespondAsync(request, ((IPEndPoint)socket.LocalEndPoint!).Address, deadline)
+            : HttpResponse.Text(400, "not an HTTP/1.1 request\n");
         await AnswerAsync(socket, response, withBody: request.Method != "HEAD", buffer, deadline);
     }
 
@@ -154,7 +157,7 @@ public sealed class HttpEndpoint : IAsyncDisposable
         await SendAllAsync(socket, Encoding.ASCII.GetBytes(head.ToString()), deadline);
         if (withBody) await SendAllAsync(socket, response.Body, deadline);
 
-        // Closing while bytes of the peer are unread would reset the connection and may destroy the answer before the peer reads it.
+        // Closing while bytes of the client are unread would reset the connection and may destroy the answer before the client reads it.
         socket.Shutdown(SocketShutdown.Send);
         while (await socket.ReceiveAsync(scratch, deadline) > 0)
         {
@@ -179,18 +182,18 @@ public sealed class HttpEndpoint : IAsyncDisposable
         _ => "Status",
     };
 
-    /// <summary>An accepted socket and the task that serves it. In the list until the task ends.</summary>
+    /// <summary>An accepted socket and the task that serves it. It stays in the list until the task ends.</summary>
     private sealed class Connection(Socket socket)
     {
         public Socket Socket { get; } = socket;
 
         public Task Done { get; set; } = Task.CompletedTask;
 
-        public bool GaveWay { get; private set; }
+        public bool IsEvicted { get; private set; }
 
-        public void GiveWay()
+        public void Evict()
         {
-            GaveWay = true;
+            IsEvicted = true;
             Socket.Dispose();
         }
     }

@@ -2,7 +2,7 @@ using System.Text;
 
 namespace KvStore.Daemon.Listeners.Http;
 
-/// <summary>An answer of the HTTP endpoint: status code, content type and body.</summary>
+/// <summary>A response of the HTTP endpoint.</summary>
 public sealed record HttpResponse(int Status, string ContentType, ReadOnlyMemory<byte> Body)
 {
     public const string PlainText = "text/plain; charset=utf-8";

@@ -1,38 +1,35 @@
-using System.Buffers.Binary;
-using System.Net;
 using KvStore.Core.Io;
-using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Runtime;
-using KvStore.Core.Ring;
-using KvStore.Daemon.Hosting;
+using KvStore.Daemon.Framing;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Listeners.Native;
 
-/// <summary>One client connection after the handshake: requests in, replies out in any order.</summary>
-internal sealed class ClientSession : IReplySink, IDisposable
+/// <summary>One client connection after the handshake. It reads requests in order, and sends replies as they are ready.</summary>
+internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
 {
     private const uint DefaultDeadlineMs = 5_000;
-
-    /// <summary>No client can make a request live longer than this.</summary>
-    private const uint LongestDeadlineMs = 3_600_000;
+    private const uint MaxDeadlineMs = 3_600_000;
+    private const int MaxSilenceMs = 3 * Limits.PingAfterMs;
 
     /// <summary>
-    /// Until the first answers show how large they are, few requests are taken. 1,024 gets of a large value would keep this node and the primary busy for
-    /// seconds, although the client may never read the answers.
+    /// The session takes few requests until the first replies show how large they are. 1,024 gets of a large value would keep this node and the primary busy
+    /// for seconds, although the client may never read the replies.
     /// </summary>
     private const int FirstExpectedReplyBytes = 1 << 20;
 
-    /// <summary>As long as no answer comes, each of them is expected to be an eighth smaller after this time.</summary>
+    /// <summary>While no reply comes, the expected size falls by an eighth in each such interval.</summary>
     private const int ExpectLessEveryMs = 15;
 
-    /// <summary>For a client to close its connection after a Goodbye.</summary>
-    private static readonly TimeSpan GoodbyeTimeout = TimeSpan.FromSeconds(1);
+    /// <summary>The time that an evicted client has to close its connection.</summary>
+    private static readonly TimeSpan s_evictionTimeout = TimeSpan.FromSeconds(1);
 
-    private readonly NodeHost _host;
+    private readonly FrameChannel _channel;
+    private readonly FrameConnection _connection;
+    private readonly IListenerHost _host;
     private readonly IClock _clock;
     private readonly FrameOptions _replyOptions;
     private readonly ClientAddress _address;
@@ -40,147 +37,123 @@ internal sealed class ClientSession : IReplySink, IDisposable
     private readonly ClientMemory.Buffered _unread;
     private readonly ClientMemory.Buffered _arriving;
     private ulong _topologyVersion;
-    private Topology? _lookedAt;
     private int _pending;
     private int _expectedReplyBytes = FirstExpectedReplyBytes;
     private long _expectLessAtMs;
-    private int _isLeaving;
+    private int _isEvicted;
 
-    /// <summary>There was no memory for an answer.</summary>
+    /// <summary>There was no memory for a reply.</summary>
     private volatile bool _isBehind;
 
-    /// <param name="connection">Answers go there; its owner closes it.</param>
-    /// <param name="host">Gets the requests.</param>
-    /// <param name="clock">For deadlines.</param>
-    /// <param name="compress">Whether the client accepts it.</param>
-    /// <param name="memory">Of all clients.</param>
-    /// <param name="topologyVersion">That the client was told of.</param>
-    public ClientSession(FrameConnection connection, NodeHost host, IClock clock, bool compress, ClientMemory memory, ulong topologyVersion)
+    /// <param name="compress">Whether the client accepts compressed replies.</param>
+    /// <param name="topologyVersion">The version that the client got in the handshake.</param>
+    public ClientSession(FrameChannel channel, IListenerHost host, Login login, ClientMemory memory, IClock clock, bool compress, ulong topologyVersion)
     {
-        (Connection, _host, _clock, _topologyVersion) = (connection, host, clock, topologyVersion);
+        (_channel, _connection, _host, Login, _clock, _topologyVersion) = (channel, channel.Connection, host, login, clock, topologyVersion);
         _replyOptions = new FrameOptions(Compress: compress);
-        _address = AddressOf(connection.Remote);
+        _address = ClientAddress.Of(_connection.Remote);
         _memory = new ClientMemory.Account(memory, _address.Host);
         (_unread, _arriving) = (new ClientMemory.Buffered(_memory), new ClientMemory.Buffered(_memory));
-        connection.OnTaken = CountUnread;
+        _connection.OnTaken = CountUnread;
     }
 
-    public FrameConnection Connection { get; }
+    internal enum KeepAlive
+    {
+        None,
+        Ping,
+        Close,
+    }
 
-    public required Access Access { get; set; }
+    public Login Login { get; }
 
-    /// <summary>That it has shown.</summary>
-    public ReadOnlyMemory<byte> Secret { get; init; }
-
-    /// <inheritdoc cref="ClientAddress.Host"/>
     public ulong Host => _address.Host;
 
-    /// <summary>Its place is for somebody else: it takes no more requests.</summary>
-    public bool IsLeaving => Volatile.Read(ref _isLeaving) != 0;
-
-    /// <summary>Requests that are not answered.</summary>
     public int Pending => Volatile.Read(ref _pending);
 
-    /// <summary>Any thread. The client may be gone: then nobody is waiting.</summary>
-    public void Reply(ulong requestId, in Answer answer)
-    {
-        var body = answer.Body;
-        _host.CountFrameSent();
+    public long SilentMs => _connection.SilentMs;
 
-        // The largest of the latest answers. A refusal does not say how large the answer would have been. Two threads may lose one of their two; it is an
-        // estimate.
-        var expected = Volatile.Read(ref _expectedReplyBytes);
-        if (answer.Type != FrameType.Error) Volatile.Write(ref _expectedReplyBytes, Math.Max(body.Length, expected - (expected / 8)));
-
-        // The answer to a write is sent in any case: it is small, and must not become a refusal.
-        var fits = _unread.TrySet(Connection.PendingBytes + body.Length);
-        if (!fits) _isBehind = true;
-        if (!fits && answer.Type is FrameType.GetReply or FrameType.ScanReply or FrameType.ExportReply or FrameType.ConflictsReply) Refuse(requestId);
-        else if (!Connection.TrySend(answer.Type, requestId, body, _replyOptions) && body.Length > Limits.ReplyBytes)
-            ServerReplies.SendError(Connection, requestId, KvError.TooLarge, "the answer is larger than a frame may be: ask for less at a time");
-        Interlocked.Decrement(ref _pending);
-    }
-
-    public bool IsOpen => !Connection.IsClosed;
+    public bool IsOpen => !_connection.IsClosed;
 
     public int CapacityBytes
     {
         get
         {
-            var unread = Connection.PendingBytes;
+            var unread = _connection.PendingBytes;
             return (int)Math.Max(Math.Max(0, ClientMemory.StepBytes - unread), _unread.CapacityBeside(unread));
         }
+    }
+
+    /// <summary>Receives until the client disconnects.</summary>
+    public Task RunAsync(LargeFrames large) => FrameReceiver.RunAsync(_connection, Handle, HasCapacity, large, RefuseLarge, _arriving.TrySet);
+
+    public void Reply(ulong requestId, in Answer answer)
+    {
+        var body = answer.Body;
+        _host.CountFrameSent();
+
+        // The estimate is the largest of the latest replies. An error does not say how large the reply would have been. Two threads may lose an update.
+        var expected = Volatile.Read(ref _expectedReplyBytes);
+        if (answer.Type != FrameType.Error) Volatile.Write(ref _expectedReplyBytes, Math.Max(body.Length, expected - (expected / 8)));
+
+        // The reply to a write is sent in any case: it is small, and must not become a refusal.
+        var fits = _unread.TrySet(_connection.PendingBytes + body.Length);
+        if (!fits) _isBehind = true;
+        if (!fits && answer.Type is FrameType.GetReply or FrameType.ScanReply or FrameType.ExportReply or FrameType.ConflictsReply)
+        {
+            RefuseAsOverloaded(
+                requestId,
+                "requests and answers of the client's host take too much of this node's memory: read answers as they come, or ask for less at a time");
+        }
+        else if (!_channel.TrySend(answer.Type, requestId, body, _replyOptions) && body.Length > Limits.ReplyBytes)
+        {
+            _channel.SendError(requestId, KvError.TooLarge, "the answer is larger than a frame may be: ask for less at a time");
+        }
+
+        Interlocked.Decrement(ref _pending);
     }
 
     public bool TryKeep(int bytes) => _memory.TryKeep(bytes);
 
     public void Forget(int bytes) => _memory.Forget(bytes);
 
-    /// <summary>Looks how much the client has read.</summary>
-    public void CountUnread() => _unread.TrySet(Connection.PendingBytes);
-
-    /// <summary>Lets the client know of a topology that is newer than the one it was told of.</summary>
-    public void TellTopology(ulong version)
-    {
-        if (Interlocked.Exchange(ref _topologyVersion, version) == version) return;
-        using var body = new FrameBuffer();
-        new TopologyChanged(version).Encode(body);
-        Connection.TrySend(FrameType.TopologyChanged, 0, body.Written);
-    }
-
-    /// <summary>Looks again what the client may do. False if that is nothing any more.</summary>
-    public bool Renew(ClusterFile cluster, ulong nowMs)
-    {
-        if (Access.IsFixed) return true;
-        if (ReferenceEquals(cluster.Topology, _lookedAt)) return Access.Token is not { EndsMs: > 0 and var endMs } || endMs > nowMs;
-        if (Access.Of(cluster, Secret.Span, nowMs) is not { } access) return false;
-
-        // A key may have ended because it was stolen. The thief could read every connection that was made with it.
-        if (access.Token is not null && Connection.IsEncrypted && !cluster.Keys.Any(key => key.Pin == Connection.Key)) return false;
-        (Access, _lookedAt) = (access, cluster.Topology);
-        return true;
-    }
-
-    /// <summary>Whether it came with a secret or a key that is being replaced.</summary>
-    public bool IsOutdated(ClusterFile cluster) =>
-        (cluster.Topology.Tokens is { } tokens && tokens.Any(token => token.IsBeingReplaced && AccessToken.HashOf(Secret.Span).AsSpan().SequenceEqual(token.Hash.Span)))
-        || (Connection.IsEncrypted && Connection.Key != cluster.Keys[^1].Pin);
-
-    internal static ClientAddress AddressOf(IPEndPoint? remote)
-    {
-        if (remote is null) return default;
-        var bytes = remote.Address.GetAddressBytes();
-        var host = bytes.Length == sizeof(uint) ? BinaryPrimitives.ReadUInt32BigEndian(bytes) : BinaryPrimitives.ReadUInt64BigEndian(bytes);
-        return new ClientAddress(host, (ushort)remote.Port);
-    }
-
     public void Announce(int bytes) => Volatile.Write(ref _expectedReplyBytes, Math.Max(bytes, Volatile.Read(ref _expectedReplyBytes)));
 
-    /// <summary>Receives until the client leaves. While it leaves its answers unread it is not read from.</summary>
-    public Task RunAsync(LargeFrames large) => FrameReceiver.RunAsync(Connection, Handle, HasCapacity, large, RefuseLarge, _arriving.TrySet);
-
-    /// <summary>
-    /// The node takes no more requests. When all that it took are answered, the client is told that the others have no effect, and closes.
-    /// </summary>
-    public async Task LeaveAsync()
+    /// <summary>Refuses a request, or with id 0 the connection, and logs it.</summary>
+    public void RefuseAsOverloaded(ulong requestId, string reason, bool isWrite = false)
     {
-        while (Pending > 0 && !Connection.IsClosed) await Task.Delay(TimeSpan.FromMilliseconds(1));
-        Connection.TrySend(FrameType.Goodbye, 0, default);
+        _host.NoteOverload(reason);
+        _channel.SendError(requestId, KvError.Overloaded, reason, isWrite);
     }
 
-    /// <summary>From now on, <see cref="IsLeaving"/>. <see cref="GiveWayAsync"/> has to follow.</summary>
-    public void StopTaking() => Interlocked.Exchange(ref _isLeaving, 1);
-
-    /// <summary>Says goodbye, and cuts off whoever stays or has requests under way that take long.</summary>
-    public async Task GiveWayAsync()
+    public void Tick()
     {
-        var timeout = Task.Delay(GoodbyeTimeout);
-        _ = LeaveAsync();
-        while (!Connection.IsClosed && !timeout.IsCompleted) await Task.Delay(TimeSpan.FromMilliseconds(10));
-        Connection.Dispose();
+        var keepAlive = KeepAliveFor(SilentMs, _connection.StalledMs());
+        AnnounceTopology(_host.TopologyVersion);
+        CountUnread();
+        if (keepAlive == KeepAlive.Ping) _channel.TrySend(FrameType.Ping, 0, default);
+        if (keepAlive == KeepAlive.Close) Close();
     }
 
-    /// <summary>The connection has ended. Requests may still be under way.</summary>
+    /// <summary>The Goodbye tells the client that its unanswered requests have no effect.</summary>
+    public async Task DrainAsync()
+    {
+        while (Pending > 0 && IsOpen) await Task.Delay(TimeSpan.FromMilliseconds(1));
+        _channel.TrySend(FrameType.Goodbye, 0, default);
+    }
+
+    public async Task EvictAsync()
+    {
+        // This is a full barrier: either DrainAsync counts a concurrent request as pending, or the request sees the flag.
+        Interlocked.Exchange(ref _isEvicted, 1);
+        var timeout = Task.Delay(s_evictionTimeout);
+        _ = DrainAsync();
+        while (IsOpen && !timeout.IsCompleted) await Task.Delay(TimeSpan.FromMilliseconds(10));
+        Close();
+    }
+
+    public void Close() => _connection.Dispose();
+
+    /// <summary>Returns the memory of the closed connection. Requests may still be in flight.</summary>
     public void Dispose()
     {
         _unread.Dispose();
@@ -188,18 +161,32 @@ internal sealed class ClientSession : IReplySink, IDisposable
         _memory.Dispose();
     }
 
-    /// <summary>A client that does not read its answers is not read from. If there was no memory for one, it has to read the others first.</summary>
+    /// <summary>Requests in flight do not count as a sign of life: one may wait for a minute on a connection that is long gone.</summary>
+    internal static KeepAlive KeepAliveFor(long silentMs, long stalledMs) =>
+        silentMs > MaxSilenceMs || stalledMs > Limits.StalledConnectionMs ? KeepAlive.Close : silentMs > Limits.PingAfterMs ? KeepAlive.Ping : KeepAlive.None;
+
+    private void CountUnread() => _unread.TrySet(_connection.PendingBytes);
+
+    private void AnnounceTopology(ulong version)
+    {
+        if (Interlocked.Exchange(ref _topologyVersion, version) == version) return;
+        using var body = new FrameBuffer();
+        new TopologyChanged(version).Encode(body);
+        _channel.TrySend(FrameType.TopologyChanged, 0, body.Written);
+    }
+
+    /// <summary>Whether to read another request. After a reply has found no memory, the client must read the others first.</summary>
     private bool HasCapacity()
     {
-        var unread = Connection.PendingBytes;
+        var unread = _connection.PendingBytes;
 
-        // Pongs and refusals are sent without a look at the memory.
+        // Pongs and refusals were sent without being counted.
         if (unread > ClientMemory.StepBytes && !_unread.TrySet(unread)) _isBehind = true;
         if (_isBehind) _isBehind = unread > ClientMemory.StepBytes;
         var expected = Volatile.Read(ref _expectedReplyBytes);
         if (!_isBehind && Pending < Limits.PendingRequests && unread + ((long)Pending * expected) < Limits.PendingReplyBytes) return true;
 
-        // Requests may wait long for something else than room, and say nothing about the size of their answers.
+        // Requests may wait long for other reasons than memory, and reveal nothing about the size of their replies meanwhile.
         var nowMs = Environment.TickCount64;
         if (unread > 0 || nowMs < _expectLessAtMs) return false;
         _expectLessAtMs = nowMs + ExpectLessEveryMs;
@@ -207,26 +194,11 @@ internal sealed class ClientSession : IReplySink, IDisposable
         return false;
     }
 
-    private void Refuse(ulong requestId) => _host.RefuseAsOverloaded(
-        Connection, requestId, "requests and answers of the client's host take too much of this node's memory: read answers as they come, or ask for less at a time");
-
     private bool RefuseLarge(in Frame frame)
     {
         _host.CountFrameReceived();
-        _host.RefuseAsOverloaded(Connection, frame.RequestId, "too many requests arrive at this node at once: there is no memory for this one", frame.Type.HasEffect());
+        RefuseAsOverloaded(frame.RequestId, "too many requests arrive at this node at once: there is no memory for this one", frame.Type.HasEffect());
         return true;
-    }
-
-    private (KvError Code, string Reason)? RefusalOf(FrameType type, ReadOnlySpan<byte> body)
-    {
-        try
-        {
-            return Access.RefusalOf(type, body) is { } refusal ? (KvError.Unauthorized, refusal) : null;
-        }
-        catch (WireException malformed)
-        {
-            return (KvError.InvalidRequest, malformed.Message);
-        }
     }
 
     private bool Handle(in Frame frame)
@@ -235,71 +207,56 @@ internal sealed class ClientSession : IReplySink, IDisposable
         switch (frame.Type)
         {
             case FrameType.Ping:
-                Connection.TrySend(FrameType.Pong, frame.RequestId, default);
+                _channel.TrySend(FrameType.Pong, frame.RequestId, default);
                 return true;
             case FrameType.Pong:
                 return true;
             case FrameType.Hello:
-                ServerReplies.SendError(Connection, 0, KvError.InvalidRequest, "a second Hello");
+                _channel.SendError(0, KvError.InvalidRequest, "a second Hello");
                 return false;
+            case var _ when frame.RequestId == 0:
+                // An error with id 0 says that the connection is being closed.
+                _channel.SendError(0, KvError.InvalidRequest, "a request with id 0");
+                return false;
+            default:
+                return Submit(frame);
         }
+    }
 
-        if (frame.RequestId == 0)
-        {
-            // An error with id 0 would say that the connection is being closed.
-            ServerReplies.SendError(Connection, 0, KvError.InvalidRequest, "a request with id 0");
-            return false;
-        }
-
+    /// <summary>False ends the connection.</summary>
+    private bool Submit(in Frame frame)
+    {
         Interlocked.Increment(ref _pending);
-        if (IsLeaving)
+        var remainingMs = (frame.DeadlineMs == 0 ? DefaultDeadlineMs : Math.Min(frame.DeadlineMs, MaxDeadlineMs)) - (long)frame.WaitedMs;
+        var isEvicted = Volatile.Read(ref _isEvicted) != 0;
+        if (isEvicted || remainingMs <= 0)
         {
-            _host.RefuseAsOverloaded(Connection, frame.RequestId, "this connection ends, because clients of another host need its place", frame.Type.HasEffect());
+            var (id, isWrite) = (frame.RequestId, frame.Type.HasEffect());
+            if (isEvicted) RefuseAsOverloaded(id, "this connection ends, because clients of another host need its connection slot", isWrite);
+            else _channel.SendError(id, KvError.DeadlineExceeded, "too many earlier requests of the connection were not answered in time", isWrite);
             Interlocked.Decrement(ref _pending);
             return true;
         }
 
-        var deadlineMs = frame.DeadlineMs == 0 ? DefaultDeadlineMs : Math.Min(frame.DeadlineMs, LongestDeadlineMs);
-        if (frame.WaitedMs >= deadlineMs)
+        using var body = FrameBody.Open(frame, _connection.FrameLimit);
+        if (Login.Principal is not { } principal)
         {
-            ServerReplies.SendError(
-                Connection, frame.RequestId, KvError.DeadlineExceeded, "too many earlier requests of the connection were not answered in time", frame.Type.HasEffect());
-            Interlocked.Decrement(ref _pending);
-            return true;
-        }
-
-        using var body = FrameBody.Open(frame, Connection.FrameLimit);
-        if (Access == Access.Open && _host.Lifecycle.Cluster is { Topology.IsSecured: true } cluster && !Renew(cluster, _host.Lifecycle.Node?.Coordinator.TimeMs ?? 0))
-        {
-            // The cluster has been secured. Whoever has a token says so with another Hello. A Goodbye would say that earlier requests under way have no effect.
-            if (Pending == 1) Connection.TrySend(FrameType.Goodbye, 0, default);
+            // The cluster has been secured, and a client with a token reconnects. A Goodbye would claim that earlier requests in flight have no effect.
+            if (Pending == 1) _channel.TrySend(FrameType.Goodbye, 0, default);
             Interlocked.Decrement(ref _pending);
             return false;
         }
 
-        if (RefusalOf(frame.Type, body.Span) is var (code, reason))
+        var context = new RequestContext
         {
-            if (code == KvError.Unauthorized) _host.NoteRefusal(Connection.RemoteName, reason);
-            ServerReplies.SendError(Connection, frame.RequestId, code, reason, frame.Type.HasEffect());
-            Interlocked.Decrement(ref _pending);
-            return true;
-        }
-
-        if (frame.Type == FrameType.ChangeTopology) _host.NoteChange(Connection.RemoteName, body.Span);
-        _host.Handle(new RequestFrame
-        {
-            Type = frame.Type,
-            Body = body.Span,
-            Context = new RequestContext
-            {
-                Sink = this,
-                Id = frame.RequestId,
-                DeadlineNs = _clock.BootTimeNs + ((deadlineMs - frame.WaitedMs) * 1_000_000L),
-                By = Connection.IsLocal ? Identity.Operator : Identity.Anybody,
-                Client = _address,
-                Trace = frame.Trace,
-            },
-        });
+            Sink = this,
+            Id = frame.RequestId,
+            DeadlineNs = _clock.BootTimeNs + (remainingMs * 1_000_000),
+            Principal = principal,
+            Client = _address,
+            Trace = frame.Trace,
+        };
+        _channel.Submit(_host, new RequestFrame { Type = frame.Type, Body = body.Span, Context = context });
         return true;
     }
 }

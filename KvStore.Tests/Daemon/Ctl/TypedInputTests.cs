@@ -1,7 +1,7 @@
 using System.Text;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Listeners;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;
@@ -93,7 +93,7 @@ internal sealed class TypedInputTests
     {
         (await CtlRun.OfAsync("put", "k", "@/no/\e[2J")).Error.ShouldContain("'/no/\\x1b[2J'");
         var token = new AccessToken("shop", AccessRole.Read) { Hash = new byte[32], Prefixes = ["a\n\e"u8.ToArray()] };
-        Access.Rights(token).ShouldBe("read keys that begin with a\\x0a\\x1b");
+        TokenText.Rights(token).ShouldBe("read keys that begin with a\\x0a\\x1b");
     }
 
     [TestCase("put k @FILE", "v")]

@@ -14,7 +14,7 @@ public sealed class AcceptLoopTests
     /// which then aborts.
     /// </summary>
     [Test]
-    public async Task Without_descriptors_it_waits_says_so_once_and_goes_on_when_there_are_some()
+    public async Task Without_descriptors_it_waits_logs_once_and_resumes_when_there_are_some()
     {
         using var listener = Listen();
         using var client = NewSocket();
@@ -22,13 +22,13 @@ public sealed class AcceptLoopTests
         var log = new CollectedLog();
         var failures = 0;
         var accepted = new TaskCompletionSource<Socket>();
-        var watch = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         var loop = AcceptLoop.RunAsync(
             token => ++failures <= 3 ? throw new SocketException((int)SocketError.TooManyOpenSockets) : listener.AcceptAsync(token),
             () => false, listener.LocalEndPoint!, accepted.SetResult, log, stop.Token);
         await client.ConnectAsync(listener.LocalEndPoint!);
         (await accepted.Task.WaitAsync(TimeSpan.FromSeconds(10))).Dispose();
-        watch.Elapsed.ShouldBeGreaterThan(TimeSpan.FromMilliseconds(250), "three pauses");
+        stopwatch.Elapsed.ShouldBeGreaterThan(TimeSpan.FromMilliseconds(250), "three pauses");
         log.Messages.ShouldHaveSingleItem().ShouldContain(listener.LocalEndPoint!.ToString()!);
         await stop.CancelAsync();
         await loop.WaitAsync(TimeSpan.FromSeconds(10));

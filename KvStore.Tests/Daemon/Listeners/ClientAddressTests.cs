@@ -1,5 +1,5 @@
 using System.Net;
-using KvStore.Daemon.Listeners.Native;
+using KvStore.Core.Node.Runtime;
 using NUnit.Framework;
 using Shouldly;
 
@@ -14,5 +14,5 @@ public sealed class ClientAddressTests
     public void A_host_is_one_however_many_addresses_it_takes(string one, string other, bool isSame) =>
         (HostOf(one) == HostOf(other)).ShouldBe(isSame);
 
-    private static ulong HostOf(string address) => ClientSession.AddressOf(new IPEndPoint(IPAddress.Parse(address), 1)).Host;
+    private static ulong HostOf(string address) => ClientAddress.Of(new IPEndPoint(IPAddress.Parse(address), 1)).Host;
 }

@@ -25,7 +25,7 @@ public sealed class ClientMemoryTests
 
     /// <summary>The client takes an earlier answer while this one is still being compressed.</summary>
     [Test]
-    public void Room_beside_an_answer_does_not_depend_on_when_it_was_counted()
+    public void Capacity_beside_an_answer_does_not_depend_on_when_it_was_counted()
     {
         using var account = new ClientMemory.Account(new ClientMemory(), 1);
         using var unread = new ClientMemory.Buffered(account);
@@ -57,7 +57,7 @@ public sealed class ClientMemoryTests
         modest.TryKeep(Large).ShouldBeTrue();
     }
 
-    /// <summary>The more of them, the less is their own.</summary>
+    /// <summary>The allowance of each connection shrinks as their number grows.</summary>
     [TestCase(100)]
     [TestCase(20_000)]
     [TestCase(200_000)]
@@ -75,15 +75,15 @@ public sealed class ClientMemoryTests
     public void Answers_that_are_not_read_and_frames_that_have_begun_take_the_same_memory_as_requests()
     {
         var memory = new ClientMemory(4 * Large);
-        var deaf = Connections(memory, host: 1, 10).ConvertAll(account => new ClientMemory.Buffered(account));
-        deaf.Count(unread => unread.TrySet(Large)).ShouldBe(4);
+        var stalled = Connections(memory, host: 1, 10).ConvertAll(account => new ClientMemory.Buffered(account));
+        stalled.Count(unread => unread.TrySet(Large)).ShouldBe(4);
         using var other = new ClientMemory.Account(memory, 1);
         other.TryKeep(Large).ShouldBeFalse();
 
-        // It has read some, and another one has gone.
-        deaf[0].TrySet(Large / 2).ShouldBeTrue();
-        deaf[1].Dispose();
-        deaf[1].TrySet(Large).ShouldBeTrue("nobody waits for answers there any more");
+        // One client has read some replies, and another has disconnected.
+        stalled[0].TrySet(Large / 2).ShouldBeTrue();
+        stalled[1].Dispose();
+        stalled[1].TrySet(Large).ShouldBeTrue("a closed connection buffers nothing");
         other.TryKeep(Large).ShouldBeTrue();
     }
 

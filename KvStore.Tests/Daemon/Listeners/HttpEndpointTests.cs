@@ -118,34 +118,34 @@ public sealed class HttpEndpointTests
     }
 
     [Test]
-    public async Task Who_sends_nothing_is_disconnected_after_the_time_out()
+    public async Task A_silent_client_is_disconnected_after_the_timeout()
     {
-        await using var impatient = Start(TimeSpan.FromMilliseconds(100));
-        using var socket = await ConnectAsync(impatient);
+        await using var endpoint = Start(TimeSpan.FromMilliseconds(100));
+        using var socket = await ConnectAsync(endpoint);
         (await ReadToEndAsync(socket)).ShouldBeEmpty();
     }
 
     [Test]
-    public async Task Who_never_reads_is_disconnected_after_the_time_out()
+    public async Task A_client_that_never_reads_is_disconnected_after_the_timeout()
     {
-        await using var impatient = Start(TimeSpan.FromSeconds(2));
-        using var socket = await ConnectAsync(impatient);
+        await using var endpoint = Start(TimeSpan.FromSeconds(2));
+        using var socket = await ConnectAsync(endpoint);
         var before = Volatile.Read(ref _largeAnswers);
         await socket.SendAsync(Encoding.ASCII.GetBytes("GET /large HTTP/1.1\r\n\r\n"));
-        // That a connection is open cannot be waited for: on a busy machine its time may be over before anybody looks.
+        // That a connection is open cannot be waited for: on a busy machine its time may be over before the test looks.
         Eventually.Holds(() => Volatile.Read(ref _largeAnswers) > before);
-        Eventually.Holds(() => impatient.Connections == 0);
+        Eventually.Holds(() => endpoint.Connections == 0);
     }
 
     [Test]
-    public async Task Idle_connections_give_way_to_a_prober()
+    public async Task Idle_connections_are_evicted_for_a_probe()
     {
         var idle = new List<Socket>();
         try
         {
             for (var i = 0; i < 3 * HttpEndpoint.MaxConnections; i++) idle.Add(await ConnectAsync());
             (await ExchangeAsync(ValidRequest)).ShouldEndWith("alive\n");
-            (await ReadToEndAsync(idle[0])).ShouldBeEmpty("the oldest connection gave way");
+            (await ReadToEndAsync(idle[0])).ShouldBeEmpty("the oldest connection was evicted");
         }
         finally
         {

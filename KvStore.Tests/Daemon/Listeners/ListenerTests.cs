@@ -1,5 +1,6 @@
 using System.Net;
 using KvStore.Daemon.Listeners;
+using KvStore.Daemon.Listeners.Native;
 using NUnit.Framework;
 using Shouldly;
 
@@ -12,8 +13,8 @@ public sealed class ListenerTests
     [TestCase(44_000, 0, "Ping")]
     [TestCase(46_000, 0, "Close")]
     [TestCase(0, 31_000, "Close")]
-    public void A_silent_client_is_asked_before_it_is_given_up(int silentMs, int stalledMs, string care) =>
-        Listener.CareFor(silentMs, stalledMs).ToString().ShouldBe(care);
+    public void A_silent_client_is_pinged_before_it_is_closed(int silentMs, int stalledMs, string keepAlive) =>
+        ClientSession.KeepAliveFor(silentMs, stalledMs).ToString().ShouldBe(keepAlive);
 
     [Test]
     public void A_member_does_not_share_its_limits_with_its_network()

@@ -12,7 +12,7 @@ public sealed class PendingHandshakesTests
     public void Begin() => _pendingHandshakes = new PendingHandshakes<string>();
 
     [Test]
-    public void A_full_host_gets_room_from_its_silent_connections_after_a_second()
+    public void A_host_at_its_limit_may_replace_connections_that_are_silent_for_a_second()
     {
         Fill(host: 1, 256, speakTls: false);
         _pendingHandshakes.IsFullFor(1).ShouldBeTrue();
@@ -23,7 +23,7 @@ public sealed class PendingHandshakesTests
     }
 
     [Test]
-    public void Handshakes_under_way_keep_their_places_until_their_time_is_over()
+    public void TLS_handshakes_in_flight_stay_until_they_time_out()
     {
         Fill(host: 1, 256, speakTls: true);
         _pendingHandshakes.TakeSilent(1, 4_000).ShouldBeEmpty();
@@ -33,7 +33,7 @@ public sealed class PendingHandshakesTests
     }
 
     [Test]
-    public void When_all_places_are_taken_the_newest_of_the_host_with_the_most_go()
+    public void At_the_limit_the_newest_of_the_host_with_the_most_are_evicted()
     {
         Fill(host: 1, 200, speakTls: true);
         Fill(host: 2, 256, speakTls: true);
@@ -45,7 +45,7 @@ public sealed class PendingHandshakesTests
     }
 
     [Test]
-    public void Silent_connections_go_before_newer_handshakes()
+    public void Silent_connections_are_evicted_before_newer_handshakes()
     {
         _pendingHandshakes.Enter("silent", 1, 0);
         Fill(host: 1, 255, speakTls: true);
@@ -55,7 +55,7 @@ public sealed class PendingHandshakesTests
     }
 
     [Test]
-    public void Among_hosts_with_one_connection_each_the_oldest_goes()
+    public void Among_hosts_with_one_connection_each_the_oldest_is_evicted()
     {
         for (var host = 0; host < 512; host++) _pendingHandshakes.Enter($"{host}", (ulong)host, host).ShouldBeEmpty();
         _pendingHandshakes.Enter("another", 1_000, 512).ShouldBe(["0"]);

@@ -20,7 +20,7 @@ public sealed class TlsHandshakePoolTests
     public void End() => _handshakeThreads.Dispose();
 
     [Test]
-    public void A_host_that_calls_all_the_time_delays_another_by_one_greeting()
+    public void A_host_that_calls_all_the_time_delays_another_by_one_handshake()
     {
         var flood = Enumerable.Range(0, 200).Select(_ => _handshakeThreads.TurnAsync(From("10.0.0.66"), isMember: false)).ToList();
         RunUntil(_handshakeThreads.TurnAsync(From("10.0.0.7"), isMember: false));
@@ -30,7 +30,7 @@ public sealed class TlsHandshakePoolTests
     }
 
     [Test]
-    public void Many_hosts_delay_a_member_by_one_greeting()
+    public void Many_hosts_delay_a_member_by_one_handshake()
     {
         var flood = Enumerable.Range(1, 200).Select(host => _handshakeThreads.TurnAsync(From($"10.0.1.{host}"), isMember: false)).ToList();
         RunUntil(_handshakeThreads.TurnAsync(From("10.0.0.2"), isMember: true));

@@ -39,7 +39,7 @@ internal sealed class RequestToNode(Coordinator coordinator, in RequestContext c
 
     protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body)
     {
-        var context = new RequestContext { Sink = this, Id = 0, DeadlineNs = DeadlineNs, By = Identity.Node, Client = Client };
+        var context = new RequestContext { Sink = this, Id = 0, DeadlineNs = DeadlineNs, Principal = Principal.Peer, Client = Client };
         new RequestFrame { Type = Type, Body = body, Context = context }.SubmitTo(Coordinator);
         return true;
     }

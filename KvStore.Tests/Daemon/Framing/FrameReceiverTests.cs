@@ -3,20 +3,20 @@ using System.Net;
 using System.Net.Sockets;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Runtime;
-using KvStore.Daemon.Listeners.Native;
+using KvStore.Daemon.Framing;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;
 using Shouldly;
 
-namespace KvStore.Tests.Daemon.Listeners;
+namespace KvStore.Tests.Daemon.Framing;
 
 public sealed class FrameReceiverTests
 {
     private const int LargeBytes = 3 << 20;
     private const ulong Elsewhere = 1;
 
-    private static readonly ulong Here = ClientSession.AddressOf(new IPEndPoint(IPAddress.Loopback, 0)).Host;
+    private static readonly ulong Here = ClientAddress.Of(new IPEndPoint(IPAddress.Loopback, 0)).Host;
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
 
@@ -50,7 +50,7 @@ public sealed class FrameReceiverTests
     }
 
     [Test]
-    public async Task A_client_does_not_count_as_silent_when_there_is_no_place_for_what_it_says()
+    public async Task A_client_does_not_count_as_silent_while_the_receive_buffer_is_full()
     {
         var full = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var receiving = FrameReceiver.RunAsync(_connection, (in Frame _) => true, () =>
@@ -88,7 +88,7 @@ public sealed class FrameReceiverTests
 
     /// <summary>It would take the memory and the thread for those of clients.</summary>
     [Test]
-    public async Task A_large_frame_of_a_stranger_is_refused_before_it_has_come()
+    public async Task A_large_frame_of_a_caller_without_a_slot_is_refused_before_it_has_arrived()
     {
         _connection.FrameLimit = 64 << 10;
         var receiving = FrameReceiver.RunAsync(_connection, (in Frame _) => true, large: _large, refuse: (in Frame _) => true);
@@ -97,7 +97,7 @@ public sealed class FrameReceiverTests
     }
 
     [Test]
-    public async Task Pings_are_answered_while_requests_wait_for_room()
+    public async Task Pings_are_answered_while_requests_wait_for_capacity()
     {
         var hasCapacity = false;
         var handled = new List<(FrameType Type, ulong Id)>();
@@ -122,7 +122,7 @@ public sealed class FrameReceiverTests
     }
 
     [Test]
-    public async Task A_frame_says_how_long_it_has_waited_for_room()
+    public async Task A_frame_says_how_long_it_has_waited_for_capacity()
     {
         const int milliseconds = 50;
         var hasCapacity = false;
@@ -146,7 +146,7 @@ public sealed class FrameReceiverTests
     }
 
     [Test]
-    public async Task A_frame_that_has_begun_when_there_is_no_room_is_taken_later()
+    public async Task A_frame_that_has_begun_when_there_is_no_capacity_is_taken_later()
     {
         var hasCapacity = true;
         var refused = new SemaphoreSlim(0);
@@ -161,7 +161,7 @@ public sealed class FrameReceiverTests
             return Volatile.Read(ref hasCapacity);
         }, keep: bytes =>
         {
-            // It has begun.
+            // The first part of the frame has arrived.
             if (bytes == 500) Volatile.Write(ref hasCapacity, false);
             return true;
         });
@@ -176,9 +176,9 @@ public sealed class FrameReceiverTests
         handled.ShouldBe([1UL, 2UL]);
     }
 
-    /// <summary>Of a megabyte.</summary>
+    /// <summary>The client sends a megabyte.</summary>
     [Test]
-    public async Task While_frames_wait_for_room_no_more_are_received_than_there_is_memory_for()
+    public async Task While_frames_wait_for_capacity_no_more_are_received_than_there_is_memory_for()
     {
         const int memory = 50_000;
         const int frames = 1_000;
@@ -220,7 +220,7 @@ public sealed class FrameReceiverTests
     }
 
     [Test]
-    public async Task A_large_frame_without_memory_is_refused_and_the_connection_goes_on()
+    public async Task A_large_frame_without_memory_is_refused_and_the_connection_stays_open()
     {
         var handled = new List<(ulong Id, long Bytes, bool IsRefused)>();
         using (await _large.EnterAsync(Here, LargeBytes, () => { }))
@@ -244,7 +244,7 @@ public sealed class FrameReceiverTests
     }
 
     [Test]
-    public async Task A_frame_without_room_for_its_header_is_not_large_whatever_it_claims()
+    public async Task A_frame_shorter_than_its_header_is_not_large_whatever_it_claims()
     {
         var frame = new byte[Frame.HeaderSize + sizeof(uint)];
         frame[0] = sizeof(uint);
@@ -257,7 +257,7 @@ public sealed class FrameReceiverTests
     }
 
     [Test]
-    public async Task A_large_frame_that_stands_still_gives_way_to_others()
+    public async Task A_stalled_large_frame_loses_its_memory_to_others()
     {
         var refused = new TaskCompletionSource<ulong>(TaskCreationOptions.RunContinuationsAsynchronously);
         var receiving = FrameReceiver.RunAsync(_connection, (in Frame _) => true, null, _large, (in Frame frame) =>
@@ -280,7 +280,7 @@ public sealed class FrameReceiverTests
         await receiving.WaitAsync(Timeout);
     }
 
-    /// <summary>Nobody is slow, so nobody has to give anything back.</summary>
+    /// <summary>No frame is slow, so no reservation is revoked.</summary>
     [Test]
     public async Task A_host_whose_large_frames_take_all_memory_does_not_hold_up_those_of_others()
     {
@@ -294,7 +294,7 @@ public sealed class FrameReceiverTests
 
     /// <summary>An equal part of the memory is less than one frame, so each has to wait for that of another one.</summary>
     [Test]
-    public async Task Hosts_take_turns_however_many_large_frames_one_has()
+    public async Task Hosts_are_served_round_robin_however_many_large_frames_one_has()
     {
         using var first = await _large.EnterAsync(Here, LargeBytes, () => { });
         var second = _large.EnterAsync(Here, LargeBytes, () => { }).AsTask();

@@ -2,9 +2,9 @@ using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Daemon.Listeners.Native;
+namespace KvStore.Daemon.Framing;
 
-/// <summary>What the server says before, or without, a node to answer.</summary>
+/// <summary>Sends refusals on connections between nodes.</summary>
 internal static class ServerReplies
 {
     public static void SendError(FrameConnection connection, ulong requestId, KvError code, string message, bool isWrite = false)

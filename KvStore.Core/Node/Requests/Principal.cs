@@ -1,0 +1,36 @@
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Core.Node.Requests;
+
+/// <summary>What a caller has proved about itself.</summary>
+public enum Identity : byte
+{
+    /// <summary>A client of an open cluster, or of a node that has no cluster yet.</summary>
+    Anonymous = 0,
+
+    /// <summary>A peer that forwards a request which it has authorized. It expects this node to answer, or to pass the request on once.</summary>
+    Node = 1,
+
+    /// <summary>Root or a user in the node's group, connected through the local socket.</summary>
+    Operator = 2,
+
+    /// <summary>A caller with the cluster's secret: a member, or an operator on a member's host.</summary>
+    Member = 3,
+
+    /// <summary>A client with a token.</summary>
+    Token = 4,
+
+    /// <summary>A node that wants to join a secured cluster. Its request carries the invitation.</summary>
+    Joining = 5,
+
+    /// <summary>A node that only asks which node listens at this address.</summary>
+    Probe = 6,
+}
+
+/// <summary>The authenticated caller of a request. A listener creates it once for a connection.</summary>
+/// <param name="Origin">The caller's host, for the log.</param>
+/// <param name="Token">Only for <see cref="Identity.Token"/>.</param>
+public sealed record Principal(Identity Identity, string Origin, AccessToken? Token = null)
+{
+    public static Principal Peer { get; } = new(Identity.Node, "a peer");
+}

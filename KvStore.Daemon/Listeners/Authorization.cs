@@ -1,0 +1,74 @@
+using KvStore.Core.Node.Requests;
+using KvStore.Core.Node.Transport;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Listeners;
+
+/// <summary>Decides which requests a principal may send. <see cref="IListenerHost.Handle"/> asks it before it serves any request.</summary>
+internal static class Authorization
+{
+    /// <summary>Returns why the request is refused, or null if it is allowed.</summary>
+    /// <param name="principal">Null if the listener has set none. Then nothing is allowed.</param>
+    public static RequestFault? FaultOf(Principal? principal, FrameType type, ReadOnlySpan<byte> body)
+    {
+        try
+        {
+            var refusal = principal switch
+            {
+                { Identity: Identity.Anonymous or Identity.Operator or Identity.Member } => null,
+                { Identity: Identity.Joining } when (PeerFrame)type == PeerFrame.Arrival => null,
+                { Token: { } token } => RefusalOf(token, type, body),
+                _ => "this connection has no token",
+            };
+            return refusal is null ? null : new RequestFault(KvError.Unauthorized, refusal);
+        }
+        catch (WireException malformed)
+        {
+            return new RequestFault(KvError.InvalidRequest, malformed.Message);
+        }
+    }
+
+    private static string? RefusalOf(AccessToken token, FrameType type, ReadOnlySpan<byte> body)
+    {
+        var reads = token.Role >= AccessRole.Read;
+        bool? isAllowed = type switch
+        {
+            FrameType.Topology or FrameType.Status => true,
+
+            // It names a get by the hash of its key, which may lie outside the token's prefixes.
+            FrameType.Times => reads && (token.Prefixes.Count == 0 || TimesRequest.Decode(body).IsWrite),
+            FrameType.Get => reads && Covers(token, GetRequestView.Decode(body)),
+            FrameType.Scan => reads && Covers(token, ScanRequest.Decode(body).Prefix.Span),
+            FrameType.Explain => reads && Covers(token, ExplainRequest.Decode(body).Key.Span),
+            FrameType.Write => token.Role >= AccessRole.Write && Covers(token, WriteRequestView.Decode(body)),
+            _ => null,
+        };
+        if (isAllowed == true) return null;
+        var denied = $"permission denied: the token {token.Name} may only {TokenText.Rights(token)}";
+        return isAllowed is null ? $"{denied}. For everything else, use 'sudo kvctl' on the host of a node" : denied;
+    }
+
+    private static bool Covers(AccessToken token, in GetRequestView request)
+    {
+        foreach (var key in request)
+            if (!Covers(token, key.Key)) return false;
+        return true;
+    }
+
+    private static bool Covers(AccessToken token, in WriteRequestView request)
+    {
+        foreach (var operation in request)
+            if (!Covers(token, operation.Key)) return false;
+        return true;
+    }
+
+    private static bool Covers(AccessToken token, ReadOnlySpan<byte> key)
+    {
+        // A foreach over the interface would allocate an enumerator for each key.
+        for (var i = 0; i < token.Prefixes.Count; i++)
+            if (key.StartsWith(token.Prefixes[i].Span)) return true;
+        return token.Prefixes.Count == 0;
+    }
+}

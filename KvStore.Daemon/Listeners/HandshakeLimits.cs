@@ -1,0 +1,114 @@
+using System.Net;
+using KvStore.Core.Io;
+using KvStore.Core.Node.DataDirectory;
+using Microsoft.Extensions.Logging;
+
+namespace KvStore.Daemon.Listeners;
+
+/// <summary>
+/// Bounds what a caller can take before it is authenticated: the number of connections, their time, and the rate of TLS handshakes. It closes the connections
+/// that exceed a bound by disposing them. Any thread may call it. An address of null means the local socket.
+/// </summary>
+internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger log)
+{
+    public const int MaxPending = PendingHandshakes<IDisposable>.Max;
+
+    private readonly Lock _gate = new();
+    private readonly PendingHandshakes<IDisposable> _pending = new();
+    private readonly HandshakeRateLimit _tlsRate = new();
+    private volatile KnownMembers _members = new(null, new MemberHosts([]));
+
+    public int Count
+    {
+        get
+        {
+            lock (_gate) return _pending.Count;
+        }
+    }
+
+    private long NowMs => clock.BootTimeNs / 1_000_000;
+
+    /// <inheritdoc cref="MemberHosts.CallerAt"/>
+    public (ulong Host, bool IsMember) CallerAt(IPEndPoint? remote)
+    {
+        var (cluster, known) = (node.Cluster, _members);
+        if (!ReferenceEquals(known.Cluster, cluster))
+            _members = known = new(cluster, new MemberHosts(cluster?.Topology.Members.Select(member => member.Address) ?? []));
+        return known.Hosts.CallerAt(remote);
+    }
+
+    /// <summary>Whether a host may open another connection. A host at its limit may only replace those that have been silent for a while.</summary>
+    public bool MayConnect(IPEndPoint remote)
+    {
+        var host = CallerAt(remote).Host;
+        List<IDisposable> silent;
+        lock (_gate)
+        {
+            if (!_pending.IsFullFor(host)) return true;
+            silent = _pending.TakeSilent(host, NowMs);
+        }
+
+        log.LogWarning(
+            "{Remote} has {Count} connections without a handshake, so some of its connections are closed",
+            remote.Address, PendingHandshakes<IDisposable>.MaxOfHost);
+        Close(silent);
+        return silent.Count > 0;
+    }
+
+    /// <summary>Counts a new connection until <see cref="End"/>.</summary>
+    public void Begin(IDisposable connection, IPEndPoint? remote)
+    {
+        var host = CallerAt(remote).Host;
+        List<IDisposable> evicted;
+        lock (_gate) evicted = _pending.Enter(connection, host, NowMs);
+        Close(evicted);
+    }
+
+    /// <summary>False if the host has abandoned too many TLS handshakes.</summary>
+    /// <param name="host">From <see cref="CallerAt"/>.</param>
+    public bool TryBeginTls(IDisposable connection, ulong host, string origin)
+    {
+        if (!_tlsRate.TryBegin(host, clock.BootTimeNs))
+        {
+            log.LogWarning("{Remote} begins many TLS handshakes that it does not finish, so some of its connections are closed", origin);
+            return false;
+        }
+
+        lock (_gate) _pending.BeginTls(connection);
+        return true;
+    }
+
+    /// <summary>Counts the encrypted connection instead of the plain one. False if the plain one has been evicted meanwhile.</summary>
+    public bool TryFinishTls(IDisposable plain, IDisposable encrypted, ulong host)
+    {
+        _tlsRate.Finish(host);
+        lock (_gate) return _pending.Replace(plain, encrypted, NowMs);
+    }
+
+    /// <summary>Stops counting a connection that is authenticated or closed. It may be called twice.</summary>
+    public void End(IDisposable connection)
+    {
+        lock (_gate) _pending.Leave(connection);
+    }
+
+    /// <summary>Closes the connections whose handshake has timed out.</summary>
+    public void Sweep()
+    {
+        List<IDisposable> late;
+        lock (_gate) late = [.. _pending.Late(NowMs)];
+        Close(late);
+        _tlsRate.Sweep(clock.BootTimeNs);
+    }
+
+    public void CloseAll()
+    {
+        List<IDisposable> all;
+        lock (_gate) all = [.. _pending.All];
+        Close(all);
+    }
+
+    private static void Close(List<IDisposable> connections) => connections.ForEach(connection => connection.Dispose());
+
+    /// <summary>The addresses are parsed once for each cluster file.</summary>
+    private sealed record KnownMembers(ClusterFile? Cluster, MemberHosts Hosts);
+}

@@ -1,0 +1,49 @@
+using KvStore.Core.Node.DataDirectory;
+using KvStore.Core.Node.Requests;
+using KvStore.Daemon.Peers;
+using KvStore.Protocol.Links;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Listeners;
+
+/// <summary>
+/// All that a listener sees of the node. It offers no coordinator, so <see cref="Handle"/> is the only way to serve a request, and no listener can skip
+/// authorization. Any thread may call it.
+/// </summary>
+internal interface IListenerHost
+{
+    /// <summary>Null until the node is a member of a cluster.</summary>
+    ClusterFile? Cluster { get; }
+
+    /// <summary>0 while the store is closed.</summary>
+    ulong TopologyVersion { get; }
+
+    /// <summary>The cluster time by which tokens expire, in milliseconds since the Unix epoch. 0 while the store is closed.</summary>
+    ulong TimeMs { get; }
+
+    /// <summary>The keys with which this node answers TLS.</summary>
+    IReadOnlyList<TlsKey> Keys { get; }
+
+    /// <summary>Takes the connections of peers. Null while the node takes no part in the cluster.</summary>
+    PeerLinks? Links { get; }
+
+    /// <summary>The error that clients and peers get while the store is closed.</summary>
+    (KvError Code, string Message) WhyNot { get; }
+
+    /// <summary>This node's side of a client handshake.</summary>
+    HelloAck Introduce();
+
+    /// <summary>Checks the request against its <see cref="RequestContext.Principal"/>, then serves it. It gets exactly one reply. Never blocks.</summary>
+    void Handle(in RequestFrame request);
+
+    /// <summary>Counts and logs a refusal for lack of a connection slot or of memory.</summary>
+    /// <param name="reason">Always the same text for the same cause, because the log counts by it.</param>
+    void NoteOverload(string reason);
+
+    /// <summary>Counts and logs a failed authentication or authorization.</summary>
+    void NoteRefusal(string origin, string reason);
+
+    void CountFrameReceived();
+
+    void CountFrameSent();
+}

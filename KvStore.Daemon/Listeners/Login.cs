@@ -1,0 +1,102 @@
+using System.Security.Cryptography;
+using KvStore.Core.Node.DataDirectory;
+using KvStore.Core.Node.Requests;
+using KvStore.Core.Ring;
+using KvStore.Protocol.Links;
+using KvStore.Protocol.Messages;
+using Microsoft.Extensions.Logging;
+
+namespace KvStore.Daemon.Listeners;
+
+/// <summary>Why a caller was not authenticated. Each protocol has its own advice for these.</summary>
+internal enum LoginFailure
+{
+    NoToken,
+
+    /// <summary>The token is unknown, revoked or expired.</summary>
+    InvalidToken,
+
+    /// <summary>The secret is valid, but came without encryption.</summary>
+    PlainText,
+}
+
+/// <summary>
+/// The authentication of one connection, whatever its protocol. It keeps the secret, because the principal changes with the topology: a token may be
+/// changed or revoked, and an open cluster may be secured.
+/// </summary>
+internal sealed class Login
+{
+    private readonly IListenerHost _host;
+    private readonly ReadOnlyMemory<byte> _secret;
+    private readonly KeyPin? _key;
+    private Principal _principal;
+    private Topology? _validated;
+
+    private Login(IListenerHost host, Principal principal, ReadOnlyMemory<byte> secret, KeyPin? key) =>
+        (_host, _principal, _secret, _key) = (host, principal, secret, key);
+
+    public AccessToken? Token => _principal.Token;
+
+    /// <summary>The principal for the next request. Null if the cluster has been secured and admits the caller no longer: close the connection then.</summary>
+    public Principal? Principal =>
+        _principal.Identity == Identity.Anonymous && _host.Cluster is { Topology.IsSecured: true } && !Revalidate() ? null : _principal;
+
+    /// <summary>A login that needs no secret, and does not depend on the topology.</summary>
+    /// <param name="identity"><see cref="Identity.Operator"/>, <see cref="Identity.Joining"/> or <see cref="Identity.Probe"/>.</param>
+    public static Login Fixed(IListenerHost host, Identity identity, string origin) => new(host, new Principal(identity, origin), default, null);
+
+    /// <summary>Authenticates a caller from the network. A failure is logged, and returns null.</summary>
+    /// <param name="secret">Empty if the caller has sent none.</param>
+    /// <param name="key">The cluster key that encrypts the connection. Null for plain text.</param>
+    public static Login? Authenticate(IListenerHost host, string origin, ReadOnlyMemory<byte> secret, KeyPin? key, ILogger log, out LoginFailure failure)
+    {
+        failure = secret.IsEmpty ? LoginFailure.NoToken : LoginFailure.InvalidToken;
+        if (PrincipalOf(host.Cluster, secret.Span, host.TimeMs, origin) is not { } principal)
+        {
+            host.NoteRefusal(origin, secret.IsEmpty ? "it has no token" : "its token is unknown, revoked or expired");
+            return null;
+        }
+
+        if (key is not null || secret.IsEmpty || principal.Identity == Identity.Anonymous) return new Login(host, principal, secret, key);
+        var owner = principal.Token is { } token ? $"the token {token.Name}" : "a member";
+        log.LogWarning("{Remote} has sent the secret of {Owner} without encryption: treat it as leaked, and rotate it", origin, owner);
+        failure = LoginFailure.PlainText;
+        return null;
+    }
+
+    /// <summary>Looks the secret up again. False if it admits the caller no longer.</summary>
+    public bool Revalidate()
+    {
+        var current = _principal;
+        if (current.Identity is Identity.Operator or Identity.Joining or Identity.Probe || _host.Cluster is not { } cluster) return true;
+        if (ReferenceEquals(cluster.Topology, _validated)) return current.Token is not { } token || !IsExpired(token, _host.TimeMs);
+        if (PrincipalOf(cluster, _secret.Span, _host.TimeMs, current.Origin) is not { } principal) return false;
+
+        // A key may have been retired because it was stolen. The thief could read every connection that was made with it.
+        if (principal.Token is not null && _key is { } pin && !cluster.Keys.Any(key => key.Pin == pin)) return false;
+        (_principal, _validated) = (principal, cluster.Topology);
+        return true;
+    }
+
+    /// <summary>Whether the connection uses a secret or a key that is being rotated out.</summary>
+    public bool IsOutdated(ClusterFile cluster)
+    {
+        var hash = AccessToken.HashOf(_secret.Span);
+        return (cluster.Topology.Tokens ?? []).Any(token => token.IsBeingReplaced && token.Hash.Span.SequenceEqual(hash))
+            || (_key is { } pin && pin != cluster.Keys[^1].Pin);
+    }
+
+    /// <summary>Null if the cluster is secured, and the secret is neither its own nor that of a valid token.</summary>
+    private static Principal? PrincipalOf(ClusterFile? cluster, ReadOnlySpan<byte> secret, ulong nowMs, string origin)
+    {
+        if (cluster is not { Topology.IsSecured: true }) return new Principal(Identity.Anonymous, origin);
+        for (var member = cluster.Credentials; member is not null; member = member.Older)
+            if (CryptographicOperations.FixedTimeEquals(member.Secret.Span, secret)) return new Principal(Identity.Member, origin);
+        var hash = AccessToken.HashOf(secret);
+        foreach (var token in cluster.Topology.Tokens!)
+            if (token.Has(hash) && !IsExpired(token, nowMs)) return new Principal(Identity.Token, origin, token);
+        return null;
+    }
+
+    private static bool IsExpired(AccessToken token, ulong nowMs) => token.EndsMs != 0 && token.EndsMs <= nowMs;
+}

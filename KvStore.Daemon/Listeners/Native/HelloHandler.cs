@@ -1,0 +1,161 @@
+using KvStore.Core.Io;
+using KvStore.Core.Node.Requests;
+using KvStore.Core.Node.Transport;
+using KvStore.Daemon.Framing;
+using KvStore.Daemon.Peers;
+using KvStore.Protocol.Links;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+using Microsoft.Extensions.Logging;
+
+namespace KvStore.Daemon.Listeners.Native;
+
+/// <summary>The server's side of the protocol handshake. It authenticates the caller, then runs the connection as a client session or a peer link.</summary>
+internal sealed class HelloHandler(IListenerHost host, ConnectionLimits limits, LargeFrames large, IClock clock, ILogger log)
+{
+    /// <summary>The frame size limit for connections without a client slot: joining nodes, and operators when max_connections is reached.</summary>
+    private const int MaxFrameBytesWithoutSlot = 64 << 10;
+
+    /// <summary>Returns when the connection has ended or was refused. The caller closes it.</summary>
+    /// <exception cref="WireException">The caller has violated the protocol.</exception>
+    public async Task ServeAsync(FrameChannel channel)
+    {
+        var connection = channel.Connection;
+        if (await ReadHelloAsync(channel) is not { } hello)
+        {
+            if (connection.WantedOtherKey) host.NoteRefusal(connection.RemoteName, "it expects the key of another cluster, or a retired one");
+            return;
+        }
+
+        if (hello.Role == ConnectionRole.Client && hello.Incarnation != 0) NoteClone(hello, connection.RemoteName);
+        if (ProtocolVersion.Choose(hello.MinVersion, hello.MaxVersion) == 0)
+        {
+            channel.SendError(
+                0, KvError.UnsupportedVersion,
+                $"this node speaks protocol versions {ProtocolVersion.Min} to {ProtocolVersion.Max}, the caller {hello.MinVersion} to {hello.MaxVersion}");
+        }
+        else if (hello.Role == ConnectionRole.Peer) await ServePeerAsync(channel, hello);
+        else await ServeClientAsync(channel, hello);
+    }
+
+    private static async Task<Hello?> ReadHelloAsync(FrameChannel channel)
+    {
+        Hello? hello = null;
+        await FrameReceiver.RunAsync(channel.Connection, (in Frame frame) =>
+        {
+            using var body = FrameBody.Open(frame, Limits.HandshakeFrameBytes);
+            if (frame.Type != FrameType.Hello) throw new WireException(WireError.Malformed, "the first frame must be a Hello");
+            hello = channel.HelloOf(body.Span);
+            return false;
+        });
+        return hello;
+    }
+
+    /// <summary>A node that starts on a clone of this node's data directory probes this address with this node's incarnation.</summary>
+    private void NoteClone(Hello hello, string remote)
+    {
+        if (host.Introduce() is var self && hello.Incarnation == self.Incarnation && hello.BootId != self.BootId)
+            log.LogWarning("a process at {Remote} says, without proof, that it is this node: if it runs on a cloned directory, it stops now", remote);
+    }
+
+    private async Task ServePeerAsync(FrameChannel channel, Hello hello)
+    {
+        var connection = channel.Connection;
+        if (host.Links is not { } links)
+        {
+            var (code, message) = host.WhyNot;
+            channel.SendError(0, code, message);
+            return;
+        }
+
+        if (links.Accept(connection, hello) is not { } peer) return;
+        bool? proven = null;
+        await FrameReceiver.RunAsync(connection, (in Frame frame) =>
+        {
+            using var body = FrameBody.Open(frame, Limits.HandshakeFrameBytes);
+            proven = frame.Type == (FrameType)PeerFrame.Proof && PeerProof.Matches(peer.ExpectedProof, body.Span);
+            return false;
+        });
+        if (proven != true)
+        {
+            var (name, address) = (peer.Start.Member.Name, peer.Start.Member.Address);
+            if (proven == false) log.LogWarning("{Remote} says it is {Peer}, and its proof is wrong", connection.RemoteName, name);
+            else log.LogWarning("{Peer} called from {Remote}, and left. The cluster knows it at {Address}", name, connection.RemoteName, address);
+            return;
+        }
+
+        limits.Handshakes.End(connection);
+        await links.RunAsync(connection, peer.Lane, peer.Start);
+    }
+
+    private async Task ServeClientAsync(FrameChannel channel, Hello hello)
+    {
+        var connection = channel.Connection;
+        var self = host.Introduce();
+        if (hello.ClusterId != 0 && hello.ClusterId != self.ClusterId)
+        {
+            channel.SendError(0, KvError.WrongCluster, $"this node belongs to cluster {self.ClusterId:x32}, not {hello.ClusterId:x32}");
+            return;
+        }
+
+        var identity = FixedIdentityOf(connection, hello);
+        if ((identity is { } known ? Login.Fixed(host, known, connection.RemoteName) : Authenticate(channel, hello)) is not { } login) return;
+        var ack = AckFor(identity, self);
+        var compress = (hello.Features & Features.AcceptsLz4) != 0;
+        using var session = new ClientSession(channel, host, login, limits.Memory, clock, compress, ack.TopologyVersion);
+        var hasSlot = identity is not (Identity.Joining or Identity.Probe) && limits.TryTakeSlot(session.Host);
+        try
+        {
+            // Nodes and local operators get an answer however many clients there are. Without a slot, they stay under the handshake limits and their timeout.
+            if (!hasSlot && hello.Incarnation == 0 && !connection.IsLocal)
+            {
+                session.RefuseAsOverloaded(0, $"this node has {limits.MaxConnections} clients, its limit (network.max_connections)");
+                return;
+            }
+
+            using (var body = new FrameBuffer())
+            {
+                ack.Encode(body);
+                channel.TrySend(FrameType.HelloAck, 0, body.Written);
+            }
+
+            connection.FrameLimit = hasSlot ? Limits.FrameBytes : MaxFrameBytesWithoutSlot;
+            if (hasSlot)
+            {
+                limits.Add(session);
+                limits.Handshakes.End(connection);
+            }
+
+            await session.RunAsync(large);
+        }
+        finally
+        {
+            if (hasSlot) limits.Remove(session);
+        }
+    }
+
+    /// <summary>The identity of a caller that needs no secret. Null for all others.</summary>
+    private Identity? FixedIdentityOf(FrameConnection connection, Hello hello)
+    {
+        if (connection.IsLocal) return Identity.Operator;
+        if (host.Cluster is not { Topology.IsSecured: true } || !hello.AuthProof.IsEmpty || hello.Incarnation == 0) return null;
+        return connection.IsEncrypted ? Identity.Joining : Identity.Probe;
+    }
+
+    /// <summary>Returns null after it has sent the refusal.</summary>
+    private Login? Authenticate(FrameChannel channel, Hello hello)
+    {
+        var connection = channel.Connection;
+        var login = Login.Authenticate(host, connection.RemoteName, hello.AuthProof, connection.IsEncrypted ? connection.Key : null, log, out var failure);
+        if (login is null) channel.SendError(0, KvError.Unauthorized, channel.MessageFor(failure));
+        return login;
+    }
+
+    /// <summary>A probe learns only which node this is. A local operator also gets the credentials for the other members.</summary>
+    private HelloAck AckFor(Identity? identity, HelloAck self) => identity switch
+    {
+        Identity.Probe => new HelloAck { Node = self.Node, ClusterId = self.ClusterId, Incarnation = self.Incarnation, BootId = self.BootId },
+        Identity.Operator when host.Cluster?.Credentials is { } own => self with { AuthNonce = own.Cluster.ToBytes(), AuthProof = own.Secret },
+        _ => self,
+    };
+}

@@ -1,0 +1,16 @@
+using KvStore.Daemon.Ctl.Output;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Reporting;
+
+/// <summary>Describes tokens in errors and in the log.</summary>
+internal static class TokenText
+{
+    /// <summary>What a token allows, as a clause that follows "to" or "may".</summary>
+    public static string Rights(AccessToken token)
+    {
+        var what = token.Role switch { AccessRole.Monitor => "see the cluster status", AccessRole.Read => "read", _ => "read and write" };
+        return token.Role == AccessRole.Monitor || token.Prefixes.Count == 0 ? what
+            : $"{what} keys that begin with {string.Join(" or ", token.Prefixes.Select(prefix => KeyText.Display(prefix.Span)))}";
+    }
+}

@@ -1,0 +1,115 @@
+using System.Text;
+using System.Text.RegularExpressions;
+using KvStore.Core.Node.Requests;
+using KvStore.Core.Node.Transport;
+using KvStore.Daemon.Listeners;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+using KvStore.Tests.Protocol.Messages;
+using KvStore.Tests.Tidy;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Daemon.Listeners;
+
+/// <summary>What a principal may do, for each kind of request.</summary>
+internal sealed partial class AuthorizationTests
+{
+    private const string Denied = "permission denied: the token t may only ";
+    private const string OnlyReadsShop = Denied + "read keys that begin with shop/";
+
+    [TestCase(AccessRole.Monitor, Denied + "see the cluster status")]
+    [TestCase(AccessRole.Read, "")]
+    [TestCase(AccessRole.Write, "")]
+    public void A_get_needs_the_role_to_read(AccessRole role, string refusal) => RefusalOf(Get("a", "shop/1"), role).ShouldBe(refusal);
+
+    [TestCase(AccessRole.Read, Denied + "read")]
+    [TestCase(AccessRole.Write, "")]
+    public void A_write_needs_the_role_to_write(AccessRole role, string refusal) => RefusalOf(Put("a"), role).ShouldBe(refusal);
+
+    [Test]
+    public void Every_key_of_a_request_must_have_an_allowed_prefix()
+    {
+        RefusalOf(Get("shop/1", "shop/2"), AccessRole.Read, "shop/").ShouldBe("");
+        RefusalOf(Get("shop/1", "shop"), AccessRole.Read, "shop/").ShouldBe(OnlyReadsShop);
+        RefusalOf(Put("shop/1", "b"), AccessRole.Write, "a", "shop/").ShouldBe(Denied + "read and write keys that begin with a or shop/");
+        RefusalOf(Scan("shop/7"), AccessRole.Read, "shop/").ShouldBe("");
+        RefusalOf(Scan("sho"), AccessRole.Read, "shop/").ShouldBe(OnlyReadsShop, "it would show other keys, too");
+        RefusalOf(Times(TimesRequest.OfWrite(1, 7)), AccessRole.Read, "shop/").ShouldBe("", "only the writer knows the index");
+        RefusalOf(Times(TimesRequest.OfGet(1, "b"u8)), AccessRole.Read, "shop/").ShouldBe(OnlyReadsShop, "it tells whether a client has read b");
+        RefusalOf((FrameType.Explain, RandomMessages.Bytes(new ExplainRequest("b"u8.ToArray()).Encode)), AccessRole.Read, "shop/").ShouldBe(OnlyReadsShop);
+    }
+
+    [Test]
+    public void Everything_else_is_for_operators(
+        [Values(FrameType.ChangeTopology, FrameType.Export, FrameType.Repair, FrameType.EndConflict, FrameType.Tokens, FrameType.Drain)] FrameType type) =>
+        RefusalOf((type, []), AccessRole.Write).ShouldEndWith("use 'sudo kvctl' on the host of a node");
+
+    [Test]
+    public void Every_token_may_find_the_nodes([Values(FrameType.Topology, FrameType.Status)] FrameType type) =>
+        RefusalOf((type, []), AccessRole.Monitor, "shop/").ShouldBe("");
+
+    [TestCase(Identity.Anonymous, 256)]
+    [TestCase(Identity.Operator, 256)]
+    [TestCase(Identity.Member, 256)]
+    [TestCase(Identity.Probe, 0)]
+    [TestCase(Identity.Token, 0)]
+    [TestCase(Identity.Node, 0, Description = "peers forward on their own links, so a listener cannot claim to be one")]
+    public void A_principal_without_a_token_may_send_all_types_or_none(Identity identity, int allowed) => AllowedTypes(identity).Count.ShouldBe(allowed);
+
+    [Test]
+    public void A_joining_node_may_only_apply() => AllowedTypes(Identity.Joining).ShouldBe([(FrameType)PeerFrame.Arrival]);
+
+    [Test]
+    public void A_request_whose_keys_cannot_be_read_is_refused() =>
+        Authorization.FaultOf(PrincipalOf(AccessRole.Write), FrameType.Write, [2, 0, 1]).ShouldNotBeNull().Code.ShouldBe(KvError.InvalidRequest);
+
+    [Test]
+    public void An_allowed_get_or_write_allocates_nothing()
+    {
+        var principal = PrincipalOf(AccessRole.Write, "a", "shop/");
+        var (get, put) = (Get("shop/1", "a"), Put("shop/1", "a"));
+        AreAllowed().ShouldBeTrue();
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        var allowed = AreAllowed();
+        (GC.GetAllocatedBytesForCurrentThread() - before, allowed).ShouldBe((0L, true));
+
+        bool AreAllowed() => Authorization.FaultOf(principal, get.Type, get.Body) is null && Authorization.FaultOf(principal, put.Type, put.Body) is null;
+    }
+
+    /// <summary>With one of these names, a listener could serve a request without <see cref="IListenerHost.Handle"/>.</summary>
+    [Test]
+    public void No_listener_reaches_the_node_past_the_authorization()
+    {
+        var files = SourceFiles.With(".cs").Where(file => file.Path.StartsWith("KvStore.Daemon/Listeners/", StringComparison.Ordinal)).ToList();
+        files.Count.ShouldBeGreaterThan(10);
+        files.Where(file => file.Lines.Any(line => NodeName().IsMatch(line.Text.Split("//")[0]))).Select(file => file.Path).ShouldBeEmpty();
+    }
+
+    private static List<FrameType> AllowedTypes(Identity identity) =>
+        [.. Enumerable.Range(0, 256).Select(type => (FrameType)type).Where(type => Authorization.FaultOf(new Principal(identity, "h"), type, []) is null)];
+
+    private static string RefusalOf((FrameType Type, byte[] Body) request, AccessRole role, params string[] prefixes) =>
+        Authorization.FaultOf(PrincipalOf(role, prefixes), request.Type, request.Body)?.Message ?? "";
+
+    private static Principal PrincipalOf(AccessRole role, params string[] prefixes) =>
+        new(Identity.Token, "h", new AccessToken("t", role) { Hash = AccessToken.HashOf([1]), Prefixes = [.. prefixes.Select(BytesOf)] });
+
+    private static ReadOnlyMemory<byte> BytesOf(string text) => Encoding.UTF8.GetBytes(text);
+
+    private static (FrameType Type, byte[] Body) Get(params string[] keys) =>
+        (FrameType.Get, RandomMessages.Bytes(body => GetRequest.Encode(body, ReadConsistency.Local, [.. keys.Select(key => new GetKey(BytesOf(key)))])));
+
+    private static (FrameType Type, byte[] Body) Put(params string[] keys)
+    {
+        var operations = keys.Select(key => new WriteOperation(WriteKind.Put, BytesOf(key))).ToArray();
+        return (FrameType.Write, RandomMessages.Bytes(body => WriteRequest.Encode(body, WriteMode.Strong, operations)));
+    }
+
+    private static (FrameType, byte[]) Scan(string prefix) => (FrameType.Scan, RandomMessages.Bytes(new ScanRequest { Prefix = BytesOf(prefix) }.Encode));
+
+    private static (FrameType, byte[]) Times(TimesRequest request) => (FrameType.Times, RandomMessages.Bytes(request.Encode));
+
+    [GeneratedRegex(@"\b(Coordinator|KvNode|SubmitTo|NodeHost|NodeLifecycle|MembershipHandler|IPeerListener)\b")]
+    private static partial Regex NodeName();
+}

@@ -1,0 +1,65 @@
+using System.Collections.Concurrent;
+using KvStore.Core.Node.DataDirectory;
+using KvStore.Core.Node.Requests;
+using KvStore.Core.Ring;
+using KvStore.Daemon.Listeners;
+using KvStore.Daemon.Peers;
+using KvStore.Protocol.Links;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+using KvStore.Tests.Ring;
+
+namespace KvStore.Tests.Daemon.Listeners;
+
+/// <summary>A node behind the listeners that only collects what it is given. The test replies.</summary>
+internal sealed class StubHost : IListenerHost
+{
+    private readonly byte[] _clusterSecret;
+
+    public StubHost()
+    {
+        using var key = TlsKey.Draw();
+        _clusterSecret = key.Secret();
+    }
+
+    public ConcurrentQueue<(FrameType Type, byte[] Body, RequestContext Context)> Requests { get; } = new();
+
+    /// <summary>The reasons of all refusals and overloads.</summary>
+    public ConcurrentQueue<string> Notes { get; } = new();
+
+    public ClusterFile? Cluster { get; private set; }
+
+    public ulong TopologyVersion => 0;
+
+    public ulong TimeMs { get; set; }
+
+    public IReadOnlyList<TlsKey> Keys => Cluster!.Keys;
+
+    public PeerLinks? Links => null;
+
+    public (KvError Code, string Message) WhyNot => (KvError.Starting, "starting");
+
+    /// <summary>Makes it a member of a secured cluster with exactly these tokens.</summary>
+    public StubHost Secure(params AccessToken[] tokens)
+    {
+        var first = Topology.Form(1, 16, Clusters.Of(3), isSecured: true);
+        Cluster = new ClusterFile(first.Next(first.Members, tokens: [.. tokens]), _clusterSecret);
+        return this;
+    }
+
+    public HelloAck Introduce() => new() { Node = 1, ClusterId = 1 };
+
+    public void Handle(in RequestFrame request) => Requests.Enqueue((request.Type, request.Body.ToArray(), request.Context));
+
+    public void NoteOverload(string reason) => Notes.Enqueue(reason);
+
+    public void NoteRefusal(string origin, string reason) => Notes.Enqueue(reason);
+
+    public void CountFrameReceived()
+    {
+    }
+
+    public void CountFrameSent()
+    {
+    }
+}
