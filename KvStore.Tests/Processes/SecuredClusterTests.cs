@@ -9,8 +9,9 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>Who has a token gets in, and nobody else hears anything.</summary>
+/// <summary>A client with a token gets in, and all others learn nothing.</summary>
 [TestFixture]
+[Parallelizable]
 public sealed class SecuredClusterTests
 {
     private const int Unauthorized = 7;
@@ -24,7 +25,7 @@ public sealed class SecuredClusterTests
     public void End() => _cluster.Dispose();
 
     [Test]
-    public void Without_a_token_nobody_gets_in()
+    public void Without_a_token_no_client_gets_in()
     {
         foreach (var command in (string[][])[["get", "shop/1"], ["put", "a", "b"], ["cluster", "status"], ["cluster", "leave", "n3"]])
         {
@@ -55,24 +56,27 @@ public sealed class SecuredClusterTests
     }
 
     [Test]
-    public void Whoever_has_another_key_or_secret_is_turned_away()
+    public void A_client_with_another_key_or_secret_is_refused()
     {
         var right = ConnectionString.Parse(Create("right"));
         using var other = TlsKey.Draw();
         Kvctl.Run((right with { Credentials = right.Credentials with { Cluster = other.Pin } }).Reveal(), "get", "shop/1").Error.ReplaceLineEndings(" ")
-            .ShouldSatisfyAllConditions(said => said.ShouldContain("does not have the key of this cluster"), said => said.ShouldContain("if the cluster has changed its key"));
-        KvdCluster.Within(10, () => _cluster.Nodes.Any(node => node.Log.Contains("it expects the key of another cluster", StringComparison.Ordinal)), isSaid => isSaid);
+            .ShouldSatisfyAllConditions(said => said.ShouldContain("does not have the key of this cluster"),
+                said => said.ShouldContain("if the cluster has changed its key"));
+        KvdCluster.Within(10, () => _cluster.Nodes.Any(node => node.Log.Contains("it expects the key of another cluster", StringComparison.Ordinal)),
+            isSaid => isSaid);
         var guessed = right with { Credentials = right.Credentials with { Secret = new byte[AccessToken.SecretBytes] } };
         Kvctl.Run(guessed.Reveal(), "get", "shop/1").ExitCode.ShouldBe(Unauthorized);
     }
 
     [Test]
-    public void A_host_that_leaves_its_handshakes_unfinished_is_turned_away()
+    public void A_host_that_leaves_its_handshakes_unfinished_is_refused()
     {
         KvdCluster.Within(30, IsTurnedAway, isTurnedAway => isTurnedAway);
-        KvdCluster.Within(10, () => _cluster.Nodes[0].Log, log => log.Contains("127.0.0.66 begins many TLS handshakes that it does not finish", StringComparison.Ordinal));
+        KvdCluster.Within(10, () => _cluster.Nodes[0].Log,
+            log => log.Contains("127.0.0.66 begins many TLS handshakes that it does not finish", StringComparison.Ordinal));
 
-        // These are too few at a time for the limit on connections without a Hello, and too short for its timeout.
+        // These connections are too few at a time for the limit on pending handshakes, and too brief for the handshake timeout.
         bool IsTurnedAway()
         {
             var sockets = Enumerable.Range(0, 100).Select(_ => new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp)).ToList();
@@ -90,7 +94,7 @@ public sealed class SecuredClusterTests
         }
     }
 
-    /// <summary>Whoever may open the socket of one node gets into all.</summary>
+    /// <summary>A user who may open the local socket of one node has access to all nodes.</summary>
     [Test]
     public void Operators_need_no_token()
     {
@@ -119,17 +123,19 @@ public sealed class SecuredClusterTests
         Create("twice", "--prefix", "a/");
         string[] changes =
         [
-            "the token twice was created: it allows to see the cluster status", "the token twice has a second line", "the older line of the token twice has ended",
+            "the token twice was created: it allows to see the cluster status", "the token twice has a second line",
+            "the older line of the token twice has ended",
             "the token twice was revoked", "the token twice was created: it allows to read and write keys that begin with a/",
         ];
-        KvdCluster.Within(10, () => _cluster.Nodes[0].Log, log => changes.All(log.Contains) && log.AsSpan().Count("asks to create or change the token twice") >= 3);
+        KvdCluster.Within(10, () => _cluster.Nodes[0].Log,
+            log => changes.All(log.Contains) && log.AsSpan().Count("asks to create or change the token twice") >= 3);
     }
 
     [Test]
     public void A_monitor_has_no_prefixes() =>
         _cluster.Operate("token", "create", "watcher", "--role", "monitor", "--prefix", "a").Error.ShouldContain("--prefix needs the role read or write");
 
-    /// <summary>Its disk is not mounted, for example.</summary>
+    /// <summary>For example, the node's disk is not mounted.</summary>
     [Test]
     public void A_member_without_its_data_is_a_stranger()
     {
@@ -138,7 +144,8 @@ public sealed class SecuredClusterTests
         node.Stop();
         Directory.Move(node.DataDirectory, node.DataDirectory + ".away");
         node.Start();
-        KvdCluster.Within(20, () => cluster.Operate("cluster", "status", "--json"), status => status.Out.Contains("\"state\":\"stranger\"", StringComparison.Ordinal));
+        KvdCluster.Within(20, () => cluster.Operate("cluster", "status", "--json"),
+            status => status.Out.Contains("\"state\":\"stranger\"", StringComparison.Ordinal));
     }
 
     private static KvError Write(KvClient client)
