@@ -1,4 +1,3 @@
-using KvStore.Daemon.Ctl.Output;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Reporting;
@@ -11,6 +10,6 @@ internal static class TokenText
     {
         var what = token.Role switch { AccessRole.Monitor => "see the cluster status", AccessRole.Read => "read", _ => "read and write" };
         return token.Role == AccessRole.Monitor || token.Prefixes.Count == 0 ? what
-            : $"{what} keys that begin with {string.Join(" or ", token.Prefixes.Select(prefix => KeyText.Display(prefix.Span)))}";
+            : $"{what} keys that begin with {string.Join(" or ", token.Prefixes.Select(prefix => EscapedText.Of(prefix.Span, keepsLines: false)))}";
     }
 }

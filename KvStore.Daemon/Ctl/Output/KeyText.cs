@@ -1,5 +1,4 @@
-using System.Text;
-using System.Text.Unicode;
+using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Ctl.Output;
 
@@ -7,24 +6,8 @@ namespace KvStore.Daemon.Ctl.Output;
 internal static class KeyText
 {
     /// <summary>Inside a sentence or a table: always one line.</summary>
-    public static string Display(ReadOnlySpan<byte> key) => Escaped(key, keepsLines: false);
+    public static string Display(ReadOnlySpan<byte> key) => EscapedText.Of(key, keepsLines: false);
 
     /// <summary>A value that stands alone on a terminal. Its tabs and line ends stay.</summary>
-    public static string DisplayLines(ReadOnlySpan<byte> value) => Escaped(value, keepsLines: true);
-
-    private static string Escaped(ReadOnlySpan<byte> bytes, bool keepsLines)
-    {
-        var isText = Utf8.IsValid(bytes);
-        var letters = isText ? Encoding.UTF8.GetString(bytes) : Encoding.Latin1.GetString(bytes);
-        var text = new StringBuilder(letters.Length);
-        for (var i = 0; i < letters.Length; i++)
-        {
-            var letter = letters[i];
-            var isLayout = keepsLines && letters.AsSpan(i) is ['\n' or '\t', ..] or ['\r', '\n', ..];
-            if (!isLayout && (char.IsControl(letter) || (!isText && letter > '~'))) text.Append($"\\x{(int)letter:x2}");
-            else text.Append(letter);
-        }
-
-        return text.ToString();
-    }
+    public static string DisplayLines(ReadOnlySpan<byte> value) => EscapedText.Of(value, keepsLines: true);
 }
