@@ -5,7 +5,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Hosting;
 
-/// <summary>What a process says of itself: the node's report, or that it has none.</summary>
+/// <summary>The status of a process: the node's report, or the reason why its store is closed.</summary>
 internal static class HostStatus
 {
     public static StatusReply Host(NodeHost host, KvdConfig config, long uptimeMs)

@@ -22,7 +22,7 @@ internal static class HttpRoutes
         ["/clusterz"] = () => Cluster(host),
     };
 
-    /// <summary>The names in the configuration, and the one under which the cluster knows this node.</summary>
+    /// <summary>Accepts the host names in the configuration, and the one under which the cluster knows this node.</summary>
     public static HostCheck HostsOf(NodeHost host, KvdConfig config) => new(
         () =>
         [
@@ -31,35 +31,37 @@ internal static class HttpRoutes
         ],
         HostCheck.SystemNamesAsync);
 
-    /// <summary>Event loops make progress; never disk, quorum or load, because a restart would not mend these.</summary>
+    /// <summary>Checks only that the event loops make progress. A restart would not fix the disk, a lost quorum or overload.</summary>
     private static HttpResponse Live(NodeHost host) => host.IsLive
         ? HttpResponse.Text(200, "ok\n")
         : HttpResponse.Text(503, "an event loop has made no progress for 10 s\n");
 
-    /// <summary>What speaks against a node, in the words of the status. Null if clients would not be better off elsewhere, because most running nodes are not well.</summary>
+    /// <summary>
+    /// Why a load balancer should avoid a node, in the words of the status. Null if the node is healthy, or if most running nodes are unhealthy too.
+    /// </summary>
     internal static string? ReasonAgainst(ClusterHealth health, ushort node) =>
         health.Members.FirstOrDefault(member => member.Member.Node == node) is { IsWell: false } itself
         && health.Members.Count(member => member.IsWell) * 2 >= health.Members.Count(member => member.State != HealthState.Down)
             ? itself.Findings[0].What
             : null;
 
-    /// <summary>The page's last line.</summary>
-    internal static (string Name, bool Ok) Wellness(ClusterHealth health, ushort node) =>
+    /// <summary>The last check of <c>/readyz</c>.</summary>
+    internal static (string Name, bool Ok) HealthCheck(ClusterHealth health, ushort node) =>
         health.Members.FirstOrDefault(member => member.Member.Node == node) is not { IsWell: false } itself ? ("well", true)
         : ReasonAgainst(health, node) is { } against ? ($"well: {against}", false)
         : ($"no worse than most: {itself.Findings[0].What}", true);
 
-    /// <summary>How the cluster is, or why this node cannot say.</summary>
+    /// <summary>The cluster's health, or why this node does not know it.</summary>
     private static (ClusterHealth? Health, string BlockedReason) View(NodeHost host) =>
-        host.Lifecycle.QuarantineReason is { Length: > 0 } reason ? (null, $"this node stands still: {reason}")
+        host.Lifecycle.QuarantineReason is { Length: > 0 } reason ? (null, $"this node is quarantined: {reason}")
         : host.Node?.Health is { } health ? (health, "")
         : (null, host.WhyNot.Message);
 
     private static HttpResponse Overview(NodeHost host)
     {
         var (health, blockedReason) = View(host);
-        var (glances, untilMs) = host.LastHour.Read();
-        using var document = new OverviewDocument(host.Name, blockedReason, health, glances, untilMs).Json();
+        var (samples, untilMs) = host.LastHour.Read();
+        using var document = new OverviewDocument(host.Name, blockedReason, health, samples, untilMs).Json();
         return HttpResponse.Json(document.Finish());
     }
 
@@ -70,21 +72,24 @@ internal static class HttpRoutes
         (string Name, bool Ok)[] checks =
         [
             ("replay_done", !host.IsStarting), ("topology_known", host.Node is not null), ("majority_heard", host.Node is { ReachesMajority: true }),
-            ("primaries_known", health is not { IsMostlyLeaderless: true }), ("caught_up", host.Node is { HasCaughtUp: true }), ("not_stopping", !host.IsDraining),
-            host.Lifecycle.QuarantineReason is { Length: > 0 } reason ? ($"well: stands still: {reason}", false) : health is null ? ("well", true) : Wellness(health, self),
+            ("primaries_known", health is not { IsMostlyLeaderless: true }), ("caught_up", host.Node is { HasCaughtUp: true }),
+            ("not_stopping", !host.IsDraining),
+            host.Lifecycle.QuarantineReason is { Length: > 0 } reason ? ($"well: quarantined: {reason}", false)
+            : health is null ? ("well", true) : HealthCheck(health, self),
         ];
         var text = new StringBuilder();
         foreach (var (name, ok) in checks) text.Append(CultureInfo.InvariantCulture, $"{(ok ? "[+]" : "[-]")} {name}\n");
         return HttpResponse.Text(checks.All(c => c.Ok) ? 200 : 503, text.ToString());
     }
 
-    /// <summary>How the cluster is, as this node sees it: informational, so always 200.</summary>
+    /// <summary>The cluster's health as this node sees it. The page is informational, so its status is always 200.</summary>
     private static HttpResponse Cluster(NodeHost host)
     {
         var (health, blockedReason) = View(host);
         if (health is null) return HttpResponse.Text(200, $"{blockedReason}\n");
         var text = new StringBuilder($"{health.Word}: {health.Sentence}\n");
-        text.Append(CultureInfo.InvariantCulture, $"{1 - ((double)health.WithoutPrimary / health.Topology.PartitionCount):0.000} of the key space has a primary\n");
+        var withPrimary = 1 - ((double)health.WithoutPrimary / health.Topology.PartitionCount);
+        text.Append(CultureInfo.InvariantCulture, $"{withPrimary:0.000} of the key space has a primary\n");
         foreach (var member in health.Members)
         {
             foreach (var finding in member.Findings) text.Append(CultureInfo.InvariantCulture, $"{member.Member.Name} {finding.What}\n");

@@ -112,7 +112,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     public bool IsStarting => _starting || (Lifecycle.Cluster is not null && Node is null && Lifecycle.QuarantineReason.Length == 0);
 
     public (KvError Code, string Message) WhyNot =>
-        Lifecycle.OwnQuarantineReason is { Length: > 0 } reason ? (KvError.Unavailable, $"{_config.NodeName} stands still: {reason}")
+        Lifecycle.OwnQuarantineReason is { Length: > 0 } reason ? (KvError.Unavailable, $"{_config.NodeName} is quarantined: {reason}")
         : Lifecycle.Cluster is not null ? (KvError.Starting, NodeLifecycle.Starting) : (KvError.NotInitialized, _membershipHandler.Progress);
 
     /// <summary>Whether the event loops have made progress within ten seconds. It is also true while the store is closed.</summary>

@@ -33,11 +33,11 @@ internal sealed class RejoinProcessTests
             status => status.Contains("cannot begin anew yet", StringComparison.Ordinal));
         status.ShouldContain("\"standing_still\"");
         status.ShouldContain(reason);
-        Kvctl.Run(node.Endpoint, "get", "key").Error.ShouldContain("n2 stands still");
+        Kvctl.Run(node.Endpoint, "get", "key").Error.ShouldContain("n2 is quarantined");
         Directory.GetFiles(kept, "old-*").ShouldBeEmpty();
         using var http = new HttpClient();
         using var ready = http.Send(new HttpRequestMessage(HttpMethod.Get, $"http://127.0.0.1:{node.HttpPort}/readyz"));
-        ready.Content.ReadAsStringAsync().GetAwaiter().GetResult().ShouldContain("[-] well: stands still");
+        ready.Content.ReadAsStringAsync().GetAwaiter().GetResult().ShouldContain("[-] well: quarantined");
         node.MetricAsync("kvd_corruptions_total").GetAwaiter().GetResult()
             .ShouldBe(reason.Contains("corrupt", StringComparison.Ordinal) || reason.Contains("damaged", StringComparison.Ordinal) ? 1 : 0);
 

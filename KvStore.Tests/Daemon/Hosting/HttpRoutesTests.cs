@@ -40,7 +40,7 @@ public sealed class HttpRoutesTests
         var cluster = new ClusterHealth(topology, [.. full]);
         cluster.Members.Count(member => member.IsWell).ShouldBe(1);
         HttpRoutes.ReasonAgainst(cluster, 2).ShouldBeNull();
-        HttpRoutes.Wellness(cluster, 2).ShouldBe(("no worse than most: has a full disk", true));
-        HttpRoutes.Wellness(cluster, 1).ShouldBe(("well", true));
+        HttpRoutes.HealthCheck(cluster, 2).ShouldBe(("no worse than most: has a full disk", true));
+        HttpRoutes.HealthCheck(cluster, 1).ShouldBe(("well", true));
     }
 }

@@ -54,7 +54,8 @@ public sealed partial class StatusPageTests
             </script>
             """;
         foreach (var cluster in (ClusterHealth[])[HealthSamples.Critical, HealthSamples.StandingStill, HealthSamples.CatchingUp])
-            Chromium.TextOf(await ReadAsync(() => Answer(cluster), frames), "h1").ShouldBe("3 rows, 0 px too wide; 3 rows, 0 px too wide", cluster.Sentence);
+            Chromium.TextOf(await ReadAsync(() => Answer(cluster), frames), "h1")
+                .ShouldBe("3 rows, 0 px too wide; 3 rows, 0 px too wide", cluster.Sentence);
     }
 
     [TestCase("healthy", "healthy all the time")]
@@ -62,7 +63,8 @@ public sealed partial class StatusPageTests
     [Slow]
     public async Task The_past_does_not_contradict_the_present(string name, string said)
     {
-        var page = await ReadAsync(() => HttpResponse.Json(new OverviewDocument("n1", "", s_clusters[name], [Glance.At(HealthSamples.Healthy)], Samples.WallMs).Json().Finish()));
+        var overview = new OverviewDocument("n1", "", s_clusters[name], [Glance.At(HealthSamples.Healthy)], Samples.WallMs);
+        var page = await ReadAsync(() => HttpResponse.Json(overview.Json().Finish()));
         page.ShouldContain($"In the last 10 s: {said}<");
     }
 
@@ -86,7 +88,7 @@ public sealed partial class StatusPageTests
     {
         var asked = 0;
         var page = await ReadAsync(() => asked++ == 0 ? Answer(HealthSamples.Healthy) : throw new InvalidOperationException("gone"));
-        asked.ShouldBeGreaterThan(1, "it goes on asking");
+        asked.ShouldBeGreaterThan(1, "it keeps polling");
         LostSection().Match(page).Groups[1].Value.ShouldStartWith("No answer from n1 since ");
         Chromium.TextOf(page, "title").ShouldBe("no answer: kvd");
         Chromium.TextOf(page, "h1").ShouldStartWith("healthy: ", customMessage: "what was known stays");
@@ -96,7 +98,8 @@ public sealed partial class StatusPageTests
     [Slow]
     public async Task A_node_without_a_cluster_says_so()
     {
-        var page = await ReadAsync(() => HttpResponse.Json(new OverviewDocument("n1", "this node is not a member of a cluster yet", null, [null, null], 0).Json().Finish()));
+        var overview = new OverviewDocument("n1", "this node is not a member of a cluster yet", null, [null, null], 0);
+        var page = await ReadAsync(() => HttpResponse.Json(overview.Json().Finish()));
         Chromium.TextOf(page, "h1").ShouldBe("unknown: this node is not a member of a cluster yet.");
         LostSection().IsMatch(page).ShouldBeFalse();
     }
