@@ -176,7 +176,7 @@ public sealed class IdempotencyTableTests
         EntryCheck.UnknownOf(payload).ShouldBeNull();
         var index = _store.Applied.Index.Next;
         if (PartitionStateMachine.TryApply(_store, new Term(1), index, payload, false, null, null, out var outcome)) return outcome;
-        var records = new EntryRecords(index, payload, isAwaited: false);
+        var records = EntryKinds.Of(payload).RecordsFor(index, payload, isAwaited: false);
         records.Read(_store);
         records.IsRead = true;
         PartitionStateMachine.TryApply(_store, new Term(1), index, payload, false, records, null, out outcome).ShouldBeTrue();

@@ -31,7 +31,7 @@ internal sealed class PlannedTransferTests
         Write();
         cluster.World.RunFor(50 * Millisecond);
         var replica = cluster[primary].Replicas.Single(r => r.Id == cluster.PartitionOf(Key));
-        replica.OnEvent(ShardEvent.Transfer(replica.Id, new NodeId((ushort)successor)));
+        replica.TransferLeadership(new NodeId((ushort)successor));
         cluster.World.RunFor(4_000 * Millisecond);
         var acknowledged = written.Where(write => write.Reply.Type == FrameType.WriteReply).Select(write => write.Key).ToList();
         cluster.World.RunFor(2_000 * Millisecond);

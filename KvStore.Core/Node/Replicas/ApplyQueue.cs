@@ -16,7 +16,7 @@ namespace KvStore.Core.Node.Replicas;
 /// or until the record can be read again. It also halts at an entry that this release does not know, until a newer release runs here.
 /// </summary>
 internal sealed class ApplyQueue(
-    Shard shard, RaftNode raft, PayloadLog log, PartitionStore store, ReplicaStatus status, ReplicaWrites writes)
+    Shard shard, RaftNode raft, PayloadLog log, PartitionStore store, ReplicaStatus status, ReplicaWrites writes) : IApplyListener
 {
     /// <summary>
     /// Payloads that a slow follower still needs stay in memory up to this size, per partition. Beyond it, they are read from the WAL.
@@ -72,8 +72,8 @@ internal sealed class ApplyQueue(
     /// <param name="isAwaited">Whether its strong caller waits here.</param>
     public void Prefetch(LogIndex index, ReadOnlySpan<byte> payload, bool isAwaited)
     {
-        if (!IsHalted && EntryCheck.UnknownOf(payload) is null && PartitionStateMachine.NeedsRecords(payload, isAwaited) && !EntryRecords.AreInMemory(store, payload, isAwaited))
-            ReadAhead(new EntryRecords(index, payload, isAwaited), payload.Length);
+        if (!IsHalted && EntryCheck.UnknownOf(payload) is null && EntryKinds.Of(payload).NeedsDisk(store, payload, isAwaited))
+            ReadAhead(EntryKinds.Of(payload).RecordsFor(index, payload, isAwaited), payload.Length);
     }
 
     /// <summary>Applies entries up to the given one, or up to the first that must wait.</summary>
@@ -174,22 +174,22 @@ internal sealed class ApplyQueue(
             var isAwaited = writes.IsAwaited(index, term);
             if (!PartitionStateMachine.TryApply(store, term, index, payload, isAwaited, records, log.LargeArrayOf(index), out var outcome))
             {
-                Park(new EntryRecords(index, payload, isAwaited));
+                Park(EntryKinds.Of(payload).RecordsFor(index, payload, isAwaited));
                 return;
             }
 
             _head = null;
-            if ((EntryKind)payload[0] == EntryKind.Configuration) raft.ApplyConfiguration(RaftConfiguration.Decode(payload[EntryHeader.Size..]));
+            EntryKinds.Of(payload).FollowUp(this, index, payload, outcome);
             raft.OnApplied(index);
             shard.OnApplied();
-            if (outcome.Merge != MergeResult.None) OnMerge(MergeHead.Read(payload), outcome.Merge);
             if (EntryHeader.Read(payload).IsSystem) Context.SystemChanged?.Invoke();
             writes.OnApplied(index, term, outcome, isAwaited ? HoldersOf(index) : default, _stalledSinceNs == 0 ? shard.NowNs : _stalledSinceNs);
-            if ((EntryKind)payload[0] == EntryKind.Hash) Hash(index, EntryHeader.Read(payload));
         }
     }
 
-    private void OnMerge(in MergeHead write, MergeResult result)
+    void IApplyListener.OnConfiguration(RaftConfiguration configuration) => raft.ApplyConfiguration(configuration);
+
+    void IApplyListener.OnMerge(in MergeHead write, MergeResult result)
     {
         if (write.Node == Context.Self)
         {
@@ -205,7 +205,7 @@ internal sealed class ApplyQueue(
         else Interlocked.Increment(ref Context.Counters.Repeated);
     }
 
-    private void Hash(LogIndex index, in EntryHeader header)
+    void IApplyListener.OnHash(LogIndex index, in EntryHeader header)
     {
         if (Context.Clock.WallMs - (long)(header.Ticks >> 16) > HashWithinMs) return;
         _hashed = (index, store.Generation);
@@ -224,7 +224,11 @@ internal sealed class ApplyQueue(
     private void ReadHead(EntryRecords records) => Context.ColdReads.Post(store.Id, () =>
     {
         records.Read(store);
-        shard.Post(ShardEvent.RecordsRead(store.Id, records));
+        shard.Post(ShardEvent.ForReplica(store.Id, replica =>
+        {
+            records.IsRead = true;
+            replica.ApplyCommitted();
+        }));
     });
 
     /// <summary>

@@ -23,16 +23,12 @@ internal sealed class Replica : IDisposable
     private readonly Shard _shard;
     private readonly RaftNode _raft;
     private readonly ISnapshots _snapshots;
-    private readonly ApplyQueue _applies;
     private readonly WriteAdmission _admission;
-    private readonly MergeReceiver _merges;
     private readonly AppendFlowControl _flowControl;
-    private readonly PinnedLog _pinnedLog;
     private readonly RaftSender _sender;
     private readonly FastDeletes _fastDeletes;
     private readonly LeaderTransfer _transfer;
     private readonly FollowerTracker _followers;
-    private readonly LeaderTracker _leader;
     private ulong _lastTicks;
     private long _uncommittedReported;
     private Term _durableTerm;
@@ -55,13 +51,13 @@ internal sealed class Replica : IDisposable
         Reads = new ReplicaReads(id, raft, Writes);
         _transfer = new LeaderTransfer(shard, raft, status);
         _followers = new FollowerTracker(shard.Context, id, raft, status, snapshots);
-        _leader = new LeaderTracker(shard, raft);
-        _applies = new ApplyQueue(shard, raft, log, store, status, Writes);
-        _flowControl = new AppendFlowControl(shard, raft, _applies);
+        Leader = new LeaderTracker(shard, raft);
+        Applies = new ApplyQueue(shard, raft, log, store, status, Writes);
+        _flowControl = new AppendFlowControl(shard, raft, Applies);
         Detached = new DetachedWrites(shard, this, raft, _flowControl);
-        _admission = new WriteAdmission(shard, raft, _applies, _followers, _flowControl, Detached);
-        _merges = new MergeReceiver(shard, this, raft, _admission, _applies);
-        _pinnedLog = new PinnedLog(shard, this, raft, _flowControl);
+        _admission = new WriteAdmission(shard, raft, Applies, _followers, _flowControl, Detached);
+        Merges = new MergeReceiver(shard, this, raft, _admission, Applies);
+        PinnedLog = new PinnedLog(shard, this, raft, _flowControl);
         _sender = new RaftSender(shard, id, raft, log, wal);
         _fastDeletes = new FastDeletes(shard, store);
         PublishStatus();
@@ -83,6 +79,14 @@ internal sealed class Replica : IDisposable
 
     public DetachedWrites Detached { get; }
 
+    public ApplyQueue Applies { get; }
+
+    public MergeReceiver Merges { get; }
+
+    public PinnedLog PinnedLog { get; }
+
+    public LeaderTracker Leader { get; }
+
     public bool IsDirty { get; set; }
 
     /// <inheritdoc cref="ActiveReplicas"/>
@@ -90,7 +94,7 @@ internal sealed class Replica : IDisposable
 
     /// <summary>Whether <see cref="Tick"/> has nothing to do until the next event.</summary>
     public bool IsAtRest =>
-        NextDeadlineMs == long.MaxValue && Writes.IsEmpty && Reads.IsEmpty && !Detached.HasUnsynced && !_fastDeletes.IsReading && !_applies.IsStalled
+        NextDeadlineMs == long.MaxValue && Writes.IsEmpty && Reads.IsEmpty && !Detached.HasUnsynced && !_fastDeletes.IsReading && !Applies.IsStalled
         && !Status.HasCorruption && _raft.Configuration.Learners.IsEmpty && Status.Members.Length == 0;
 
     /// <summary>The last entry handed to the WAL in this slice and Raft's term then; index 0 = none.</summary>
@@ -135,7 +139,7 @@ internal sealed class Replica : IDisposable
         {
             case ProposeResult.Accepted:
                 Append(index, payload, operation.OwnArray);
-                _applies.Prefetch(index, payload, isAwaited: !operation.Fast);
+                Applies.Prefetch(index, payload, isAwaited: !operation.Fast);
                 operation.LoggedNs = _shard.NowNs;
                 Writes.Add(index, _raft.Term, ticks, operation);
                 break;
@@ -158,14 +162,14 @@ internal sealed class Replica : IDisposable
         _sender.OnHeard(message.From, node);
         if (message.Type != RaftMessageType.Append)
         {
-            _leader.TellRaft();
+            Leader.TellRaft();
             _raft.Step(message, default, _shard.NowMs);
             if (_raft.HasForked) Context.Forked?.Invoke(Id, node);
             return;
         }
 
         if (!_flowControl.TryRead(entries, message.EntryCount, out var meta, out var capacity)) return;
-        _leader.TellRaft();
+        Leader.TellRaft();
         var decision = _raft.Step(message, meta, _shard.NowMs, capacity);
         if (_raft.HasForked) Context.Forked?.Invoke(Id, node);
         if (!decision.Accepted) return;
@@ -195,69 +199,24 @@ internal sealed class Replica : IDisposable
         return isNewTerm || _raft.HasReady || _shard.FindDetached(Id) is not null;
     }
 
-    public void OnEvent(in ShardEvent item)
+    public void OnWriteJudged(PendingWrite write)
     {
-        switch (item.Kind)
-        {
-            case ShardEventKind.LeaderClaimed:
-                _leader.OnClaimed(item.Node, new Term(item.Number));
-                break;
-            case ShardEventKind.LeaderLost:
-                _leader.OnLost((long)item.Number);
-                break;
-            case ShardEventKind.QuorumSuspect:
-                _raft.CheckQuorum((ReplicaId[])item.Object!, _shard.NowMs);
-                break;
-            case ShardEventKind.HigherTerm:
-                _raft.Observe(new Term(item.Number), default, _shard.NowMs);
-                break;
-            case ShardEventKind.Transfer:
-                if (_raft.Configuration.ReplicaOn(item.Node) is { } target) _transfer.TryTo(target);
-                break;
-            case ShardEventKind.LogRecycled:
-                CompactLog(new LogIndex(item.Number));
-                break;
-            case ShardEventKind.LogPinned:
-                _pinnedLog.WriteAgain();
-                break;
-            case ShardEventKind.RecordsRead:
-                ((EntryRecords)item.Object!).IsRead = true;
-                ApplyDecided();
-                break;
-            case ShardEventKind.WriteJudged:
-                if (_fastDeletes.OnRead((PendingWrite)item.Object!)) OnWrite((PendingWrite)item.Object!);
-                break;
-            case ShardEventKind.Reconfigure:
-                if (_raft.Configuration.Index.Value == item.Number) new Reconfiguration(this, _raft).Propose((ConfigurationChange)item.Object!);
-                break;
-            case ShardEventKind.EntryNeeded:
-                if (Context.Clock.IsKnown && _raft.Propose(((byte[])item.Object!).Length, out var own) == ProposeResult.Accepted) AppendOwn(own, (byte[])item.Object!);
-                break;
-            case ShardEventKind.IsDifferent:
-                _applies.OnDifferent(new LogIndex(item.Number));
-                break;
-            case ShardEventKind.ReplicaHalted:
-                if (_raft.Configuration.ReplicaOn(item.Node) is { } halted) OnReplicaHalted(halted, item.Node, new LogIndex(item.Number));
-                break;
-            case ShardEventKind.SnapshotReceiving:
-                _flowControl.IsInstalling = item.Number != 0;
-                if (_flowControl.IsInstalling) Detached.BeforeSnapshot((Action)item.Object!);
-                else ApplyDecided();
-                break;
-            case ShardEventKind.SnapshotInstalled:
-                OnInstalled((SnapshotInstalled)item.Object!);
-                break;
-            case ShardEventKind.SnapshotSent:
-                var sent = (SnapshotSent)item.Object!;
-                _raft.OnSnapshotStatus(sent.To, sent.Index, sent.Ok, _shard.NowMs);
-                break;
-            case ShardEventKind.DetachedRead:
-                Detached.Show((DetachedView)item.Object!);
-                break;
-            case ShardEventKind.Merge:
-                _merges.Take(item.Node, (byte[])item.Object!);
-                break;
-        }
+        if (_fastDeletes.OnRead(write)) OnWrite(write);
+    }
+
+    /// <summary>Proposes an entry that no client asked for, if this replica leads. Of the header, the caller sets only the kind.</summary>
+    public void Propose(byte[] payload)
+    {
+        if (Context.Clock.IsKnown && _raft.Propose(payload.Length, out var index) == ProposeResult.Accepted) AppendOwn(index, payload);
+    }
+
+    public void CheckQuorum(ReplicaId[] active) => _raft.CheckQuorum(active, _shard.NowMs);
+
+    public void OnHigherTerm(Term term) => _raft.Observe(term, default, _shard.NowMs);
+
+    public void TransferLeadership(NodeId to)
+    {
+        if (_raft.Configuration.ReplicaOn(to) is { } target) _transfer.TryTo(target);
     }
 
     public void OnPeer(NodeId node, bool connected)
@@ -278,22 +237,22 @@ internal sealed class Replica : IDisposable
     /// <summary>True if there is something to do in this slice.</summary>
     public bool Tick()
     {
-        if (_leader.IsTakenOver) Writes.OnTakenOver();
+        if (Leader.IsTakenOver) Writes.OnTakenOver();
         else Writes.Expire(_shard.NowNs);
         Detached.Expire(_shard.NowNs);
         _fastDeletes.End(WriteVerdict.Expired, _shard.NowNs);
-        _applies.RetryRead();
+        Applies.RetryRead();
         if (_transfer.LookAt(Store.Corruption)) _shard.MarkDirty(this);
         _followers.LookAtMembers(_shard.NowMs);
         if (!Reads.IsEmpty) Reads.Expire(_shard.NowNs);
         if (_flowControl.HasCapacityAgain())
         {
-            ApplyDecided();
+            ApplyCommitted();
             return true;
         }
 
         if (_raft.NextDeadlineMs > _shard.NowMs) return false;
-        _leader.TellRaft();
+        Leader.TellRaft();
         _raft.Tick(_shard.NowMs);
         return true;
     }
@@ -308,7 +267,7 @@ internal sealed class Replica : IDisposable
             _raft.TakeReady(ready, _shard.NowMs);
             if (ready.NoOpIndex is { } noOp) AppendOwn(noOp, new byte[EntryHeader.Size]);
             if (ready.MustPersistHardState) _shard.Log.AddHardState(this, ready.HardState!.Value);
-            if (_leader.Look()) OnLeaderChanged();
+            if (Leader.Look()) OnLeaderChanged();
             foreach (var outgoing in ready.Messages) _sender.Send(outgoing);
             foreach (var replica in ready.NeedSnapshot) SendSnapshot(replica);
             foreach (var round in ready.ConfirmedReads) Reads.OnConfirmed(round);
@@ -358,7 +317,7 @@ internal sealed class Replica : IDisposable
         Detached.Expire(long.MaxValue);
         _fastDeletes.End(WriteVerdict.NotPrimary, long.MaxValue);
         Reads.OnLost();
-        _applies.OnStopped();
+        Applies.OnStopped();
         ReportUncommitted(0);
     }
 
@@ -385,7 +344,7 @@ internal sealed class Replica : IDisposable
         Context.Storage().ChargeWrite(payload.Length);
         LastLogged = (_raft.Term, index);
         _lastTicks = Math.Max(_lastTicks, EntryHeader.Read(payload).Ticks);
-        _applies.Prefetch(index, payload, isAwaited: false);
+        Applies.Prefetch(index, payload, isAwaited: false);
     }
 
     /// <summary>Appends an entry that no client asked for. Of its header, only the kind is there.</summary>
@@ -423,11 +382,11 @@ internal sealed class Replica : IDisposable
 
     private void Apply(LogIndex through)
     {
-        if (!_flowControl.IsInstalling) _applies.Run(through);
+        if (!_flowControl.IsInstalling) Applies.Run(through);
     }
 
     /// <summary>Applies entries that were committed while nothing could be applied.</summary>
-    private void ApplyDecided()
+    public void ApplyCommitted()
     {
         Apply(LogIndex.Min(_raft.Commit, _raft.Durable));
         Reads.OnApplied();
@@ -437,14 +396,14 @@ internal sealed class Replica : IDisposable
     /// A damaged replica says so with each heartbeat. It gets no leadership. It gets a snapshot if this replica has applied as much. Without writes,
     /// that never becomes more.
     /// </summary>
-    private void OnReplicaHalted(ReplicaId replica, NodeId node, LogIndex applied)
+    public void OnReplicaHalted(NodeId node, LogIndex applied)
     {
-        if (_raft.Role != RaftRole.Leader) return;
+        if (_raft.Role != RaftRole.Leader || _raft.Configuration.ReplicaOn(node) is not { } replica) return;
         _transfer.NoteCorrupt(replica);
-        if (!_applies.IsHalted && _raft.Applied >= applied) _snapshots.Send(Store, node, replica, needed: null);
+        if (!Applies.IsHalted && _raft.Applied >= applied) _snapshots.Send(Store, node, replica, needed: null);
     }
 
-    private void CompactLog(LogIndex through)
+    public void CompactLog(LogIndex through)
     {
         through = LogIndex.Min(through, _raft.Applied);
         if (through < Log.FirstIndex) return;
@@ -452,16 +411,34 @@ internal sealed class Replica : IDisposable
         Log.CompactThrough(through);
     }
 
-    private void OnInstalled(SnapshotInstalled installed)
+    public void OnSnapshotSent(ReplicaId to, LogIndex index, bool ok) => _raft.OnSnapshotStatus(to, index, ok, _shard.NowMs);
+
+    /// <summary>A snapshot is about to arrive. The replica applies nothing until that is installed or abandoned.</summary>
+    /// <param name="ready">Runs when the state may be replaced.</param>
+    public void OnSnapshotArriving(Action ready)
+    {
+        _flowControl.IsInstalling = true;
+        Detached.BeforeSnapshot(ready);
+    }
+
+    public void OnSnapshotAbandoned()
     {
         _flowControl.IsInstalling = false;
-        _applies.OnInstalled();
+        ApplyCommitted();
+    }
+
+    /// <summary>One manifest edit has made a snapshot the state of this replica.</summary>
+    /// <param name="mergedThrough">This node's <see cref="MergeMark"/> in the snapshot.</param>
+    public void OnSnapshotInstalled(AppliedState installed, RaftConfiguration configuration, ulong mergedThrough)
+    {
+        _flowControl.IsInstalling = false;
+        Applies.OnInstalled();
         Status.HasCorruption = false;
         if (!_raft.Log.Holds(installed.Index, installed.Term)) Detached.SalvageAll(); // It may have led for a while since the snapshot was announced.
         Writes.OnSnapshot(installed.Index);
-        StampAfter(Math.Max(Store.Applied.LogTime, installed.MergedThrough));
-        _shard.FindDetached(Id)?.OnMerged(installed.MergedThrough);
-        if (_raft.OnSnapshotInstalled(installed.Index, installed.Term, installed.Configuration)) Log.CompactThrough(installed.Index);
+        StampAfter(Math.Max(Store.Applied.LogTime, mergedThrough));
+        _shard.FindDetached(Id)?.OnMerged(mergedThrough);
+        if (_raft.OnSnapshotInstalled(installed.Index, installed.Term, configuration)) Log.CompactThrough(installed.Index);
         else
         {
             Log.Reset(installed.Index.Next);
@@ -470,7 +447,7 @@ internal sealed class Replica : IDisposable
             _shard.Log.AddSnapshot(this, installed.Index, installed.Term);
         }
 
-        ApplyDecided();
+        ApplyCommitted();
         Interlocked.Increment(ref Context.Counters.SnapshotsInstalled);
         Context.Log.Info($"partition {Id.Value}: installed a snapshot at index {installed.Index}");
     }

@@ -75,7 +75,7 @@ internal sealed class ReplicaLifecycle(
                 VoidLog(partition, replica.Dispose);
             });
         };
-        held.Shard.Post(ShardEvent.Closed(partition, closed));
+        held.Shard.Post(ShardEvent.ForShard(shard => shard.Close(partition, closed)));
     }
 
     /// <summary>Whether a spare copy of a partition is here.</summary>
@@ -151,7 +151,7 @@ internal sealed class ReplicaLifecycle(
         var (held, partition) = Create(store, new ReplicaRecovery(store.Durable), replica);
 
         // The shard drops events for a replica that it does not know. So it hears of this one before anybody else can see it.
-        held.Shard.Post(ShardEvent.Opened(partition));
+        held.Shard.Post(ShardEvent.ForShard(shard => shard.Add(partition)));
         replicaMap.Add(held);
     }
 

@@ -16,6 +16,9 @@ internal sealed record LocalReplica(ReplicaId Replica, Shard Shard, PartitionSto
 
     /// <summary>A learner may still lack most of it.</summary>
     public bool HasData => Status.Role != RaftRole.Learner;
+
+    /// <inheritdoc cref="ShardEvent.ForReplica"/>
+    public void Post(Action<Replica> run) => Shard.Post(ShardEvent.ForReplica(Id, run));
 }
 
 /// <summary>A replica was closed while somebody read it, or before. Another one may have come since, which has no data yet.</summary>

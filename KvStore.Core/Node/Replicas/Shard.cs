@@ -235,7 +235,7 @@ public sealed class Shard : IWorkItem
     {
         if (item.Object is PendingWrite write) Refuse(write, WriteVerdict.ShuttingDown);
         else if (item.Object is ReadBarrier read) read.Completion.OnBarrier(read.Partition, BarrierVerdict.NotPrimary, default);
-        else if (item.Object is Action<BatchTimes?> tell) tell(null);
+        else if (item.Object is ShardCallback callback) callback.Refuse?.Invoke();
         else (item.Object as PooledBytes)?.Release();
     }
 
@@ -250,6 +250,11 @@ public sealed class Shard : IWorkItem
         {
             case ShardEventKind.Write:
                 Admit((PendingWrite)item.Object!);
+                break;
+            case ShardEventKind.WriteJudged:
+                var judged = (PendingWrite)item.Object!;
+                if (Find(item.Partition) is { } owner) owner.OnWriteJudged(judged);
+                else Refuse(judged, WriteVerdict.NotPrimary);
                 break;
             case ShardEventKind.Read:
                 var read = (ReadBarrier)item.Object!;
@@ -266,55 +271,44 @@ public sealed class Shard : IWorkItem
             case ShardEventKind.Tick:
                 HandleTick();
                 break;
-            case ShardEventKind.PeerConnected:
-            case ShardEventKind.PeerLost:
-                foreach (var partition in _partitions.Values) partition.OnPeer(item.Node, item.Kind == ShardEventKind.PeerConnected);
-                WakeAll();
+            case ShardEventKind.ReplicaCallback:
+                if (Find(item.Partition) is { } target) ((Action<Replica>)item.Object!)(target);
                 break;
-            case ShardEventKind.PeerReturned:
-                foreach (var partition in _partitions.Values) partition.OnPeerReturned(item.Node);
-                WakeAll();
-                break;
-            case ShardEventKind.Opened:
-                Add((Replica)item.Object!);
-                break;
-            case ShardEventKind.Closed:
-                Close(item.Partition, (Action<Replica>)item.Object!);
-                break;
-            case ShardEventKind.Merged:
-                if (FindDetached(item.Partition) is not { } queue) break;
-                queue.OnMerged(item.Number);
-                if (!_partitions.ContainsKey(item.Partition)) queue.SendTo(Context.LeaderOf(item.Partition));
-                break;
-            case ShardEventKind.DetachedAgain:
-                FindDetached(item.Partition)?.Pinned.OnRead((List<(DetachedWrite, ByteBuffer)>)item.Object!);
-                break;
-            case ShardEventKind.DetachedLost:
-                var (lost, corruption) = ((DetachedWrite, CorruptionException))item.Object!;
-                FindDetached(item.Partition)?.OnLost(lost, corruption);
-                break;
-            case ShardEventKind.LogTimesWanted:
-                var (asked, index) = (_partitions.GetValueOrDefault(item.Partition), new LogIndex(item.Number));
-                ((Action<BatchTimes?>)item.Object!)(asked?.Log.Contains(index) == true ? Log.Wal.FindBatch(asked.Log.AddressOf(index)) : null);
-                break;
-            case ShardEventKind.Stop:
-                _stopping = true;
-                while (_slowed.TryTake(long.MaxValue, false, out var slowed)) Refuse(slowed, WriteVerdict.ShuttingDown);
-                foreach (var partition in _partitions.Values) partition.Stop();
-
-                ((Action)item.Object!)();
-                break;
-            default:
-                if (Find(item.Partition) is { } owner) owner.OnEvent(item);
-                else if (item.Object is PendingWrite write) Refuse(write, WriteVerdict.NotPrimary);
+            case ShardEventKind.ShardCallback:
+                ((ShardCallback)item.Object!).Run(this);
                 break;
         }
+    }
+
+    internal void NotifyAll(Action<Replica> notify)
+    {
+        foreach (var partition in _partitions.Values) notify(partition);
+        WakeAll();
+    }
+
+    /// <summary>This node's detached writes are merged up to a time. Only a node without a replica needs to be told.</summary>
+    internal void OnMerged(PartitionId id, ulong through)
+    {
+        if (FindDetached(id) is not { } queue) return;
+        queue.OnMerged(through);
+        if (!_partitions.ContainsKey(id)) queue.SendTo(Context.LeaderOf(id));
+    }
+
+    internal BatchTimes? LogTimesOf(PartitionId id, LogIndex index) =>
+        _partitions.GetValueOrDefault(id)?.Log is { } log && log.Contains(index) ? Log.Wal.FindBatch(log.AddressOf(index)) : null;
+
+    internal void Stop(Action stopped)
+    {
+        _stopping = true;
+        while (_slowed.TryTake(long.MaxValue, false, out var slowed)) Refuse(slowed, WriteVerdict.ShuttingDown);
+        foreach (var partition in _partitions.Values) partition.Stop();
+        stopped();
     }
 
     /// <summary>
     /// Refuses requests that wait at the partition, and drops notices of the log for it. Its data may go when the writes that only it had are safe.
     /// </summary>
-    private void Close(PartitionId id, Action<Replica> closed)
+    internal void Close(PartitionId id, Action<Replica> closed)
     {
         if (!_partitions.Remove(id, out var partition)) return;
         partition.Detached.SalvageAll();

@@ -1,7 +1,7 @@
-using System.Buffers.Binary;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Snapshots;
 
@@ -56,14 +56,16 @@ internal sealed class OutgoingSnapshot
     public bool HasEnded { get; set; }
 
     /// <summary>Makes the question to the receiver.</summary>
-    public void WriteBegin(ulong stream, Span<byte> question)
+    public void WriteBegin(ulong stream, ByteBuffer frame)
     {
         Stream = stream;
         Index = Needed ?? Store.Applied.Index;
-        BinaryPrimitives.WriteUInt16LittleEndian(question, Partition.Value);
-        BinaryPrimitives.WriteUInt64LittleEndian(question[2..], To.Value);
-        BinaryPrimitives.WriteUInt64LittleEndian(question[10..], Index.Value);
-        BinaryPrimitives.WriteInt64LittleEndian(question[18..], Store.EstimateBytes());
+        var wire = new WireWriter(frame);
+        wire.UInt16(Partition.Value);
+        wire.UInt64(To.Value);
+        wire.UInt64(Index.Value);
+        wire.UInt64((ulong)Store.EstimateBytes());
+        wire.Complete();
     }
 
     /// <summary>Pins the state, which is the first block.</summary>
@@ -72,11 +74,12 @@ internal sealed class OutgoingSnapshot
         Export = Store.BeginExport();
         var state = Export.State;
         Index = state.Index;
-        var head = _block.Take(SnapshotTransfer.StateBytes);
-        BinaryPrimitives.WriteUInt64LittleEndian(head, state.Index.Value);
-        BinaryPrimitives.WriteUInt64LittleEndian(head[8..], state.Term.Value);
-        BinaryPrimitives.WriteUInt64LittleEndian(head[16..], state.LogTime);
-        _block.Append(Export.Configuration);
+        var wire = new WireWriter(_block);
+        wire.UInt64(state.Index.Value);
+        wire.UInt64(state.Term.Value);
+        wire.UInt64(state.LogTime);
+        wire.Bytes(Export.Configuration);
+        wire.Complete();
     }
 
     /// <summary>Makes the next part. Returns how many bytes of the copy are in it. May read the disk.</summary>
@@ -94,10 +97,11 @@ internal sealed class OutgoingSnapshot
         _blockSent += part.Length;
         var isEnd = _blockSent == _block.Length;
         HasEnded = isEnd && !_hasMore;
-        var head = frame.Take(SnapshotTransfer.PartHeadBytes);
-        BinaryPrimitives.WriteUInt32LittleEndian(head, Sent++);
-        head[4] = isEnd ? SnapshotTransfer.EndOfBlock : (byte)0;
-        frame.Append(part);
+        var wire = new WireWriter(frame);
+        wire.UInt32(Sent++);
+        wire.UInt8(isEnd ? SnapshotTransfer.EndOfBlock : (byte)0);
+        wire.Bytes(part);
+        wire.Complete();
         return part.Length;
     }
 }

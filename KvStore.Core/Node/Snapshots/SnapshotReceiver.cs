@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Runtime;
@@ -32,6 +31,7 @@ internal sealed class SnapshotReceiver(
 
     private readonly BackgroundThrottle _pace = new(context, context.Options.MoveRate);
     private readonly Dictionary<(NodeId From, ulong Stream), Incoming> _incoming = [];
+    private readonly ByteBuffer _ack = new();
 
     private sealed class Incoming
     {
@@ -74,10 +74,12 @@ internal sealed class SnapshotReceiver(
     public void OnBegin(NodeId from, ulong stream, ReadOnlySpan<byte> body)
     {
         if (body.Length < SnapshotTransfer.BeginBytes || _incoming.ContainsKey((from, stream))) return;
-        var to = new ReplicaId(BinaryPrimitives.ReadUInt64LittleEndian(body[2..]));
-        var index = new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(body[10..]));
-        var bytes = Math.Clamp(BinaryPrimitives.ReadInt64LittleEndian(body[18..]), 0, MaxBytes);
-        if (replicaMap.Find(new PartitionId(BinaryPrimitives.ReadUInt16LittleEndian(body))) is not { } held || held.Replica != to)
+        var reader = new WireReader(body);
+        var partition = new PartitionId(reader.ReadUInt16());
+        var to = new ReplicaId(reader.ReadUInt64());
+        var index = new LogIndex(reader.ReadUInt64());
+        var bytes = Math.Clamp((long)reader.ReadUInt64(), 0, MaxBytes);
+        if (replicaMap.Find(partition) is not { } held || held.Replica != to)
         {
             Ack(from, stream, 0, SnapshotAnswer.Later);
             return;
@@ -99,7 +101,7 @@ internal sealed class SnapshotReceiver(
             incoming.MayBegin = true;
             Ack(from, stream, 0, SnapshotAnswer.GoOn);
         });
-        incoming.Into.Shard.Post(ShardEvent.SnapshotArrives(incoming.Into.Id, stopped));
+        incoming.Into.Post(replica => replica.OnSnapshotArriving(stopped));
     }
 
     /// <param name="into">The replica that a copy is offered for.</param>
@@ -126,8 +128,10 @@ internal sealed class SnapshotReceiver(
     {
         var key = (from, stream);
         if (body.Length < SnapshotTransfer.PartHeadBytes || !_incoming.TryGetValue(key, out var incoming)) return;
-        var isInOrder = incoming.MayBegin && BinaryPrimitives.ReadUInt32LittleEndian(body) == incoming.Next;
-        if (body[4] == SnapshotTransfer.GivenUp || !isInOrder || incoming.Block.Length + body.Length > Limits.FrameBytes)
+        var reader = new WireReader(body);
+        var (number, end) = (reader.ReadUInt32(), reader.ReadUInt8());
+        var isInOrder = incoming.MayBegin && number == incoming.Next;
+        if (end == SnapshotTransfer.GivenUp || !isInOrder || incoming.Block.Length + body.Length > Limits.FrameBytes)
         {
             Abandon(key, incoming);
             return;
@@ -135,8 +139,8 @@ internal sealed class SnapshotReceiver(
 
         incoming.Next++;
         incoming.LastNs = context.Clock.BootTimeNs;
-        incoming.Block.Append(body[SnapshotTransfer.PartHeadBytes..]);
-        if (body[4] == SnapshotTransfer.EndOfBlock && !TakeBlock(key, incoming)) return;
+        incoming.Block.Append(reader.ReadBytes(reader.Remaining));
+        if (end == SnapshotTransfer.EndOfBlock && !TakeBlock(key, incoming)) return;
         var next = incoming.Next;
         if (_pace.Take(body.Length) is > 0 and var pauseNs) runAfter(pauseNs, () => Ack(from, stream, next, SnapshotAnswer.GoOn));
         else Ack(from, stream, next, SnapshotAnswer.GoOn);
@@ -174,8 +178,7 @@ internal sealed class SnapshotReceiver(
 
         _incoming.Remove(key);
         var merged = MergeMark.Of(incoming.Into.Store, context.Self);
-        incoming.Into.Shard.Post(ShardEvent.SnapshotInstalled(
-            incoming.Into.Id, new SnapshotInstalled(incoming.State.Index, incoming.State.Term, incoming.Configuration, merged)));
+        incoming.Into.Post(replica => replica.OnSnapshotInstalled(incoming.State, incoming.Configuration, merged));
         Ack(key.From, key.Stream, incoming.Next, SnapshotAnswer.Installed);
         return false;
     }
@@ -190,13 +193,10 @@ internal sealed class SnapshotReceiver(
     /// <exception cref="FormatException">The configuration cannot be read. Once installed, it would stop the node now and at every start.</exception>
     private static void Begin(Incoming incoming)
     {
-        var block = incoming.Block.Written;
-        if (block.Length < SnapshotTransfer.StateBytes) throw new FormatException("the state is cut short");
-        incoming.State = new AppliedState(
-            new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(block)),
-            new Term(BinaryPrimitives.ReadUInt64LittleEndian(block[8..])),
-            BinaryPrimitives.ReadUInt64LittleEndian(block[16..]));
-        var configuration = block[SnapshotTransfer.StateBytes..];
+        var reader = new WireReader(incoming.Block.Written);
+        if (reader.Remaining < SnapshotTransfer.StateBytes) throw new FormatException("the first block is truncated");
+        incoming.State = new AppliedState(new LogIndex(reader.ReadUInt64()), new Term(reader.ReadUInt64()), reader.ReadUInt64());
+        var configuration = reader.ReadBytes(reader.Remaining);
         incoming.Configuration = RaftConfiguration.Decode(configuration);
         if (!HasNoUseFor(incoming.State.Index, incoming.Into)) incoming.Ingest = incoming.Into.Store.BeginIngest(incoming.State, configuration);
         incoming.Block.Clear();
@@ -206,15 +206,17 @@ internal sealed class SnapshotReceiver(
     {
         _incoming.Remove(key);
         incoming.Ingest?.Abort();
-        incoming.Into.Shard.Post(ShardEvent.SnapshotAbandoned(incoming.Into.Id));
+        incoming.Into.Post(static replica => replica.OnSnapshotAbandoned());
         Ack(key.From, key.Stream, 0, answer);
     }
 
     private void Ack(NodeId to, ulong stream, uint wanted, SnapshotAnswer answer)
     {
-        Span<byte> body = stackalloc byte[5];
-        BinaryPrimitives.WriteUInt32LittleEndian(body, wanted);
-        body[4] = (byte)answer;
-        context.Transport.TrySend(to, PeerLane.Bulk, PeerFrame.SnapshotAck, stream, body);
+        _ack.Clear();
+        var wire = new WireWriter(_ack);
+        wire.UInt32(wanted);
+        wire.UInt8((byte)answer);
+        wire.Complete();
+        context.Transport.TrySend(to, PeerLane.Bulk, PeerFrame.SnapshotAck, stream, _ack.Written);
     }
 }

@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Replicas;
@@ -8,6 +7,7 @@ using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Snapshots;
 
@@ -171,19 +171,21 @@ internal sealed class SnapshotSender(
 
     private void Ask(OutgoingSnapshot next)
     {
-        Span<byte> question = stackalloc byte[SnapshotTransfer.BeginBytes];
-        next.WriteBegin(_nextStream++, question);
+        _buffer.Clear();
+        next.WriteBegin(_nextStream++, _buffer);
         next.LastAckNs = context.Clock.BootTimeNs;
         _outgoing.Add(next.Stream, next);
-        if (!context.Transport.TrySend(next.Node, PeerLane.Bulk, PeerFrame.SnapshotBegin, next.Stream, question)) End(next, false);
+        if (!context.Transport.TrySend(next.Node, PeerLane.Bulk, PeerFrame.SnapshotBegin, next.Stream, _buffer.Written)) End(next, false);
     }
 
     public void OnAck(NodeId from, ulong stream, ReadOnlySpan<byte> body)
     {
-        if (body.Length < 5 || !_outgoing.TryGetValue(stream, out var outgoing) || outgoing.Node != from) return;
+        if (body.Length < SnapshotTransfer.AckBytes || !_outgoing.TryGetValue(stream, out var outgoing) || outgoing.Node != from) return;
         outgoing.LastAckNs = context.Clock.BootTimeNs;
-        outgoing.Wanted = BinaryPrimitives.ReadUInt32LittleEndian(body);
-        switch ((SnapshotAnswer)body[4])
+        var reader = new WireReader(body);
+        outgoing.Wanted = reader.ReadUInt32();
+        var answer = (SnapshotAnswer)reader.ReadUInt8();
+        switch (answer)
         {
             case SnapshotAnswer.GoOn:
                 SendParts(outgoing);
@@ -195,7 +197,7 @@ internal sealed class SnapshotSender(
                 End(outgoing, true);
                 break;
             case SnapshotAnswer.Busy or SnapshotAnswer.Full or SnapshotAnswer.Later when outgoing.Export is null:
-                Postpone(outgoing, (SnapshotAnswer)body[4]);
+                Postpone(outgoing, answer);
                 break;
             case SnapshotAnswer.Later:
                 End(outgoing, false);
@@ -297,8 +299,8 @@ internal sealed class SnapshotSender(
 
     private void Tell(OutgoingSnapshot outgoing, bool ok)
     {
-        if (replicaMap.Find(outgoing.Partition) is { } owner)
-            owner.Shard.Post(ShardEvent.SnapshotSent(outgoing.Partition, new SnapshotSent(outgoing.To, outgoing.Index, ok)));
+        var (to, index) = (outgoing.To, outgoing.Index);
+        replicaMap.Find(outgoing.Partition)?.Post(replica => replica.OnSnapshotSent(to, index, ok));
     }
 
     private bool IsCopying(PartitionId partition) => _outgoing.Values.Any(o => o.Partition == partition && o.Export is not null);

@@ -51,6 +51,9 @@ internal sealed class SnapshotTransfer : ISnapshots, IDisposable
     /// <summary>The size of a part without its bytes.</summary>
     public const int PartHeadBytes = 5;
 
+    /// <summary>The size of <see cref="PeerFrame.SnapshotAck"/>.</summary>
+    public const int AckBytes = 5;
+
     public const byte EndOfBlock = 1;
 
     /// <summary>The sender has ended the stream, and the receiver need not wait for more.</summary>

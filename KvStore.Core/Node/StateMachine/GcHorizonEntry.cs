@@ -1,17 +1,19 @@
 using System.Buffers.Binary;
 using KvStore.Core.Primitives;
+using KvStore.Core.Storage;
 
 namespace KvStore.Core.Node.StateMachine;
 
 /// <summary>
-/// An entry that raises the floor of its partition: the <see cref="EntryHeader"/>, then the index (u64). Only what is dead at or below the floor may be
-/// dropped, because a cut-off node may bring an old value back as long as it can be older than the deletion.
+/// An entry that raises the GC horizon of its partition: the <see cref="EntryHeader"/>, then the index (u64). From this entry on, a tombstone or expired
+/// record at or below that index counts as absent, and compaction may drop it. Those above it must stay, because a disconnected node may still merge a
+/// write that is older than the deletion.
 /// </summary>
-public static class GcHorizonEntry
+internal sealed class GcHorizonEntry : EntryHandler
 {
     public const int Size = EntryHeader.Size + sizeof(ulong);
 
-    /// <summary>The payload, as far as it does not depend on its place in the log.</summary>
+    /// <summary>Creates a payload. The leader fills in the rest of the header.</summary>
     public static byte[] Of(LogIndex index)
     {
         var payload = new byte[Size];
@@ -21,4 +23,12 @@ public static class GcHorizonEntry
     }
 
     public static LogIndex IndexIn(ReadOnlySpan<byte> payload) => new(BinaryPrimitives.ReadUInt64LittleEndian(payload[EntryHeader.Size..]));
+
+    public override bool IsWellFormed(ReadOnlySpan<byte> payload) => payload.Length == Size;
+
+    public override bool TryApply(PartitionStore store, in CommittedEntry entry, EntryRecords? records, ref PartitionStateMachine.Outcome outcome)
+    {
+        store.SetGcHorizon(LogIndex.Max(store.GcHorizon, IndexIn(entry.Payload)));
+        return true;
+    }
 }

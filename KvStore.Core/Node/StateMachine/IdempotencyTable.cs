@@ -60,7 +60,7 @@ internal static class IdempotencyTable
     /// <param name="records">What was read from the tables for this entry.</param>
     /// <param name="isDecided">The outcome is that of the write. Otherwise this is its first attempt.</param>
     public static bool TryJudge(
-        PartitionStore store, ReadOnlySpan<byte> payload, long nowMs, EntryRecords? records, out bool isDecided, ref PartitionStateMachine.Outcome outcome)
+        PartitionStore store, ReadOnlySpan<byte> payload, long nowMs, WriteRecords? records, out bool isDecided, ref PartitionStateMachine.Outcome outcome)
     {
         var request = EntryId.Read(payload);
         isDecided = IdempotencyId.EndOf(request.Id) <= (ulong)nowMs;
@@ -81,6 +81,10 @@ internal static class IdempotencyTable
         else if (IsQuestion(payload)) outcome = Refused(IdRefusal.Cancelled);
         return true;
     }
+
+    /// <summary>Whether the idempotency id of a write can be looked up without the disk.</summary>
+    public static bool IsInMemory(PartitionStore store, ReadOnlySpan<byte> payload) =>
+        TryFind(store, KeyOf(EntryId.Read(payload).Id, stackalloc byte[MaxKeyBytes]), mayWait: false, out _);
 
     /// <summary>Looks for what became of the first request with an id. Null if there was none. False if only the disk has it, and the caller may not wait for it.</summary>
     /// <param name="key">See <see cref="KeyOf"/>.</param>

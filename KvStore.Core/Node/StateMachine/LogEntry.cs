@@ -1,32 +1,9 @@
 using System.Buffers.Binary;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.StateMachine;
-
-/// <summary>
-/// What the state machine must do with an entry of a partition's log. A replica halts at any other kind (<see cref="EntryCheck.UnknownOf"/>).
-/// </summary>
-public enum EntryKind : byte
-{
-    /// <summary>Nothing. A new leader appends such an entry to commit earlier ones (Raft, section 5.4.2). It also has log time.</summary>
-    NoOp = 0,
-
-    /// <summary>One or more record operations, all or nothing.</summary>
-    Write = 1,
-
-    /// <summary>A Raft configuration of the partition.</summary>
-    Configuration = 2,
-
-    /// <summary>A fast write that a node had acknowledged, and that had not come into the log (<see cref="MergeHead"/>).</summary>
-    Merge = 3,
-
-    /// <summary>What is dead at or below an index counts as if it had never been there, from this entry on (<see cref="GcHorizonEntry"/>).</summary>
-    GcHorizon = 4,
-
-    /// <summary>Changes nothing. The node that proposed it compares the replicas as they are after this entry.</summary>
-    Hash = 5,
-}
 
 /// <summary>The fixed part of every entry payload: kind, flags, the node that proposed the entry, and its hybrid timestamp.</summary>
 /// <remarks>
@@ -106,6 +83,30 @@ public static class EntryOperations
         Invariant.Check(payload.Length >= start);
         return BinaryPrimitives.ReadUInt16LittleEndian(payload[(start - sizeof(ushort))..]);
     }
+
+    /// <summary>Whether the payload ends with exactly as many valid operations as its count says.</summary>
+    internal static bool AreWellFormed(ReadOnlySpan<byte> payload, int start, bool isDetached)
+    {
+        if (payload.Length < start) return false;
+        var rest = payload[start..];
+        for (var left = CountIn(payload, start); left > 0; left--)
+            if (!WriteOperationView.TryTake(ref rest, out var operation) || (operation.IsKnown && !IsValid(operation, isDetached))) return false;
+        return rest.IsEmpty;
+    }
+
+    /// <summary>Names what only a newer release knows of the operations, or returns null.</summary>
+    internal static string? UnknownIn(WriteOperations operations)
+    {
+        foreach (var operation in operations)
+            if (!operation.IsKnown) return operation.Unknown;
+        return null;
+    }
+
+    /// <summary>A detached write has no condition and no check, because its client was answered long ago.</summary>
+    private static bool IsValid(in WriteOperationView operation, bool isDetached) =>
+        operation.Key.Length is > 0 and <= Limits.KeyBytes && operation.Value.Length <= Limits.ValueBytes
+        && (operation.Kind == WriteKind.Put || operation.Value.IsEmpty)
+        && !(isDetached && (operation.Condition.Kind != ConditionKind.None || operation.Kind == WriteKind.Check));
 
     private static WriteOperations In(ReadOnlySpan<byte> payload, int start) => new(CountIn(payload, start), payload[start..]);
 }

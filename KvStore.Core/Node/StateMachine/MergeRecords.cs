@@ -1,10 +1,11 @@
+using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.StateMachine;
 
 /// <summary>What a merge depends on, as of the entry before it: how far its node's writes are merged, and the records of its keys.</summary>
-internal sealed class MergeRecords
+internal sealed class MergeRecords : EntryRecords
 {
     private readonly MergeHead _write;
     private readonly ulong _entryTicks;
@@ -12,8 +13,8 @@ internal sealed class MergeRecords
     private readonly RecordInfo?[] _found;
     private readonly byte[]?[] _values;
 
-    /// <param name="payload">A Merge.</param>
-    public MergeRecords(ReadOnlySpan<byte> payload)
+    public MergeRecords(LogIndex index, ReadOnlySpan<byte> payload)
+        : base(index)
     {
         _write = MergeHead.Read(payload);
         _entryTicks = EntryHeader.Read(payload).Ticks;
@@ -32,14 +33,16 @@ internal sealed class MergeRecords
     public bool ReplacesTooMuch { get; private set; }
 
     /// <summary>Null if they are not all in memory.</summary>
-    public static MergeRecords? FromMemory(PartitionStore store, ReadOnlySpan<byte> payload)
+    public static MergeRecords? FromMemory(PartitionStore store, LogIndex index, ReadOnlySpan<byte> payload)
     {
-        var records = new MergeRecords(payload);
+        var records = new MergeRecords(index, payload);
         return records.TryRead(store, mayWait: false) ? records : null;
     }
 
+    protected override void ReadTables(PartitionStore store) => TryRead(store, mayWait: true);
+
     /// <summary>False if only the disk has them, and the caller may not wait for it.</summary>
-    public bool TryRead(PartitionStore store, bool mayWait)
+    private bool TryRead(PartitionStore store, bool mayWait)
     {
         using (var marks = store.PinSystem())
         {

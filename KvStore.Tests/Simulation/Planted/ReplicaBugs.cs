@@ -7,7 +7,7 @@ internal static class ReplicaBugs
     private const string ClusterTime = "KvStore.Core/Node/Runtime/ClusterTime.cs";
     private const string Partition = "KvStore.Core/Node/Replicas/Replica.cs";
     private const string ReplicaWrites = "KvStore.Core/Node/Replicas/Writes/ReplicaWrites.cs";
-    private const string StateMachine = "KvStore.Core/Node/StateMachine/PartitionStateMachine.cs";
+    private const string WriteEntry = "KvStore.Core/Node/StateMachine/WriteEntry.cs";
 
     public static IReadOnlyList<PlantedBug> All { get; } =
     [
@@ -57,31 +57,32 @@ internal static class ReplicaBugs
                     }
                 }
                 """),
-            new PlantedEdit(StateMachine, "if (Holds(operation, found, info.Revision)) continue;", "continue;")),
+            new PlantedEdit(WriteEntry, "if (Holds(operation, found, info.Revision)) continue;", "continue;")),
         new("batch-judged-by-first", "every condition of a batch has to hold",
             new PlantedEdit(
-                StateMachine, "if (Holds(operation, found, info.Revision)) continue;", "if (at > 0 || Holds(operation, found, info.Revision)) continue;")),
+                WriteEntry, "if (Holds(operation, found, info.Revision)) continue;", "if (at > 0 || Holds(operation, found, info.Revision)) continue;")),
         new("batch-refused-in-part", "of a batch that is refused nothing is written",
             new PlantedEdit(
-                StateMachine, "store.Publish(new AppliedState(index, term, logTime));",
+                WriteEntry, "store.Skip(payload.Length);",
                 """
-                if (header.Kind == EntryKind.Write && !outcome.Applied)
+                if (!outcome.Applied)
                 {
                     foreach (var operation in EntryOperations.Of(payload))
                     {
                         if (operation.Condition.Kind != ConditionKind.None) break;
-                        if (operation.Kind == WriteKind.Put) store.Put(index, operation.Key, operation.Value, InfoOf(operation, new Primitives.Version(term, index), header.Timestamp, header.Fast));
+                        var info = InfoOf(operation, entry.Version, header.Timestamp, header.Fast);
+                        if (operation.Kind == WriteKind.Put) store.Put(entry.Version.Index, operation.Key, operation.Value, info);
                     }
                 }
 
-                store.Publish(new AppliedState(index, term, logTime));
+                store.Skip(payload.Length);
                 """)),
         new("expiry-by-wall-clock", "what an entry does depends on no clock",
             new PlantedEdit(ApplyQueue, "writes.IsAwaited(index, term)", "(Planted.WallMs = shard.Context.Clock.WallMs) > 0 && writes.IsAwaited(index, term)"),
-            new PlantedEdit(StateMachine, "(long)(logTime >> 16)", "Planted.WallMs")),
+            new PlantedEdit(WriteEntry, "(long)(entry.LogTime >> 16)", "Planted.WallMs")),
         new("lose-parked-entry", "an entry that waits for the disk is applied after all",
             new PlantedEdit(
-                ApplyQueue, "Park(new EntryRecords(index, payload, isAwaited));\n                return;",
+                ApplyQueue, "Park(EntryKinds.Of(payload).RecordsFor(index, payload, isAwaited));\n                return;",
                 "store.Publish(new AppliedState(index, term, Math.Max(store.Applied.LogTime, EntryHeader.Read(payload).Ticks))); raft.OnApplied(index); continue;")),
         new("acked-by-everybody", "acked_by names who has it on disk",
             new PlantedEdit(
@@ -92,7 +93,7 @@ internal static class ReplicaBugs
                 ReplicaWrites, "Finish(writes[i], WriteEnd.Refused(verdict));", "Finish(writes[i], WriteEnd.Refused(WriteVerdict.Expired));")),
         new("fast-batch-shown-in-part", "a fast batch is shown as a whole before it is applied",
             new PlantedEdit(
-                StateMachine, "store.OverlayPut(index, operation.Key, operation.Value, info);",
+                WriteEntry, "store.OverlayPut(index, operation.Key, operation.Value, info);",
                 """
                 if (Planted.WallMs == (long)index.Value) continue;
                 Planted.WallMs = (long)index.Value;

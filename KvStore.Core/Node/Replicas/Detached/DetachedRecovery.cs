@@ -57,7 +57,7 @@ internal sealed class DetachedRecovery
     public void OnLeftEntry(PartitionId partition, LogIndex index, Lsn lsn, WalAddress address, ReadOnlySpan<byte> payload)
     {
         if (index <= _commits.GetValueOrDefault(partition)) return; // It was decided, and then written again (PinnedLog).
-        if (payload.Length < EntryHeader.Size || EntryCheck.UnknownOf(payload) is not null || EntryHeader.Read(payload) is not { Kind: EntryKind.Write, Fast: true } header) return;
+        if (payload.Length < EntryHeader.Size || !WriteEntry.IsFast(payload, out var header)) return;
         if (!_left.TryGetValue(partition, out var left)) _left.Add(partition, left = []);
         left.Add(new LeftEntry(index, header.Origin, header.Ticks, address, lsn, payload.Length - EntryHeader.Size));
     }

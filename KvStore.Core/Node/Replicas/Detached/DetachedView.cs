@@ -46,7 +46,7 @@ internal sealed class DetachedView(DetachedList list)
     /// <summary>Gives what was read to the store, which publishes it when all is there.</summary>
     public void Fill(PartitionStore store, NodeId self)
     {
-        foreach (var (time, operations) in _winners) PartitionStateMachine.PutDetached(store, new HybridTimestamp(time, self), operations);
+        foreach (var (time, operations) in _winners) WriteEntry.PutDetached(store, new HybridTimestamp(time, self), operations);
         _winners.Clear();
     }
 

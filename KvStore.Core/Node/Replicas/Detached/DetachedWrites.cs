@@ -78,7 +78,9 @@ internal sealed class DetachedWrites(Shard shard, Replica partition, RaftNode ra
         var isFirst = true;
         for (var index = from; partition.Log.Contains(index); index = index.Next)
         {
-            if (!partition.Log.TryGet(index, out var payload) || !IsOurs(payload, out var time)) continue;
+            if (!partition.Log.TryGet(index, out var payload) || !WriteEntry.IsFast(payload, out var header) || header.Origin != shard.Context.Self)
+                continue;
+            var time = header.Ticks;
             if (isFirst) shard.Log.Submit();
             isFirst = false;
             var queue = shard.DetachedOf(partition.Id);
@@ -154,7 +156,7 @@ internal sealed class DetachedWrites(Shard shard, Replica partition, RaftNode ra
     private void ReadOn(DetachedView view) => _isReading = shard.Context.LogReads.TryPost(partition.Id, 0, () =>
     {
         view.Read(shard, partition.Store);
-        shard.Post(ShardEvent.DetachedRead(partition.Id, view));
+        shard.Post(ShardEvent.ForReplica(partition.Id, current => current.Detached.Show(view)));
     });
 
     /// <summary>Local reads show no detached write until the list has been read.</summary>
@@ -170,7 +172,7 @@ internal sealed class DetachedWrites(Shard shard, Replica partition, RaftNode ra
         var isAwaited = _unsynced.Remove(operation);
         if (isAwaited && partition.Store.ShowsDetached && raft.Applied == seen && !flowControl.IsInstalling)
         {
-            PartitionStateMachine.PutDetached(partition.Store, timestamp, operation.Payload[EntryHeader.Size..]);
+            WriteEntry.PutDetached(partition.Store, timestamp, operation.Payload[EntryHeader.Size..]);
             partition.Store.PublishDetached();
         }
         else Hide();
@@ -178,12 +180,5 @@ internal sealed class DetachedWrites(Shard shard, Replica partition, RaftNode ra
         if (!isAwaited) return;
         operation.Completion.Complete(operation, new WriteEnd(
             WriteVerdict.Applied, new Revision(default, timestamp), operation.Existed, default(NodeList).With(shard.Context.Self.Value), default));
-    }
-
-    private bool IsOurs(ReadOnlySpan<byte> payload, out ulong time)
-    {
-        var header = EntryHeader.Read(payload);
-        time = header.Ticks;
-        return header is { Fast: true, Kind: EntryKind.Write } && header.Origin == shard.Context.Self && EntryCheck.UnknownOf(payload) is null;
     }
 }

@@ -24,7 +24,7 @@ internal static class MergeAnswer
         context.Transport.TrySend(to, PeerLane.Control, PeerFrame.Merged, 0, answer);
     }
 
-    public static ShardEvent? TryRead(ReadOnlySpan<byte> answer) => answer.Length != MergeMessage.AnswerBytes
+    public static (PartitionId Partition, ulong Through)? TryRead(ReadOnlySpan<byte> answer) => answer.Length != MergeMessage.AnswerBytes
         ? null
-        : ShardEvent.Merged(new PartitionId(BinaryPrimitives.ReadUInt16LittleEndian(answer)), BinaryPrimitives.ReadUInt64LittleEndian(answer[2..]));
+        : (new PartitionId(BinaryPrimitives.ReadUInt16LittleEndian(answer)), BinaryPrimitives.ReadUInt64LittleEndian(answer[2..]));
 }

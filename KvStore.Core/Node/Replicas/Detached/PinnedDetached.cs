@@ -42,7 +42,7 @@ internal sealed class PinnedDetached(Shard shard, PartitionId id, DetachedList w
                 if (write.TryRead(shard, id, operations)) read.Add((write, operations));
             }
 
-            shard.Post(ShardEvent.DetachedAgain(id, read));
+            shard.Post(ShardEvent.ForShard(owner => owner.FindDetached(id)?.Pinned.OnRead(read)));
         });
     }
 

@@ -57,7 +57,7 @@ internal sealed class ReplicaRecovery(AppliedState applied)
     {
         if (index > _entries.LastIndex.Next) Restart(index);
         else OnTruncate(index);
-        _entries.Append(term, payload.Length, payload.Length > 0 && (EntryKind)payload[0] == EntryKind.Configuration);
+        _entries.Append(term, payload.Length, ConfigurationEntry.Is(payload));
         if (index <= applied.Index || HasGap)
         {
             Log.AppendAddress(index, address);
@@ -128,9 +128,8 @@ internal sealed class ReplicaRecovery(AppliedState applied)
         for (var index = applied.Index.Next; index <= log.LastIndex; index = index.Next)
         {
             if (!Log.TryGet(index, out var payload)) continue;
-            var header = EntryHeader.Read(payload);
-            if (header is not { Kind: EntryKind.Write, Fast: true } || header.Origin != context.Self || EntryCheck.UnknownOf(payload) is not null) continue;
-            PartitionStateMachine.ShowInOverlay(partition.Store, log.TermAt(index), index, payload);
+            if (!WriteEntry.IsFast(payload, out var header) || header.Origin != context.Self) continue;
+            WriteEntry.ShowInOverlay(partition.Store, log.TermAt(index), index, payload);
             if (index > partition.Raft.Commit) partition.Writes.AddAtRisk(index, payload.Length, context.NowNs);
         }
     }

@@ -47,9 +47,8 @@ internal sealed class AppendFlowControl(Shard shard, RaftNode raft, ApplyQueue a
         for (var i = 0; i < count; i++)
         {
             if (!RaftBatch.TryTakeEntry(ref entries, out var term, out var payload) || !EntryCheck.IsWellFormed(payload)) return false;
-            var kind = (EntryKind)payload[0];
-            if (isFull && !IsInstalling) capacity = kind is EntryKind.NoOp or EntryKind.Configuration ? int.MaxValue : Math.Min(capacity, i);
-            scratch[i] = new EntryMeta(term, payload.Length, kind == EntryKind.Configuration);
+            if (isFull && !IsInstalling) capacity = EntryKinds.Find(payload) is { BypassesFlowControl: true } ? int.MaxValue : Math.Min(capacity, i);
+            scratch[i] = new EntryMeta(term, payload.Length, ConfigurationEntry.Is(payload));
         }
 
         if (capacity < count) _turnedAwayBytes = size;

@@ -26,8 +26,10 @@ internal sealed class RaftInbox(Shard[] shards)
     {
         if (type == PeerFrame.Raft) Take(from, body);
         else if (type == PeerFrame.Merge && MergeMessage.PartitionOf(body, out _) is { } id) ShardOf(id).Post(ShardEvent.Merge(id, from, body.ToArray()));
-        else if (type == PeerFrame.Merged && MergeAnswer.TryRead(body) is { } merged) ShardOf(merged.Partition).Post(merged);
+        else if (type == PeerFrame.Merged && MergeAnswer.TryRead(body) is { } merged) PostMerged(merged.Partition, merged.Through);
     }
+
+    private void PostMerged(PartitionId id, ulong through) => ShardOf(id).Post(ShardEvent.ForShard(shard => shard.OnMerged(id, through)));
 
     private Shard ShardOf(PartitionId id) => shards[Shard.NumberOf(id, shards.Length)];
 

@@ -6,14 +6,17 @@ using KvStore.Core.Raft;
 namespace KvStore.Core.Node.Replicas.Replication;
 
 /// <summary>Changes the members of a group that is led here.</summary>
-internal sealed class Reconfiguration(Replica partition, RaftNode raft)
+internal static class Reconfiguration
 {
     /// <summary>
     /// Proposes the next configuration of the group. Ignored if this replica does not lead, or if the change is not possible now: the caller asks
     /// again. A new member gets its replica id here.
     /// </summary>
-    public void Propose(ConfigurationChange change)
+    /// <param name="current">See <see cref="ShardEvent.Reconfigure"/>.</param>
+    public static void Propose(Replica partition, ConfigurationChange change, LogIndex current)
     {
+        var raft = partition.Raft;
+        if (raft.Configuration.Index != current) return;
         var at = raft.Log.LastIndex.Next;
         if (change.Kind == ConfigurationChangeKind.AddLearner) change = ConfigurationChange.AddLearner(change.Member with { Replica = ReplicaId.AddedAt(at) });
         if (raft.Role != RaftRole.Leader || ConfigurationChange.Refusal(raft.Configuration, change) is not null) return;

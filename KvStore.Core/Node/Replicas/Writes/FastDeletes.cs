@@ -40,7 +40,7 @@ internal sealed class FastDeletes(Shard shard, PartitionStore store)
     /// <summary>Reads the tables, and then posts the write to the shard again. False if too many reads already wait.</summary>
     public bool TryRead(PendingWrite write)
     {
-        var records = new EntryRecords(default, write.Payload, isAwaited: true, includeOverlay: true);
+        var records = new WriteRecords(default, write.Payload, isAwaited: true, includeOverlay: true);
         var isRead = shard.Context.ColdReads.TryPost(store.Id, write.EntryLength, () =>
         {
             records.Read(store);

@@ -130,7 +130,7 @@ public sealed class PendingWrite
     public bool Existed { get; internal set; }
 
     /// <summary>What the tables say about the deleted keys, if they had to be read for <see cref="Existed"/>.</summary>
-    internal EntryRecords? Records { get; set; }
+    internal WriteRecords? Records { get; set; }
 
     /// <summary>Its sender has been answered, although somebody still reads for it.</summary>
     internal bool IsGivenUp { get; set; }

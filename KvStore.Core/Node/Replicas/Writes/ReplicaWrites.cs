@@ -57,7 +57,7 @@ internal sealed class ReplicaWrites(NodeContext context)
             var write = _fast[done];
             if (write.Index > store.Applied.Index)
             {
-                PartitionStateMachine.ShowInOverlay(store, write.Term, write.Index, write.Operation.Payload);
+                WriteEntry.ShowInOverlay(store, write.Term, write.Index, write.Operation.Payload);
                 AddAtRisk(write.Index, write.Operation.EntryLength, nowNs);
             }
 

@@ -64,5 +64,5 @@ internal sealed class WriteAdmission(Shard shard, RaftNode raft, ApplyQueue appl
     /// only help.
     /// </summary>
     private bool MakesSpace(PendingWrite operation) =>
-        (operation.IsSystem || PartitionStateMachine.OnlyDeletes(operation.Payload)) && Context.Storage().TakesDeletions && shard.Log.HasCapacityFor(operation.EntryLength);
+        (operation.IsSystem || WriteEntry.OnlyDeletes(operation.Payload)) && Context.Storage().TakesDeletions && shard.Log.HasCapacityFor(operation.EntryLength);
 }
