@@ -35,7 +35,7 @@ internal sealed class ApplyQueueTests
         cluster.Await(cluster.Put(leader, $"{other}-0", "w", condition: WriteCondition.IfAbsent), 100).Error!.Code.ShouldBe(KvError.ConditionFailed);
         cluster.Await(cluster.Get(leader, $"{other}-0"), 100).Value.ShouldBe("v");
 
-        // The log of the parked partition goes on, too.
+        // The parked partition still appends to its log.
         cluster.Await(cluster.Put(leader, cold, "fast", WriteMode.Fast), 100).Type.ShouldBe(FrameType.WriteReply);
 
         cluster.SchedulerOf(leader).IsHeld = _ => false;
@@ -50,7 +50,7 @@ internal sealed class ApplyQueueTests
     }
 
     [Test]
-    public void Too_little_memory_for_a_read_holds_a_partition_up_and_is_no_damage()
+    public void A_read_that_fails_for_lack_of_memory_stalls_a_partition_and_is_not_corruption()
     {
         using var cluster = WithFlushedKeys(6, out var cold, out _, blockCacheBytes: 0);
         var leader = cluster.LeaderOf(cold);
@@ -68,7 +68,7 @@ internal sealed class ApplyQueueTests
     }
 
     [Test]
-    public void With_no_cache_at_all_every_condition_is_decided_rightly()
+    public void Without_a_block_cache_every_condition_is_evaluated_correctly()
     {
         using var cluster = WithFlushedKeys(2, out var cold, out _, blockCacheBytes: 0);
         var leader = cluster.LeaderOf(cold);
@@ -85,7 +85,7 @@ internal sealed class ApplyQueueTests
     }
 
     [Test]
-    public void A_fast_delete_of_a_cold_key_waits_for_the_disk_alone_and_says_what_was_there()
+    public void A_fast_delete_of_a_cold_key_blocks_no_other_write_and_reports_whether_it_existed()
     {
         using var cluster = WithFlushedKeys(3, out var cold, out var other);
         var leader = cluster.LeaderOf(cold);
@@ -117,7 +117,7 @@ internal sealed class ApplyQueueTests
     }
 
     [Test]
-    public void What_an_entry_needs_is_read_ahead_while_it_is_replicated()
+    public void The_records_of_an_entry_are_read_ahead_while_it_is_replicated()
     {
         using var cluster = WithFlushedKeys(5, out var cold, out _);
         var leader = cluster.LeaderOf(cold);
@@ -155,7 +155,7 @@ internal sealed class ApplyQueueTests
     }
 
     [Test]
-    public void A_parked_primary_refuses_writes_before_its_log_fills_the_memory()
+    public void A_parked_leader_refuses_writes_before_its_log_fills_the_memory()
     {
         using var cluster = WithFlushedKeys(7, out var cold, out var other);
         var leader = cluster.LeaderOf(cold);
@@ -183,7 +183,7 @@ internal sealed class ApplyQueueTests
 
     [TestCase(ReadConsistency.Quorum)]
     [TestCase(ReadConsistency.Nearest)]
-    public void A_read_of_a_cold_key_waits_for_the_disk_alone(ReadConsistency consistency)
+    public void A_read_of_a_cold_key_blocks_no_other_request(ReadConsistency consistency)
     {
         using var cluster = WithFlushedKeys(8, out var cold, out _);
         var leader = cluster.LeaderOf(cold);
@@ -208,7 +208,7 @@ internal sealed class ApplyQueueTests
         return WriteCondition.IfVersion(info.Revision.Version.Term.Value, info.Revision.Version.Index.Value);
     }
 
-    /// <summary>Two keys of different partitions that one node leads, both in tables that nobody has read.</summary>
+    /// <summary>Two keys of different partitions that one node leads, both in tables that are not cached.</summary>
     private static SimCluster WithFlushedKeys(ulong seed, out string cold, out string other, long blockCacheBytes = 8 << 20)
     {
         var cluster = new SimCluster(seed, blockCacheBytes: blockCacheBytes).Led();
@@ -219,7 +219,8 @@ internal sealed class ApplyQueueTests
 
         // The second key's neighbours are of the same partition.
         other = $"{{{other}}}";
-        if (cluster.LeaderOf(other) != leader || cluster.PartitionOf(other) == cluster.PartitionOf(one)) throw new InvalidOperationException("hash tags do not decide");
+        if (cluster.LeaderOf(other) != leader || cluster.PartitionOf(other) == cluster.PartitionOf(one))
+            throw new InvalidOperationException("hash tags do not decide");
         cluster.Await(cluster.Put(leader, cold, "v")).Type.ShouldBe(FrameType.WriteReply);
         cluster.Await(cluster.Put(leader, other, "v")).Type.ShouldBe(FrameType.WriteReply);
         cluster.World.RunFor(Second);

@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Node;
 
-/// <summary>A follower returns that lacks entries which only the log on disk has.</summary>
+/// <summary>A follower returns, and lacks entries that are only in the leader's WAL.</summary>
 [TestFixture]
 internal sealed class ColdAppendsTests
 {
@@ -16,7 +16,7 @@ internal sealed class ColdAppendsTests
     private const string Key = "key";
 
     [Test]
-    public void A_disk_that_does_not_answer_holds_up_the_follower_and_not_the_shard()
+    public void A_hanging_WAL_read_delays_the_follower_but_not_the_shard()
     {
         using var cluster = WithFollowerBehind(1, out var leader, out var behind);
         cluster.SchedulerOf(leader).IsHeld = name => name.StartsWith("log-reads", StringComparison.Ordinal);
@@ -34,7 +34,7 @@ internal sealed class ColdAppendsTests
     }
 
     [Test]
-    public void While_it_catches_up_writes_go_on_and_reach_it_in_order()
+    public void Writes_continue_while_a_follower_catches_up_and_reach_it_in_order()
     {
         using var cluster = WithFollowerBehind(2, out var leader, out var behind);
         cluster.Restart(behind);
@@ -50,7 +50,7 @@ internal sealed class ColdAppendsTests
     }
 
     [Test]
-    public void An_entry_that_cannot_be_read_costs_a_snapshot_and_not_the_node()
+    public void An_unreadable_entry_leads_to_a_snapshot_and_does_not_stop_the_node()
     {
         using var cluster = WithFollowerBehind(3, out var leader, out var behind);
         cluster.DiskOf(leader).Fault = (call, _, path) => call == DiskCall.Read && path.EndsWith(".wal", StringComparison.Ordinal) ? InputOutputError : 0;
@@ -62,10 +62,11 @@ internal sealed class ColdAppendsTests
 
     private static LogIndex Applied(SimCluster cluster, int node) => cluster[node].StatusOf(cluster.PartitionOf(Key))!.Read().Applied;
 
-    /// <summary>More than a leader keeps in memory for followers, less than the log keeps for them.</summary>
+    /// <summary>The follower lacks more than a leader keeps in memory, and less than the WAL retains.</summary>
     private static SimCluster WithFollowerBehind(ulong seed, out int leader, out int behind)
     {
-        var cluster = new SimCluster(seed, 3, 16, SimCluster.SmallOptions with { WalRetentionBytes = 64 << 20, MemTableBytes = 64 << 20, BlockCacheBytes = 8 << 20 }).Led(12 * Second);
+        var cluster = new SimCluster(
+            seed, 3, 16, SimCluster.SmallOptions with { WalRetentionBytes = 64 << 20, MemTableBytes = 64 << 20, BlockCacheBytes = 8 << 20 }).Led(12 * Second);
         var first = leader = cluster.LeaderOf(Key);
         behind = Enumerable.Range(1, 3).First(n => n != first);
         cluster.Crash(behind);

@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Node;
 
-/// <summary>Version, then timestamp: who keeps a key when a node brings home a write of its own.</summary>
+/// <summary>Which write keeps a key when a detached write is merged: the version decides first, then the timestamp.</summary>
 public sealed class ConflictRuleTests
 {
     private static readonly LogIndex GcHorizon = new(5);
@@ -20,12 +20,12 @@ public sealed class ConflictRuleTests
     [TestCase(21ul, 1, true, ConflictReason.Superseded, Description = "a fast one of another node")]
     [TestCase(21ul, 3, true, ConflictReason.None, Description = "its own fast write, which it had shown")]
     [TestCase(21ul, 3, false, ConflictReason.Superseded, Description = "its own strong write, which it had not shown")]
-    public void A_write_of_a_primary_stays_unless_it_was_known(ulong index, int node, bool isFast, ConflictReason expected) =>
+    public void A_write_through_a_leader_wins_unless_the_detached_write_had_seen_it(ulong index, int node, bool isFast, ConflictReason expected) =>
         Judge(Record(index, node, time: 50) with { IsFast = isFast }).ShouldBe(expected);
 
-    /// <summary>The clocks of primaries say nothing, except about what was known.</summary>
+    /// <summary>Timestamps matter only if the detached write had seen the record.</summary>
     [Test]
-    public void A_write_of_a_primary_stays_whatever_the_clocks_say() => Judge(Record(21, 1, time: 1)).ShouldBe(ConflictReason.Superseded);
+    public void An_unseen_write_through_a_leader_wins_whatever_the_timestamps() => Judge(Record(21, 1, time: 1)).ShouldBe(ConflictReason.Superseded);
 
     [TestCase(99ul, 1, ConflictReason.None)]
     [TestCase(101ul, 1, ConflictReason.LaterWrite)]
@@ -35,12 +35,12 @@ public sealed class ConflictRuleTests
         Judge(Record(30, node, time).MergedOver(new LogIndex(20))).ShouldBe(expected);
 
     [Test]
-    public void A_merged_record_stands_for_the_primary_s_write_beneath_it() =>
+    public void A_merged_record_counts_as_the_leader_write_that_it_replaced() =>
         Judge(Record(30, 1, time: 50).MergedOver(new LogIndex(21))).ShouldBe(ConflictReason.Superseded);
 
     [TestCase(5ul, ConflictReason.None)]
     [TestCase(4ul, ConflictReason.BelowFloor)]
-    public void Without_a_record_the_floor_decides(ulong seen, ConflictReason expected) =>
+    public void Without_a_record_the_GC_horizon_decides(ulong seen, ConflictReason expected) =>
         ConflictRule.Judge(null, new HybridTimestamp(100, new NodeId(3)), new LogIndex(seen), GcHorizon).ShouldBe(expected);
 
     private static RecordInfo Record(ulong index, int node, ulong time) =>

@@ -8,7 +8,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Node;
 
-/// <summary>A directory that a newer release has written is not damaged: what has to be installed is known before anything else is read.</summary>
+/// <summary>A directory that a newer release has written is not corrupt. The node names the release to install before it reads anything else.</summary>
 [TestFixture]
 internal sealed class DataFormatTests
 {
@@ -25,15 +25,16 @@ internal sealed class DataFormatTests
     }
 
     [Test]
-    public void It_is_not_taken_for_damage_even_if_nothing_else_can_be_read()
+    public void A_newer_format_is_not_taken_for_corruption_even_if_nothing_else_can_be_read()
     {
         var disk = OfNewerRelease();
         disk.SetContent($"{SimCluster.Directory}/cluster", [1, 2, 3]);
-        Should.Throw<NewerReleaseException>(() => DataDirectoryInspection.Inspect(disk, SimCluster.Directory, everything: true, problem => Assert.Fail(problem.What)));
+        Should.Throw<NewerReleaseException>(
+            () => DataDirectoryInspection.Inspect(disk, SimCluster.Directory, everything: true, problem => Assert.Fail(problem.What)));
     }
 
     [Test]
-    public void A_damaged_identity_is_not_taken_for_a_newer_one()
+    public void A_corrupt_identity_is_not_taken_for_a_newer_one()
     {
         var disk = OfNewerRelease();
         disk.FlipBit(Identity, 8, 0);

@@ -8,17 +8,18 @@ using Shouldly;
 
 namespace KvStore.Tests.Node;
 
-/// <summary>The files of an earlier life are the last resort of an operator, and must not keep the new one from getting its data.</summary>
+/// <summary>The previous member's files are an operator's last resort, but must not keep the new member from getting its data.</summary>
 public sealed class DataResetTests
 {
     private const string Old = "/data/store/old-n3-000001.sst";
     private const long Spare = 512 << 20;
 
     [Test]
-    public void The_old_files_go_when_the_disk_has_no_room_for_what_is_still_missing()
+    public void The_old_files_are_deleted_when_the_new_data_needs_their_disk_space()
     {
         var begun = Change.Apply(
-            Topology.Form(1, 16, Clusters.Of(3)), new ChangeRequest.Replace("n3", new NewMember("n3", "10.0.0.3:7400", 77)), new ClusterView { NowMs = 1_000 }).Topology;
+            Topology.Form(1, 16, Clusters.Of(3)), new ChangeRequest.Replace("n3", new NewMember("n3", "10.0.0.3:7400", 77)),
+            new ClusterView { NowMs = 1_000 }).Topology;
         var disk = new SimDisk(1);
         foreach (var directory in (string[])["/data", "/data/wal", "/data/store"]) disk.CreateDirectory(directory);
         disk.SetContent(Old, new byte[8 << 20]);
@@ -26,7 +27,7 @@ public sealed class DataResetTests
         Tidy();
         disk.FileExists(Old).ShouldBeTrue();
 
-        // Half of the data has arrived. Then somebody else takes the space for the rest.
+        // Half of the data has arrived. Then another program takes the space for the rest.
         disk.SetContent("/data/store/000001.sst", new byte[4 << 20]);
         Tidy();
         disk.FileExists(Old).ShouldBeTrue();
@@ -37,9 +38,9 @@ public sealed class DataResetTests
         void Tidy() => DataReset.Tidy(disk, "/data", begun, begun.Members[^1], areLogsNeeded: false);
     }
 
-    /// <summary>They may have fast writes that nobody else has.</summary>
+    /// <summary>They may have fast writes that no other node has.</summary>
     [Test]
-    public void The_old_logs_stay_until_the_cluster_has_their_writes()
+    public void The_old_WALs_stay_until_the_cluster_has_their_writes()
     {
         const string log = "/data/wal/old-n3-wal-0000000001.wal";
         var members = Topology.Form(1, 16, Clusters.Of(3));

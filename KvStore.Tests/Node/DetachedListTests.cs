@@ -24,7 +24,7 @@ public sealed class DetachedListTests
     }
 
     [Test]
-    public void Nothing_passes_a_write_that_the_log_does_not_have_yet()
+    public void No_write_overtakes_one_that_is_not_submitted_to_the_WAL_yet()
     {
         _list.Add(new DetachedWrite(2, default, 1));
         Add(3);
@@ -32,7 +32,7 @@ public sealed class DetachedListTests
     }
 
     [Test]
-    public void The_log_may_forget_records_up_to_the_oldest_that_is_needed()
+    public void Records_are_released_up_to_the_oldest_that_is_needed()
     {
         foreach (var time in (ulong[])[7, 3, 5]) Add(time);
         _list.RemoveThrough(5);
@@ -44,7 +44,7 @@ public sealed class DetachedListTests
     }
 
     [Test]
-    public void What_the_log_was_told_to_forget_is_gone_after_a_restart()
+    public void Released_records_are_gone_after_a_restart()
     {
         foreach (var time in (ulong[])[3, 5, 7]) Add(time);
         _list.Release(new Lsn(2));
@@ -52,7 +52,7 @@ public sealed class DetachedListTests
     }
 
     [Test]
-    public void What_the_list_had_seen_matters_until_it_is_empty()
+    public void The_least_seen_index_holds_until_the_list_is_empty()
     {
         _list.LeastSeen.ShouldBe(new LogIndex(ulong.MaxValue));
         Add(3, seen: 10);
@@ -65,7 +65,7 @@ public sealed class DetachedListTests
     }
 
     [Test]
-    public void A_write_knows_nothing_that_was_cut()
+    public void A_write_has_not_seen_entries_that_were_truncated()
     {
         Add(3, seen: 10);
         Add(5, seen: 6);

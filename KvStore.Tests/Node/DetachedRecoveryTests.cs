@@ -8,15 +8,15 @@ using Shouldly;
 
 namespace KvStore.Tests.Node;
 
-/// <summary>Which fast writes a log may have alone, if no replica goes on with it.</summary>
+/// <summary>Which fast writes only an abandoned log may have.</summary>
 public sealed class DetachedRecoveryTests
 {
     private static readonly PartitionId Partition = new(3);
     private static readonly NodeId Author = new(3);
 
-    /// <summary>Its replica has halted, so it writes entries again that it cannot apply. The cluster has them, and may have deleted their keys since.</summary>
+    /// <summary>A halted replica rewrites entries that it cannot apply. The cluster has them, and may have deleted their keys since.</summary>
     [Test]
-    public void What_was_decided_stays_decided_when_it_is_written_again()
+    public void A_committed_entry_stays_committed_when_it_is_rewritten()
     {
         var replay = new RecoveryReplay([]);
         Replay(replay, from: 1, to: 6);
@@ -29,12 +29,12 @@ public sealed class DetachedRecoveryTests
     }
 
     /// <summary>
-    /// A halted replica writes decided entries again. That begins with a cut, but its log does not give way: the node still knows what it had seen. Of what
-    /// was not decided, that is not certain.
+    /// A halted replica rewrites committed entries. That begins with a truncation record, but the node has still seen those entries. For
+    /// uncommitted entries, that is not certain.
     /// </summary>
     [TestCase(5ul)]
     [TestCase(6ul)]
-    public void A_write_has_still_seen_what_was_decided_when_that_is_written_again(ulong seen)
+    public void A_write_has_still_seen_committed_entries_after_they_are_rewritten(ulong seen)
     {
         var replay = new RecoveryReplay([]);
         Replay(replay, from: 1, to: 6);

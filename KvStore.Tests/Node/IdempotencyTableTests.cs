@@ -29,7 +29,7 @@ public sealed class IdempotencyTableTests
     public void Close() => _sim.Dispose();
 
     [Test]
-    public void A_repeat_has_the_first_verdict_and_no_effect()
+    public void A_retry_gets_the_first_outcome_and_has_no_effect()
     {
         var first = Apply(at: 1, "a", Put("k", "first"));
         first.Applied.ShouldBeTrue();
@@ -39,7 +39,7 @@ public sealed class IdempotencyTableTests
     }
 
     [Test]
-    public void A_condition_that_failed_has_failed_for_good()
+    public void A_failed_condition_stays_failed_on_a_retry()
     {
         var met = Apply(at: 1, id: null, Put("k", "v")).Current;
         var first = Apply(at: 2, "a", Put("other", "x"), Put("k", "w", WriteCondition.IfAbsent));
@@ -50,7 +50,7 @@ public sealed class IdempotencyTableTests
     }
 
     [Test]
-    public void Whether_a_delete_found_something_is_remembered_though_nobody_waited()
+    public void Whether_a_delete_found_its_key_is_stored_although_no_client_waited()
     {
         Apply(at: 1, id: null, Put("k", "v"));
         Apply(at: 2, "a", Delete("k"));
@@ -68,7 +68,7 @@ public sealed class IdempotencyTableTests
     }
 
     [Test]
-    public void Log_time_ends_an_id()
+    public void Ids_expire_by_log_time()
     {
         Apply(at: 9, "a", Put("k", "v")).Applied.ShouldBeTrue();
         Apply(at: 10, id: null, Put("k", "w"));
@@ -80,7 +80,7 @@ public sealed class IdempotencyTableTests
     }
 
     [Test]
-    public void A_question_tells_the_verdict_or_ends_the_id()
+    public void An_outcome_query_returns_the_outcome_or_cancels_the_id()
     {
         var first = Apply(at: 1, "a", Put("k", "v"));
         Apply(at: 2, "a", Check("k")).ShouldBe(first);
@@ -91,7 +91,7 @@ public sealed class IdempotencyTableTests
     }
 
     [Test]
-    public void A_check_only_judges_for_the_others_of_its_batch()
+    public void A_check_is_only_a_condition_for_its_batch()
     {
         Apply(at: 1, id: null, Put("k", "v"));
         Apply(at: 2, id: null, Check("k", WriteCondition.IfAbsent), Put("l", "w")).Applied.ShouldBeFalse();
@@ -100,7 +100,7 @@ public sealed class IdempotencyTableTests
     }
 
     [Test]
-    public void Tables_have_ids_that_have_not_ended_and_no_others()
+    public void Tables_have_only_ids_that_have_not_expired()
     {
         var first = Apply(at: 1, "a", Put("k", "v"));
         _sim.Engine.FlushAll();

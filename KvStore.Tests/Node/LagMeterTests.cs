@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Node;
 
-/// <summary>For how long a follower has lacked something, as its primary knows it.</summary>
+/// <summary>How long a follower has lagged, as its leader measures it.</summary>
 public sealed class LagMeterTests
 {
     private const long Second = 1_000_000_000;
@@ -20,14 +20,14 @@ public sealed class LagMeterTests
         meter.Look(new Term(1), LogIndex.Zero, log.LastIndex, 10 * Second);
         meter.Measure(LogIndex.Zero, log, 15 * Second).Seconds.ShouldBe(5);
 
-        // Another node led for a while and fed the follower; then this one leads again, and the follower has not answered yet.
+        // Another node led for a while and caught the follower up. Then this one leads again, and the follower has not answered yet.
         log.Append(new Term(3), 0);
         meter.Look(new Term(3), LogIndex.Zero, log.LastIndex, 60 * Second);
         meter.Measure(LogIndex.Zero, log, 62 * Second).Seconds.ShouldBe(2);
     }
 
     [Test]
-    public void A_replica_that_is_being_copied_lacks_everything()
+    public void A_replica_that_gets_a_snapshot_lacks_everything()
     {
         var log = new RaftLog();
         var meter = new LagMeter();

@@ -44,7 +44,7 @@ public sealed class MergeApplierTests
     }
 
     [Test]
-    public void It_is_merged_once()
+    public void A_write_is_merged_once()
     {
         Merge(3, time: 12, seen: 0, at: 20, ("k", "a")).ShouldBe(MergeResult.Merged);
         Write(1, at: 21, fast: false, ("k", "b"));
@@ -54,7 +54,7 @@ public sealed class MergeApplierTests
     }
 
     [Test]
-    public void What_loses_is_in_the_journal_with_its_value()
+    public void A_losing_write_is_in_the_journal_with_its_value()
     {
         Write(1, at: 10, fast: false, ("k", "known"));
         Write(1, at: 11, fast: false, ("k", "unknown"));
@@ -64,14 +64,15 @@ public sealed class MergeApplierTests
         Journal().ShouldBe(["Superseded k=lost of n3, winner 1.2", "Superseded j=lost, too of n3, winner 0.0"]);
     }
 
-    /// <summary>The record of a deletion goes away, and the journal must still say then what a read shows.</summary>
+    /// <summary>The tombstone is dropped later, and the journal must then still agree with a read.</summary>
     [Test]
     public void A_deletion_that_wins_counts_as_no_record()
     {
         Apply(Deletion(node: 1, at: 11));
         Merge(3, time: 12, seen: 0, at: 20, ("k", "lost")).ShouldBe(MergeResult.Superseded);
         Merge(2, time: 13, seen: 1, at: 21, ("k", "earlier")).ShouldBe(MergeResult.Merged);
-        Apply([.. MergePayload(3, Ticks(14), 1, at: 22, ("k", ""))[..MergeHead.End], .. Deletion(node: 3, at: 14)[EntryHeader.Size..]]).ShouldBe(MergeResult.Merged);
+        Apply([.. MergePayload(3, Ticks(14), 1, at: 22, ("k", ""))[..MergeHead.End], .. Deletion(node: 3, at: 14)[EntryHeader.Size..]])
+            .ShouldBe(MergeResult.Merged);
         Journal().ShouldBe(["Superseded k=lost of n3, winner 0.0", "LaterWrite k=earlier of n2, winner 0.0"]);
     }
 
@@ -124,10 +125,10 @@ public sealed class MergeApplierTests
         Journal().ShouldBeEmpty();
     }
 
-    /// <summary>One replica still has the record of a deletion or an expired value, and another has dropped it. Both must decide alike.</summary>
+    /// <summary>One replica still has a tombstone or an expired value, and another has dropped it. Both must decide alike.</summary>
     [TestCase(1ul, "BelowFloor k=new of n3, winner 0.0")]
     [TestCase(2ul, null)]
-    public void What_is_dead_below_the_floor_counts_as_none_and_the_floor_is_asked(ulong seen, string? conflict)
+    public void A_dead_record_below_the_GC_horizon_counts_as_absent_and_the_horizon_decides(ulong seen, string? conflict)
     {
         foreach (var key in (string[])["deleted", "expired", "never there"])
         {
@@ -135,7 +136,8 @@ public sealed class MergeApplierTests
             Open();
             Write(1, at: 10, fast: false, (key == "never there" ? "j" : "k", "old"));
             if (key == "deleted") Apply(Deletion(node: 3, at: 11));
-            else if (key == "expired") Apply([.. Header(EntryKind.Write, 3, at: 11, fast: true), .. WithExpiry(MergePayload(3, 0, 0, 0, ("k", "old")), 12)[MergeHead.End..]]);
+            else if (key == "expired")
+                Apply([.. Header(EntryKind.Write, 3, at: 11, fast: true), .. WithExpiry(MergePayload(3, 0, 0, 0, ("k", "old")), 12)[MergeHead.End..]]);
             else Write(3, at: 11, fast: true, ("j", "old"));
             byte[] gcHorizon = GcHorizonEntry.Of(new LogIndex(2));
             Header(EntryKind.GcHorizon, 1, at: 13, fast: false).CopyTo(gcHorizon, 0);
@@ -150,7 +152,7 @@ public sealed class MergeApplierTests
 
     /// <summary>Records, marks and rivals' values may be in tables, not in memory.</summary>
     [Test]
-    public void What_is_not_in_memory_is_read_before()
+    public void Records_that_are_not_in_memory_are_read_first()
     {
         Merge(2, time: 11, seen: 0, at: 20, ("k", "earlier")).ShouldBe(MergeResult.Merged);
         _sim.Engine.FlushAll();
@@ -236,7 +238,9 @@ public sealed class MergeApplierTests
         while (all.MoveNext())
         {
             var conflict = Conflict.Decode(all.Value);
-            conflicts.Add($"{conflict.Reason} {Encoding.UTF8.GetString(conflict.Key.Span)}={Encoding.UTF8.GetString(conflict.Value.Span)} of n{conflict.Node}, winner {conflict.Winner.VersionText}");
+            conflicts.Add(
+                $"{conflict.Reason} {Encoding.UTF8.GetString(conflict.Key.Span)}={Encoding.UTF8.GetString(conflict.Value.Span)} "
+                    + $"of n{conflict.Node}, winner {conflict.Winner.VersionText}");
         }
 
         return conflicts;

@@ -8,13 +8,13 @@ using Shouldly;
 
 namespace KvStore.Tests.Node;
 
-/// <summary>Answers that wait for the disk.</summary>
+/// <summary>Raft responses that wait for the WAL.</summary>
 [NonParallelizable]
 internal sealed class PeerOutboxTests
 {
     private static readonly NodeId s_peer = new(2);
 
-    /// <summary>The leaders ask again every few seconds, for hours.</summary>
+    /// <summary>The leaders retransmit every few seconds, for hours.</summary>
     [Test]
     public void While_the_disk_hangs_only_the_newest_answers_are_kept()
     {

@@ -9,9 +9,9 @@ namespace KvStore.Tests.Node;
 /// <summary>The replicas of a node, as its other threads see them.</summary>
 public sealed class ReplicaMapTests
 {
-    /// <summary>The store of a closed replica is empty. Who pins it would take an empty partition for the whole one.</summary>
+    /// <summary>The store of a closed replica is empty. A reader that pinned it would take it for the whole partition.</summary>
     [Test]
-    public void What_was_pinned_of_a_replica_that_closed_meanwhile_is_not_used()
+    public void A_view_of_a_replica_that_closed_meanwhile_is_not_used()
     {
         var replica = new LocalReplica(ReplicaId.None, null!, null!, new ReplicaStatus(new PartitionId(1)));
         var replicaMap = new ReplicaMap([], 2);
@@ -27,7 +27,7 @@ public sealed class ReplicaMapTests
 
     /// <summary>A read may have waited for the disk while the partition left this node and came back. The new replica gets its data later.</summary>
     [Test]
-    public void Nobody_reads_a_replica_that_may_still_lack_most_records()
+    public void A_learner_is_not_read()
     {
         var replica = new LocalReplica(ReplicaId.None, null!, null!, new ReplicaStatus(new PartitionId(1)));
         var replicaMap = new ReplicaMap([], 2);

@@ -10,7 +10,7 @@ using Version = KvStore.Core.Primitives.Version;
 
 namespace KvStore.Tests.Node;
 
-/// <summary>Reads that wait at a primary for an entry which it does not have yet.</summary>
+/// <summary>Reads that wait at a leader for an entry which it does not have yet.</summary>
 [NonParallelizable]
 public sealed class ReplicaReadsTests
 {
@@ -21,12 +21,13 @@ public sealed class ReplicaReadsTests
     public void Forget() => _ended.Clear();
 
     [Test]
-    public void Each_ends_with_its_entry_or_at_its_deadline()
+    public void Each_read_ends_with_its_entry_or_at_its_deadline()
     {
         var raft = Leader();
         var reads = new ReplicaReads(default, raft, new ReplicaWrites(context: null!));
         var last = raft.Applied.Value;
-        foreach (var (entry, deadlineNs) in (ReadOnlySpan<(ulong, long)>)[(last + 3, 30), (last + 1, 30), (last + 9, 30), (last + 2, 10), (last, 30)]) Add(reads, entry, deadlineNs);
+        foreach (var (entry, deadlineNs) in (ReadOnlySpan<(ulong, long)>)[(last + 3, 30), (last + 1, 30), (last + 9, 30), (last + 2, 10), (last, 30)])
+            Add(reads, entry, deadlineNs);
         _ended.ShouldBe([(last, BarrierVerdict.Ready)]);
         reads.Expire(10);
         Propose(raft, 3);
@@ -38,9 +39,9 @@ public sealed class ReplicaReadsTests
         reads.IsEmpty.ShouldBeTrue();
     }
 
-    /// <summary>An earlier primary acknowledged it alone. Its index will be another write's, and may not be reached for hours.</summary>
+    /// <summary>An earlier leader acknowledged the write alone. Its index will be another write's, and may not be reached for hours.</summary>
     [Test]
-    public void Nobody_waits_for_an_entry_of_an_earlier_term_that_is_not_in_the_log()
+    public void No_read_waits_for_an_entry_of_an_earlier_term_that_is_not_in_the_log()
     {
         var earlier = new Term(3);
         var log = new RaftLog();
@@ -61,7 +62,7 @@ public sealed class ReplicaReadsTests
 
     /// <summary>A client can name any revision, and ask a hundred thousand times.</summary>
     [Test]
-    public void Those_that_wait_for_later_entries_do_not_hold_up_this_one()
+    public void Reads_that_wait_for_later_entries_do_not_delay_an_earlier_one()
     {
         var raft = Leader();
         var reads = new ReplicaReads(default, raft, new ReplicaWrites(context: null!));
@@ -81,11 +82,13 @@ public sealed class ReplicaReadsTests
         AtLeast = new Version(term ?? new Term(1), new LogIndex(entry)),
     });
 
-    /// <summary>Of a group that has one replica.</summary>
+    /// <summary>Creates the leader of a group that has one replica.</summary>
     private RaftNode Leader(RaftLog? log = null, Term before = default, bool applies = true)
     {
         var group = RaftConfiguration.Of([new Member(new NodeId(1), 1, new ReplicaId(1))]);
-        var raft = new RaftNode(new RaftOptions(), new ReplicaId(1), group, new HardState(before, default, default), log ?? new RaftLog(), default, log?.LastIndex ?? default, new Prng(1));
+        var raft = new RaftNode(
+            new RaftOptions(), new ReplicaId(1), group, new HardState(before, default, default), log ?? new RaftLog(), default,
+            log?.LastIndex ?? default, new Prng(1));
         raft.Campaign(0);
         Settle(raft, applies);
         raft.Role.ShouldBe(RaftRole.Leader);

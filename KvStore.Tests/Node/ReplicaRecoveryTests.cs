@@ -10,7 +10,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Node;
 
-/// <summary>What of a partition's log a restart keeps: everything that this replica may have acknowledged.</summary>
+/// <summary>A restart keeps every entry of a partition's log that this replica may have acknowledged.</summary>
 [NonParallelizable]
 public sealed class ReplicaRecoveryTests
 {
@@ -35,7 +35,7 @@ public sealed class ReplicaRecoveryTests
     public void Close() => _sim.Dispose();
 
     [Test]
-    public void Entries_right_behind_the_applied_one_are_kept_when_all_before_was_recycled()
+    public void Entries_right_after_the_applied_one_are_kept_when_all_before_were_recycled()
     {
         var recovery = new ReplicaRecovery(_store.Durable);
         recovery.OnHardState(new HardStateRecord(new Term(2), 0, new LogIndex(5)));
@@ -49,7 +49,7 @@ public sealed class ReplicaRecoveryTests
     }
 
     [Test]
-    public void Entries_right_behind_an_installed_snapshot_are_kept()
+    public void Entries_right_after_an_installed_snapshot_are_kept()
     {
         var recovery = new ReplicaRecovery(_store.Durable);
         Replay(recovery, 1, 2, 1);
@@ -59,7 +59,7 @@ public sealed class ReplicaRecoveryTests
     }
 
     [Test]
-    public void Entries_behind_a_snapshot_are_kept_after_all_were_cut_and_replaced()
+    public void Entries_after_a_snapshot_are_kept_after_all_were_truncated_and_replaced()
     {
         var recovery = new ReplicaRecovery(_store.Durable);
         recovery.OnAppliedSnapshot(new LogIndex(5), new Term(1));
@@ -71,9 +71,9 @@ public sealed class ReplicaRecoveryTests
         log.LastTerm.ShouldBe(new Term(3));
     }
 
-    /// <summary>A snapshot took its place, and the power went before the log was told: its first entries were recycled by then.</summary>
+    /// <summary>A snapshot replaced the log, and the power failed before the WAL recorded that. The log's first entries were recycled by then.</summary>
     [Test]
-    public void Entries_of_an_earlier_term_right_behind_the_applied_one_are_of_another_log()
+    public void Entries_of_an_earlier_term_right_after_the_applied_one_are_of_another_log()
     {
         var recovery = new ReplicaRecovery(_store.Durable);
         Replay(recovery, 6, 8, 0);
@@ -82,16 +82,16 @@ public sealed class ReplicaRecoveryTests
     }
 
     [Test]
-    public void A_log_that_does_not_hold_the_applied_entry_is_dropped_for_good()
+    public void A_log_that_does_not_hold_the_applied_entry_is_dropped_durably()
     {
-        // The snapshot's manifest edit was synced; the crash came before the log knew of it.
+        // The snapshot's manifest edit was synced, but the crash came before the WAL recorded it.
         var recovery = new ReplicaRecovery(_store.Durable);
         Replay(recovery, 1, 4, 1);
         Replay(recovery, 5, 9, 7);
         Finish(recovery).Log.LastIndex.ShouldBe(new LogIndex(5));
         recovery.MustRestartLog.ShouldBeTrue();
 
-        // With that said in the log before what follows, the next restart keeps what was acknowledged since.
+        // The WAL records the restart of the log before new entries, so the next start keeps what was acknowledged since.
         recovery = new ReplicaRecovery(_store.Durable);
         Replay(recovery, 1, 4, 1);
         Replay(recovery, 5, 9, 7);
@@ -102,7 +102,7 @@ public sealed class ReplicaRecoveryTests
     }
 
     [Test]
-    public void Entries_that_the_log_is_about_to_drop_are_forgotten_if_they_are_applied()
+    public void Entries_that_the_WAL_is_about_to_drop_are_forgotten_if_they_are_applied()
     {
         var recovery = new ReplicaRecovery(_store.Durable);
         Replay(recovery, 1, 7, 1);
@@ -125,9 +125,9 @@ public sealed class ReplicaRecoveryTests
         recovery.MustRestartLog.ShouldBeTrue();
     }
 
-    /// <summary>A partition came back to its node. The log still has much of the former replica, and says only later that this one is gone.</summary>
+    /// <summary>A partition came back to its node. The WAL still has many entries of the previous replica, and records its drop only later.</summary>
     [Test]
-    public void Entries_behind_a_gap_take_no_memory()
+    public void Entries_after_a_gap_take_no_memory()
     {
         var recovery = new ReplicaRecovery(_store.Durable);
         Replay(recovery, 100, 200, 2);
@@ -136,7 +136,7 @@ public sealed class ReplicaRecoveryTests
         Finish(recovery).Log.LastIndex.ShouldBe(new LogIndex(5));
     }
 
-    /// <summary>A gigabyte of log can have ten million.</summary>
+    /// <summary>A gigabyte of WAL can have ten million entries.</summary>
     [Test]
     public void An_applied_entry_takes_as_much_memory_as_while_the_node_runs()
     {
@@ -148,16 +148,16 @@ public sealed class ReplicaRecoveryTests
         ((GC.GetAllocatedBytesForCurrentThread() - before) / (double)entries).ShouldBeLessThan(14);
     }
 
-    /// <summary>The store may be a disk of its own, and be restored without the log.</summary>
+    /// <summary>The store may be on a separate disk, and be restored without the WAL.</summary>
     [Test]
-    public void A_store_that_lacks_entries_which_the_log_has_dropped_is_an_old_copy([Values] bool hasNewer)
+    public void A_store_that_lacks_entries_which_the_WAL_has_dropped_is_stale([Values] bool hasNewer)
     {
         var recovery = new ReplicaRecovery(_store.Durable);
         recovery.OnRecycled(new LogIndex(6));
         if (hasNewer) Replay(recovery, 7, 8, 2);
         recovery.IsStoreOlder.ShouldBeTrue();
 
-        // Entries that nobody had committed were replaced.
+        // Uncommitted entries were replaced.
         recovery.OnTruncate(new LogIndex(6));
         recovery.IsStoreOlder.ShouldBeFalse();
         recovery.OnAppliedSnapshot(new LogIndex(9), new Term(2));

@@ -16,7 +16,7 @@ public sealed class ReplicaWritesTests
         var deposed = new List<Caller>();
         for (var index = 8UL; index <= 12; index++) deposed.Add(Add(writes, index, term: 1));
 
-        // Another leader's log cuts 8 to 12 and fills 8; then this node leads again and its own first entry is 9.
+        // Another leader's log truncates 8 to 12 and fills 8. Then this node leads again, and its own first entry is 9.
         writes.OnTruncated(new LogIndex(8));
         Apply(writes, 8, 2);
         Apply(writes, 9, 3);

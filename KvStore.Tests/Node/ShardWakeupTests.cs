@@ -19,7 +19,7 @@ internal sealed class ShardWakeupTests
         var shard = new Shard(BareNode.With(new ClusterTime(new SystemClock(), 3, 0), scheduler), 0);
         var end = new LastAnswer();
 
-        // A stopped shard refuses what comes, and so answers without anything that a shard otherwise needs.
+        // A stopped shard refuses every read, so it answers without the rest of a node.
         shard.Post(ShardEvent.Stop(() => { }));
         for (var i = 1; i <= 20_000; i++)
         {

@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Node;
 
-/// <summary>Which starts prove that a member ran on an old copy of its data.</summary>
+/// <summary>Which starts prove that a member ran on a stale clone of its data.</summary>
 public sealed class StartHistoryTests
 {
     private static readonly AdmittedStart s_first = Start(number: 1, recovered: 0, durable: 100);

@@ -13,7 +13,7 @@ internal sealed class StartReserveTests
     private const string Directory = "/data";
 
     [Test]
-    public void It_is_what_lets_a_node_start_on_a_full_disk()
+    public void The_reserve_lets_a_node_start_on_a_full_disk()
     {
         var disk = new SimDisk(1);
         var first = NodeIdentity.Open(disk, Directory, new Prng(1));
@@ -29,7 +29,7 @@ internal sealed class StartReserveTests
     }
 
     [Test]
-    public void With_enough_space_besides_it_stays_and_without_any_the_node_goes_on()
+    public void The_reserve_stays_if_there_is_disk_space_and_the_node_runs_without_it_if_there_is_none()
     {
         var disk = new SimDisk(1);
         disk.CreateDirectory(Directory);

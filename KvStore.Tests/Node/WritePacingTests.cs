@@ -18,10 +18,11 @@ internal sealed class WritePacingTests
     // SimCluster's memtables may grow to a mebibyte before they are flushed, and to two before writes are refused.
     private const long MaxMemTableBytes = 2 << 20;
 
-    // Entries that were under way when a node was found to be full.
-    private const long UnderWayBytes = 4 << 20;
+    // These entries were in flight when a node was found to be full.
+    private const long InFlightBytes = 4 << 20;
 
-    private static readonly NodeOptions NoBallast = SimCluster.SmallOptions with { MemTableBytes = 32 << 20, Storage = new StorageOptions { BallastBytes = 0 } };
+    private static readonly NodeOptions NoBallast =
+        SimCluster.SmallOptions with { MemTableBytes = 32 << 20, Storage = new StorageOptions { BallastBytes = 0 } };
 
     private static readonly string Value = new('v', 16 << 10);
 
@@ -30,7 +31,7 @@ internal sealed class WritePacingTests
     {
         using var cluster = new SimCluster((ulong)seed).Led();
         for (var node = 1; node <= 3; node++) cluster.SchedulerOf(node).LaneDelays["flush"] = 100 * NsPerMs;
-        var (writes, longestMs) = Write(cluster, 8_000, node => node.Storage.ReadStatistics().MemTableBytes.ShouldBeLessThan(MaxMemTableBytes + UnderWayBytes));
+        var (writes, longestMs) = Write(cluster, 8_000, node => node.Storage.ReadStatistics().MemTableBytes.ShouldBeLessThan(MaxMemTableBytes + InFlightBytes));
         writes.ShouldBeGreaterThan(100);
         longestMs.ShouldBeLessThan(1_500);
         cluster.Running.Sum(node => node.Counters.WriteStallNs).ShouldBeGreaterThan(0);
@@ -43,14 +44,15 @@ internal sealed class WritePacingTests
     {
         using var cluster = new SimCluster((ulong)seed).Led();
         cluster.SchedulerOf(3).LaneDelays["flush"] = 60_000 * NsPerMs;
-        var (writes, _) = Write(cluster, 200, node => node.Storage.ReadStatistics().MemTableBytes.ShouldBeLessThan(MaxMemTableBytes + UnderWayBytes), notLedBy: 3);
+        var (writes, _) = Write(
+            cluster, 200, node => node.Storage.ReadStatistics().MemTableBytes.ShouldBeLessThan(MaxMemTableBytes + InFlightBytes), notLedBy: 3);
         (writes * (long)Value.Length).ShouldBeGreaterThan(4 * MaxMemTableBytes);
         cluster.SchedulerOf(3).LaneDelays.Clear();
         cluster.World.RunUntil(() => IsLevel(cluster), 120_000 * NsPerMs).ShouldBeTrue(cluster.Told);
     }
 
     [Test]
-    public void On_a_full_disk_puts_are_refused_deletions_and_reads_go_on_and_puts_resume_by_themselves()
+    public void On_a_full_disk_puts_are_refused_deletions_and_reads_continue_and_puts_resume_by_themselves()
     {
         using var cluster = new SimCluster(1).Led();
         cluster.Await(cluster.Put(1, "there", "v")).Type.ShouldBe(FrameType.WriteReply);
@@ -79,7 +81,7 @@ internal sealed class WritePacingTests
     }
 
     [Test]
-    public void A_replica_whose_disk_others_have_filled_takes_no_more_than_its_log_has_room_for_and_catches_up([Range(1, 2)] int seed)
+    public void A_replica_whose_disk_others_have_filled_takes_no_more_than_fits_into_its_WAL_and_catches_up([Range(1, 2)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed, 3, 16, NoBallast).Led();
         var full = cluster[3];
@@ -94,7 +96,7 @@ internal sealed class WritePacingTests
     }
 
     [Test]
-    public void Deletions_on_a_full_disk_leave_the_log_its_reserve([Range(1, 2)] int seed)
+    public void Deletions_on_a_full_disk_leave_the_WAL_its_reserve([Range(1, 2)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed, 3, 16, NoBallast).Led();
         for (var node = 1; node <= 3; node++) cluster.DiskOf(node).CapacityBytes = cluster.DiskOf(node).UsedBytes + (128L << 20);
@@ -103,7 +105,7 @@ internal sealed class WritePacingTests
         var taken = 0;
         for (var i = 0; i < 6_000; i++)
         {
-            // What others take of the disk is noticed once a second; until then nothing but the log itself knows.
+            // The node checks free disk space once a second. Until then, only the WAL knows that other programs have taken it.
             for (var node = 1; node <= 3; node++) cluster.DiskOf(node).CapacityBytes = cluster.DiskOf(node).UsedBytes;
             var reply = cluster.Await(cluster.Delete(1 + (i % 3), new string('k', 1000) + i, WriteMode.Strong));
             if (reply.Type == FrameType.WriteReply) taken++;
@@ -149,7 +151,8 @@ internal sealed class WritePacingTests
                     writes++;
                 }
 
-                pending[i] = (cluster.Put(1 + (i % 3), Key(cluster, (writes * 31) % 997, notLedBy), Value, i % 2 == 0 ? WriteMode.Strong : WriteMode.Fast), cluster.World.NowNs);
+                pending[i] = (cluster.Put(
+                    1 + (i % 3), Key(cluster, (writes * 31) % 997, notLedBy), Value, i % 2 == 0 ? WriteMode.Strong : WriteMode.Fast), cluster.World.NowNs);
             }
 
             cluster.World.Step();

@@ -17,9 +17,8 @@ internal sealed class NewerRelease : IDisposable
     public const string Unknown = "log entry kind 9";
 
     private const string AsksLevel = "Topology.Level.Number >= 2";
-    private const string ProposeWrite = "new EntryHeader(EntryKind.Write, operation.Fast, Context.Self, ticks) "
-        + "{ IsSystem = operation.IsSystem, HasId = EntryHeader.MarksId(payload) }.Write(payload);";
-    private const string AddHardState = "_buffer.AddHardState(partition.Id, new HardStateRecord(state.Term, state.Vote.Value, state.Commit));";
+    private const string ProposeWrite = "header.Write(payload);";
+    private const string AddHardState = "_buffer.AddHardState(replica.Id, new HardStateRecord(state.Term, state.Vote.Value, state.Commit));";
     private const string EncodeFormer = "if (!topology.Former.IsEmpty)";
     private const string DecodeFormer = "var former = fields.Read(FormerTag";
     private const string EncodeHeartbeat = "_heartbeat.Encode(_buffer);";
@@ -37,7 +36,7 @@ internal sealed class NewerRelease : IDisposable
 
         // The WAL has records that an older release refuses.
         new("KvStore.Core/Node/Replicas/Log/ShardLog.cs", AddHardState,
-            $"{AddHardState} if (context.{AsksLevel}) {{ _owners.Add(default); _buffer.Add((WalRecordType)8, partition.Id, []); }}"),
+            $"{AddHardState} if (context.{AsksLevel}) {{ _owners.Add(default); _buffer.Add((WalRecordType)8, replica.Id, []); }}"),
         new("KvStore.Core/Storage/Wal/LogReplay.cs", "or > WalRecordType.PartitionDropped", "or > (WalRecordType)8"),
 
         // The topology has another field.

@@ -8,14 +8,12 @@ using KvStore.Protocol.Links;
 
 namespace KvStore.Core.Node.DataDirectory;
 
-/// <summary>
-/// What a node knows about its cluster, and keeps on disk: the topology document, and the secret that members use to prove themselves.
-/// </summary>
+/// <summary>What a node stores about its cluster: the topology, and the secret with which members authenticate each other.</summary>
 /// <remarks>
-/// File <c>cluster</c>, little-endian: 8 bytes "KVDCLSTR", u32 format 1, u32 n, 32 bytes secret, n bytes topology document, u64 XXH3-64 of all before.
+/// File <c>cluster</c>, little-endian: 8 bytes "KVDCLSTR", u32 format 1, u32 n, 32 bytes secret, n bytes topology, u64 XXH3-64 of all before.
 /// </remarks>
-/// <param name="Topology">The newest document that the node has seen.</param>
-/// <param name="BootstrapSecret">Counts until the cluster changes its key for the first time. From then on, the document has the secrets.</param>
+/// <param name="Topology">The newest topology that the node has seen.</param>
+/// <param name="BootstrapSecret">The secret until the first key rotation. From then on, the topology has the secrets.</param>
 public sealed record ClusterFile(Topology Topology, ReadOnlyMemory<byte> BootstrapSecret)
 {
     public const int SecretBytes = 32;
@@ -24,12 +22,12 @@ public sealed record ClusterFile(Topology Topology, ReadOnlyMemory<byte> Bootstr
     private const int HeadSize = 16;
     private KeyRing? _keys;
 
-    /// <summary>Of those that know each other by them. The last one is the newest; while the cluster changes its key, the one before counts, too.</summary>
+    /// <summary>The cluster's secrets. The last one is the newest. During a key rotation, the previous one is valid too.</summary>
     public ImmutableArray<ReadOnlyMemory<byte>> Secrets => Topology.Secrets.IsEmpty ? [BootstrapSecret] : Topology.Secrets;
 
     public ReadOnlyMemory<byte> Secret => Secrets[^1];
 
-    /// <summary>By these, everybody knows a node of the cluster.</summary>
+    /// <summary>The TLS keys by which clients and peers recognise a node of the cluster.</summary>
     public IReadOnlyList<TlsKey> Keys
     {
         get
@@ -40,27 +38,29 @@ public sealed record ClusterFile(Topology Topology, ReadOnlyMemory<byte> Bootstr
         }
     }
 
-    /// <summary>By what members, and operators on their hosts, get into all nodes. Null if the cluster is open: then nobody asks.</summary>
+    /// <summary>The credentials with which members, and operators on their hosts, access all nodes. They are null for an open cluster.</summary>
     public Credentials? Credentials => Topology.IsSecured ? Pass : null;
 
-    /// <summary>The same, whether the cluster is secured or not: it may be by now, and this node has not heard of it.</summary>
+    /// <summary>The same credentials, even for an open cluster, which may have been secured without this node's knowledge.</summary>
     public Credentials Pass => CredentialsWith(secret => HMACSHA256.HashData(secret.Span, "kvd members"u8))!;
 
-    /// <summary>The same for who only asks which node runs somewhere: the key tells whether it is one of the cluster.</summary>
+    /// <summary>
+    /// The credentials without a token, for a caller that only asks which node runs at an address. The key shows whether that node is a member.
+    /// </summary>
     public Credentials? Handshake => Topology.IsSecured ? Introduction : null;
 
-    /// <summary>The same, whether the cluster is secured or not: it may be by now, and this node has not heard of it.</summary>
+    /// <summary>The same credentials, even for an open cluster, which may have been secured without this node's knowledge.</summary>
     public Credentials Introduction => CredentialsWith(_ => default)!;
 
-    /// <summary>Those by which members know each other. Clients may still know an older one.</summary>
+    /// <summary>The secrets that members accept from each other. Clients may still use an older key.</summary>
     public ImmutableArray<ReadOnlyMemory<byte>> MemberSecrets => Topology.IsOldKeyForClients ? [Secret] : Secrets;
 
-    /// <summary>Whether members still speak on a connection with this key.</summary>
+    /// <summary>Whether members still accept connections with this key.</summary>
     public bool Takes(KeyPin key) => !Topology.IsSecured || Introduction.For(key) is not null;
 
     /// <summary>
-    /// What two members prove on a connection with this key that they know. The key is a part of it, so that nobody between them can use their proofs on
-    /// connections of his own.
+    /// Returns the secret that two members prove to know on a connection with this key. The key is mixed in, so that a man in the middle cannot replay their
+    /// proofs on other connections.
     /// </summary>
     public ReadOnlySpan<byte> ProofSecret(KeyPin key)
     {
@@ -71,7 +71,7 @@ public sealed record ClusterFile(Topology Topology, ReadOnlyMemory<byte> Bootstr
     }
 
     /// <summary>Null when the file does not exist.</summary>
-    /// <exception cref="CorruptionException">The file is damaged.</exception>
+    /// <exception cref="CorruptionException">The file is corrupt.</exception>
     /// <exception cref="NewerReleaseException">A newer release wrote something that this one does not know.</exception>
     public static ClusterFile? Read(IFileSystem fileSystem, string directory, string name = UsualName)
     {
@@ -122,7 +122,8 @@ public sealed record ClusterFile(Topology Topology, ReadOnlyMemory<byte> Bootstr
     }
 
     /// <summary>Writes the file durably. From then on, the node is a member of this cluster and of no other.</summary>
-    public void Write(IFileSystem fileSystem, string directory, string name = UsualName) => SmallFile.Replace(fileSystem, Path.Combine(directory, name), Encode());
+    public void Write(IFileSystem fileSystem, string directory, string name = UsualName) =>
+        SmallFile.Replace(fileSystem, Path.Combine(directory, name), Encode());
 
     private Credentials? CredentialsWith(Func<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>> show)
     {
@@ -131,6 +132,6 @@ public sealed record ClusterFile(Topology Topology, ReadOnlyMemory<byte> Bootstr
         return all;
     }
 
-    /// <param name="Of">The secrets for which they were made.</param>
+    /// <param name="Of">The secrets from which the keys were derived.</param>
     private sealed record KeyRing(ImmutableArray<ReadOnlyMemory<byte>> Of, IReadOnlyList<TlsKey> Keys);
 }

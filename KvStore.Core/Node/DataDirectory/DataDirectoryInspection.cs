@@ -6,7 +6,7 @@ using KvStore.Core.Storage.Wal;
 
 namespace KvStore.Core.Node.DataDirectory;
 
-/// <summary>Examines the data directory of a node that does not run. Changes nothing.</summary>
+/// <summary>Examines the data directory of a stopped node. Changes nothing.</summary>
 public static class DataDirectoryInspection
 {
     public const string StoreName = "store";
@@ -16,8 +16,8 @@ public static class DataDirectoryInspection
     public static bool IsDataDirectory(IFileSystem fs, string directory) => NodeIdentity.Exists(fs, directory);
 
     /// <summary>
-    /// Reads identity, cluster and manifest, the properties of all tables, and the whole log. With <paramref name="everything"/>, it also reads every
-    /// block of every table. Damage goes to <paramref name="onProblem"/>.
+    /// Reads identity, cluster and manifest, the properties of all tables, and the whole WAL. With <paramref name="everything"/>, it also reads every block
+    /// of every table. Corruption goes to <paramref name="onProblem"/>.
     /// </summary>
     /// <exception cref="DiskException">The directory cannot be read.</exception>
     /// <exception cref="NewerReleaseException">A newer release wrote it.</exception>
@@ -49,17 +49,19 @@ public static class DataDirectoryInspection
         return new DataDirectoryReport(identity, cluster?.Topology, store, log);
     }
 
-    /// <summary>
-    /// Names a whole part of the node's data that is missing, or null. The disk may not be mounted, or somebody may have removed a directory.
-    /// </summary>
+    /// <summary>Reports a missing WAL or store, or returns null. A disk may not be mounted, or an operator may have removed a directory.</summary>
     public static StorageProblem? Missing(IFileSystem fs, string directory, NodeIdentity identity)
     {
         if (!identity.HasData) return null;
-        foreach (var (name, isThere) in ((string, Predicate<string>)[])[(LogName, file => WalFormat.TryParseSegmentName(file, out _)), (StoreName, file => file == CurrentFile.Name)])
+        (string, Predicate<string>)[] parts = [(LogName, file => WalFormat.TryParseSegmentName(file, out _)), (StoreName, file => file == CurrentFile.Name)];
+        foreach (var (name, isThere) in parts)
         {
             var path = Path.Combine(directory, name);
-            if (!fs.List(path).Any(file => isThere(file)))
-                return new StorageProblem(path, 0, $"{path} is missing or empty, although this node has written to it: if it is a separate disk, mount it and start the node again. Without it, the node does not know its votes");
+            if (fs.List(path).Any(file => isThere(file))) continue;
+            return new StorageProblem(
+                path, 0,
+                $"{path} is missing or empty, although this node has written to it: if it is a separate disk, mount it and start the node again. "
+                + "Without it, the node has lost acknowledged state");
         }
 
         return null;

@@ -4,7 +4,7 @@ namespace KvStore.Core.Node.DataDirectory;
 /// The format of the file <c>identity</c>, which a node has before it has a cluster. All other formats follow the feature level of the cluster
 /// (<see cref="Protocol.Messages.FeatureLevel"/>).
 /// </summary>
-/// <remarks>A release that changes this ends the way back to earlier ones at its first start.</remarks>
+/// <remarks>A release that changes this format prevents a downgrade from its first start on.</remarks>
 public static class DataFormat
 {
     public const uint Number = 1;

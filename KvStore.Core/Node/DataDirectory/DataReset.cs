@@ -5,27 +5,27 @@ using KvStore.Core.Ring;
 namespace KvStore.Core.Node.DataDirectory;
 
 /// <summary>
-/// A node that does not know what it promised begins anew as another member in its own place, with an empty log and an empty store. Its old files stay
-/// beside the new ones until the new member has its data.
+/// Resets the data directory of a node that has lost acknowledged state, so that it rejoins as a new member with an empty WAL and an empty store. The old
+/// files stay beside the new ones until the new member has its data.
 /// </summary>
 public static class DataReset
 {
     private const string FileName = "cluster.next";
     private const string OldPrefix = "old-";
 
-    /// <summary>Besides the data itself, a node needs this much for its log and its reserve.</summary>
+    /// <summary>Besides the data itself, a node needs this much for its WAL and its reserve.</summary>
     private const long SpareBytes = 512L << 20;
     private static readonly string[] s_parts = [DataDirectoryInspection.LogName, DataDirectoryInspection.StoreName];
 
-    /// <summary>Begins it. No crash leaves a mixture behind, because <see cref="Finish"/> goes on.</summary>
-    /// <param name="cluster">Its topology has another member with the name of this one, and no longer has this one.</param>
+    /// <summary>Begins the reset. After a crash, <see cref="Finish"/> completes it.</summary>
+    /// <param name="cluster">The cluster in whose topology a new member with the same name has replaced this one.</param>
     public static void Begin(IFileSystem files, string directory, ClusterFile cluster)
     {
         cluster.Write(files, directory, FileName);
         Finish(files, directory);
     }
 
-    /// <summary>Does what is left to do, if anything. Called before anybody reads the directory.</summary>
+    /// <summary>Completes a reset that was begun, if there is one. Called before anything else reads the directory.</summary>
     public static void Finish(IFileSystem files, string directory)
     {
         if (ClusterFile.Read(files, directory, FileName) is not { } next) return;
@@ -42,7 +42,7 @@ public static class DataReset
         files.SyncDirectory(directory);
     }
 
-    /// <summary>For each log of an earlier life, what stands in front of the names of its files.</summary>
+    /// <summary>Returns the file name prefix of each previous member's WAL.</summary>
     public static IReadOnlyList<string> FormerLogs(IFileSystem files, string directory) =>
     [
         .. files.List(Path.Combine(directory, DataDirectoryInspection.LogName)).Where(name => name.StartsWith(OldPrefix, StringComparison.Ordinal))
@@ -50,11 +50,11 @@ public static class DataReset
     ];
 
     /// <summary>
-    /// Deletes the old files if the new member has its data, or if the disk has no room for what that one still lacks. But the old logs stay until the cluster
-    /// has the fast writes that only they may have.
+    /// Deletes the old files once the new member has its data, or when the disk space does not suffice for the rest. The old WALs stay until the cluster has
+    /// merged the fast writes that only they may have.
     /// </summary>
-    /// <param name="areLogsNeeded">The cluster does not have these writes yet.</param>
-    /// <exception cref="DiskException">They are still there, or some of them.</exception>
+    /// <param name="areLogsNeeded">Whether some of these writes are not merged yet.</param>
+    /// <exception cref="DiskException">Some or all of the files are still there.</exception>
     public static void Tidy(IFileSystem files, string directory, Topology topology, ClusterMember self, bool areLogsNeeded)
     {
         var isOld = s_parts.Select(part => Path.Combine(directory, part)).SelectMany(part => files.List(part).Select(name => Path.Combine(part, name)))
@@ -67,8 +67,8 @@ public static class DataReset
             if (!areLogsNeeded || Path.GetDirectoryName(path) != logs) files.Delete(path);
     }
 
-    /// <summary>Gives the files of a directory names that mean nothing to a node. The directory may be a disk of its own, so they stay in it.</summary>
-    /// <param name="node">Part of the names.</param>
+    /// <summary>Renames the files of a directory so that a node ignores them. They stay in the directory, because it may be a separate disk.</summary>
+    /// <param name="node">The previous member, whose id becomes part of the names.</param>
     internal static void SetAside(IFileSystem files, string directory, NodeId node)
     {
         var names = files.List(directory).Where(name => !name.StartsWith(OldPrefix, StringComparison.Ordinal)).ToList();

@@ -11,10 +11,13 @@ namespace KvStore.Core.Node.DataDirectory;
 /// File <c>identity</c>, little-endian: 8 bytes "KVDIDENT", u32 format of the data directory, u32 flags, 16 bytes release that reads this format,
 /// u64 incarnation, u64 boot, u64 XXH3-64 of all before. In every format the file begins with these 32 bytes and ends with the checksum.
 /// </remarks>
-/// <param name="Incarnation">The copies of a directory have the same.</param>
-/// <param name="Boot">The upper half counts the starts. The lower half is random, so that a start of a copy differs from one of the original.</param>
-/// <param name="HasData">Flag 1: this node has had a log and a store. If they are missing, so are its votes, and it must not start like a new node.</param>
-/// <param name="HasForgotten">Flag 2: another member remembers promises of this node that were not in its log. They will not be there at a later start either.</param>
+/// <param name="Incarnation">A cloned directory has the same incarnation as its original.</param>
+/// <param name="Boot">The upper half counts the starts. The lower half is random, so that a start of a clone differs from one of the original.</param>
+/// <param name="HasData">Flag 1: this node has had a WAL and a store. If they are missing, so are its votes, and it must not start like a new node.</param>
+/// <param name="HasForgotten">
+/// Flag 2: this node has lost acknowledged state. Another member remembers votes or entries of it that were not in its WAL, and later starts will lack them
+/// too.
+/// </param>
 public sealed record NodeIdentity(ulong Incarnation, ulong Boot, bool HasData = false, bool HasForgotten = false)
 {
     public const string FileName = "identity";
@@ -28,8 +31,10 @@ public sealed record NodeIdentity(ulong Incarnation, ulong Boot, bool HasData = 
     /// <summary>Which start of its directory a boot number belongs to.</summary>
     public static ulong StartsOf(ulong boot) => boot >> StartsShift;
 
-    /// <summary>Reads the identity and gives it the boot number of a new start. An empty directory gets a new identity. Durable when the call returns.</summary>
-    /// <exception cref="CorruptionException">The file is damaged. The directory must not be used, because it may belong to another node.</exception>
+    /// <summary>
+    /// Reads the identity and gives it the boot number of a new start. An empty directory gets a new identity. Durable when the call returns.
+    /// </summary>
+    /// <exception cref="CorruptionException">The file is corrupt. The directory must not be used, because it may belong to another node.</exception>
     /// <exception cref="NewerReleaseException">A newer release wrote the directory.</exception>
     public static NodeIdentity Open(IFileSystem fileSystem, string directory, Prng random)
     {
@@ -54,14 +59,15 @@ public sealed record NodeIdentity(ulong Incarnation, ulong Boot, bool HasData = 
         return drawn;
     }
 
-    /// <summary>Notes that log and store exist and are durable. Call this before the node says anything that depends on them.</summary>
+    /// <summary>Notes that WAL and store exist and are durable. Call this before the node sends anything that depends on them.</summary>
     public NodeIdentity WithData(IFileSystem fileSystem, string directory) => HasData ? this : (this with { HasData = true }).Kept(fileSystem, directory);
 
-    /// <summary>Notes that the node has forgotten promises, so that it never votes with this directory again.</summary>
+    /// <summary>Notes that the node has lost acknowledged state, so that it never votes with this directory again.</summary>
     public NodeIdentity Forgetful(IFileSystem fileSystem, string directory) => (this with { HasForgotten = true }).Kept(fileSystem, directory);
 
-    /// <summary>The identity of the next member in the node's place, which has no data yet.</summary>
-    public NodeIdentity Successor(IFileSystem fileSystem, string directory, ulong incarnation) => new NodeIdentity(incarnation, Boot).Kept(fileSystem, directory);
+    /// <summary>Stores the identity of the new member that replaces this one, and has no data yet.</summary>
+    public NodeIdentity Successor(IFileSystem fileSystem, string directory, ulong incarnation) =>
+        new NodeIdentity(incarnation, Boot).Kept(fileSystem, directory);
 
     private NodeIdentity Kept(IFileSystem fileSystem, string directory)
     {
@@ -84,7 +90,7 @@ public sealed record NodeIdentity(ulong Incarnation, ulong Boot, bool HasData = 
     public static bool Exists(IFileSystem fileSystem, string directory) => fileSystem.FileExists(Path.Combine(directory, FileName));
 
     /// <summary>Reads the file, and changes nothing.</summary>
-    /// <exception cref="CorruptionException">It is damaged.</exception>
+    /// <exception cref="CorruptionException">It is corrupt.</exception>
     public static NodeIdentity Peek(IFileSystem fileSystem, string directory) => Read(fileSystem, Path.Combine(directory, FileName));
 
     private static NodeIdentity Read(IFileSystem fileSystem, string path)
@@ -95,7 +101,8 @@ public sealed record NodeIdentity(ulong Incarnation, ulong Boot, bool HasData = 
         if (BinaryPrimitives.ReadUInt32LittleEndian(bytes.AsSpan(8)) is var format && format > DataFormat.Number)
         {
             throw new NewerReleaseException(
-                $"{Path.GetDirectoryName(path)} has data format {format}, and this release reads format {DataFormat.Number}: install kvd {Encoding.ASCII.GetString(bytes, 16, 16).TrimEnd('\0')} or newer");
+                $"{Path.GetDirectoryName(path)} has data format {format}, and this release reads format {DataFormat.Number}: "
+                    + $"install kvd {Encoding.ASCII.GetString(bytes, 16, 16).TrimEnd('\0')} or newer");
         }
 
         if (bytes.Length != Size || format == 0) throw new CorruptionException(path, 8, $"not an identity of data format {format}");

@@ -7,12 +7,13 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.DataDirectory;
 
 /// <summary>
-/// The cluster that this node waits for: as its founder, or with an invitation. It survives a restart, and another `init` or `join` replaces it. It
-/// is deleted when the node has its cluster file.
+/// The cluster that this node waits for, either to bootstrap it or to join it with an invitation. The file survives a restart, and another `init` or `join`
+/// replaces it. It is deleted when the node has its cluster file.
 /// </summary>
 /// <remarks>
-/// File <c>cluster.pending</c>, little-endian: 8 bytes "KVDWAITS", string address, bytes invitation, bytes key, list of strings hosts, u128 cluster
-/// id (0 = not the founder), u32 partitions, u16 size, u8 1 = secured, bytes secret, u64 XXH3-64 of all before. Strings, bytes and lists begin with a u16 length.
+/// File <c>cluster.pending</c>, little-endian: 8 bytes "KVDWAITS", string address, bytes invitation, bytes key, list of strings hosts, u128 cluster id (0 =
+/// not the bootstrapping node), u32 partitions, u16 size, u8 1 = secured, bytes secret, u64 XXH3-64 of all before. Strings, bytes and lists begin with a u16
+/// length.
 /// </remarks>
 public sealed record PendingCluster
 {
@@ -21,16 +22,16 @@ public sealed record PendingCluster
     /// <summary>"host:port" at which the others will reach this node.</summary>
     public required string Address { get; init; }
 
-    /// <summary>The proof of the invitation, which the node sends with each question.</summary>
+    /// <summary>The proof of the invitation, which the node sends with each join request.</summary>
     public required ReadOnlyMemory<byte> Invitation { get; init; }
 
     /// <summary>The key of the cluster. Null if it is open.</summary>
     public KeyPin? Key { get; init; }
 
-    /// <summary>The addresses of the nodes that it asks. The first is the node that invited it, or itself if it is the founder.</summary>
+    /// <summary>The addresses of the nodes that it asks. The first is the node that invited it, or itself if it bootstraps the cluster.</summary>
     public required IReadOnlyList<string> Hosts { get; init; }
 
-    /// <summary>Null if this node is not the founder.</summary>
+    /// <summary>This is null unless this node bootstraps the cluster.</summary>
     public BootstrapPlan? Plan { get; init; }
 
     public byte[] Encode()
@@ -66,7 +67,14 @@ public sealed record PendingCluster
             for (var i = 0; i < hosts.Length; i++) hosts[i] = reader.ReadString();
             var plan = new BootstrapPlan(reader.ReadUInt128(), reader.ReadInt32(), reader.ReadUInt16(), reader.ReadBool(), reader.ReadBytes16().ToArray());
             reader.End();
-            return new PendingCluster { Address = address, Invitation = invitation, Key = isSecured ? key : null, Hosts = hosts, Plan = plan.ClusterId == 0 ? null : plan };
+            return new PendingCluster
+            {
+                Address = address,
+                Invitation = invitation,
+                Key = isSecured ? key : null,
+                Hosts = hosts,
+                Plan = plan.ClusterId == 0 ? null : plan,
+            };
         }
         catch (WireException)
         {
@@ -74,8 +82,8 @@ public sealed record PendingCluster
         }
     }
 
-    /// <summary>Null when this node waits for none.</summary>
-    /// <exception cref="CorruptionException">The file is damaged.</exception>
+    /// <summary>Returns null if this node waits for no cluster.</summary>
+    /// <exception cref="CorruptionException">The file is corrupt.</exception>
     public static PendingCluster? Read(IFileSystem fileSystem, string directory)
     {
         var path = Path.Combine(directory, FileName);
@@ -94,10 +102,10 @@ public sealed record PendingCluster
     }
 }
 
-/// <summary>What the founder has decided already.</summary>
-/// <param name="ClusterId">Drawn by the founder; never 0.</param>
+/// <summary>The settings that the bootstrapping node has chosen.</summary>
+/// <param name="ClusterId">A random number other than 0.</param>
 /// <param name="Partitions">A power of two, 16 to 4,096.</param>
-/// <param name="Size">The cluster begins when so many nodes have come, the founder included.</param>
-/// <param name="IsSecured">Connections are encrypted, and clients need tokens.</param>
-/// <param name="Secret">The cluster's: its key, which also signs the invitations.</param>
+/// <param name="Size">The cluster starts when this many nodes are present, including the bootstrapping node.</param>
+/// <param name="IsSecured">Whether connections are encrypted, and clients need tokens.</param>
+/// <param name="Secret">The cluster's secret, from which its key is derived, and which signs the invitations.</param>
 public sealed record BootstrapPlan(UInt128 ClusterId, int Partitions, int Size, bool IsSecured, ReadOnlyMemory<byte> Secret);

@@ -7,7 +7,7 @@ namespace KvStore.Core.Node.DataDirectory;
 
 /// <summary>A start of a member that another member has admitted.</summary>
 /// <param name="Name">The member's name. It outlives the member, which gets another number when it rejoins. Empty if it is not known.</param>
-/// <param name="Recovered">The last LSN that the start found in its log.</param>
+/// <param name="Recovered">The last LSN that the start found in its WAL.</param>
 /// <param name="Durable">The greatest LSN that it has reported as durable.</param>
 /// <param name="Acknowledged">What <paramref name="Durable"/> was when an operator last acknowledged a rollback of this member.</param>
 internal readonly record struct AdmittedStart(NodeId Node, string Name, ulong Boot, Lsn Recovered, Lsn Durable, Lsn Acknowledged = default)
@@ -16,7 +16,7 @@ internal readonly record struct AdmittedStart(NodeId Node, string Name, ulong Bo
 
     /// <summary>
     /// Whether this start lacked what another one had made durable. A start finds everything that earlier starts have synced, and no two starts have the
-    /// same number, unless one of them ran on an old copy.
+    /// same number, unless one of them ran on a stale clone.
     /// </summary>
     public bool RolledBack(AdmittedStart other) =>
         Node == other.Node && Boot != other.Boot && Number >= other.Number && Recovered < other.Durable && IsUnacknowledged && other.IsUnacknowledged;
@@ -25,7 +25,7 @@ internal readonly record struct AdmittedStart(NodeId Node, string Name, ulong Bo
 }
 
 /// <summary>
-/// The starts that members have admitted. Two of them can prove that a member took part in the cluster on an old copy of its data. Different nodes usually
+/// The starts that members have admitted. Two of them can prove that a member took part in the cluster on a stale clone of its data. Different nodes usually
 /// know these two, so the nodes exchange their histories. The value is immutable, and merges give the same result in any order.
 /// </summary>
 /// <remarks>Encoding: a list, each element u16 node, string name, u64 boot, u64 recovered LSN, u64 durable LSN, u64 acknowledged LSN.</remarks>
@@ -82,7 +82,7 @@ internal sealed class StartHistory
 
     /// <summary>
     /// Whether the node that had this history is a witness of a rollback in a merged one: it knew the state that was lost, and not the start that lacked it.
-    /// So it may hold writes that the others went on without.
+    /// So it may hold writes that the others do not have.
     /// </summary>
     public bool IsWitnessOf(StartHistory merged) => merged.Rollbacks.Any(
         proof => !Starts.Any(own => own.Node == proof.Late.Node && own.Boot == proof.Late.Boot) && Starts.Any(proof.Late.RolledBack));

@@ -5,8 +5,8 @@ namespace KvStore.Core.Node.DataDirectory;
 
 /// <summary>
 /// The ballast of a data directory: the file <c>reserve</c>, 8 MiB. If the disk is full, a start deletes it, and uses the space for the identity, the
-/// manifest and the first segment of the log. When the node is open, it restores the file before it writes anything else. So a node can start on a full
-/// disk again and again.
+/// manifest and the first segment of the WAL. When the node is open, it restores the file before it writes anything else. So a node can start on a full disk
+/// again and again.
 /// </summary>
 public static class StartReserve
 {
@@ -22,7 +22,7 @@ public static class StartReserve
     }
 
     /// <summary>
-    /// Call this when the start has written everything that it needs. If there is no room for the reserve, the node continues without it.
+    /// Call this when the start has written everything that it needs. If there is no disk space for the reserve, the node continues without it.
     /// </summary>
     /// <exception cref="DiskException">The disk failed.</exception>
     public static void Renew(IFileSystem fileSystem, string directory) => In(fileSystem, directory).Restore(leaveFree: 0);

@@ -15,7 +15,7 @@ internal sealed record StartsFile(StartHistory History, NodeId Witness)
     public const string FileName = "starts";
     private const int HeadSize = 10;
 
-    /// <summary>A damaged file does not keep the node from starting, because the other members have the same history.</summary>
+    /// <summary>A corrupt file does not keep the node from starting, because the other members have the same history.</summary>
     /// <exception cref="DiskException">The file cannot be read.</exception>
     public static StartsFile Read(IFileSystem files, string directory, INodeLog log)
     {

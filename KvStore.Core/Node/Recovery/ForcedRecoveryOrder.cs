@@ -7,28 +7,30 @@ using KvStore.Core.Storage;
 
 namespace KvStore.Core.Node.Recovery;
 
-/// <summary>What a node does when an operator rescues the cluster. It is on the disk first, so a crash does not leave it half done.</summary>
+/// <summary>
+/// One node's part in a forced recovery (<see cref="ForcedRecoveryPlan"/>). The node stores it first, so that it can finish it after a crash.
+/// </summary>
 /// <remarks>
 /// File <c>cluster.rescue</c>, little-endian: 8 bytes "KVDRESCU", u16 own node id, u16 count, for each partition u16 partition, u16 node, u64 index and
 /// u64 time, the content of the file <c>cluster</c>, u64 XXH3-64 of all before.
 /// </remarks>
-/// <param name="Cluster">As it goes on.</param>
-/// <param name="Self">The node's id there.</param>
-/// <param name="Partitions">Those that go on from one copy, on this node or on another one.</param>
+/// <param name="Cluster">The cluster after the recovery.</param>
+/// <param name="Self">The node's id in that cluster.</param>
+/// <param name="Partitions">The partitions that continue from a single replica, on this node or on another one.</param>
 public sealed record ForcedRecoveryOrder(ClusterFile Cluster, NodeId Self, IReadOnlyList<RecoveredReplica> Partitions)
 {
     private const string FileName = "cluster.rescue";
     private const string Remedy = "A 'kvctl cluster recover' has stopped, because it needs this data. If a disk is not mounted, mount it, and restart kvd. "
-        + "If the data is lost for good, stop kvd here, and type 'sudo kvctl cluster recover --lost NAME' on another node, with the name of this one";
+        + "If the data is permanently lost, stop kvd here, and run 'sudo kvctl cluster recover --lost NAME' on another node, with the name of this one";
     private const int HeadSize = 12;
     private const int EntrySize = 20;
 
-    /// <summary>The partitions that go on from this node.</summary>
+    /// <summary>The partitions that continue from this node's replica.</summary>
     public IEnumerable<RecoveredReplica> Kept => Partitions.Where(partition => partition.Node == Self);
 
     /// <summary>
-    /// What there is to do for a node that knows a topology already. It may have heard of this one from a node that had its order earlier, and even of
-    /// changes since. Null if the cluster was rescued again meanwhile, or does not want the node any more: then this order is void.
+    /// Adapts the order to the topology that the node already knows. The node may have learned the order's topology, and even later changes, from a node that
+    /// got its order earlier. Returns null if the order is void, because there was another forced recovery since, or the node is no longer a member.
     /// </summary>
     public ForcedRecoveryOrder? After(ClusterFile known)
     {
@@ -74,7 +76,9 @@ public sealed record ForcedRecoveryOrder(ClusterFile Cluster, NodeId Self, IRead
                 new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(rest[4..])), BinaryPrimitives.ReadUInt64LittleEndian(rest[12..]));
         }
 
-        return ClusterFile.TryDecode(rest) is { } cluster && cluster.Topology.Find(self) is not null ? new ForcedRecoveryOrder(cluster, self, partitions) : null;
+        return ClusterFile.TryDecode(rest) is { } cluster && cluster.Topology.Find(self) is not null
+            ? new ForcedRecoveryOrder(cluster, self, partitions)
+            : null;
     }
 
     public void Write(IFileSystem files, string directory) => SmallFile.Replace(files, Path.Combine(directory, FileName), Encode());
@@ -82,28 +86,26 @@ public sealed record ForcedRecoveryOrder(ClusterFile Cluster, NodeId Self, IRead
     /// <summary>Whether an order was written that has not been carried out.</summary>
     public static bool IsPending(IFileSystem files, string directory) => files.FileExists(Path.Combine(directory, FileName));
 
-    /// <summary>
-    /// Does what an order says that was written before, if there is one. Called while no node runs in the directory. The directory's topology may be newer
-    /// than the order: then the order may be void.
-    /// </summary>
+    /// <summary>Carries out the stored order, if there is one and a newer topology has not made it void. Called while no node runs in the directory.</summary>
     /// <param name="open">Opens the replicas in the directory.</param>
-    /// <exception cref="CorruptionException">The order, the store or a record is damaged. The order stays.</exception>
+    /// <exception cref="CorruptionException">The order, the store or a record is corrupt. The order stays.</exception>
     /// <exception cref="DiskException">The store is missing, or the disk is full or fails. The order stays.</exception>
     public static void Finish(IFileSystem files, string directory, Func<OfflineReplicas> open)
     {
         if (!IsPending(files, directory)) return;
         var path = Path.Combine(directory, FileName);
-        var written = TryDecode(SmallFile.Read(files, path)) ?? throw new CorruptionException(path, 0, "not an order, or its checksum does not match");
+        var written = TryDecode(SmallFile.Read(files, path))
+            ?? throw new CorruptionException(path, 0, "not a forced recovery file, or its checksum does not match");
         var order = ClusterFile.Read(files, directory) is { } known ? written.After(known) : written;
         order?.CarryOut(files, directory, open);
         Delete(files, directory);
     }
 
     /// <summary>
-    /// After a failure that will pass, a node goes on as before, so that it still answers reads. The order is deleted, and the operator repeats his command.
-    /// False if the data is damaged, or if the node is another member already: then the order stays, and so does the node.
+    /// Deletes the order after a transient failure, so that the node continues as before and still answers reads. The operator then repeats the command.
+    /// Returns false, and keeps the order, if the data is corrupt or the node has already become another member.
     /// </summary>
-    /// <param name="failure">Of <see cref="Finish"/>.</param>
+    /// <param name="failure">The exception of <see cref="Finish"/>.</param>
     public static bool TryWithdraw(IFileSystem files, string directory, IOException failure)
     {
         if (failure is not (NewerReleaseException or DiskException { IsDiskFull: true } or DiskException { IsShortage: true })) return false;
@@ -124,10 +126,10 @@ public sealed record ForcedRecoveryOrder(ClusterFile Cluster, NodeId Self, IRead
         var self = Cluster.Topology.Find(Self)!;
         var identity = NodeIdentity.Peek(files, directory);
         var isSuccessor = self.Incarnation != identity.Incarnation;
-        if (isSuccessor || Partitions.Count > 0) GoOn(files, directory, open, self, isSuccessor);
+        if (isSuccessor || Partitions.Count > 0) Recover(files, directory, open, self, isSuccessor);
         if (isSuccessor)
         {
-            // Under its old number, as any other earlier life.
+            // The WAL is set aside under the previous member's id, as in a rejoin.
             var before = ClusterFile.Read(files, directory)?.Topology.Members.FirstOrDefault(member => member.Incarnation == identity.Incarnation);
             DataReset.SetAside(files, Path.Combine(directory, DataDirectoryInspection.LogName), before?.Id ?? Self);
             identity.Successor(files, directory, self.Incarnation);
@@ -140,14 +142,14 @@ public sealed record ForcedRecoveryOrder(ClusterFile Cluster, NodeId Self, IRead
     }
 
     /// <summary>The cluster counts on this data, so a store that cannot be read must not pass for an empty one.</summary>
-    private void GoOn(IFileSystem files, string directory, Func<OfflineReplicas> open, ClusterMember self, bool isSuccessor)
+    private void Recover(IFileSystem files, string directory, Func<OfflineReplicas> open, ClusterMember self, bool isSuccessor)
     {
         if (!OfflineReplicas.Exist(files, directory) && Kept.Any(kept => kept.TimeMs > 0))
             throw new DiskException("open", Path.Combine(directory, DataDirectoryInspection.StoreName), 2, $"there is no store. {Remedy}");
         try
         {
             using var replicas = open();
-            replicas.GoOn(Partitions, self);
+            replicas.Recover(Partitions, self);
             if (isSuccessor) replicas.DropAllBut(Partitions);
         }
         catch (CorruptionException corruption)

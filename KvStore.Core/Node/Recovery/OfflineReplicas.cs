@@ -13,7 +13,7 @@ using KvStore.Core.Storage.Wal;
 
 namespace KvStore.Core.Node.Recovery;
 
-/// <summary>The replicas in a data directory whose node does not run. The log is only read, as far as it is readable.</summary>
+/// <summary>The replicas in the data directory of a stopped node. The WAL is only read, as far as it is readable.</summary>
 public sealed class OfflineReplicas : IStorageListener, IDisposable
 {
     private const ulong EntriesPerTerm = 1UL << 20;
@@ -22,7 +22,7 @@ public sealed class OfflineReplicas : IStorageListener, IDisposable
     private readonly Dictionary<PartitionId, (ReplicaRecovery Recovery, RaftLog Log)> _replicas;
 
     /// <summary>Opens the store. If there is none, an empty one is created.</summary>
-    /// <exception cref="CorruptionException">The store is damaged.</exception>
+    /// <exception cref="CorruptionException">The store is corrupt.</exception>
     public OfflineReplicas(IFileSystem files, string directory, NodeOptions options, IScheduler scheduler, IClock clock)
     {
         _storage = StorageEngine.Open(
@@ -36,17 +36,18 @@ public sealed class OfflineReplicas : IStorageListener, IDisposable
         }
         catch
         {
-            // Otherwise its threads would go on to change the store, beside those of the next one that opens it.
+            // Otherwise its threads would continue to change the store, beside those of the next one that opens it.
             _storage.Dispose();
             throw;
         }
     }
 
     /// <summary>Whether the directory has a store.</summary>
-    public static bool Exist(IFileSystem files, string directory) => files.FileExists(Path.Combine(directory, DataDirectoryInspection.StoreName, CurrentFile.Name));
+    public static bool Exist(IFileSystem files, string directory) =>
+        files.FileExists(Path.Combine(directory, DataDirectoryInspection.StoreName, CurrentFile.Name));
 
-    /// <summary>What there is of each partition. Reads manifest and log, and changes nothing.</summary>
-    /// <exception cref="CorruptionException">The store is damaged.</exception>
+    /// <summary>Reports what survives of each partition. Reads the manifest and the WAL, and changes nothing.</summary>
+    /// <exception cref="CorruptionException">The store is corrupt.</exception>
     /// <exception cref="DiskException">The directory cannot be read.</exception>
     public static IReadOnlyList<SurvivingReplica> LookAt(IFileSystem files, string directory)
     {
@@ -58,24 +59,26 @@ public sealed class OfflineReplicas : IStorageListener, IDisposable
     }
 
     /// <summary>
-    /// Makes a node the only voter of the partitions that go on from it. Its copies of the others become spares. All that the logs hold counts as
-    /// committed. Durable when the call returns; a repeated call goes on where the last one was interrupted.
+    /// Makes a node the only voter of the partitions that continue from it. Its replicas of the other given partitions become orphans. All that the logs hold
+    /// counts as committed. The change is durable when the call returns, and a repeated call continues where the last one was interrupted.
     /// </summary>
-    /// <exception cref="CorruptionException">A record that an entry needs is damaged.</exception>
+    /// <exception cref="CorruptionException">A record that an entry needs is corrupt.</exception>
     /// <exception cref="NewerReleaseException">An entry is of a later release.</exception>
-    public void GoOn(IReadOnlyCollection<RecoveredReplica> partitions, ClusterMember self)
+    public void Recover(IReadOnlyCollection<RecoveredReplica> partitions, ClusterMember self)
     {
-        var kept = partitions.Where(partition => partition.Node == self.Id && (_storage.Find(partition.Partition)?.Durable.Index ?? LogIndex.Zero) < partition.From).ToList();
-        var spares = partitions.Where(partition => partition.Node != self.Id).Select(partition => _storage.Find(partition.Partition)).OfType<PartitionStore>().Where(store => !OrphanedReplica.Is(store)).ToList();
+        var kept = partitions
+            .Where(partition => partition.Node == self.Id && (_storage.Find(partition.Partition)?.Durable.Index ?? LogIndex.Zero) < partition.From).ToList();
+        var orphans = partitions.Where(partition => partition.Node != self.Id).Select(partition => _storage.Find(partition.Partition))
+            .OfType<PartitionStore>().Where(store => !OrphanedReplica.Is(store)).ToList();
         foreach (var partition in kept)
         {
             if (_storage.Find(partition.Partition) is { } store) ApplyAll(store);
             else _storage.CreatePartition(partition.Partition, OrphanedReplica.Group.Encode());
         }
 
-        foreach (var store in spares) ApplyReadable(store);
+        foreach (var store in orphans) ApplyReadable(store);
         _storage.FlushAll();
-        foreach (var store in spares) _storage.Restart(store, store.Durable, OrphanedReplica.Group.Encode(), replica: default);
+        foreach (var store in orphans) _storage.Restart(store, store.Durable, OrphanedReplica.Group.Encode(), replica: default);
         foreach (var (id, _, from, _) in kept)
         {
             var store = _storage.Find(id)!;
@@ -103,7 +106,7 @@ public sealed class OfflineReplicas : IStorageListener, IDisposable
     {
     }
 
-    /// <summary>The call that needs the disk throws.</summary>
+    /// <summary>Nothing is done here, because the call that needs the disk throws.</summary>
     void IStorageListener.OnFailed(Exception cause)
     {
     }
@@ -126,14 +129,13 @@ public sealed class OfflineReplicas : IStorageListener, IDisposable
     }
 
     /// <summary>
-    /// Later than all terms that were lost, because nodes that have heard of one accept no primary of an earlier one. With each rescue, the index grows by
-    /// 2^40 or more, and so the term by 2^20: more than there are elections in between.
+    /// Returns a term beyond all lost terms, because a node that has seen one of those accepts no leader of an earlier term. With each forced recovery, the
+    /// index grows by 2^40 or more, and so the term by 2^20, which exceeds the number of elections in between.
     /// </summary>
-    /// <param name="term">The last one that is left.</param>
     /// <param name="from">See <see cref="RecoveredReplica.From"/>.</param>
     private static Term Later(Term term, LogIndex from) => new(Math.Max(term.Value, from.Value / EntriesPerTerm));
 
-    /// <summary>A spare copy that lacks the end is better than none, and no reason to stop the rescue.</summary>
+    /// <summary>An orphaned replica that lacks its last entries is better than none, and no reason to stop the recovery.</summary>
     private void ApplyReadable(PartitionStore store)
     {
         try
@@ -142,7 +144,7 @@ public sealed class OfflineReplicas : IStorageListener, IDisposable
         }
         catch (Exception e) when (e is CorruptionException or NewerReleaseException)
         {
-            // It stays as it was before this entry.
+            // The store stays as it was before this entry.
         }
     }
 
@@ -154,7 +156,8 @@ public sealed class OfflineReplicas : IStorageListener, IDisposable
         {
             if (_storage.IsFull) _storage.FlushAll();
             Invariant.Check(replica.Recovery.Log.TryGet(index, out var payload));
-            if (EntryCheck.UnknownOf(payload) is { } unknown) throw new NewerReleaseException($"this release does not know {unknown}: install the newer release that the other nodes ran");
+            if (EntryCheck.UnknownOf(payload) is { } unknown)
+                throw new NewerReleaseException($"this release does not know {unknown}: install the newer release that the other nodes ran");
             if (PartitionStateMachine.TryApply(store, log.TermAt(index), index, payload, isAwaited: false, records: null, around: null, out _)) continue;
             var records = EntryKinds.Of(payload).RecordsFor(index, payload, isAwaited: false);
             records.Read(store);

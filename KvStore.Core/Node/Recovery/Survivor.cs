@@ -8,34 +8,37 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Recovery;
 
-/// <summary>What a member still has, when an operator rescues the cluster.</summary>
-/// <param name="Incarnation">Says which member it is.</param>
+/// <summary>A member's report of what it still has, for a forced recovery.</summary>
+/// <param name="Incarnation">Identifies the member.</param>
 /// <param name="Topology">The newest topology that it knows.</param>
-/// <param name="IsQuarantined">It does not know everything that it promised.</param>
-/// <param name="Replicas">Also those that are not wanted there any more.</param>
+/// <param name="IsQuarantined">Whether it is quarantined, because it has lost acknowledged state.</param>
+/// <param name="Replicas">All its replicas, including those that the topology no longer places there.</param>
 /// <remarks>
-/// On the wire: u64 incarnation, u32 length and topology document, u8 1 = stands still, list of replicas, each: u16 partition, u64 term, u64 index, u64
-/// time, u64 replica id, u16 length and configuration of the group. The last two are 0 if it does not vote. Then the nodes that it hears: u16 count, u16 each.
+/// On the wire: u64 incarnation, u32 length and topology, u8 1 = quarantined, list of replicas, each: u16 partition, u64 term, u64 index, u64 time,
+/// u64 replica id, u16 length and configuration of the group. The last two are 0 if it does not vote. Then the nodes from which it receives heartbeats: u16
+/// count, u16 each.
 /// </remarks>
 public sealed record Survivor(ulong Incarnation, Topology Topology, bool IsQuarantined, IReadOnlyList<SurvivingReplica> Replicas)
 {
     /// <summary>
-    /// The same before and after a rescue, while a node that stood still gets another number and incarnation. So a rescue can be repeated that some nodes
-    /// have not heard of.
+    /// The name survives a forced recovery, while a quarantined node gets a new id and incarnation. So the operator can repeat a recovery that has not
+    /// reached all nodes.
     /// </summary>
     public string Name => Topology.Members.First(member => member.Incarnation == Incarnation).Name;
 
-    /// <summary>The members that it hears now. None if it stands still.</summary>
+    /// <summary>The members from which it receives heartbeats. It is empty if the node is quarantined.</summary>
     public IReadOnlyList<ushort> Hears { get; init; } = [];
 
-    /// <summary>What a running node has.</summary>
+    /// <summary>Returns the report of a running node.</summary>
     internal static Survivor Of(ulong incarnation, Topology topology, ReplicaMap replicaMap, StorageEngine storage)
     {
         var replicas = replicaMap.All;
-        var spares = storage.Partitions.Where(store => !Array.Exists(replicas, held => held.Id == store.Id) && OrphanedReplica.Is(store)).Select(store => (store.Id, store.Durable));
+        var orphans = storage.Partitions.Where(store => !Array.Exists(replicas, held => held.Id == store.Id) && OrphanedReplica.Is(store))
+            .Select(store => (store.Id, store.Durable));
         return new Survivor(incarnation, topology, IsQuarantined: false,
         [
-            .. replicas.Select(Of), .. spares.Select(spare => new SurvivingReplica(spare.Id, spare.Durable.Term, spare.Durable.Index, spare.Durable.LogTime >> 16)),
+            .. replicas.Select(Of),
+            .. orphans.Select(orphan => new SurvivingReplica(orphan.Id, orphan.Durable.Term, orphan.Durable.Index, orphan.Durable.LogTime >> 16)),
         ]);
     }
 
@@ -86,22 +89,23 @@ public sealed record Survivor(ulong Incarnation, Topology Topology, bool IsQuara
 
     private static SurvivingReplica ReadReplica(ref WireReader element)
     {
-        var replica = new SurvivingReplica(new PartitionId(element.ReadUInt16()), new Term(element.ReadUInt64()), new LogIndex(element.ReadUInt64()), element.ReadUInt64());
+        var replica = new SurvivingReplica(
+            new PartitionId(element.ReadUInt16()), new Term(element.ReadUInt64()), new LogIndex(element.ReadUInt64()), element.ReadUInt64());
         var voter = new ReplicaId(element.ReadUInt64());
         var group = element.ReadBytes16();
         return voter.IsNone ? replica : replica with { Voter = voter, Group = RaftConfiguration.Decode(group) };
     }
 }
 
-/// <summary>The copy of a partition that a member has.</summary>
-/// <param name="Term">Of the last entry in its log.</param>
-/// <param name="Last">The index of the same.</param>
-/// <param name="TimeMs">When its newest entry was written, in ms since 1970. 0 = it has none.</param>
+/// <summary>A replica that a surviving member has.</summary>
+/// <param name="Term">The term of the last entry in its log.</param>
+/// <param name="Last">The index of that entry.</param>
+/// <param name="TimeMs">When its newest entry was written, in ms since the Unix epoch, or 0 if it has none.</param>
 public readonly record struct SurvivingReplica(PartitionId Partition, Term Term, LogIndex Last, ulong TimeMs)
 {
-    /// <summary>The id of the replica, if it votes. None if it does not: its node stands still, or it is a learner or a spare copy.</summary>
+    /// <summary>The id of the replica if it votes. It is none if the node is quarantined, or the replica is a learner or an orphan.</summary>
     public ReplicaId Voter { get; init; }
 
-    /// <summary>Who votes with it. Null if it does not vote.</summary>
+    /// <summary>Its Raft configuration, or null if it does not vote.</summary>
     public RaftConfiguration? Group { get; init; }
 }

@@ -1,30 +1,30 @@
 namespace KvStore.Core.Node.Replicas;
 
 /// <summary>
-/// The partitions that a tick of their shard visits. An event wakes a partition, and it stays awake while it waits for something. A busy shard has sixty
-/// ticks a second, which is too often to visit thousands of partitions.
+/// The replicas that a tick of their shard visits. An event wakes a replica, and it stays awake while it waits for something. A busy shard has sixty ticks a
+/// second, which is too often to visit thousands of replicas.
 /// </summary>
 internal sealed class ActiveReplicas
 {
     private readonly List<Replica> _awake = [];
 
-    /// <summary>In the order in which they woke up.</summary>
+    /// <summary>Enumerates the replicas in the order in which they woke up.</summary>
     public List<Replica>.Enumerator GetEnumerator() => _awake.GetEnumerator();
 
-    public void Wake(Replica partition)
+    public void Wake(Replica replica)
     {
-        if (partition.IsAwake) return;
-        partition.IsAwake = true;
-        _awake.Add(partition);
+        if (replica.IsAwake) return;
+        replica.IsAwake = true;
+        _awake.Add(replica);
     }
 
-    /// <summary>The partition is closed.</summary>
-    public void Forget(Replica partition) => _awake.Remove(partition);
+    /// <summary>Removes a replica that was closed.</summary>
+    public void Forget(Replica replica) => _awake.Remove(replica);
 
-    /// <summary>Partitions that wait for nothing go to sleep. A dirty one stays awake, because the end of the slice may give it a deadline.</summary>
-    public void LetRest()
+    /// <summary>Replicas that wait for nothing go to sleep. A dirty one stays awake, because the end of the slice may give it a deadline.</summary>
+    public void DropIdle()
     {
-        foreach (var partition in _awake) partition.IsAwake = partition.IsDirty || !partition.IsAtRest;
-        _awake.RemoveAll(static partition => !partition.IsAwake);
+        foreach (var replica in _awake) replica.IsAwake = replica.IsDirty || !replica.IsAtRest;
+        _awake.RemoveAll(static replica => !replica.IsAwake);
     }
 }

@@ -23,19 +23,20 @@ internal sealed class ApplyQueue(
     /// </summary>
     private const long KeepForFollowersBytes = 4L << 20;
 
-    /// <summary>After this many entries, the queue checks again whether the storage engine has room.</summary>
-    private const int Portion = 16;
+    /// <summary>After this many entries, the queue checks again whether the storage engine has memory left.</summary>
+    private const int CheckInterval = 16;
 
     /// <summary>
-    /// How often a halted queue tries to read its records again. The disk may have failed only for a while, and perhaps nobody can rebuild the
-    /// replica.
+    /// How often a halted queue retries reading its records. The disk error may be transient, and there may be no healthy replica to rebuild this one from.
     /// </summary>
     private const long ReadAgainMs = 10_000;
 
-    /// <summary>Nobody waits for the digest of an entry that comes later, or again after a start.</summary>
+    /// <summary>
+    /// A Hash entry that is applied later than this, or replayed after a restart, is ignored, because the scrubber no longer waits for its digest.
+    /// </summary>
     private const long HashWithinMs = 60_000;
 
-    /// <summary>The last entry after which the replica was to be read, and the generation that was there.</summary>
+    /// <summary>The last Hash entry that was served, and the generation of the store at that time.</summary>
     private (LogIndex Index, Generation Generation) _hashed;
 
     /// <summary>The records that the first entry needs. They may still be being read.</summary>
@@ -44,12 +45,12 @@ internal sealed class ApplyQueue(
     private long _stalledReported;
     private long _readAgainAtMs;
 
-    /// <summary>Since when committed entries wait. 0 = they do not.</summary>
+    /// <summary>The time since which committed entries have waited, or 0.</summary>
     private long _stalledSinceNs;
 
     public bool IsHalted => status.Halt is not null;
 
-    /// <summary>The queue waits until the storage engine has flushed its memory, or until others have had their turn.</summary>
+    /// <summary>Whether the queue waits for a flush, or for the shard's next slice.</summary>
     public bool WaitsForCapacity { get; private set; }
 
     /// <summary>
@@ -61,15 +62,13 @@ internal sealed class ApplyQueue(
 
     public bool IsStalled => IsHalted || _head is not null || WaitsForCapacity;
 
-    /// <summary>Told of each detached write that is merged while this replica leads.</summary>
+    /// <summary>Called for each detached write that is merged while this replica leads.</summary>
     public Action<MergeHead>? Merged { get; set; }
 
     private NodeContext Context => shard.Context;
 
-    /// <summary>A new entry is in the log. The records that it needs are read in advance, so that they are in memory when it is applied.</summary>
-    /// <param name="index">The entry's.</param>
-    /// <param name="payload">The entry.</param>
-    /// <param name="isAwaited">Whether its strong caller waits here.</param>
+    /// <summary>Reads ahead the records that a newly appended entry needs, so that they are in memory when it is applied.</summary>
+    /// <param name="isAwaited">Whether a client waits for this strong write at this replica.</param>
     public void Prefetch(LogIndex index, ReadOnlySpan<byte> payload, bool isAwaited)
     {
         if (!IsHalted && EntryCheck.UnknownOf(payload) is null && EntryKinds.Of(payload).NeedsDisk(store, payload, isAwaited))
@@ -77,7 +76,7 @@ internal sealed class ApplyQueue(
     }
 
     /// <summary>Applies entries up to the given one, or up to the first that must wait.</summary>
-    /// <param name="through">Committed, and durable here.</param>
+    /// <param name="through">An index that is committed, and durable on this node.</param>
     public void Run(LogIndex through)
     {
         if (IsHalted && _head is { IsRead: true, Corruption: null, MustReadAgain: false })
@@ -97,8 +96,7 @@ internal sealed class ApplyQueue(
     public void OnStopped() => ReportStalled(0);
 
     /// <summary>
-    /// Reads the first entry's records again, if that failed: soon after a lack of descriptors or memory, and rarely after damage. Called now and
-    /// then.
+    /// Retries a failed read of the first entry's records: soon after a shortage of descriptors or memory, and rarely after corruption. Called at each tick.
     /// </summary>
     public void RetryRead()
     {
@@ -116,14 +114,16 @@ internal sealed class ApplyQueue(
         Context.SystemChanged?.Invoke();
     }
 
-    /// <summary>After an entry, the replica did not hold what most others did. If it has not been replaced since, it halts until it is.</summary>
+    /// <summary>
+    /// Halts the replica until it is rebuilt, because its digest at an entry differed from the majority's. Does nothing if it was rebuilt since.
+    /// </summary>
     public void OnDifferent(LogIndex index)
     {
         if (IsHalted || _hashed != (index, store.Generation)) return;
         _head = null;
-        Halt(ReplicaHalt.Difference());
+        Halt(ReplicaHalt.Divergence());
 
-        // A restart must not forget it, because it may be long until somebody can replace the replica.
+        // This must survive a restart, because it may be long until the replica can be rebuilt.
         var generation = store.Generation;
         Context.ColdReads.Post(store.Id, () => Context.Storage().NoteDifferent(store, generation));
     }
@@ -149,14 +149,14 @@ internal sealed class ApplyQueue(
         {
             if (left-- == 0)
             {
-                left = Portion;
+                left = CheckInterval;
                 WaitsForCapacity = Context.Storage().IsFull || !shard.MayApply;
                 if (WaitsForCapacity) return;
             }
 
             var records = _head;
             Invariant.Check(records is null || records.Index == index);
-            if (records is { MustReadAgain: true }) return; // with the next tick
+            if (records is { MustReadAgain: true }) return; // The next tick retries.
             if (records?.Corruption is { } corruption)
             {
                 Halt(corruption);
@@ -164,7 +164,7 @@ internal sealed class ApplyQueue(
             }
 
             var term = raft.Log.TermAt(index);
-            Invariant.Check(log.TryGet(index, out var payload)); // an entry stays in memory until it is applied
+            Invariant.Check(log.TryGet(index, out var payload)); // An entry stays in memory until it is applied.
             if (EntryCheck.UnknownOf(payload) is { } unknown)
             {
                 Halt(new NewerReleaseException($"this release does not know {unknown}: install the newer release that the other nodes run"));
@@ -193,7 +193,7 @@ internal sealed class ApplyQueue(
     {
         if (write.Node == Context.Self)
         {
-            // Also when the log is applied again after a restart: what is below the mark would count as merged.
+            // This also runs when the log is replayed after a restart. A new write with a time below the mark would count as merged.
             shard.StampAfter(store.Id, write.Time);
             shard.FindDetached(store.Id)?.OnMerged(write.Time);
         }
@@ -241,12 +241,13 @@ internal sealed class ApplyQueue(
         status.Halt = halt;
         _readAgainAtMs = shard.NowMs + ReadAgainMs;
         Interlocked.Increment(ref Context.Counters.PartitionHalts);
-        Context.Log.Warn($"partition {store.Id.Value}: halted after index {raft.Applied}, until {(halt.NeedsNewerRelease ? "a newer release runs here" : "it is rebuilt")}: {cause.Message}");
+        var until = halt.NeedsNewerRelease ? "a newer release runs here" : "it is rebuilt";
+        Context.Log.Warn($"partition {store.Id.Value}: halted after index {raft.Applied}, until {until}: {cause.Message}");
         writes.OnHalted();
         raft.ForbidLeading(shard.NowMs);
     }
 
-    /// <summary>The replicas that certainly hold an entry durably. If another primary committed it, only this replica is known.</summary>
+    /// <summary>The replicas that certainly hold an entry durably. If another leader committed it, only this replica is known.</summary>
     private NodeList HoldersOf(LogIndex index)
     {
         var holders = default(NodeList).With(Context.Self.Value);

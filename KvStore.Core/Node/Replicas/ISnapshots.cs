@@ -3,27 +3,27 @@ using KvStore.Core.Storage;
 
 namespace KvStore.Core.Node.Replicas;
 
-/// <summary>
-/// Sends copies of a replica's state to other nodes. Any thread. The shard gets <see cref="ShardEventKind.SnapshotSent"/> at the end.
-/// </summary>
+/// <summary>Sends Raft snapshots to other nodes. Any thread may call it. At the end, the shard calls <see cref="Replica.OnSnapshotSent"/>.</summary>
 internal interface ISnapshots
 {
     /// <summary>
-    /// Sends a replica the state that is applied when its turn comes. While it waits, it pins nothing. Nothing happens if it is being copied already, or
-    /// waits for that.
+    /// Queues a snapshot for another replica. It has the state that is applied when the transfer starts, and pins nothing until then. Does nothing if a
+    /// snapshot for that replica is already queued or in flight.
     /// </summary>
-    /// <param name="store">Of the replica here.</param>
-    /// <param name="node">Where the other one is.</param>
-    /// <param name="to">The other one.</param>
-    /// <param name="needed">If it has applied this entry when its turn comes, it needs no copy. Null: it is damaged, and needs one unless it has applied more.</param>
+    /// <param name="store">The store of the local replica.</param>
+    /// <param name="node">The node of the receiving replica.</param>
+    /// <param name="needed">
+    /// The receiver needs no snapshot if it has applied this entry by then. Null means that it is corrupt, and needs one unless it has applied more than this
+    /// replica.
+    /// </param>
     void Send(PartitionStore store, NodeId node, ReplicaId to, LogIndex? needed);
 
-    /// <summary>Whether a copy waits because the node has no room for it, or because earlier ones failed.</summary>
+    /// <summary>Whether a snapshot waits because the node lacks disk space, or because earlier attempts failed.</summary>
     bool IsStuck(PartitionId partition, NodeId node);
 
-    /// <summary>A replica here is being closed. Ends all copies from it and to it.</summary>
+    /// <summary>Ends all transfers from and to a replica that is being closed.</summary>
     void Forget(PartitionId partition);
 
-    /// <summary>Runs something after all earlier requests, on a thread that may wait for the disk.</summary>
+    /// <summary>Runs work after all earlier requests, on a thread that may block on the disk.</summary>
     void Run(Action work);
 }

@@ -9,8 +9,8 @@ namespace KvStore.Core.Node.Replicas;
 internal static class InitialReplicas
 {
     /// <summary>
-    /// Creates those of one node, all or none, as the first document says. From then on, the manifest says what the node holds, and what it once held.
-    /// Such a replica is never created again.
+    /// Creates the replicas that the first topology gives to a node, all or none. From then on, the manifest says which replicas the node holds or once held,
+    /// and none of them is created again.
     /// </summary>
     public static void Create(StorageEngine storage, Topology first, NodeId self) => storage.CreatePartitions(
     [
@@ -20,7 +20,7 @@ internal static class InitialReplicas
     ]);
 
     /// <summary>The replicas of each partition have the ids 1, 2 and 3, in preference order.</summary>
-    /// <param name="node">One of the three.</param>
+    /// <param name="node">One of the partition's three nodes.</param>
     public static ReplicaId IdOf(Topology first, PartitionId partition, NodeId node) => new((ulong)first.ReplicasOf(partition).IndexOf(node) + 1);
 
     private static byte[] ConfigurationOf(PartitionId id, Topology first)

@@ -3,10 +3,12 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Replicas;
 
-/// <summary>The corrupt tables that this node has found, and the replicas that it has replaced, for `kvctl repair`. A restart forgets them. Any thread.</summary>
+/// <summary>
+/// The corrupt tables that this node has found, and the replicas that it has replaced, for `kvctl repair`. A restart forgets them. Any thread.
+/// </summary>
 internal sealed class RepairHistory
 {
-    /// <summary>A failing disk may have any number. The log names the others.</summary>
+    /// <summary>A failing disk may have any number of corrupt files. The log names those beyond this limit.</summary>
     private const int MaxFiles = 100;
 
     private readonly Lock _gate = new();

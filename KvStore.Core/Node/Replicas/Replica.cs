@@ -15,8 +15,9 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Core.Node.Replicas;
 
 /// <summary>
-/// One replica. It drives a <see cref="RaftNode"/>, its log and the storage engine, and moves bytes between them, the WAL and the peers. Raft and the
-/// state machine make all decisions that they can make. Every method runs on the owning shard.
+/// This node's replica of one partition. It drives a <see cref="RaftNode"/>, its log and the storage engine, and moves bytes between them, the WAL and the
+/// peers. Raft and the state machine make all decisions that they can make. Every method runs on the owning <see cref="Shard"/>, which explains the commit
+/// path.
 /// </summary>
 internal sealed class Replica : IDisposable
 {
@@ -97,69 +98,71 @@ internal sealed class Replica : IDisposable
         NextDeadlineMs == long.MaxValue && Writes.IsEmpty && Reads.IsEmpty && !Detached.HasUnsynced && !_fastDeletes.IsReading && !Applies.IsStalled
         && !Status.HasCorruption && _raft.Configuration.Learners.IsEmpty && Status.Members.Length == 0;
 
-    /// <summary>The last entry handed to the WAL in this slice and Raft's term then; index 0 = none.</summary>
+    /// <summary>The last entry handed to the WAL in this slice, and Raft's term at that time. The index is 0 if there is none.</summary>
     public (Term Term, LogIndex Index) LastLogged { get; set; }
 
-    /// <summary>Term of the hard state handed to the WAL in this slice.</summary>
+    /// <summary>The term of the hard state handed to the WAL in this slice.</summary>
     public Term? LoggedHardState { get; set; }
 
     /// <summary>The commit index that a restart finds, in the WAL or by what is applied.</summary>
     public LogIndex LoggedCommit { get; set; }
 
-    public long NextDeadlineMs => Math.Min(_flowControl.NextLookMs, _raft.NextDeadlineMs);
+    public long NextDeadlineMs => Math.Min(_flowControl.NextCheckMs, _raft.NextDeadlineMs);
 
     internal NodeContext Context => _shard.Context;
 
-    public void OnWrite(PendingWrite operation)
+    public void OnWrite(PendingWrite write)
     {
-        if (_admission.RefusalOf(operation) is { } refusal)
+        if (_admission.RefusalOf(write) is { } refusal)
         {
-            Refuse(operation, refusal);
+            Refuse(write, refusal);
             return;
         }
 
-        if (operation.Fast && !_fastDeletes.TryJudge(operation))
+        if (write.Fast && !_fastDeletes.TryJudge(write))
         {
-            if (!_fastDeletes.TryRead(operation)) Refuse(operation, WriteVerdict.Overloaded);
+            if (!_fastDeletes.TryRead(write)) Refuse(write, WriteVerdict.Overloaded);
             return;
         }
 
-        var payload = operation.Payload;
-        var ticks = operation.IsDetached && !Context.Clock.IsAgreed ? ++_lastTicks : NextTicks(); // Nobody could contradict a wrong clock.
+        var payload = write.Payload;
+
+        // No peer has confirmed our clock, so count on from the last timestamp.
+        var ticks = write.IsDetached && !Context.Clock.IsAgreed ? ++_lastTicks : NextTicks();
 
         WriteOperationView.MakeExpiriesAbsolute(payload[EntryOperations.StartOf(payload)..], Context.Clock.TtlBeginsMs(ticks));
-        if (operation.IsDetached)
+        if (write.IsDetached)
         {
-            Detached.Take(operation, ticks);
+            Detached.Take(write, ticks);
             return;
         }
 
-        new EntryHeader(EntryKind.Write, operation.Fast, Context.Self, ticks) { IsSystem = operation.IsSystem, HasId = EntryHeader.MarksId(payload) }.Write(payload);
+        var header = new EntryHeader(EntryKind.Write, write.Fast, Context.Self, ticks) { IsSystem = write.IsSystem, HasId = EntryHeader.MarksId(payload) };
+        header.Write(payload);
         switch (_raft.Propose(payload.Length, out var index))
         {
             case ProposeResult.Accepted:
-                Append(index, payload, operation.OwnArray);
-                Applies.Prefetch(index, payload, isAwaited: !operation.Fast);
-                operation.LoggedNs = _shard.NowNs;
-                Writes.Add(index, _raft.Term, ticks, operation);
+                Append(index, payload, write.OwnArray);
+                Applies.Prefetch(index, payload, isAwaited: !write.Fast);
+                write.LoggedNs = _shard.NowNs;
+                Writes.Add(index, _raft.Term, ticks, write);
                 break;
             case ProposeResult.QuotaExceeded:
-                Refuse(operation, WriteVerdict.Overloaded);
+                Refuse(write, WriteVerdict.Overloaded);
                 break;
             default:
-                Refuse(operation, WriteVerdict.NotPrimary);
+                Refuse(write, WriteVerdict.NotPrimary);
                 break;
         }
     }
 
-    /// <param name="node">Where the other replica is.</param>
-    /// <param name="message">Of another replica.</param>
-    /// <param name="entries">Behind it.</param>
-    /// <param name="around">An array that the log may have if they stand in it; null if it belongs to somebody else.</param>
+    /// <param name="node">The node of the sending replica.</param>
+    /// <param name="entries">The entries that follow the message.</param>
+    /// <param name="around">The array that holds the entries, if the log may take it over. Otherwise null.</param>
     public void OnRaft(NodeId node, in RaftMessage message, ReadOnlySpan<byte> entries, byte[]? around)
     {
         if (message.To != _raft.Self) return;
-        _sender.OnHeard(message.From, node);
+        _sender.OnMessage(message.From, node);
         if (message.Type != RaftMessageType.Append)
         {
             Leader.TellRaft();
@@ -184,7 +187,7 @@ internal sealed class Replica : IDisposable
         }
     }
 
-    /// <summary>The WAL is durable through the last entry of an earlier slice. True if that leaves something to do.</summary>
+    /// <summary>The WAL is durable through the last entry of an earlier slice. Returns true if that leaves work to do.</summary>
     public bool OnDurable(Term term, LogIndex index, Term hardStateTerm)
     {
         var isNewTerm = hardStateTerm > _durableTerm;
@@ -234,7 +237,7 @@ internal sealed class Replica : IDisposable
         if (_raft.HasReady) _shard.MarkDirty(this);
     }
 
-    /// <summary>True if there is something to do in this slice.</summary>
+    /// <summary>Handles timeouts. Returns true if there is work to do in this slice.</summary>
     public bool Tick()
     {
         if (Leader.IsTakenOver) Writes.OnTakenOver();
@@ -242,8 +245,8 @@ internal sealed class Replica : IDisposable
         Detached.Expire(_shard.NowNs);
         _fastDeletes.End(WriteVerdict.Expired, _shard.NowNs);
         Applies.RetryRead();
-        if (_transfer.LookAt(Store.Corruption)) _shard.MarkDirty(this);
-        _followers.LookAtMembers(_shard.NowMs);
+        if (_transfer.CheckCorruption(Store.Corruption)) _shard.MarkDirty(this);
+        _followers.PublishProgress(_shard.NowMs);
         if (!Reads.IsEmpty) Reads.Expire(_shard.NowNs);
         if (_flowControl.HasCapacityAgain())
         {
@@ -257,7 +260,7 @@ internal sealed class Replica : IDisposable
         return true;
     }
 
-    /// <summary>Does the work that Raft has, until there is no more in this slice.</summary>
+    /// <summary>Handles Raft's Ready until it has no more work in this slice.</summary>
     public void Drain()
     {
         Reads.StartRounds();
@@ -267,7 +270,7 @@ internal sealed class Replica : IDisposable
             _raft.TakeReady(ready, _shard.NowMs);
             if (ready.NoOpIndex is { } noOp) AppendOwn(noOp, new byte[EntryHeader.Size]);
             if (ready.MustPersistHardState) _shard.Log.AddHardState(this, ready.HardState!.Value);
-            if (Leader.Look()) OnLeaderChanged();
+            if (Leader.PollChange()) OnLeaderChanged();
             foreach (var outgoing in ready.Messages) _sender.Send(outgoing);
             foreach (var replica in ready.NeedSnapshot) SendSnapshot(replica);
             foreach (var round in ready.ConfirmedReads) Reads.OnConfirmed(round);
@@ -277,21 +280,21 @@ internal sealed class Replica : IDisposable
             Reads.StartRounds();
         }
 
-        if (_shard.FindDetached(Id) is { } queue) Detached.Tend(queue, _sender.NodeOf(_raft.Leader));
+        if (_shard.FindDetached(Id) is { } queue) Detached.Advance(queue, _sender.NodeOf(_raft.Leader));
         ReportUncommitted(_raft.UncommittedBytes);
         PublishStatus();
     }
 
     /// <summary>
-    /// Writes down how far the log is decided, if it has got further. Called once a second. After a crash of all nodes, one that starts alone then shows
-    /// what it had. Without this, it would know only what had reached its tables.
+    /// Logs the commit index, if it has advanced. Called once a second. After a crash of all nodes, a node that starts alone can then apply what it had
+    /// applied before. Without this, it would have only what had reached its tables.
     /// </summary>
     public void LogCommit()
     {
         if (_raft.Commit != LoggedCommit) LogHardState();
     }
 
-    /// <summary>Writes term, vote and commit index, if the disk has room. To repeat them changes nothing.</summary>
+    /// <summary>Logs term, vote and commit index, if there is disk space. Logging them again is harmless.</summary>
     public void LogHardState()
     {
         if (!_shard.Log.HasCapacityFor(0)) return;
@@ -307,10 +310,10 @@ internal sealed class Replica : IDisposable
         return lags;
     }
 
-    /// <summary>Later entries of this replica get greater times.</summary>
+    /// <summary>Makes sure that later entries of this replica get greater timestamps.</summary>
     public void StampAfter(ulong ticks) => _lastTicks = Math.Max(_lastTicks, ticks);
 
-    /// <summary>No more events arrive. Waiting requests are refused, and the figures of the node no longer contain this replica's part.</summary>
+    /// <summary>Refuses waiting requests, and removes this replica's share from the node's counters. No events arrive afterwards.</summary>
     public void Stop()
     {
         Writes.OnStopped();
@@ -323,12 +326,12 @@ internal sealed class Replica : IDisposable
 
     public void Dispose() => Log.Dispose();
 
-    private void Refuse(PendingWrite operation, WriteVerdict verdict) =>
-        operation.Completion.Complete(operation, WriteEnd.Refused(verdict, _sender.NodeOf(_raft.Leader)));
+    private void Refuse(PendingWrite write, WriteVerdict verdict) =>
+        write.Completion.Complete(write, WriteEnd.Refused(verdict, _sender.NodeOf(_raft.Leader)));
 
     private ulong NextTicks() => _lastTicks = Context.Clock.IsKnown ? Math.Max(Context.Hlc.Now().Ticks, _lastTicks + 1) : _lastTicks + 1;
 
-    /// <summary>Fills in the header of an entry that this primary is about to log. Each entry needs a later time than the one before.</summary>
+    /// <summary>Fills in the header of an entry that this leader is about to log. Each entry needs a later time than the one before.</summary>
     internal void Stamp(EntryKind kind, Span<byte> payload) => new EntryHeader(kind, false, Context.Self, NextTicks()).Write(payload);
 
     /// <summary>Logs an entry under the index that Raft has just given it.</summary>
@@ -347,7 +350,7 @@ internal sealed class Replica : IDisposable
         Applies.Prefetch(index, payload, isAwaited: false);
     }
 
-    /// <summary>Appends an entry that no client asked for. Of its header, only the kind is there.</summary>
+    /// <summary>Appends an entry that no client asked for. The caller has set only the kind in its header.</summary>
     private void AppendOwn(LogIndex index, byte[] payload)
     {
         Stamp((EntryKind)payload[0], payload);
@@ -372,8 +375,8 @@ internal sealed class Replica : IDisposable
     }
 
     /// <summary>
-    /// The log does not reach back to what a replica needs. It may get that from somebody else, whose copy is under way. An empty replica gets a copy even
-    /// if the log is whole.
+    /// The log does not reach back to what a follower needs. By the time that the transfer starts, the follower may have got it from an earlier leader's
+    /// snapshot. An empty replica gets a snapshot even if the log is complete.
     /// </summary>
     private void SendSnapshot(ReplicaId to)
     {
@@ -393,8 +396,8 @@ internal sealed class Replica : IDisposable
     }
 
     /// <summary>
-    /// A damaged replica says so with each heartbeat. It gets no leadership. It gets a snapshot if this replica has applied as much. Without writes,
-    /// that never becomes more.
+    /// A corrupt replica reports its state with each heartbeat. The leader does not transfer leadership to it, and sends it a snapshot as soon as the leader
+    /// has applied as much. The leader must not wait for a greater index, because an idle partition never reaches one.
     /// </summary>
     public void OnReplicaHalted(NodeId node, LogIndex applied)
     {

@@ -4,17 +4,17 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Node.Replicas;
 
 /// <summary>
-/// Why a replica has halted. The entry after <paramref name="Applied"/> needs a record that cannot be read here, or only a newer release knows the
-/// entry. To apply it nevertheless would be a guess, and replicas that guess differ. Or the replica already differs from the others.
+/// Why a replica has halted. The entry after <paramref name="Applied"/> needs a record that cannot be read here, or only a newer release knows the entry.
+/// Skipping the entry would make the replicas diverge. A replica also halts when a scrub finds that it has diverged.
 /// </summary>
 /// <param name="Cause">A <see cref="CorruptionException"/>, a <see cref="NewerReleaseException"/> or a <see cref="DivergenceException"/>.</param>
 public sealed record ReplicaHalt(PartitionId Partition, LogIndex Applied, IOException Cause)
 {
-    /// <summary>The entry is sound, but the next one may be unknown, too. So a snapshot from another replica would help only for a moment.</summary>
+    /// <summary>Whether the entry is intact but unknown. A snapshot would help only for a moment, because the next entry may be unknown too.</summary>
     public bool NeedsNewerRelease => Cause is NewerReleaseException;
 
-    /// <summary>The cause if the replica does not hold what most others do.</summary>
-    public static DivergenceException Difference() => new("its records differ from those of the other replicas, though no file is damaged");
+    /// <summary>The cause for a replica whose digest differs from the majority's.</summary>
+    public static DivergenceException Divergence() => new("its records differ from those of the other replicas, though no file is corrupt");
 
     /// <summary>The error for readers of the replica.</summary>
     public IOException ToException()
@@ -22,7 +22,8 @@ public sealed record ReplicaHalt(PartitionId Partition, LogIndex Applied, IOExce
         var halted = $"partition {Partition.Value} has halted on this node after index {Applied}";
         return Cause switch
         {
-            CorruptionException corruption => new CorruptionException(corruption.Path, corruption.Offset, $"{corruption.What}; {halted} and waits to be rebuilt"),
+            CorruptionException corruption =>
+                new CorruptionException(corruption.Path, corruption.Offset, $"{corruption.What}; {halted} and waits to be rebuilt"),
             DivergenceException => new DivergenceException($"{halted}, because {Cause.Message}, and waits to be rebuilt"),
             _ => new NewerReleaseException($"{halted}: {Cause.Message}"),
         };

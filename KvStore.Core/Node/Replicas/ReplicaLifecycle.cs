@@ -12,8 +12,8 @@ namespace KvStore.Core.Node.Replicas;
 
 /// <summary>Opens replicas, at the start and while the node runs, and closes them. Any thread.</summary>
 /// <remarks>
-/// A replica that opens comes first into the log ("everything before is void"), and then into the manifest. A replica that closes leaves the manifest
-/// first. So a crash never leaves a replica without its votes, and no replica uses the entries of an earlier one.
+/// An opening replica is recorded first in the WAL, which voids all earlier records of the partition, and then in the manifest. A closing replica leaves the
+/// manifest first. So a crash never leaves a replica without its votes, and no replica uses the entries of an earlier one.
 /// </remarks>
 internal sealed class ReplicaLifecycle(
     NodeContext context, ReplicaMap replicaMap, StorageEngine storage, WriteAheadLog wal, ISnapshots snapshots, Prng random)
@@ -24,10 +24,10 @@ internal sealed class ReplicaLifecycle(
     /// </summary>
     private const int CommitNoticeMs = 20;
 
-    /// <summary>Less than the time between the campaigns of two replicas when their primary has died.</summary>
+    /// <summary>This is less than the time between the campaigns of two replicas after their leader has died.</summary>
     private const int PreVoteTimeoutMs = 30;
 
-    /// <summary>So much log takes no longer than a snapshot, for which nobody has to wait his turn.</summary>
+    /// <summary>Replaying this much log takes no longer than a snapshot, and does not wait in the snapshot queue.</summary>
     private const int MaxReplayBytes = 256 << 10;
 
     private readonly Lock _gate = new();
@@ -35,27 +35,24 @@ internal sealed class ReplicaLifecycle(
     private int _awaited;
 
     /// <summary>Continues a replica that was here before this start. Call this before the shards run.</summary>
-    /// <param name="id">The partition.</param>
-    /// <param name="recovery">What the log says of it.</param>
+    /// <param name="recovery">The partition's log, as recovered from the WAL.</param>
     /// <param name="detached">The writes of this node that are to be merged. The shards have them already.</param>
     public void Resume(PartitionId id, ReplicaRecovery recovery, DetachedRecovery detached)
     {
-        var (held, partition) = Create(storage.Find(id)!, recovery, storage.NewestReplicaOf(id));
-        held.Shard.Add(partition);
+        var (held, opened) = Create(storage.Find(id)!, recovery, storage.NewestReplicaOf(id));
+        held.Shard.Add(opened);
         replicaMap.Add(held);
         held.Shard.FindDetached(id)?.OnMerged(MergeMark.Of(held.Store, context.Self));
         if (!recovery.MustRestartLog) return;
         detached.OnLogGone(id);
-        held.Shard.Log.AddSnapshot(partition, held.Store.Durable.Index, held.Store.Durable.Term);
+        held.Shard.Log.AddSnapshot(opened, held.Store.Durable.Index, held.Store.Durable.Term);
     }
 
     /// <summary>
-    /// Begins a replica, which its group fills. Until then it is empty, or has the data of a spare copy. Nothing happens if the partition is here, or if
-    /// this node once had this replica or a later one: the new one would not know what that had acknowledged.
+    /// Opens a new replica, which its leader then fills. Until then it is empty, or has the data of an orphaned replica. Does nothing if the partition is
+    /// already here, or if this node once had this replica or a later one: the new one would not know what that one had acknowledged.
     /// </summary>
-    /// <param name="partition">Which.</param>
-    /// <param name="replica">Its id.</param>
-    /// <param name="groupConfig">The group's configuration; it names the replica.</param>
+    /// <param name="groupConfig">The Raft configuration, which contains the replica.</param>
     public void Open(PartitionId partition, ReplicaId replica, RaftConfiguration groupConfig) => snapshots.Run(() =>
     {
         if (IsNew(partition, replica)) VoidLog(partition, () => Begin(partition, replica, groupConfig));
@@ -78,11 +75,11 @@ internal sealed class ReplicaLifecycle(
         held.Shard.Post(ShardEvent.ForShard(shard => shard.Close(partition, closed)));
     }
 
-    /// <summary>Whether a spare copy of a partition is here.</summary>
+    /// <summary>Whether an orphaned replica of a partition is here.</summary>
     public bool HasSpare(PartitionId partition) => replicaMap.Find(partition) is null && storage.Find(partition) is { } store && OrphanedReplica.Is(store);
 
-    /// <summary>Removes a spare copy, if there is one: its partition has others.</summary>
-    /// <param name="group">The group's configuration. One from before the copy says nothing.</param>
+    /// <summary>Removes the orphaned replica of a partition that has enough other replicas, if there is one.</summary>
+    /// <param name="group">The Raft configuration. It is ignored if it is older than the orphaned data.</param>
     public void DropSpare(PartitionId partition, RaftConfiguration group) => snapshots.Run(() =>
     {
         if (HasSpare(partition) && storage.Find(partition)!.Durable.Index < group.Index) storage.DropPartition(partition);
@@ -91,7 +88,7 @@ internal sealed class ReplicaLifecycle(
     /// <summary>Whether neither this replica nor a later one of the partition was ever on this node, as far as the store knows.</summary>
     public bool HasNeverHad(PartitionId partition, ReplicaId replica) => replica.CompareTo(storage.NewestReplicaOf(partition)) > 0;
 
-    /// <summary>The log is durable up to this record. Called after every batch. Any thread.</summary>
+    /// <summary>The WAL is durable up to this record. Called after every batch. Any thread.</summary>
     public void OnDurable(Lsn through)
     {
         if (Volatile.Read(ref _awaited) == 0) return;
@@ -105,21 +102,19 @@ internal sealed class ReplicaLifecycle(
     }
 
     /// <summary>
-    /// Removes a log with which no replica here goes on, also for the next start: a crash came while a replica was being closed, or its partition goes on from
-    /// another copy. Fast writes that only this log may have become detached ones. Call this before the shards run.
+    /// Durably discards a log that no replica on this node continues: the node crashed while it closed the replica, or a forced recovery chose another
+    /// replica. Fast writes that only this log may have become detached writes. Call this before the shards run.
     /// </summary>
-    /// <param name="partition">Whose.</param>
-    /// <param name="recovered">What the log has.</param>
     public void GiveUpLog(PartitionId partition, DetachedRecovery recovered)
     {
         var shard = replicaMap.ShardOf(partition);
-        var (decided, left) = recovered.LeftOf(partition, context.Self);
+        var (commit, left) = recovered.LeftOf(partition, context.Self);
         recovered.OnLogGone(partition);
         foreach (var entry in left)
         {
             var payload = new ByteBuffer();
             if (wal.Read(entry.Address, partition, entry.Index, payload) < 0) continue;
-            shard.DetachedOf(partition).Keep(entry.Time, decided, payload.Written[EntryHeader.Size..]);
+            shard.DetachedOf(partition).Keep(entry.Time, commit, payload.Written[EntryHeader.Size..]);
             Interlocked.Increment(ref context.Counters.Salvaged);
         }
 
@@ -127,7 +122,7 @@ internal sealed class ReplicaLifecycle(
         VoidLog(partition, () => { });
     }
 
-    /// <summary>Removes a partition from the log, also for the next start. Calls <paramref name="next"/> when this is durable.</summary>
+    /// <summary>Voids the partition's records in the WAL, and calls <paramref name="next"/> when that is durable.</summary>
     public void VoidLog(PartitionId partition, Action next)
     {
         var buffer = new WalWriteBuffer();
@@ -143,21 +138,21 @@ internal sealed class ReplicaLifecycle(
 
     private void Begin(PartitionId id, ReplicaId replica, RaftConfiguration groupConfig)
     {
-        if (!IsNew(id, replica)) return; // it was asked for twice
+        if (!IsNew(id, replica)) return; // The replica was requested twice.
         var configuration = groupConfig.Encode();
-        if (storage.Find(id) is { } spare) storage.Restart(spare, spare.Durable, configuration, replica);
+        if (storage.Find(id) is { } orphan) storage.Restart(orphan, orphan.Durable, configuration, replica);
         else storage.CreatePartition(id, configuration, replica);
         var store = storage.Find(id)!;
-        var (held, partition) = Create(store, new ReplicaRecovery(store.Durable), replica);
+        var (held, opened) = Create(store, new ReplicaRecovery(store.Durable), replica);
 
-        // The shard drops events for a replica that it does not know. So it hears of this one before anybody else can see it.
-        held.Shard.Post(ShardEvent.ForShard(shard => shard.Add(partition)));
+        // The shard drops events for a replica that it does not know. So it must get this one before other threads can see it.
+        held.Shard.Post(ShardEvent.ForShard(shard => shard.Add(opened)));
         replicaMap.Add(held);
     }
 
     private bool IsNew(PartitionId id, ReplicaId replica) => (storage.Find(id) is null || HasSpare(id)) && HasNeverHad(id, replica);
 
-    private (LocalReplica Replica, Replica Partition) Create(PartitionStore store, ReplicaRecovery recovery, ReplicaId replica)
+    private (LocalReplica Handle, Replica Replica) Create(PartitionStore store, ReplicaRecovery recovery, ReplicaId replica)
     {
         var options = new RaftOptions
         {
@@ -172,13 +167,13 @@ internal sealed class ReplicaLifecycle(
         var held = new LocalReplica(replica, replicaMap.ShardOf(store.Id), store, new ReplicaStatus(store.Id));
         if (storage.IsDifferent(store.Id))
         {
-            held.Status.Halt = new ReplicaHalt(store.Id, raft.Applied, ReplicaHalt.Difference());
+            held.Status.Halt = new ReplicaHalt(store.Id, raft.Applied, ReplicaHalt.Divergence());
             raft.ForbidLeading(0);
         }
 
         var lastTicks = Math.Max(recovery.LastTicks, MergeMark.Of(store, context.Self));
-        var partition = new Replica(held.Shard, store.Id, raft, recovery.Log, store, held.Status, wal, snapshots, lastTicks);
-        recovery.RestoreFastWrites(partition);
-        return (held, partition);
+        var opened = new Replica(held.Shard, store.Id, raft, recovery.Log, store, held.Status, wal, snapshots, lastTicks);
+        recovery.RestoreFastWrites(opened);
+        return (held, opened);
     }
 }

@@ -5,43 +5,40 @@ using KvStore.Core.Storage;
 
 namespace KvStore.Core.Node.Replicas;
 
-/// <summary>A replica on this node, for all threads.</summary>
+/// <summary>The handle by which any thread reaches a replica on this node.</summary>
 /// <param name="Replica">The id of the replica.</param>
-/// <param name="Shard">Owns it.</param>
-/// <param name="Store">Its records.</param>
-/// <param name="Status">Its role and indexes.</param>
 internal sealed record LocalReplica(ReplicaId Replica, Shard Shard, PartitionStore Store, ReplicaStatus Status)
 {
     public PartitionId Id => Status.Id;
 
-    /// <summary>A learner may still lack most of it.</summary>
+    /// <summary>A learner may still lack most of the data.</summary>
     public bool HasData => Status.Role != RaftRole.Learner;
 
     /// <inheritdoc cref="ShardEvent.ForReplica"/>
     public void Post(Action<Replica> run) => Shard.Post(ShardEvent.ForReplica(Id, run));
 }
 
-/// <summary>A replica was closed while somebody read it, or before. Another one may have come since, which has no data yet.</summary>
+/// <summary>A replica was closed before or during a read. A new replica, which has no data yet, may have been opened since.</summary>
 internal sealed class ReplicaGoneException(PartitionId partition) : Exception($"partition {partition.Value} has just left this node");
 
 /// <summary>
-/// The replicas that this node holds. Replicas open and close while the node runs. So whoever needs several of them takes one picture, which does not
-/// change. Any thread.
+/// The replicas that this node holds. Replicas open and close while the node runs. So a caller that needs several of them takes <see cref="All"/> once, which
+/// is immutable. Any thread.
 /// </summary>
 internal sealed class ReplicaMap(IReadOnlyList<Shard> shards, int partitionCount)
 {
     private readonly Lock _gate = new();
     private int _closing;
-    private volatile Picture _now = new(new LocalReplica?[partitionCount], []);
+    private volatile MapVersion _current = new(new LocalReplica?[partitionCount], []);
 
-    private sealed record Picture(LocalReplica?[] ByPartition, LocalReplica[] All);
+    private sealed record MapVersion(LocalReplica?[] ByPartition, LocalReplica[] All);
 
     public RepairHistory Repairs { get; } = new();
 
     public IReadOnlyList<Shard> Shards => shards;
 
-    /// <summary>In the order of partitions.</summary>
-    public LocalReplica[] All => _now.All;
+    /// <summary>The replicas in the order of their partitions.</summary>
+    public LocalReplica[] All => _current.All;
 
     /// <summary>How many replicas are gone from here, but may still have fast writes that are not safe elsewhere. Read it after <see cref="All"/>.</summary>
     public int Closing => Volatile.Read(ref _closing);
@@ -51,11 +48,11 @@ internal sealed class ReplicaMap(IReadOnlyList<Shard> shards, int partitionCount
 
     /// <summary>Null if the partition is not here, or does not exist.</summary>
     public LocalReplica? Find(PartitionId partition) =>
-        _now.ByPartition is var held && partition.Value < held.Length ? held[partition.Value] : null;
+        _current.ByPartition is var held && partition.Value < held.Length ? held[partition.Value] : null;
 
     /// <summary>The replica that answers reads of a partition.</summary>
-    /// <exception cref="IOException">It has halted (<see cref="ReplicaHalt"/>): it falls behind, and answers nothing until it goes on.</exception>
-    /// <exception cref="ReplicaGoneException">It was here a moment ago.</exception>
+    /// <exception cref="IOException">The replica has halted (<see cref="ReplicaHalt"/>), and answers no reads because it falls behind.</exception>
+    /// <exception cref="ReplicaGoneException">The replica has just been closed.</exception>
     public LocalReplica Readable(PartitionId partition)
     {
         if (Find(partition) is not { HasData: true } held) throw new ReplicaGoneException(partition);
@@ -68,8 +65,8 @@ internal sealed class ReplicaMap(IReadOnlyList<Shard> shards, int partitionCount
     /// <summary>The shard that owns a partition, or would own it if it were here.</summary>
     public Shard ShardOf(PartitionId partition) => shards[Shard.NumberOf(partition, shards.Count)];
 
-    /// <summary>Passes on what was pinned of a replica, if that is still here. The store of one that was closed is empty.</summary>
-    /// <exception cref="ReplicaGoneException">It was closed meanwhile.</exception>
+    /// <summary>Returns a view that was pinned from a replica, if the replica is still open. The store of a closed replica is empty.</summary>
+    /// <exception cref="ReplicaGoneException">The replica was closed meanwhile.</exception>
     public T StillHeld<T>(LocalReplica replica, T pinned)
         where T : IDisposable, allows ref struct
     {
@@ -80,7 +77,9 @@ internal sealed class ReplicaMap(IReadOnlyList<Shard> shards, int partitionCount
 
     public void Add(LocalReplica replica) => Set(replica.Id, replica);
 
-    /// <summary>The replica of a partition ends. Null if it is not here. When it is closed, <see cref="OnClosed"/> must be called.</summary>
+    /// <summary>
+    /// Removes and returns the replica of a partition, or returns null. The caller must call <see cref="OnClosed"/> when it has closed the replica.
+    /// </summary>
     public LocalReplica? TakeOut(PartitionId partition)
     {
         lock (_gate)
@@ -98,9 +97,9 @@ internal sealed class ReplicaMap(IReadOnlyList<Shard> shards, int partitionCount
     {
         lock (_gate)
         {
-            LocalReplica?[] held = [.. _now.ByPartition];
+            LocalReplica?[] held = [.. _current.ByPartition];
             held[partition.Value] = replica;
-            _now = new Picture(held, [.. held.OfType<LocalReplica>()]);
+            _current = new MapVersion(held, [.. held.OfType<LocalReplica>()]);
         }
     }
 }

@@ -5,28 +5,28 @@ using KvStore.Core.Raft;
 
 namespace KvStore.Core.Node.Replicas;
 
-/// <summary>One consistent picture of a replica, for other threads.</summary>
+/// <summary>A consistent view of a replica's state, for other threads.</summary>
 /// <param name="DurableTerm">The newest term whose hard state is durable here.</param>
 /// <param name="LastIndex">Index of the last log entry, durable or not.</param>
 /// <param name="LastTerm">Its term.</param>
 /// <param name="AppliedTerm">Term of the entry applied last.</param>
-/// <param name="IsHandingOver">Whether it has chosen its successor, which may be primary before this replica hears about it.</param>
+/// <param name="IsTransferring">Whether a leadership transfer is in progress. The target may be leader before this replica learns of it.</param>
 /// <param name="IsUndecided">Whether it leads, but recent writes wait for a majority without success.</param>
 /// <param name="LastTicks">The greatest hybrid clock ticks of all log entries, applied or not.</param>
 public readonly record struct ReplicaState(
-    RaftRole Role, Term Term, Term DurableTerm, NodeId Leader, LogIndex LastIndex, Term LastTerm, LogIndex Commit, LogIndex Applied, Term AppliedTerm, bool IsHandingOver,
-    bool IsUndecided, ulong LastTicks)
+    RaftRole Role, Term Term, Term DurableTerm, NodeId Leader, LogIndex LastIndex, Term LastTerm, LogIndex Commit, LogIndex Applied, Term AppliedTerm,
+    bool IsTransferring, bool IsUndecided, ulong LastTicks)
 {
     /// <summary>
-    /// Whether this primary has applied an entry of its own term. With its overlay, its state then has every write that was acknowledged before its
-    /// election, and every one that it acknowledged itself. Before that, and during a handover, it may lag like any replica.
+    /// Whether this leader has applied an entry of its own term. With its overlay, its state then has every write that was acknowledged before its election,
+    /// and every one that it acknowledged itself. Before that, and during a leadership transfer, it may lag like any replica.
     /// </summary>
-    public bool HoldsAllAcknowledged => Role == RaftRole.Leader && AppliedTerm == Term && !IsHandingOver;
+    public bool HoldsAllAcknowledged => Role == RaftRole.Leader && AppliedTerm == Term && !IsTransferring;
 }
 
 /// <summary>
-/// The state of a partition for the heartbeats, the coordinator and the connections. Only the owning shard writes it, before anything that depends on
-/// it leaves the node. Everybody reads it without a lock (a sequence lock).
+/// The state of a partition for the heartbeats, the coordinator and the connections. Only the owning shard writes it, before anything that depends on it
+/// leaves the node. Any thread reads it without a lock (a sequence lock).
 /// </summary>
 public sealed class ReplicaStatus(PartitionId id)
 {
@@ -36,7 +36,7 @@ public sealed class ReplicaStatus(PartitionId id)
 
     public PartitionId Id { get; } = id;
 
-    /// <summary>How far this replica is behind its primary. The heartbeats' thread maintains it.</summary>
+    /// <summary>How far this replica is behind its leader. The heartbeats' thread maintains it.</summary>
     public Staleness Staleness { get; } = new();
 
     /// <summary>The configuration that this replica applied last.</summary>
@@ -51,18 +51,20 @@ public sealed class ReplicaStatus(PartitionId id)
     /// <summary>Whether some of its records cannot be read. It continues, but should not lead until it is rebuilt.</summary>
     public bool HasCorruption { get => Volatile.Read(ref field); internal set => Volatile.Write(ref field, value); }
 
-    /// <summary>Whether the replicas differed when they were compared last, and no majority of them agreed. Only the primary knows it.</summary>
+    /// <summary>Whether the last scrub found different digests, and no majority of the replicas agreed. Only the leader knows this.</summary>
     public bool ReplicasDiffer { get => Volatile.Read(ref field); internal set => Volatile.Write(ref field, value); }
 
-    /// <summary>Until then (ns since boot), another replica counts as damaged. It repeats that. Only the primary knows it.</summary>
+    /// <summary>
+    /// Until this time (ns since boot), another replica counts as corrupt. Each of its heartbeats extends the time. Only the leader knows this.
+    /// </summary>
     public long OtherCorruptUntilNs { get => Volatile.Read(ref field); internal set => Volatile.Write(ref field, value); }
 
     /// <summary>Fast writes that this node keeps until they are merged.</summary>
     public int DetachedWrites { get => Volatile.Read(ref field); internal set => Volatile.Write(ref field, value); }
 
     /// <summary>
-    /// The floor may rise to this index: every fast write of this node that is not merged has seen it, and later ones will have, even after a crash. So it is
-    /// in tables. 0 until that is known.
+    /// The GC horizon may rise to this index, because every unmerged fast write of this node has seen it. Later writes will have seen it too, even after a
+    /// crash, because it is flushed to tables. It is 0 until it is known.
     /// </summary>
     public LogIndex Hold
     {
@@ -70,10 +72,10 @@ public sealed class ReplicaStatus(PartitionId id)
         internal set => Volatile.Write(ref _hold, value.Value);
     }
 
-    /// <summary>Whether another replica's state would be better, even if it is no newer.</summary>
+    /// <summary>Whether the replica needs a snapshot, even one that is no newer than its state.</summary>
     public bool IsCorrupt => Halt is not null || HasCorruption;
 
-    /// <summary>The role alone, for whoever needs nothing that must fit to it: a get asks several times.</summary>
+    /// <summary>The role alone, without the sequence lock, because a get asks for it several times.</summary>
     public RaftRole Role => _value.Role;
 
     public ReplicaState Read()

@@ -14,26 +14,36 @@ using KvStore.Core.Storage.Wal;
 namespace KvStore.Core.Node.Replicas;
 
 /// <summary>
-/// Owns some of the node's partitions. An event loop runs it while its queue is not empty. Nobody else touches its partitions, so
-/// they need no locks.
+/// Owns some of the node's replicas. An event loop runs it while its queue is not empty, and no other thread touches its replicas, so they need no locks. One
+/// run is a <i>slice</i>: the shard handles queued events, submits the resulting records of all replicas to the WAL at once, and sends one frame per peer and
+/// lane. So all partitions share the cost of a sync (group commit), a frame and a wake-up.
 /// </summary>
 /// <remarks>
-/// One slice takes events, lets the partitions react, gives all log records to the WAL in one submission, and sends all messages in one frame per
-/// peer and lane. So all partitions share the cost of a sync, a frame and a wake-up.
+/// <para>
+/// The commit path begins when the coordinator queues a write. The shard delays it if flush or compaction is behind (<see cref="Admit"/>).
+/// <see cref="Replica.OnWrite"/> then checks admission, gives the entry a timestamp, and proposes it to Raft. A write that is refused up to here has no
+/// index, and never has an effect.
+/// </para>
+/// <para>
+/// At the end of the slice (<see cref="EndSlice"/>), the entry goes to the local WAL and to the followers in parallel. When the local WAL has synced it
+/// (<see cref="Replica.OnDurable"/>), a fast write is shown to local reads in the overlay, and acknowledged. A follower's response waits in
+/// <see cref="PeerOutbox"/> until its own WAL has synced.
+/// </para>
+/// <para>
+/// When a quorum has the entry and it is durable locally, <see cref="ApplyQueue"/> applies it. That evaluates its conditions, and <see cref="ReplicaWrites"/>
+/// answers a strong write with the outcome. Its effects are only in the memtable, so a restart replays the log from the last flush.
+/// </para>
 /// </remarks>
 public sealed class Shard : IWorkItem
 {
     private const int MaxEventsPerSlice = 512;
 
-    /// <summary>After a crash, all that was not flushed is applied again. Peers and clients must be heard in between.</summary>
+    /// <summary>After a crash, all unflushed entries are applied again. The shard must serve peers and clients in between.</summary>
     private const int MaxAppliesPerSlice = 4096;
 
-    private const int MaxQueuedRequests = 16_384;
-    private const long MaxQueuedRequestBytes = 64L << 20;
-    private const long MaxQueuedRaftBytes = 256L << 20;
-
     private readonly ConcurrentQueue<ShardEvent> _queue = new();
-    private readonly Dictionary<PartitionId, Replica> _partitions = [];
+    private readonly ShardQueueLimits _limits = new();
+    private readonly Dictionary<PartitionId, Replica> _replicas = [];
     private readonly List<Replica> _dirty = [];
     private readonly ActiveReplicas _awake = new();
     private readonly Dictionary<PartitionId, MergeQueue> _detached = [];
@@ -41,15 +51,12 @@ public sealed class Shard : IWorkItem
     private readonly int _number;
     private int _scheduled;
     private int _appliesLeft;
-    private int _queuedRequests;
-    private long _queuedRequestBytes;
-    private long _queuedRaftBytes;
     private long _lastTurnNs;
     private long _oldestAtRiskNs;
     private ulong _oldestDetached;
     private ReplicaGcHold[]? _leftBehind;
     private readonly WorkItem _tick;
-    private readonly ThrottledWrites _slowed = new();
+    private readonly ThrottledWrites _throttled = new();
     private IDisposable? _timer;
     private long _timerDueMs = long.MaxValue;
     private long _nextDeadlineMs = long.MaxValue;
@@ -76,7 +83,7 @@ public sealed class Shard : IWorkItem
 
     internal RaftReady Ready { get; } = new();
 
-    /// <summary>When the last requests for its partitions were done, here or elsewhere. Any thread.</summary>
+    /// <summary>The timings of recent requests for this shard's partitions, wherever they were served. Any thread.</summary>
     internal Recent<RequestTimes> Latest { get; } = new();
 
     internal EntryMeta[] MetaScratch { get; set; } = new EntryMeta[64];
@@ -96,12 +103,11 @@ public sealed class Shard : IWorkItem
     public ulong OldestDetached => Volatile.Read(ref _oldestDetached);
 
     /// <summary>
-    /// For partitions without a replica here, up to where their floors may rise for the detached writes that are left of them. Null until the shard has looked. Any
-    /// thread.
+    /// The holds on the GC horizon for detached writes of partitions that have no replica on this node. It is null until the first tick. Any thread.
     /// </summary>
     internal IReadOnlyList<ReplicaGcHold>? LeftBehind => Volatile.Read(ref _leftBehind);
 
-    internal IEnumerable<Replica> Partitions => _partitions.Values;
+    internal IEnumerable<Replica> Partitions => _replicas.Values;
 
     /// <summary>How far a peer is behind the partitions that this shard leads, as of the last tick. Any thread.</summary>
     public ReplicationLag LagOf(NodeId peer) => Volatile.Read(ref _lags).GetValueOrDefault(peer);
@@ -109,17 +115,17 @@ public sealed class Shard : IWorkItem
     /// <summary>The number of the shard that owns a partition, on a node with this many shards.</summary>
     internal static int NumberOf(PartitionId partition, int shards) => partition.Value % shards;
 
-    internal void Add(Replica partition)
+    internal void Add(Replica replica)
     {
-        _partitions.Add(partition.Id, partition);
-        _awake.Wake(partition);
-        if (FindDetached(partition.Id) is { } queue) partition.StampAfter(queue.Writes.LastTime);
+        _replicas.Add(replica.Id, replica);
+        _awake.Wake(replica);
+        if (FindDetached(replica.Id) is { } queue) replica.StampAfter(queue.Writes.LastTime);
     }
 
-    /// <summary>Later writes of a partition get greater times.</summary>
+    /// <summary>Makes sure that later writes of a partition get greater timestamps.</summary>
     internal void StampAfter(PartitionId partition, ulong ticks) => Find(partition)?.StampAfter(ticks);
 
-    /// <summary>Goes on with the detached writes that the log had at the start. Call this before the shard runs.</summary>
+    /// <summary>Takes over the detached writes that were recovered from the WAL. Call this before the shard runs.</summary>
     internal void Adopt(PartitionId partition, DetachedList writes)
     {
         var queue = new MergeQueue(this, partition, writes);
@@ -127,7 +133,7 @@ public sealed class Shard : IWorkItem
         _detached.Add(partition, queue);
     }
 
-    /// <summary>The detached writes of a partition. Null if there are none, as long as no primary was lost.</summary>
+    /// <summary>Returns the detached writes of a partition, or null. Usually there are none, unless a leader was lost.</summary>
     internal MergeQueue? FindDetached(PartitionId partition) => _detached.Count == 0 ? null : _detached.GetValueOrDefault(partition);
 
     internal MergeQueue DetachedOf(PartitionId partition)
@@ -144,17 +150,17 @@ public sealed class Shard : IWorkItem
     }
 
     /// <summary>Queues a write. False if the queue is full. The write then never has an effect.</summary>
-    public bool TryPostWrite(PendingWrite operation)
+    public bool TryPostWrite(PendingWrite write)
     {
-        if (!TryReserve(operation.EntryLength)) return false;
-        Post(ShardEvent.Write(operation));
+        if (!_limits.TryReserveRequest(write.EntryLength)) return false;
+        Post(ShardEvent.Write(write));
         return true;
     }
 
     /// <summary>Queues a read barrier. False when the queue is full.</summary>
     public bool TryPostRead(ReadBarrier barrier)
     {
-        if (!TryReserve(0)) return false;
+        if (!_limits.TryReserveRequest(0)) return false;
         Post(ShardEvent.Read(barrier));
         return true;
     }
@@ -162,9 +168,8 @@ public sealed class Shard : IWorkItem
     /// <summary>Queues messages of a peer. If too many wait, they are dropped and counted, as a network would do.</summary>
     public void PostRaft(NodeId from, PooledBytes messages)
     {
-        if (Interlocked.Add(ref _queuedRaftBytes, messages.Length) > MaxQueuedRaftBytes)
+        if (!_limits.TryReserveRaft(messages.Length))
         {
-            Interlocked.Add(ref _queuedRaftBytes, -messages.Length);
             messages.Release();
             Interlocked.Increment(ref Context.Counters.RaftMessagesDropped);
             return;
@@ -187,8 +192,8 @@ public sealed class Shard : IWorkItem
 
         if (!_stopping) EndSlice();
 
-        // This needs a full fence. If this thread checked the queue before others see the cleared flag, an event that is queued in between would wait
-        // for the next one.
+        // This needs a full memory barrier. If this thread checked the queue before others see the cleared flag, an event that is queued in between would
+        // wait for the next one.
         Interlocked.Exchange(ref _scheduled, 0);
         if (!_queue.IsEmpty) Schedule();
     }
@@ -196,8 +201,8 @@ public sealed class Shard : IWorkItem
     /// <summary>More of the WAL is durable. A shard that waits for nothing is not woken. Any thread.</summary>
     public void OnDurable()
     {
-        // This fence is between the WAL's new mark and the check of the flag. The shard sets the flag and then checks the mark. So one of the two
-        // sees the other.
+        // This barrier is between the WAL's new mark and the check of the flag. The shard sets the flag and then checks the mark. So one of the two sees the
+        // other.
         Interlocked.MemoryBarrier();
         if (Volatile.Read(ref _awaitsLog)) Post(ShardEvent.Durable);
     }
@@ -207,22 +212,12 @@ public sealed class Shard : IWorkItem
 
     internal void OnApplied() => _appliesLeft--;
 
-    internal void MarkDirty(Replica partition)
+    internal void MarkDirty(Replica replica)
     {
-        if (partition.IsDirty) return;
-        partition.IsDirty = true;
-        _dirty.Add(partition);
-        _awake.Wake(partition);
-    }
-
-    private bool TryReserve(int bytes)
-    {
-        var requests = Interlocked.Increment(ref _queuedRequests);
-        var queuedBytes = Interlocked.Add(ref _queuedRequestBytes, bytes);
-        if (requests <= MaxQueuedRequests && queuedBytes <= MaxQueuedRequestBytes) return true;
-        Interlocked.Decrement(ref _queuedRequests);
-        Interlocked.Add(ref _queuedRequestBytes, -bytes);
-        return false;
+        if (replica.IsDirty) return;
+        replica.IsDirty = true;
+        _dirty.Add(replica);
+        _awake.Wake(replica);
     }
 
     private void Schedule()
@@ -258,7 +253,7 @@ public sealed class Shard : IWorkItem
                 break;
             case ShardEventKind.Read:
                 var read = (ReadBarrier)item.Object!;
-                Interlocked.Decrement(ref _queuedRequests);
+                _limits.ReleaseRead();
                 if (Find(read.Partition) is { } reader) reader.Reads.Add(read);
                 else read.Completion.OnBarrier(read.Partition, BarrierVerdict.NotPrimary, default);
                 break;
@@ -266,7 +261,7 @@ public sealed class Shard : IWorkItem
                 HandleRaft(item.Node, (PooledBytes)item.Object!);
                 break;
             case ShardEventKind.Durable:
-                Log.TellDurable(Log.Durable, _markDirty);
+                Log.NotifyDurable(Log.Durable, _markDirty);
                 break;
             case ShardEventKind.Tick:
                 HandleTick();
@@ -282,7 +277,7 @@ public sealed class Shard : IWorkItem
 
     internal void NotifyAll(Action<Replica> notify)
     {
-        foreach (var partition in _partitions.Values) notify(partition);
+        foreach (var replica in _replicas.Values) notify(replica);
         WakeAll();
     }
 
@@ -291,35 +286,36 @@ public sealed class Shard : IWorkItem
     {
         if (FindDetached(id) is not { } queue) return;
         queue.OnMerged(through);
-        if (!_partitions.ContainsKey(id)) queue.SendTo(Context.LeaderOf(id));
+        if (!_replicas.ContainsKey(id)) queue.SendTo(Context.LeaderOf(id));
     }
 
     internal BatchTimes? LogTimesOf(PartitionId id, LogIndex index) =>
-        _partitions.GetValueOrDefault(id)?.Log is { } log && log.Contains(index) ? Log.Wal.FindBatch(log.AddressOf(index)) : null;
+        _replicas.GetValueOrDefault(id)?.Log is { } log && log.Contains(index) ? Log.Wal.FindBatch(log.AddressOf(index)) : null;
 
     internal void Stop(Action stopped)
     {
         _stopping = true;
-        while (_slowed.TryTake(long.MaxValue, false, out var slowed)) Refuse(slowed, WriteVerdict.ShuttingDown);
-        foreach (var partition in _partitions.Values) partition.Stop();
+        while (_throttled.TryTake(long.MaxValue, false, out var throttled)) Refuse(throttled, WriteVerdict.ShuttingDown);
+        foreach (var replica in _replicas.Values) replica.Stop();
         stopped();
     }
 
     /// <summary>
-    /// Refuses requests that wait at the partition, and drops notices of the log for it. Its data may go when the writes that only it had are safe.
+    /// Closes a replica: refuses its waiting requests, and stops its WAL notifications. Calls <paramref name="closed"/>, which may delete the data, when the
+    /// fast writes that only this replica had are durable as detached writes.
     /// </summary>
     internal void Close(PartitionId id, Action<Replica> closed)
     {
-        if (!_partitions.Remove(id, out var partition)) return;
-        partition.Detached.SalvageAll();
-        LookAtLeftBehind();
-        partition.LogCommit();
+        if (!_replicas.Remove(id, out var replica)) return;
+        replica.Detached.SalvageAll();
+        PublishLeftBehind();
+        replica.LogCommit();
         Log.Submit();
-        Log.Forget(partition);
-        _dirty.Remove(partition);
-        _awake.Forget(partition);
-        partition.Stop();
-        Log.WhenDurable(() => closed(partition));
+        Log.Forget(replica);
+        _dirty.Remove(replica);
+        _awake.Forget(replica);
+        replica.Stop();
+        Log.WhenDurable(() => closed(replica));
     }
 
     /// <summary>Writes wait here, so that they reach their partitions at the speed of flush and compaction.</summary>
@@ -327,48 +323,43 @@ public sealed class Shard : IWorkItem
     {
         if (!Context.Storage().TryPaceWrite(write.EntryLength, out var pauseNs))
         {
-            Unreserve(write);
+            _limits.ReleaseWrite(write.EntryLength);
             Refuse(write, WriteVerdict.Overloaded);
         }
-        else if (!_slowed.MustWait(pauseNs, Context.Storage().IsFull))
+        else if (!_throttled.MustWait(pauseNs, Context.Storage().IsFull))
         {
             Take(write);
         }
         else
         {
             Interlocked.Add(ref Context.Counters.WriteStallNs, pauseNs);
-            _slowed.Add(write, NowNs + pauseNs);
-            _nextDeadlineMs = Math.Min(_nextDeadlineMs, _slowed.NextLookMs(NowNs));
+            _throttled.Add(write, NowNs + pauseNs);
+            _nextDeadlineMs = Math.Min(_nextDeadlineMs, _throttled.NextCheckMs(NowNs));
         }
     }
 
     private void Take(PendingWrite write)
     {
-        Unreserve(write);
-        if (Find(write.Partition) is { } partition) partition.OnWrite(write);
+        _limits.ReleaseWrite(write.EntryLength);
+        if (Find(write.Partition) is { } replica) replica.OnWrite(write);
         else Refuse(write, WriteVerdict.NotPrimary);
-    }
-
-    private void Unreserve(PendingWrite write)
-    {
-        Interlocked.Decrement(ref _queuedRequests);
-        Interlocked.Add(ref _queuedRequestBytes, -write.EntryLength);
     }
 
     private Replica? Find(PartitionId id)
     {
-        if (!_partitions.TryGetValue(id, out var partition)) return null;
-        MarkDirty(partition);
-        return partition;
+        if (!_replicas.TryGetValue(id, out var replica)) return null;
+        MarkDirty(replica);
+        return replica;
     }
 
     private void HandleRaft(NodeId from, PooledBytes bytes)
     {
-        Interlocked.Add(ref _queuedRaftBytes, -bytes.Length);
+        _limits.ReleaseRaft(bytes.Length);
         var batch = bytes.Span;
         while (RaftBatch.TryTake(ref batch, out var id, out var message))
         {
-            if (Find(id) is { } partition && RaftBatch.TryDecode(message, out var decoded, out var entries)) partition.OnRaft(from, decoded, entries, batch.IsEmpty ? bytes.OwnArray : null);
+            if (Find(id) is { } replica && RaftBatch.TryDecode(message, out var decoded, out var entries))
+                replica.OnRaft(from, decoded, entries, batch.IsEmpty ? bytes.OwnArray : null);
         }
 
         bytes.Release();
@@ -376,41 +367,38 @@ public sealed class Shard : IWorkItem
 
     private void HandleTick()
     {
-        while (_slowed.TryTake(NowNs, Context.Storage().IsFull, out var write)) Take(write);
-        _nextDeadlineMs = _slowed.NextLookMs(NowNs);
+        while (_throttled.TryTake(NowNs, Context.Storage().IsFull, out var write)) Take(write);
+        _nextDeadlineMs = _throttled.NextCheckMs(NowNs);
 
-        // Damage in a table is no event: other threads note it in the store.
-        var looksAtAll = NowNs >= _nextLagNs;
-        if (looksAtAll) WakeAll();
+        // Corruption in a table raises no event, because other threads only note it in the store. So all replicas are visited once a second.
+        var visitsAll = NowNs >= _nextLagNs;
+        if (visitsAll) WakeAll();
         var oldest = 0L;
-        foreach (var partition in _awake)
+        foreach (var replica in _awake)
         {
-            if (partition.Tick()) MarkDirty(partition);
-            var atRisk = partition.Writes.OldestAtRiskNs;
+            if (replica.Tick()) MarkDirty(replica);
+            var atRisk = replica.Writes.OldestAtRiskNs;
             if (atRisk != 0 && (oldest == 0 || atRisk < oldest)) oldest = atRisk;
-            _nextDeadlineMs = Math.Min(_nextDeadlineMs, partition.NextDeadlineMs);
+            _nextDeadlineMs = Math.Min(_nextDeadlineMs, replica.NextDeadlineMs);
         }
 
-        TendDetached();
+        TickDetached();
 
         // The current timer may belong to a deadline that does not exist any more.
         if (_timerDueMs <= NowMs) _timerDueMs = long.MaxValue;
 
         Volatile.Write(ref _oldestAtRiskNs, oldest);
-        if (looksAtAll) LookAtLogs();
-        _awake.LetRest();
+        if (visitsAll) CheckLogs();
+        _awake.DropIdle();
     }
 
     private void WakeAll()
     {
-        foreach (var partition in _partitions.Values) _awake.Wake(partition);
+        foreach (var replica in _replicas.Values) _awake.Wake(replica);
     }
 
-    /// <summary>
-    /// Sees to it that detached writes are sent again if a message was lost. If the node no longer holds the partition, there is no replica that would send
-    /// them.
-    /// </summary>
-    private void TendDetached()
+    /// <summary>Resends detached writes whose message may be lost. The shard sends them itself if the node no longer has a replica of the partition.</summary>
+    private void TickDetached()
     {
         if (_detached.Count == 0) return;
         var oldest = 0UL;
@@ -419,7 +407,7 @@ public sealed class Shard : IWorkItem
             if (!queue.Writes.IsEmpty && (oldest == 0 || queue.Writes.FirstTakenAt < oldest)) oldest = queue.Writes.FirstTakenAt;
             queue.Pinned.WriteAgain();
             if (queue.Writes.IsDone) _detached.Remove(id);
-            else if (_partitions.TryGetValue(id, out var partition)) MarkDirty(partition);
+            else if (_replicas.TryGetValue(id, out var replica)) MarkDirty(replica);
             else
             {
                 queue.Release();
@@ -430,34 +418,35 @@ public sealed class Shard : IWorkItem
         Volatile.Write(ref _oldestDetached, oldest);
     }
 
-    private void LookAtLogs()
+    private void CheckLogs()
     {
         _nextLagNs = NowNs + 1_000_000_000;
         var lags = new Dictionary<NodeId, ReplicationLag>();
-        if (Log.NeedsProbe(NowNs)) _partitions.Values.FirstOrDefault()?.LogHardState();
-        foreach (var partition in _partitions.Values)
+        if (Log.NeedsProbe(NowNs)) _replicas.Values.FirstOrDefault()?.LogHardState();
+        foreach (var replica in _replicas.Values)
         {
-            partition.LogCommit();
-            partition.Status.Hold = LogIndex.Min(partition.Store.Durable.Index, FindDetached(partition.Id)?.Writes.LeastSeen ?? partition.Store.Durable.Index);
-            foreach (var (node, lag) in partition.MeasureLag(NowNs)) lags[node] = lags.GetValueOrDefault(node).With(lag);
+            replica.LogCommit();
+            replica.Status.Hold = LogIndex.Min(replica.Store.Durable.Index, FindDetached(replica.Id)?.Writes.LeastSeen ?? replica.Store.Durable.Index);
+            foreach (var (node, lag) in replica.MeasureLag(NowNs)) lags[node] = lags.GetValueOrDefault(node).With(lag);
         }
 
         Volatile.Write(ref _lags, lags);
-        LookAtLeftBehind();
+        PublishLeftBehind();
     }
 
-    private void LookAtLeftBehind() => Volatile.Write(
+    private void PublishLeftBehind() => Volatile.Write(
         ref _leftBehind,
-        [.. _detached.Where(each => !each.Value.Writes.IsEmpty && !_partitions.ContainsKey(each.Key)).Select(each => new ReplicaGcHold(each.Key, each.Value.Writes.LeastSeen))]);
+        [.. _detached.Where(each => !each.Value.Writes.IsEmpty && !_replicas.ContainsKey(each.Key))
+            .Select(each => new ReplicaGcHold(each.Key, each.Value.Writes.LeastSeen))]);
 
     private void EndSlice()
     {
-        foreach (var partition in _dirty) partition.Drain();
+        foreach (var replica in _dirty) replica.Drain();
         Log.Submit();
-        foreach (var partition in _dirty)
+        foreach (var replica in _dirty)
         {
-            partition.IsDirty = false;
-            _nextDeadlineMs = Math.Min(_nextDeadlineMs, partition.NextDeadlineMs);
+            replica.IsDirty = false;
+            _nextDeadlineMs = Math.Min(_nextDeadlineMs, replica.NextDeadlineMs);
         }
 
         _dirty.Clear();
@@ -467,8 +456,8 @@ public sealed class Shard : IWorkItem
     }
 
     /// <summary>
-    /// Says whether the shard wants to hear what is durable. Records may have become durable before the flag was set, without a notice. So the shard
-    /// checks once more afterwards.
+    /// Publishes whether the shard needs notifications from the WAL. Records may have become durable before the flag was set, so the shard checks once more
+    /// afterwards.
     /// </summary>
     private void AwaitLog()
     {
@@ -476,7 +465,7 @@ public sealed class Shard : IWorkItem
         Volatile.Write(ref _awaitsLog, waits);
         if (!waits) return;
         Interlocked.MemoryBarrier();
-        if (Log.HasNews || (Outbox.AwaitsLog && Outbox.OldestAwaited <= Log.Durable)) Post(ShardEvent.Durable);
+        if (Log.HasNewlyDurable || (Outbox.AwaitsLog && Outbox.OldestAwaited <= Log.Durable)) Post(ShardEvent.Durable);
     }
 
     /// <summary>Elections need exact milliseconds, not ticks. So there is one timer, for the nearest deadline of all partitions.</summary>

@@ -5,18 +5,18 @@ using KvStore.Core.Storage;
 namespace KvStore.Core.Node.Replicas;
 
 /// <summary>
-/// The newest topology document, as a record that the cluster keeps for itself in one partition. So a change is a strong write, on the condition that
-/// nobody else changed the document. There is no record before the first change: every node has the document of `cluster init`.
+/// The newest topology, as a system record in one partition. A topology change is therefore a strong write, on the condition that the record is unchanged.
+/// There is no record before the first change, because every node has the topology of `cluster init`.
 /// </summary>
 internal static class TopologyRecord
 {
-    /// <summary>Where it is.</summary>
+    /// <summary>The partition that holds the record.</summary>
     public static readonly PartitionId Partition = new(0);
 
     public static ReadOnlySpan<byte> Key => "t"u8;
 
-    /// <summary>The document, and the revision of its record. Null if there is no record. May wait for the disk.</summary>
-    /// <exception cref="Io.CorruptionException">It is damaged on this node.</exception>
+    /// <summary>Returns the topology and the revision of its record, or null if there is no record. May block on the disk.</summary>
+    /// <exception cref="Io.CorruptionException">The record is corrupt on this node.</exception>
     /// <exception cref="TopologyException">A newer release wrote it.</exception>
     public static (Topology Topology, Revision Revision)? Read(PartitionStore store)
     {

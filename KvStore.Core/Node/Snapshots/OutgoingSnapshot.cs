@@ -5,10 +5,10 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Snapshots;
 
-/// <summary>A copy of a partition that waits for its receiver, or is on its way there. The frames are those of <see cref="SnapshotTransfer"/>.</summary>
+/// <summary>A Raft snapshot that is queued or in flight. <see cref="SnapshotTransfer"/> describes its frames.</summary>
 internal sealed class OutgoingSnapshot
 {
-    /// <summary>A larger chunk, which has one large value, goes in several parts. So no stream is silent for long, however slow the copies are.</summary>
+    /// <summary>A larger chunk, which has one large value, goes in several parts. So no stream is silent for long, however low the rate limit is.</summary>
     private const int PartBytes = 256 << 10;
 
     /// <summary>With its last key, a chunk still fits into a part.</summary>
@@ -24,7 +24,9 @@ internal sealed class OutgoingSnapshot
 
     public required ReplicaId To { get; init; }
 
-    /// <summary>If the replica has applied this entry, it needs no copy. Null: it is damaged, and needs one unless it has applied more than the one here.</summary>
+    /// <summary>
+    /// The receiver needs no snapshot if it has applied this entry. Null means that it is corrupt, and needs one unless it has applied more than the sender.
+    /// </summary>
     public required LogIndex? Needed { get; set; }
 
     public PartitionId Partition => Store.Id;
@@ -38,10 +40,10 @@ internal sealed class OutgoingSnapshot
 
     public long LastAckNs { get; set; }
 
-    /// <summary>What the replica has applied when the copy has ended well.</summary>
+    /// <summary>The receiver's applied index after a successful transfer.</summary>
     public LogIndex Index { get; private set; }
 
-    /// <summary>Null until the receiver has agreed.</summary>
+    /// <summary>The pinned state. It is null until the receiver has accepted the offer.</summary>
     public PartitionExport? Export { get; private set; }
 
     /// <summary>How many parts were sent.</summary>
@@ -52,10 +54,10 @@ internal sealed class OutgoingSnapshot
 
     public bool IsPaused { get; set; }
 
-    /// <summary>All of it was sent, or nothing more will be.</summary>
+    /// <summary>Whether all parts were sent, or the stream was aborted.</summary>
     public bool HasEnded { get; set; }
 
-    /// <summary>Makes the question to the receiver.</summary>
+    /// <summary>Writes the offer to the receiver.</summary>
     public void WriteBegin(ulong stream, ByteBuffer frame)
     {
         Stream = stream;
@@ -68,7 +70,7 @@ internal sealed class OutgoingSnapshot
         wire.Complete();
     }
 
-    /// <summary>Pins the state, which is the first block.</summary>
+    /// <summary>Pins the applied state, and writes the first block, which describes it.</summary>
     public void Open()
     {
         Export = Store.BeginExport();
@@ -82,7 +84,7 @@ internal sealed class OutgoingSnapshot
         wire.Complete();
     }
 
-    /// <summary>Makes the next part. Returns how many bytes of the copy are in it. May read the disk.</summary>
+    /// <summary>Writes the next part, and returns how many bytes of the snapshot it holds. May block on the disk.</summary>
     public int WritePart(ByteBuffer frame)
     {
         if (_blockSent == _block.Length)

@@ -14,19 +14,19 @@ namespace KvStore.Core.Node.Snapshots;
 /// <summary>
 /// Receives snapshots, one at a time for each partition, and only a few together. Runs on the thread of <see cref="SnapshotTransfer"/>.
 /// </summary>
-/// <param name="run">Runs something on that thread.</param>
-/// <param name="runAfter">The same, after some ns.</param>
-/// <param name="isUp">Whether a node is heard.</param>
+/// <param name="run">Runs work on that thread.</param>
+/// <param name="runAfter">Runs work on that thread after a delay in ns.</param>
+/// <param name="isUp">Whether a node sends heartbeats.</param>
 internal sealed class SnapshotReceiver(
     NodeContext context, ReplicaMap replicaMap, Action<Action> run, Action<long, Action> runAfter, Func<NodeId, bool> isUp) : IDisposable
 {
-    /// <summary>How many copies may arrive at a time ...</summary>
+    /// <summary>The number of snapshots that may arrive at a time.</summary>
     private const int MaxReceiving = 2;
 
-    /// <summary>... and how many together with those of partitions that lack a voter.</summary>
+    /// <summary>The higher limit for urgent snapshots (<see cref="SnapshotTransfer.IsUrgent"/>).</summary>
     private const int MaxUrgent = 4;
 
-    /// <summary>More than any partition has. Sums of what others say stay in range.</summary>
+    /// <summary>This exceeds the size of any partition, and keeps sums of announced sizes from overflowing.</summary>
     private const long MaxBytes = 1L << 50;
 
     private readonly BackgroundThrottle _pace = new(context, context.Options.MoveRate);
@@ -39,7 +39,7 @@ internal sealed class SnapshotReceiver(
         public required long Bytes { get; init; }
         public required long LastNs { get; set; }
 
-        /// <summary>The shard applies nothing to the partition any more, so its state may be replaced.</summary>
+        /// <summary>Whether the shard has stopped applying entries to the replica, so that its state may be replaced.</summary>
         public bool MayBegin { get; set; }
 
         public ByteBuffer Block { get; } = new();
@@ -70,7 +70,7 @@ internal sealed class SnapshotReceiver(
         foreach (var incoming in _incoming.Values) incoming.Ingest?.Abort();
     }
 
-    /// <summary>Somebody asks whether a copy may come.</summary>
+    /// <summary>Answers a leader's offer of a snapshot.</summary>
     public void OnBegin(NodeId from, ulong stream, ReadOnlySpan<byte> body)
     {
         if (body.Length < SnapshotTransfer.BeginBytes || _incoming.ContainsKey((from, stream))) return;
@@ -85,7 +85,7 @@ internal sealed class SnapshotReceiver(
             return;
         }
 
-        if (AnswerTo(held, index, bytes) is var answer and not SnapshotAnswer.GoOn)
+        if (AnswerTo(held, index, bytes) is var answer and not SnapshotAnswer.Continue)
         {
             Ack(from, stream, 0, answer);
             return;
@@ -99,25 +99,25 @@ internal sealed class SnapshotReceiver(
         {
             if (!_incoming.ContainsKey((from, stream))) return;
             incoming.MayBegin = true;
-            Ack(from, stream, 0, SnapshotAnswer.GoOn);
+            Ack(from, stream, 0, SnapshotAnswer.Continue);
         });
         incoming.Into.Post(replica => replica.OnSnapshotArriving(stopped));
     }
 
-    /// <param name="into">The replica that a copy is offered for.</param>
-    /// <param name="index">If it has applied this entry, it needs no copy.</param>
-    /// <param name="bytes">About the size of the copy.</param>
+    /// <param name="into">The replica for which a snapshot is offered.</param>
+    /// <param name="index">The replica needs no snapshot if it has applied this entry.</param>
+    /// <param name="bytes">The estimated size of the snapshot.</param>
     private SnapshotAnswer AnswerTo(LocalReplica into, LogIndex index, long bytes)
     {
         if (_incoming.Values.Any(incoming => incoming.Into.Id == into.Id)) return SnapshotAnswer.Later;
         if (HasNoUseFor(index, into)) return SnapshotAnswer.Installed;
         if (!context.Storage().HasCapacityFor(bytes)) return SnapshotAnswer.Full;
-        var most = SnapshotTransfer.IsUrgent(into.Status.Configuration, into.Replica, isUp) ? MaxUrgent : MaxReceiving;
+        var limit = SnapshotTransfer.IsUrgent(into.Status.Configuration, into.Replica, isUp) ? MaxUrgent : MaxReceiving;
         var fits = context.Storage().HasCapacityFor(bytes + _incoming.Values.Sum(incoming => incoming.Bytes));
-        return _incoming.Count < most && fits ? SnapshotAnswer.GoOn : SnapshotAnswer.Busy;
+        return _incoming.Count < limit && fits ? SnapshotAnswer.Continue : SnapshotAnswer.Busy;
     }
 
-    /// <summary>No snapshot may go back in time. One of the present state is good for a damaged replica alone.</summary>
+    /// <summary>A snapshot must not lower the applied index. Only a corrupt replica needs one at its present index.</summary>
     private static bool HasNoUseFor(LogIndex index, LocalReplica replica)
     {
         var applied = replica.Store.Applied.Index;
@@ -131,7 +131,7 @@ internal sealed class SnapshotReceiver(
         var reader = new WireReader(body);
         var (number, end) = (reader.ReadUInt32(), reader.ReadUInt8());
         var isInOrder = incoming.MayBegin && number == incoming.Next;
-        if (end == SnapshotTransfer.GivenUp || !isInOrder || incoming.Block.Length + body.Length > Limits.FrameBytes)
+        if (end == SnapshotTransfer.Aborted || !isInOrder || incoming.Block.Length + body.Length > Limits.FrameBytes)
         {
             Abandon(key, incoming);
             return;
@@ -142,11 +142,11 @@ internal sealed class SnapshotReceiver(
         incoming.Block.Append(reader.ReadBytes(reader.Remaining));
         if (end == SnapshotTransfer.EndOfBlock && !TakeBlock(key, incoming)) return;
         var next = incoming.Next;
-        if (_pace.Take(body.Length) is > 0 and var pauseNs) runAfter(pauseNs, () => Ack(from, stream, next, SnapshotAnswer.GoOn));
-        else Ack(from, stream, next, SnapshotAnswer.GoOn);
+        if (_pace.Take(body.Length) is > 0 and var pauseNs) runAfter(pauseNs, () => Ack(from, stream, next, SnapshotAnswer.Continue));
+        else Ack(from, stream, next, SnapshotAnswer.Continue);
     }
 
-    /// <summary>False if the stream has ended.</summary>
+    /// <summary>Returns false if the stream has ended.</summary>
     private bool TakeBlock((NodeId From, ulong Stream) key, Incoming incoming)
     {
         try
@@ -156,7 +156,7 @@ internal sealed class SnapshotReceiver(
                 Begin(incoming);
                 if (incoming.Ingest is not null) return true;
 
-                // The log has passed the snapshot. An installation would go back in time.
+                // The replica has applied more than the snapshot holds.
                 Abandon(key, incoming, SnapshotAnswer.Installed);
                 return false;
             }
@@ -170,8 +170,8 @@ internal sealed class SnapshotReceiver(
         }
         catch (Exception failure) when (failure is CorruptionException or DiskException or FormatException)
         {
-            // A block was damaged, or the disk is full. The leader tries again later. Any other failure of the disk has already stopped the node.
-            context.Log.Warn($"partition {incoming.Into.Id.Value}: a snapshot from {context.NameOf(key.From)} was given up ({failure.Message})");
+            // A block was corrupt, or the disk is full. The leader tries again later. Any other failure of the disk has already stopped the node.
+            context.Log.Warn($"partition {incoming.Into.Id.Value}: a snapshot from {context.NameOf(key.From)} was aborted: {failure.Message}");
             Abandon(key, incoming, SnapshotAnswer.Failed);
             return false;
         }
@@ -183,13 +183,13 @@ internal sealed class SnapshotReceiver(
         return false;
     }
 
-    /// <summary>Null if the replica is only behind.</summary>
+    /// <summary>Returns what the snapshot repairs, or null if the replica only lags.</summary>
     private static RepairEventKind? RepairOf(ReplicaStatus status) =>
         status.Halt?.Cause is DivergenceException ? RepairEventKind.ReplacedDivergent
         : status.HasCorruption || status.Halt?.Cause is CorruptionException ? RepairEventKind.ReplacedCorrupt
         : null;
 
-    /// <summary>The first block says which state is going to come. Nothing begins if the replica has a newer one.</summary>
+    /// <summary>Reads the first block, which describes the state, and begins the ingestion unless the replica has a newer state.</summary>
     /// <exception cref="FormatException">The configuration cannot be read. Once installed, it would stop the node now and at every start.</exception>
     private static void Begin(Incoming incoming)
     {

@@ -11,18 +11,18 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Snapshots;
 
-/// <summary>How far a copy of a partition to a node is.</summary>
+/// <summary>The progress of a snapshot to a node.</summary>
 /// <param name="BlockedReason">Why it has not begun.</param>
 internal readonly record struct SnapshotProgress(long SentBytes, MoveObstacle BlockedReason);
 
 /// <summary>
-/// Sends snapshots, a few at a time. The others wait, also for the receiver: it says at once if it has no room for one more. Until then a copy costs
-/// nothing. Runs on the thread of <see cref="SnapshotTransfer"/>.
+/// Sends snapshots, a few at a time. The others are queued, as are those whose receiver has no capacity now. A queued snapshot pins nothing. Runs on the
+/// thread of <see cref="SnapshotTransfer"/>.
 /// </summary>
-/// <param name="firstStream">Greater than the streams of earlier starts.</param>
+/// <param name="firstStream">A stream id greater than those of earlier starts.</param>
 /// <param name="keepLog">Keeps a partition's log from an index on, even beyond its budget. Null ends this.</param>
-/// <param name="runAfter">Runs something on that thread after some ns.</param>
-/// <param name="isUp">Whether a node is heard.</param>
+/// <param name="runAfter">Runs work on that thread after a delay in ns.</param>
+/// <param name="isUp">Whether a node sends heartbeats.</param>
 internal sealed class SnapshotSender(
     NodeContext context, ulong firstStream, ReplicaMap replicaMap, Action<PartitionId, LogIndex?> keepLog, Action<long, Action> runAfter,
     Func<NodeId, bool> isUp) : IDisposable
@@ -30,21 +30,22 @@ internal sealed class SnapshotSender(
     private const uint Window = 4;
     private const int MaxSending = 4;
 
-    /// <summary>How long the log behind a snapshot is kept, so that the replica can read the rest.</summary>
+    /// <summary>How long the log after a snapshot is retained, so that the follower can catch up from it.</summary>
     private const long TailNs = 30_000_000_000;
 
-    /// <summary>How long a receiver may take to answer whether a copy may come.</summary>
+    /// <summary>How long a receiver may take to answer an offer.</summary>
     private const long AnswerNs = 10_000_000_000;
 
-    /// <summary>When a busy receiver is asked again.</summary>
+    /// <summary>The pause before a busy receiver gets another offer.</summary>
     private const long BusyPauseNs = 100_000_000;
 
     /// <summary>
-    /// When a partition is read again that could not be read, because another replica may lead by then; and when a damaged replica gets another copy.
+    /// The pause before an unreadable partition is read again, because another replica may lead by then. A corrupt replica waits as long between two
+    /// snapshots.
     /// </summary>
     private const long CorruptPauseNs = 5_000_000_000;
 
-    /// <summary>Somebody may free space at any time, and a question costs little.</summary>
+    /// <summary>The pause after a receiver lacked disk space. An operator may free some at any time, and an offer costs little.</summary>
     private const long FullPauseNs = 2_000_000_000;
 
     private const long MinuteNs = 60_000_000_000;
@@ -52,7 +53,7 @@ internal sealed class SnapshotSender(
     private readonly Dictionary<ulong, OutgoingSnapshot> _outgoing = [];
     private readonly List<OutgoingSnapshot> _waiting = [];
 
-    /// <summary>The partitions whose log is kept: while they are copied, and at least until then.</summary>
+    /// <summary>The partitions whose log is retained: while a snapshot is in flight, and at least until the given time.</summary>
     private readonly Dictionary<PartitionId, long> _keptUntilNs = [];
 
     private readonly Dictionary<(PartitionId Partition, NodeId Node), Failures> _failures = [];
@@ -60,7 +61,7 @@ internal sealed class SnapshotSender(
     private readonly BackgroundThrottle _pace = new(context, context.Options.MoveRate);
     private ulong _nextStream = firstStream;
 
-    /// <summary>Of all copies under way, or waiting. Any thread may read it.</summary>
+    /// <summary>The progress of all queued and running transfers. Any thread may read it.</summary>
     public ConcurrentDictionary<(PartitionId Partition, NodeId To), SnapshotProgress> States { get; } = [];
 
     private readonly record struct Failures(int Count, long RetryNs);
@@ -73,14 +74,14 @@ internal sealed class SnapshotSender(
     public void Forget(PartitionId partition)
     {
         foreach (var outgoing in _outgoing.Values.Where(o => o.Partition == partition).ToList()) End(outgoing, false);
-        LetLogGo(partition);
+        ReleaseLog(partition);
     }
 
     public void Tick()
     {
         var now = context.Clock.BootTimeNs;
-        foreach (var outgoing in _outgoing.Values.Where(o => IsSilent(o, now) || !MayGoOn(o)).ToList()) End(outgoing, false);
-        foreach (var partition in _keptUntilNs.Where(kept => kept.Value < now && !IsCopying(kept.Key)).Select(kept => kept.Key).ToList()) LetLogGo(partition);
+        foreach (var outgoing in _outgoing.Values.Where(o => IsSilent(o, now) || !MayContinue(o)).ToList()) End(outgoing, false);
+        foreach (var partition in _keptUntilNs.Where(kept => kept.Value < now && !IsSending(kept.Key)).Select(kept => kept.Key).ToList()) ReleaseLog(partition);
         StartWaiting();
     }
 
@@ -119,47 +120,49 @@ internal sealed class SnapshotSender(
     {
         _waiting.RemoveAll(IsUnwanted);
         var now = context.Clock.BootTimeNs;
-        while (_outgoing.Count < MaxSending && _waiting.Where(o => MayAsk(o, now)).MaxBy(PriorityOf) is { } next)
+        while (_outgoing.Count < MaxSending && _waiting.Where(o => MayOffer(o, now)).MaxBy(PriorityOf) is { } next)
         {
             _waiting.Remove(next);
-            Ask(next);
+            Offer(next);
         }
     }
 
     /// <summary>
-    /// It may have waited for long. The replica here may be closed by now, or no longer lead, or the other one may have been removed. If Raft still
-    /// wants the copy, it asks again.
+    /// A snapshot may have been queued for long. The local replica may be closed by now, or no longer lead, or the receiver may have been removed. If Raft
+    /// still needs the snapshot, it asks again.
     /// </summary>
     private bool IsUnwanted(OutgoingSnapshot next)
     {
         if (replicaMap.Find(next.Partition) is { } held && held.Store == next.Store && held.Status.Read().Role == RaftRole.Leader
             && held.Status.Configuration.Contains(next.To)) return false;
         States.TryRemove(next.Key, out _);
-        Tell(next, false);
+        Report(next, false);
         return true;
     }
 
-    /// <summary>One question at a time goes to a node, because the answer is mostly the same for all.</summary>
-    private bool MayAsk(OutgoingSnapshot next, long now) =>
-        next.NotBeforeNs <= now && isUp(next.Node) && !_outgoing.Values.Any(o => o.Node == next.Node && o.Export is null) && MayCopy(next);
+    /// <summary>A node gets one offer at a time, because its answer is mostly the same for all.</summary>
+    private bool MayOffer(OutgoingSnapshot next, long now) =>
+        next.NotBeforeNs <= now && isUp(next.Node) && !_outgoing.Values.Any(o => o.Node == next.Node && o.Export is null) && MaySend(next);
 
     /// <summary>
-    /// A damaged copy would not arrive. A damaged replica still stores the log, but not while it is replaced. So one after the other is replaced, while all
-    /// others are up, unless there is no majority anyway. And where replicas differ, and nobody knows which is right, none is replaced.
+    /// A corrupt replica cannot send a snapshot. It still stores the log, but not while it installs one. So corrupt replicas are rebuilt one at a time, and
+    /// only while all voters are up, unless there is no majority anyway. If replicas differ and no majority agrees, none is rebuilt.
     /// </summary>
-    private bool MayCopy(OutgoingSnapshot next)
+    private bool MaySend(OutgoingSnapshot next)
     {
         if (replicaMap.Find(next.Partition) is not { Status: { HasCorruption: false } status }) return false;
         if (next.Needed is not null) return true;
         if (status.ReplicasDiffer || _outgoing.Values.Any(o => o.Partition == next.Partition)) return false;
-        return status.Read().IsUndecided || CanSpareOne(status);
+        return status.Read().IsUndecided || AreAllVotersUp(status);
     }
 
-    /// <summary>Another replica may fail while a damaged one is replaced. Then the damaged one must store the log again at once, because it is half of the majority.</summary>
-    private bool MayGoOn(OutgoingSnapshot copy) =>
-        copy.Needed is not null || replicaMap.Find(copy.Partition) is not { Status: var status } || status.Read().IsUndecided || CanSpareOne(status);
+    /// <summary>
+    /// Another replica may fail while a corrupt one is rebuilt. Then the corrupt one must store the log again at once, because it is half of the majority.
+    /// </summary>
+    private bool MayContinue(OutgoingSnapshot outgoing) =>
+        outgoing.Needed is not null || replicaMap.Find(outgoing.Partition) is not { Status: var status } || status.Read().IsUndecided || AreAllVotersUp(status);
 
-    private bool CanSpareOne(ReplicaStatus status) => status.Configuration.Voters.All(voter => isUp(voter.Node));
+    private bool AreAllVotersUp(ReplicaStatus status) => status.Configuration.Voters.All(voter => isUp(voter.Node));
 
     /// <summary>Of the urgent snapshots, that one goes first whose partition has the most entries that wait for a majority: clients wait for them.</summary>
     private ulong PriorityOf(OutgoingSnapshot next)
@@ -169,7 +172,7 @@ internal sealed class SnapshotSender(
         return 1 + seen.LastIndex.Value - LogIndex.Min(seen.Commit, seen.LastIndex).Value;
     }
 
-    private void Ask(OutgoingSnapshot next)
+    private void Offer(OutgoingSnapshot next)
     {
         _buffer.Clear();
         next.WriteBegin(_nextStream++, _buffer);
@@ -187,11 +190,11 @@ internal sealed class SnapshotSender(
         var answer = (SnapshotAnswer)reader.ReadUInt8();
         switch (answer)
         {
-            case SnapshotAnswer.GoOn:
+            case SnapshotAnswer.Continue:
                 SendParts(outgoing);
                 break;
             case SnapshotAnswer.Installed:
-                // A disk that has damaged one copy may damage the next one, too.
+                // A disk that has corrupted one snapshot may corrupt the next one, too.
                 if (outgoing is { Needed: null, Export: not null }) _failures[outgoing.Key] = new Failures(0, context.Clock.BootTimeNs + CorruptPauseNs);
                 else _failures.Remove(outgoing.Key);
                 End(outgoing, true);
@@ -253,7 +256,7 @@ internal sealed class SnapshotSender(
         return false;
     }
 
-    /// <summary>The receiver cannot take the copy now. It is asked again later, also for the others if it has no place for any.</summary>
+    /// <summary>Queues a snapshot again that the receiver cannot take now. If the receiver is busy, its other snapshots wait too.</summary>
     private void Postpone(OutgoingSnapshot outgoing, SnapshotAnswer answer)
     {
         _outgoing.Remove(outgoing.Stream);
@@ -266,7 +269,7 @@ internal sealed class SnapshotSender(
     }
 
     /// <summary>
-    /// The receiver cannot store the copy. The next attempt comes at once, the one after that in a minute, then in two and so on, up to an hour. A broken
+    /// The receiver cannot store the snapshot. The next attempt comes at once, the one after that in a minute, then in two and so on, up to an hour. A broken
     /// connection does not count, because it says nothing about the next attempt.
     /// </summary>
     private void Fail(OutgoingSnapshot outgoing)
@@ -282,7 +285,7 @@ internal sealed class SnapshotSender(
         if (!_outgoing.Remove(outgoing.Stream)) return;
         outgoing.HasEnded = true;
         States.TryRemove(outgoing.Key, out _);
-        if (!ok) context.Transport.TrySend(outgoing.Node, PeerLane.Bulk, PeerFrame.SnapshotPart, outgoing.Stream, [0, 0, 0, 0, SnapshotTransfer.GivenUp]);
+        if (!ok) context.Transport.TrySend(outgoing.Node, PeerLane.Bulk, PeerFrame.SnapshotPart, outgoing.Stream, [0, 0, 0, 0, SnapshotTransfer.Aborted]);
         if (outgoing.Export is { } export)
         {
             export.Dispose();
@@ -293,28 +296,28 @@ internal sealed class SnapshotSender(
             }
         }
 
-        Tell(outgoing, ok);
+        Report(outgoing, ok);
         StartWaiting();
     }
 
-    private void Tell(OutgoingSnapshot outgoing, bool ok)
+    private void Report(OutgoingSnapshot outgoing, bool ok)
     {
         var (to, index) = (outgoing.To, outgoing.Index);
         replicaMap.Find(outgoing.Partition)?.Post(replica => replica.OnSnapshotSent(to, index, ok));
     }
 
-    private bool IsCopying(PartitionId partition) => _outgoing.Values.Any(o => o.Partition == partition && o.Export is not null);
+    private bool IsSending(PartitionId partition) => _outgoing.Values.Any(o => o.Partition == partition && o.Export is not null);
 
     /// <summary>
-    /// A snapshot needs the log behind it. Otherwise it would be too old when it arrives, and another one would have to follow, again and again. The
-    /// start of the oldest stream counts.
+    /// Retains the log after a snapshot. Otherwise the snapshot could be too old when it arrives, and so could each later one. The oldest stream sets the
+    /// index.
     /// </summary>
     private void KeepLog(PartitionId partition, LogIndex from)
     {
         if (_keptUntilNs.TryAdd(partition, 0)) keepLog(partition, from);
     }
 
-    private void LetLogGo(PartitionId partition)
+    private void ReleaseLog(PartitionId partition)
     {
         if (_keptUntilNs.Remove(partition)) keepLog(partition, null);
     }

@@ -9,36 +9,44 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Snapshots;
 
-/// <summary>What a receiver says about a copy.</summary>
+/// <summary>A receiver's answer to an offer or a part.</summary>
 internal enum SnapshotAnswer : byte
 {
-    GoOn = 0,
+    Continue = 0,
 
-    /// <summary>Its replica has what the copy would bring.</summary>
+    /// <summary>The replica has the state of the snapshot, or a later one.</summary>
     Installed = 1,
 
-    /// <summary>It cannot store what it has got.</summary>
+    /// <summary>The receiver cannot store what it has received.</summary>
     Failed = 2,
 
-    /// <summary>Not now, because others are under way.</summary>
+    /// <summary>The receiver has too many other snapshots in flight.</summary>
     Busy = 3,
 
-    /// <summary>Its disk has too little room.</summary>
+    /// <summary>The receiver lacks disk space.</summary>
     Full = 4,
 
-    /// <summary>Not now, because this replica is not there yet, or is being copied already. Or a part of the copy was lost on its way.</summary>
+    /// <summary>The replica is not open yet, or is already receiving a snapshot, or a part was lost.</summary>
     Later = 5,
 }
 
 /// <summary>
-/// Sends a snapshot to a replica that needs entries which the log no longer has. This is a consistent export of the partition at an applied index. The
-/// rest of the log then follows by ordinary replication.
+/// Transfers Raft snapshots. A leader sends one to a replica that is empty or corrupt, or that needs entries which the log no longer has. A snapshot is a
+/// consistent export of the partition at an applied index.
 /// </summary>
 /// <remarks>
-/// Both directions run on one separate thread, which may block on the disk. Frames, on the bulk lane, all with the stream's id as request id: Begin
-/// {u16 partition, u64 to replica, u64 index, i64 bytes (an estimate)} asks whether a copy may come. Nothing is read for it before the answer. Part
-/// {u32 number, u8 1 = the block ends, 2 = given up, bytes}. Ack {u32 next number wanted, u8 <see cref="SnapshotAnswer"/>}. The first block is {u64 index,
-/// u64 term, u64 log time, configuration}, and each of the others is a <see cref="SnapshotChunk"/>.
+/// <para>
+/// The sender first makes an offer, and reads nothing until the receiver accepts it. The receiver accepts if it has the disk space and few other transfers,
+/// after its replica has stopped applying entries and has salvaged its fast writes. The sender then pins its applied state, and streams it in a window of
+/// rate-limited parts. It retains the log after that index, so that ordinary replication can continue from there. The receiver writes new tables beside the
+/// old ones, and switches to them with one manifest edit. So a crash or an aborted stream leaves the old state intact.
+/// </para>
+/// <para>
+/// Both directions run on one thread, which may block on the disk. The frames use the bulk lane, with the stream id as request id. Begin is the offer {u16
+/// partition, u64 to replica, u64 index, i64 estimated bytes}. Part is {u32 number, u8 1 = the block ends or 2 = aborted, bytes}. Ack is {u32 next number
+/// wanted, u8 <see cref="SnapshotAnswer"/>}. The first block is {u64 index, u64 term, u64 log time, configuration}, and each later one is a
+/// <see cref="SnapshotChunk"/>.
+/// </para>
 /// </remarks>
 internal sealed class SnapshotTransfer : ISnapshots, IDisposable
 {
@@ -56,8 +64,8 @@ internal sealed class SnapshotTransfer : ISnapshots, IDisposable
 
     public const byte EndOfBlock = 1;
 
-    /// <summary>The sender has ended the stream, and the receiver need not wait for more.</summary>
-    public const byte GivenUp = 2;
+    /// <summary>The sender has aborted the stream, and the receiver need not wait for more.</summary>
+    public const byte Aborted = 2;
 
     /// <summary>A stream without progress for this long has ended. At the slowest rate, a part waits for most of it.</summary>
     public const long SilenceNs = 30_000_000_000;
@@ -70,11 +78,9 @@ internal sealed class SnapshotTransfer : ISnapshots, IDisposable
     private volatile bool _stopped;
     private int _isTicking;
 
-    /// <param name="context">The node's.</param>
-    /// <param name="firstStream">Greater than the streams of earlier starts.</param>
-    /// <param name="replicaMap">Of the node.</param>
+    /// <param name="firstStream">A stream id greater than those of earlier starts.</param>
     /// <param name="keepLog">Keeps a partition's log from an index on, even beyond its budget. Null ends this.</param>
-    /// <param name="isUp">Whether a node is heard.</param>
+    /// <param name="isUp">Whether a node sends heartbeats.</param>
     public SnapshotTransfer(
         NodeContext context, ulong firstStream, ReplicaMap replicaMap, Action<PartitionId, LogIndex?> keepLog, Func<NodeId, bool> isUp)
     {
@@ -84,7 +90,7 @@ internal sealed class SnapshotTransfer : ISnapshots, IDisposable
         _receiver = new SnapshotReceiver(context, replicaMap, Run, RunAfter, isUp);
     }
 
-    /// <summary>Whether a copy is for a voter, or for a group that lacks one. It must not wait behind a rebalance.</summary>
+    /// <summary>Whether a snapshot is for a voter, or for a group that lacks one. It must not wait behind a rebalance.</summary>
     public static bool IsUrgent(RaftConfiguration group, ReplicaId to, Func<NodeId, bool> isUp) =>
         group.IsVoter(to) || group.Voters.Any(voter => !isUp(voter.Node));
 
@@ -96,12 +102,12 @@ internal sealed class SnapshotTransfer : ISnapshots, IDisposable
         _receiver.Forget(partition);
     });
 
-    /// <summary>How far the copy of a partition to a node is. Any thread.</summary>
+    /// <summary>Returns the progress of a partition's snapshot to a node. Any thread.</summary>
     public SnapshotProgress StateOf(PartitionId partition, NodeId to) => _sender.States.GetValueOrDefault((partition, to));
 
     public bool IsStuck(PartitionId partition, NodeId node) => StateOf(partition, node).BlockedReason is MoveObstacle.NodeIsFull or MoveObstacle.CopyFailed;
 
-    /// <summary>A frame of a snapshot stream. Any thread.</summary>
+    /// <summary>Handles a frame of a snapshot stream. Any thread.</summary>
     public void Receive(NodeId from, PeerFrame type, ulong stream, ReadOnlySpan<byte> body)
     {
         var bytes = PooledBytes.CopyOf(body);
@@ -124,7 +130,7 @@ internal sealed class SnapshotTransfer : ISnapshots, IDisposable
     /// <summary>Ends streams without progress. Any thread.</summary>
     public void Tick()
     {
-        // While the disk hangs, these would pile up.
+        // While the disk hangs, ticks would pile up.
         if (Interlocked.Exchange(ref _isTicking, 1) != 0) return;
         Run(() =>
         {

@@ -6,26 +6,24 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.StateMachine;
 
-/// <summary>Writes that lost against another one of their key: records that the cluster keeps for itself, beside the others of the partition.</summary>
+/// <summary>Keeps the writes that lost a conflict, as system records of their partition.</summary>
 internal static class ConflictJournal
 {
     private const byte Prefix = (byte)'c';
 
-    /// <summary>How long it keeps a conflict.</summary>
-    private const ulong KeptMs = 30UL * 24 * 60 * 60 * 1_000;
+    /// <summary>The retention time of a conflict.</summary>
+    private const ulong RetentionMs = 30UL * 24 * 60 * 60 * 1_000;
 
     /// <summary>The size of an answer, unless its first conflict is larger.</summary>
     private const int AnswerBytes = 1 << 20;
 
-    /// <param name="store">The partition's.</param>
-    /// <param name="entry">The revision of the Merge that found the conflict.</param>
-    /// <param name="operation">Which operation of it, from 0.</param>
-    /// <param name="conflict">It.</param>
+    /// <param name="entry">The revision of the Merge entry that found the conflict.</param>
+    /// <param name="operation">The position of the operation in that entry, from 0.</param>
     public static void Add(PartitionStore store, Revision entry, int operation, Conflict conflict)
     {
         var value = new ByteBuffer();
         conflict.Encode(value);
-        var untilMs = (long)((entry.Timestamp.Ticks >> 16) + KeptMs);
+        var untilMs = (long)((entry.Timestamp.Ticks >> 16) + RetentionMs);
         store.PutSystem(entry.Version.Index, KeyOf(entry.Version.Index.Value, (ushort)operation), value.Written, new RecordInfo(entry, untilMs, false));
     }
 
@@ -39,11 +37,10 @@ internal static class ConflictJournal
         return key;
     }
 
-    /// <summary>The conflicts from a place on, as many as fit into an answer. May wait for the disk.</summary>
-    /// <param name="view">Of what the cluster keeps for itself in the partition.</param>
-    /// <param name="from">The first place.</param>
-    /// <param name="nowMs">By which records expire.</param>
-    /// <exception cref="KvStore.Core.Io.CorruptionException">The journal is damaged on this node.</exception>
+    /// <summary>Lists as many conflicts as fit into one answer, beginning at <paramref name="from"/>. May block on the disk.</summary>
+    /// <param name="view">A view of the partition's system records.</param>
+    /// <param name="nowMs">The time by which records expire.</param>
+    /// <exception cref="KvStore.Core.Io.CorruptionException">The journal is corrupt on this node.</exception>
     public static ConflictsReply ListFrom(in ReadView view, ConflictId from, long nowMs)
     {
         var found = new List<KeptConflict>();
@@ -55,12 +52,12 @@ internal static class ConflictJournal
             var value = records.Value;
             bytes += value.Length;
             if (found.Count == ConflictsReply.MostConflicts || (found.Count > 0 && bytes > AnswerBytes)) return new ConflictsReply(More: true, found);
-            found.Add(new KeptConflict(PlaceOf(from.Partition, records.Key), Conflict.Decode(value)));
+            found.Add(new KeptConflict(IdOf(from.Partition, records.Key), Conflict.Decode(value)));
         }
 
         return new ConflictsReply(More: false, found);
     }
 
-    private static ConflictId PlaceOf(ushort partition, ReadOnlySpan<byte> key) =>
+    private static ConflictId IdOf(ushort partition, ReadOnlySpan<byte> key) =>
         new(partition, BinaryPrimitives.ReadUInt64BigEndian(key[1..]), BinaryPrimitives.ReadUInt16BigEndian(key[9..]));
 }

@@ -5,16 +5,15 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Core.Node.StateMachine;
 
 /// <summary>
-/// Decides between a detached write and the record of its key: version, then timestamp. A write that went through a primary beats a detached write
-/// whose node had not seen it. Otherwise the latest one wins.
+/// Resolves a conflict between a detached write and the record of its key, first by version, then by timestamp. A write that went through a leader beats a
+/// detached write whose node had not seen it. Otherwise the later write wins.
 /// </summary>
 internal static class ConflictRule
 {
-    /// <summary>Says why a detached write loses. <see cref="ConflictReason.None"/> = it wins.</summary>
-    /// <param name="record">Null if there is none. The storage shows none that is gone (<see cref="RecordInfo.IsGone"/>).</param>
+    /// <summary>Returns why a detached write loses, or <see cref="ConflictReason.None"/> if it wins.</summary>
+    /// <param name="record">Null if the key has no record. The store hides records below the GC horizon (<see cref="RecordInfo.IsGone"/>).</param>
     /// <param name="write">The time and the node of the detached write.</param>
     /// <param name="seen">The last entry that its author may have known.</param>
-    /// <param name="gcHorizon">Of the partition.</param>
     /// <remarks>
     /// A node has shown its own fast writes from the start, whether they were committed or not. So a write that replaces one knows it, whatever
     /// <paramref name="seen"/> says. Strong writes are only shown when they are applied.

@@ -4,21 +4,20 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.StateMachine;
 
-/// <summary>Names the request that a Write comes from, so that it takes effect once, however often it is sent.</summary>
+/// <summary>Identifies the request that a Write comes from, so that it takes effect once, however often it is retried.</summary>
 /// <remarks>
 /// Layout, behind the <see cref="EntryHeader"/> if its flag says so: u8 length and the id (<see cref="IdempotencyId"/>), u64 hash of the operations as the
-/// client sent them. Those in the log are not the same, because their expiries are points in time.
+/// client sent them. The operations in the log differ from those, because their expiries are absolute.
 /// </remarks>
 internal readonly ref struct EntryId(ReadOnlySpan<byte> id, ulong requestHash)
 {
     private const int IdAt = EntryHeader.Size + 1;
 
-    /// <summary>The encoded id.</summary>
     public ReadOnlySpan<byte> Id { get; } = id;
 
     public ulong RequestHash { get; } = requestHash;
 
-    /// <summary>The size of this part for an encoded id. 0 if that is empty.</summary>
+    /// <summary>Returns the size of this part for an encoded id, or 0 if the id is empty.</summary>
     public static int SizeFor(ReadOnlySpan<byte> id) => id.IsEmpty ? 0 : 1 + id.Length + sizeof(ulong);
 
     /// <summary>The size of this part in a payload.</summary>
@@ -29,18 +28,18 @@ internal readonly ref struct EntryId(ReadOnlySpan<byte> id, ulong requestHash)
         return 1 + payload[EntryHeader.Size] + sizeof(ulong);
     }
 
-    /// <summary>Whether this part, if there is one, has a length that it can have.</summary>
+    /// <summary>Whether the id, if there is one, has a valid length.</summary>
     public static bool IsWellFormed(ReadOnlySpan<byte> payload) =>
         !EntryHeader.MarksId(payload) || (payload.Length > EntryHeader.Size && IdempotencyId.HasLength(payload[EntryHeader.Size]));
 
-    /// <param name="payload">Of a Write that has an id.</param>
+    /// <param name="payload">A Write that has an id.</param>
     public static EntryId Read(ReadOnlySpan<byte> payload)
     {
         var id = payload.Slice(IdAt, payload[EntryHeader.Size]);
         return new EntryId(id, BinaryPrimitives.ReadUInt64LittleEndian(payload[(IdAt + id.Length)..]));
     }
 
-    /// <summary>Writes this part, and marks it in the header, which the primary fills in later.</summary>
+    /// <summary>Writes this part, and marks it in the header, which the leader fills in later.</summary>
     public void Write(Span<byte> payload)
     {
         EntryHeader.MarkId(payload);

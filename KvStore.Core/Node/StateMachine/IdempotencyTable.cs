@@ -6,31 +6,31 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.StateMachine;
 
-/// <summary>Why an idempotency id alone leaves its write without effect.</summary>
+/// <summary>Why a write has no effect because of its idempotency id.</summary>
 public enum IdRefusal : byte
 {
     None,
 
-    /// <summary>Its time is over, so nobody remembers whether it was known.</summary>
+    /// <summary>The id has expired, so the table can no longer tell whether it was used.</summary>
     Expired,
 
-    /// <summary>It belongs to another request.</summary>
+    /// <summary>The id belongs to another request.</summary>
     Reused,
 
-    /// <summary>Somebody asked for the outcome before the write was applied. So it never will be. The answer to the question.</summary>
+    /// <summary>The answer to a client that asks for the outcome before the write was applied. The write will then never be applied.</summary>
     Cancelled,
 
-    /// <summary>As above. The answer to the write.</summary>
+    /// <summary>The answer to a write that arrives after its id was cancelled.</summary>
     TooLate,
 }
 
-/// <summary>What became of the first request with an idempotency id.</summary>
+/// <summary>The outcome of the first request with an idempotency id.</summary>
 /// <param name="RequestHash">See <see cref="EntryId"/>.</param>
 internal readonly record struct FirstVerdict(ulong RequestHash, PartitionStateMachine.Outcome Outcome);
 
 /// <summary>
-/// Remembers what became of writes with an idempotency id: a record that the cluster keeps for itself, beside the others of the partition, until the
-/// id's time is over. As deterministic as the rest of the <see cref="PartitionStateMachine"/>.
+/// Stores the outcome of each write with an idempotency id, as a system record of its partition, until the id expires. It is as deterministic as the rest of
+/// the <see cref="PartitionStateMachine"/>.
 /// </summary>
 internal static class IdempotencyTable
 {
@@ -43,10 +43,8 @@ internal static class IdempotencyTable
     private const int HeadBytes = 1 + sizeof(ulong);
     private const int MaxValueBytes = HeadBytes + sizeof(ushort) + WireRevision.Size;
 
-    /// <summary>
-    /// 'i', the id's end (big-endian), its name. So ids that end together stand together in tables.
-    /// </summary>
-    /// <param name="id">Encoded.</param>
+    /// <summary>The key is 'i', the id's expiry (big-endian), and its name. So ids that expire together are adjacent in tables.</summary>
+    /// <param name="id">The encoded id.</param>
     public static ReadOnlySpan<byte> KeyOf(ReadOnlySpan<byte> id, Span<byte> buffer)
     {
         buffer[0] = Prefix;
@@ -55,10 +53,10 @@ internal static class IdempotencyTable
         return buffer[..(1 + id.Length)];
     }
 
-    /// <summary>Decides what the id of a write says, as of the entry before. False if only the disk knows.</summary>
+    /// <summary>Looks up the id of a write, as of the previous entry. Returns false if that needs the disk.</summary>
     /// <param name="nowMs">Log time.</param>
-    /// <param name="records">What was read from the tables for this entry.</param>
-    /// <param name="isDecided">The outcome is that of the write. Otherwise this is its first attempt.</param>
+    /// <param name="records">The records that were read from the tables for this entry.</param>
+    /// <param name="isDecided">True if the id alone decides the outcome. Otherwise this is the first attempt of the write.</param>
     public static bool TryJudge(
         PartitionStore store, ReadOnlySpan<byte> payload, long nowMs, WriteRecords? records, out bool isDecided, ref PartitionStateMachine.Outcome outcome)
     {
@@ -75,10 +73,10 @@ internal static class IdempotencyTable
         isDecided = first is not null;
         if (first is { } known)
         {
-            outcome = known.RequestHash == request.RequestHash || IsQuestion(payload) ? known.Outcome
+            outcome = known.RequestHash == request.RequestHash || IsOutcomeQuery(payload) ? known.Outcome
                 : Refused(known.Outcome.Refusal == IdRefusal.Cancelled ? IdRefusal.TooLate : IdRefusal.Reused);
         }
-        else if (IsQuestion(payload)) outcome = Refused(IdRefusal.Cancelled);
+        else if (IsOutcomeQuery(payload)) outcome = Refused(IdRefusal.Cancelled);
         return true;
     }
 
@@ -86,7 +84,9 @@ internal static class IdempotencyTable
     public static bool IsInMemory(PartitionStore store, ReadOnlySpan<byte> payload) =>
         TryFind(store, KeyOf(EntryId.Read(payload).Id, stackalloc byte[MaxKeyBytes]), mayWait: false, out _);
 
-    /// <summary>Looks for what became of the first request with an id. Null if there was none. False if only the disk has it, and the caller may not wait for it.</summary>
+    /// <summary>
+    /// Finds the outcome of the first request with an id, if there was one. Returns false if that needs the disk and the caller may not block.
+    /// </summary>
     /// <param name="key">See <see cref="KeyOf"/>.</param>
     public static bool TryFind(PartitionStore store, ReadOnlySpan<byte> key, bool mayWait, out FirstVerdict? first)
     {
@@ -99,9 +99,8 @@ internal static class IdempotencyTable
         return lookup != Lookup.NeedsDisk;
     }
 
-    /// <summary>Remembers what became of a write. The caller publishes it.</summary>
-    /// <param name="entry">Its revision.</param>
-    /// <param name="payload">It.</param>
+    /// <summary>Stores the outcome of a write. The caller publishes it.</summary>
+    /// <param name="entry">The revision of the write.</param>
     public static void Add(PartitionStore store, Revision entry, ReadOnlySpan<byte> payload, in PartitionStateMachine.Outcome outcome)
     {
         var request = EntryId.Read(payload);
@@ -116,8 +115,8 @@ internal static class IdempotencyTable
         store.PutSystem(entry.Version.Index, key, value, new RecordInfo(entry, (long)IdempotencyId.EndOf(request.Id), false));
     }
 
-    /// <summary>Whether the request only wants to know what became of the write with its id: a lone check without a condition.</summary>
-    private static bool IsQuestion(ReadOnlySpan<byte> payload)
+    /// <summary>Whether the request only asks for the outcome of the write with its id. Such a request is a single check without a condition.</summary>
+    private static bool IsOutcomeQuery(ReadOnlySpan<byte> payload)
     {
         if (EntryOperations.CountIn(payload, EntryOperations.StartOf(payload)) != 1) return false;
         foreach (var operation in EntryOperations.Of(payload)) return operation.Kind == WriteKind.Check && operation.ConditionKind == ConditionKind.None;
@@ -126,7 +125,7 @@ internal static class IdempotencyTable
 
     private static PartitionStateMachine.Outcome Refused(IdRefusal refusal, Revision current = default) => new(false, false, current) { Refusal = refusal };
 
-    /// <summary>Which condition failed, and what the record was: u16 operation, revision.</summary>
+    /// <summary>Encodes which condition failed (u16 operation), and the revision that the record had.</summary>
     private static void WriteFailure(Span<byte> destination, in PartitionStateMachine.Outcome outcome)
     {
         var met = outcome.Current;
@@ -145,7 +144,8 @@ internal static class IdempotencyTable
         if ((value[0] & AppliedFlag) != 0) return new FirstVerdict(hash, new PartitionStateMachine.Outcome(true, existed, entry));
         var failure = value[HeadBytes..];
         var met = new Revision(
-            new Primitives.Version(new Term(BinaryPrimitives.ReadUInt64LittleEndian(failure[2..])), new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(failure[10..]))),
+            new Primitives.Version(
+                new Term(BinaryPrimitives.ReadUInt64LittleEndian(failure[2..])), new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(failure[10..]))),
             new HybridTimestamp(BinaryPrimitives.ReadUInt64LittleEndian(failure[18..]), new NodeId(BinaryPrimitives.ReadUInt16LittleEndian(failure[26..]))));
         return new FirstVerdict(hash, new PartitionStateMachine.Outcome(false, existed, met, BinaryPrimitives.ReadUInt16LittleEndian(failure)));
     }

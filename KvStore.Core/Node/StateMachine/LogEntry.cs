@@ -7,10 +7,9 @@ namespace KvStore.Core.Node.StateMachine;
 
 /// <summary>The fixed part of every entry payload: kind, flags, the node that proposed the entry, and its hybrid timestamp.</summary>
 /// <remarks>
-/// Layout, little-endian: u8 kind, u8 flags (1: acknowledged by the primary alone, "fast"; 2: an <see cref="EntryId"/> follows; 4: its records are the
-/// cluster's own), u16 origin node, u64 timestamp ticks. Then a Write has its operations (<see cref="EntryOperations"/>), a Merge has its
-/// <see cref="MergeHead"/> and operations, a Configuration has its encoding, and a Floor its index. The entry has the same bytes in the WAL, on the wire to
-/// the followers, and in memory.
+/// Layout, little-endian: u8 kind, u8 flags (1: acknowledged by the leader alone, "fast"; 2: an <see cref="EntryId"/> follows; 4: it writes system records),
+/// u16 origin node, u64 timestamp ticks. The rest depends on the kind (<see cref="EntryKinds"/>). The entry has the same bytes in the WAL, on the wire to the
+/// followers, and in memory.
 /// </remarks>
 public readonly record struct EntryHeader(EntryKind Kind, bool Fast, NodeId Origin, ulong Ticks)
 {
@@ -19,15 +18,15 @@ public readonly record struct EntryHeader(EntryKind Kind, bool Fast, NodeId Orig
     internal const int IdFlag = 2;
     internal const int SystemFlag = 4;
 
-    /// <summary>A Write of records that the cluster keeps for itself, which users do not see.</summary>
+    /// <summary>Whether a Write is to system records, which the cluster keeps for itself and clients do not see.</summary>
     public bool IsSystem { get; init; }
 
-    /// <summary>A Write with an idempotency id (<see cref="EntryId"/>).</summary>
+    /// <summary>Whether a Write has an idempotency id (<see cref="EntryId"/>).</summary>
     public bool HasId { get; init; }
 
     public HybridTimestamp Timestamp => new(Ticks, Origin);
 
-    /// <summary><see cref="HasId"/> of a payload, whose header may still be empty otherwise.</summary>
+    /// <summary>Reads <see cref="HasId"/> from a payload whose header may otherwise still be empty.</summary>
     internal static bool MarksId(ReadOnlySpan<byte> payload) => (payload[1] & IdFlag) != 0;
 
     internal static void MarkId(Span<byte> payload) => payload[1] |= IdFlag;
@@ -56,9 +55,7 @@ public readonly record struct EntryHeader(EntryKind Kind, bool Fast, NodeId Orig
     }
 }
 
-/// <summary>
-/// The last part of a Write or Merge entry: a u16 count, then the operations as the client sent them, except that expiries are points in time.
-/// </summary>
+/// <summary>The last part of a Write or Merge entry: a u16 count, then the operations as the client sent them, except that expiries are absolute.</summary>
 public static class EntryOperations
 {
     /// <summary>Where the operations of a Write without an id begin in the payload.</summary>
@@ -67,17 +64,17 @@ public static class EntryOperations
     /// <summary>Where the operations begin in the payload of a Write. Its header may still be empty.</summary>
     public static int StartOf(ReadOnlySpan<byte> payload) => Start + EntryId.SizeIn(payload);
 
-    /// <param name="payload">Of a Write. Its header may still be empty.</param>
+    /// <param name="payload">A Write. Its header may still be empty.</param>
     public static WriteOperations Of(ReadOnlySpan<byte> payload) => In(payload, StartOf(payload));
 
-    /// <param name="payload">Of a Merge.</param>
+    /// <param name="payload">A Merge.</param>
     public static WriteOperations OfMerge(ReadOnlySpan<byte> payload) => In(payload, MergeHead.OperationsAt);
 
     /// <param name="operations">A count, then the operations.</param>
     public static WriteOperations InCounted(ReadOnlySpan<byte> operations) => In(operations, sizeof(ushort));
 
     /// <param name="payload">A whole payload.</param>
-    /// <param name="start">Where its operations begin. Their number stands in front of them.</param>
+    /// <param name="start">The offset of the operations. Their count precedes them.</param>
     internal static int CountIn(ReadOnlySpan<byte> payload, int start)
     {
         Invariant.Check(payload.Length >= start);

@@ -5,32 +5,27 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.StateMachine;
 
-/// <summary>What became of a detached write.</summary>
+/// <summary>The outcome of merging a detached write.</summary>
 public enum MergeResult : byte
 {
-    /// <summary>The entry was no merge.</summary>
+    /// <summary>The entry was not a merge.</summary>
     None,
 
-    /// <summary>Its keys have its values.</summary>
+    /// <summary>The write won, and its keys have its values.</summary>
     Merged,
 
-    /// <summary>It lost, and is in the journal.</summary>
+    /// <summary>The write lost, and is in the conflict journal.</summary>
     Superseded,
 
-    /// <summary>It had been merged before.</summary>
+    /// <summary>The write had been merged before.</summary>
     Repeat,
 }
 
-/// <summary>Applies Merge entries. As deterministic as the rest of the <see cref="PartitionStateMachine"/>.</summary>
+/// <summary>Applies Merge entries. It is as deterministic as the rest of the <see cref="PartitionStateMachine"/>.</summary>
 internal static class MergeApplier
 {
-    /// <summary>Writes everything that the entry leads to. The caller publishes it.</summary>
-    /// <param name="store">At the entry before.</param>
-    /// <param name="version">The entry's.</param>
-    /// <param name="header">The entry's.</param>
-    /// <param name="payload">The entry.</param>
-    /// <param name="logTime">Hybrid clock ticks.</param>
-    /// <param name="records">What it depends on.</param>
+    /// <summary>Writes all effects of the entry. The caller publishes them.</summary>
+    /// <param name="logTime">The log time, in hybrid clock ticks.</param>
     public static MergeResult Apply(
         PartitionStore store, Primitives.Version version, in EntryHeader header, ReadOnlySpan<byte> payload, ulong logTime, MergeRecords records)
     {
@@ -39,7 +34,7 @@ internal static class MergeApplier
         var entry = new Revision(version, header.Timestamp);
         store.PutSystem(version.Index, MergeMark.KeyOf(write.Node), MergeMark.ValueOf(write.Time), new RecordInfo(entry, 0, false));
 
-        // A node whose clock ran ahead would otherwise win for as long as it was ahead, also against those who have seen its write.
+        // A node whose clock ran ahead would otherwise win for as long as it was ahead, even against nodes that have seen its write.
         var merged = new Revision(version, write.Timestamp with { Ticks = Math.Min(write.Time, header.Ticks) });
         var (gcHorizon, nowMs) = (store.GcHorizon, (long)(logTime >> 16));
         var reason = ReasonAgainst(merged.Timestamp, write.Seen, gcHorizon, payload, records);
@@ -75,7 +70,7 @@ internal static class MergeApplier
 
     private static bool IsOver(long expiresAtMs, long nowMs) => expiresAtMs != 0 && expiresAtMs <= nowMs;
 
-    /// <summary>What the journal names. That is nothing if the key is absent now: the record of a deletion goes away long before the conflict does.</summary>
+    /// <summary>Returns the winner that the journal names. An absent key has none, because a tombstone is dropped long before the conflict expires.</summary>
     private static Revision WinnerOf(in RecordInfo? record, long nowMs) => record is { } winner && !winner.IsDead(nowMs) ? winner.Revision : Revision.None;
 
     private static Conflict LoserOf(in MergeHead write, in WriteOperationView operation, ConflictReason reason, Revision winner) => new()

@@ -3,17 +3,14 @@ using KvStore.Core.Primitives;
 
 namespace KvStore.Core.Node.StateMachine;
 
-/// <summary>
-/// Which detached write a Merge entry brings into the log. A detached write is a fast one that a node acknowledged, but that is not in the log that
-/// counts.
-/// </summary>
-/// <param name="Node">Acknowledged it.</param>
-/// <param name="Time">Hybrid clock ticks. With the node, they name the write for ever.</param>
+/// <summary>Identifies the detached write that a Merge entry brings into the log.</summary>
+/// <param name="Node">The node that acknowledged the write.</param>
+/// <param name="Time">Hybrid clock ticks. Node and time together identify the write.</param>
 /// <param name="Seen">The last entry of the partition's log that the write's author may have known.</param>
 /// <remarks>Layout, behind the <see cref="EntryHeader"/>: u16 node, u64 time, u64 seen. Then the operations follow as in a Write.</remarks>
 public readonly record struct MergeHead(NodeId Node, ulong Time, LogIndex Seen)
 {
-    /// <summary>Where it ends in the payload.</summary>
+    /// <summary>The offset in the payload at which this head ends.</summary>
     public const int End = EntryHeader.Size + 18;
 
     /// <summary>Where the operations begin in the payload.</summary>
@@ -21,7 +18,7 @@ public readonly record struct MergeHead(NodeId Node, ulong Time, LogIndex Seen)
 
     public HybridTimestamp Timestamp => new(Time, Node);
 
-    /// <param name="payload">Of a Merge entry.</param>
+    /// <param name="payload">A Merge entry.</param>
     public static MergeHead Read(ReadOnlySpan<byte> payload) => new(
         new NodeId(BinaryPrimitives.ReadUInt16LittleEndian(payload[EntryHeader.Size..])),
         BinaryPrimitives.ReadUInt64LittleEndian(payload[(EntryHeader.Size + 2)..]),

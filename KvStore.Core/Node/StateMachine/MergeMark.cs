@@ -6,13 +6,13 @@ using KvStore.Core.Storage;
 namespace KvStore.Core.Node.StateMachine;
 
 /// <summary>
-/// Up to which time the detached writes of a node are merged: a record that the cluster keeps for itself. A write at or below the mark is a repeat.
+/// The high-water mark of a node's merged writes, kept as a system record of the partition. A detached write at or below the mark is a duplicate.
 /// </summary>
 public static class MergeMark
 {
     public static byte[] KeyOf(NodeId node) => [(byte)'m', (byte)(node.Value >> 8), (byte)node.Value];
 
-    /// <summary>The mark of a node as applied here. 0 if there is none, or if it cannot be read. May wait for the disk.</summary>
+    /// <summary>Returns the applied mark of a node, or 0 if there is none or it cannot be read. May block on the disk.</summary>
     public static ulong Of(PartitionStore store, NodeId node)
     {
         try

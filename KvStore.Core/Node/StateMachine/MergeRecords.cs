@@ -4,7 +4,7 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.StateMachine;
 
-/// <summary>What a merge depends on, as of the entry before it: how far its node's writes are merged, and the records of its keys.</summary>
+/// <summary>The records that a merge depends on, as of the previous entry: the merge mark of its node, and the records of its keys.</summary>
 internal sealed class MergeRecords : EntryRecords
 {
     private readonly MergeHead _write;
@@ -32,7 +32,7 @@ internal sealed class MergeRecords : EntryRecords
     /// </summary>
     public bool ReplacesTooMuch { get; private set; }
 
-    /// <summary>Null if they are not all in memory.</summary>
+    /// <summary>Returns null if the records are not all in memory.</summary>
     public static MergeRecords? FromMemory(PartitionStore store, LogIndex index, ReadOnlySpan<byte> payload)
     {
         var records = new MergeRecords(index, payload);
@@ -41,7 +41,7 @@ internal sealed class MergeRecords : EntryRecords
 
     protected override void ReadTables(PartitionStore store) => TryRead(store, mayWait: true);
 
-    /// <summary>False if only the disk has them, and the caller may not wait for it.</summary>
+    /// <summary>Returns false if a record needs the disk and the caller may not block.</summary>
     private bool TryRead(PartitionStore store, bool mayWait)
     {
         using (var marks = store.PinSystem())
@@ -70,11 +70,11 @@ internal sealed class MergeRecords : EntryRecords
         return true;
     }
 
-    /// <summary>The record with the key of an operation. This may be a tombstone. Null if there is none.</summary>
-    /// <param name="operation">Its position in the entry, from 0.</param>
+    /// <summary>Returns the record with the key of an operation, which may be a tombstone, or null.</summary>
+    /// <param name="operation">The position of the operation in the entry, from 0.</param>
     public RecordInfo? Of(int operation) => _found[operation];
 
-    /// <summary>The value of such a record, if it is a rival's.</summary>
+    /// <summary>Returns the value of that record, if <see cref="ConflictRule.IsRival"/> holds for it.</summary>
     public byte[]? ValueOf(int operation) => _values[operation];
 
     private static Lookup Find(

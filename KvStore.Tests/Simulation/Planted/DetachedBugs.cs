@@ -21,7 +21,7 @@ internal static class DetachedBugs
         new("cut-without-salvage", "a fast write survives the loss of its place in the log",
             new PlantedEdit(Partition, "Detached.Salvage(from);", "")),
         new("removed-without-salvage", "a fast write survives its replica",
-            new PlantedEdit(Shard, "partition.Detached.SalvageAll();", ""))
+            new PlantedEdit(Shard, "replica.Detached.SalvageAll();", ""))
         {
             Story = "SalvageTests",
         },
@@ -81,7 +81,7 @@ internal static class DetachedBugs
             Story = "MergeApplierTests",
         },
         new("floor-passes-unmerged", "a new key of a cut-off node does not lose to nothing",
-            new PlantedEdit(Shard, "FindDetached(partition.Id)?.Writes.LeastSeen ?? partition.Store.Durable.Index", "partition.Store.Durable.Index"))
+            new PlantedEdit(Shard, "FindDetached(replica.Id)?.Writes.LeastSeen ?? replica.Store.Durable.Index", "replica.Store.Durable.Index"))
         {
             Story = "A_floor_does_not_pass_what_an_unmerged_write_had_seen",
         },

@@ -10,11 +10,14 @@ internal static class IdBugs
         new("id-forgotten-in-snapshot", "a copy of a partition has the ids that are known",
             new PlantedEdit(
                 "KvStore.Core/Storage/PartitionExport.cs", "SnapshotChunk.AppendRecord(_chunk, cursor);",
-                "if (cursor.Key[StorageKey.PrefixBytes - 1] != StorageKey.SystemSpace || cursor.Key[StorageKey.PrefixBytes] != (byte)'i') SnapshotChunk.AppendRecord(_chunk, cursor);")),
+                "if (cursor.Key[StorageKey.PrefixBytes - 1] != StorageKey.SystemSpace || cursor.Key[StorageKey.PrefixBytes] != (byte)'i') "
+                + "SnapshotChunk.AppendRecord(_chunk, cursor);")),
         new("verdict-for-another-request", "an id belongs to one request",
-            new PlantedEdit(IdempotencyTable, "known.RequestHash == request.RequestHash || IsQuestion(payload)", "true")),
+            new PlantedEdit(IdempotencyTable, "known.RequestHash == request.RequestHash || IsOutcomeQuery(payload)", "true")),
         new("id-ends-by-wall-clock", "log time ends an id",
-            new PlantedEdit("KvStore.Core/Node/Replicas/ApplyQueue.cs", "writes.IsAwaited(index, term)", "(Planted.WallMs = shard.Context.Clock.WallMs) > 0 && writes.IsAwaited(index, term)"),
+            new PlantedEdit(
+                "KvStore.Core/Node/Replicas/ApplyQueue.cs", "writes.IsAwaited(index, term)",
+                "(Planted.WallMs = shard.Context.Clock.WallMs) > 0 && writes.IsAwaited(index, term)"),
             new PlantedEdit(IdempotencyTable, "IdempotencyId.EndOf(request.Id) <= (ulong)nowMs", "IdempotencyId.EndOf(request.Id) <= (ulong)Planted.WallMs")),
         new("id-not-remembered", "a write with an id takes effect once",
             new PlantedEdit(IdempotencyTable, "isDecided = first is not null;", "first = null; isDecided = false;")),

@@ -17,28 +17,31 @@ internal static class ReplicaBugs
                 "if (ready.MustPersistHardState && _raft.Role != RaftRole.Follower) _shard.Log.AddHardState(this, ready.HardState!.Value);")),
         new("fast-ack-unsynced", "a fast write is acknowledged when the primary's disk has it",
             new PlantedEdit(
-                Partition, "Writes.Add(index, _raft.Term, ticks, operation);",
-                "Writes.Add(index, _raft.Term, ticks, operation); Writes.OnDurable(index, Store, Context.Self, _shard.NowNs);")),
+                Partition, "Writes.Add(index, _raft.Term, ticks, write);",
+                "Writes.Add(index, _raft.Term, ticks, write); Writes.OnDurable(index, Store, Context.Self, _shard.NowNs);")),
         new("timestamps-run-back", "timestamps increase along a log",
             new PlantedEdit(Partition, "Math.Max(Context.Hlc.Now().Ticks, _lastTicks + 1)", "Context.Hlc.Now().Ticks"))
         {
             Story = "A_primary_whose_clock_is_behind",
         },
         new("clock-followed-alone", "a clock that jumps alone lets nothing expire",
-            new PlantedEdit(ClusterTime, "offset == Unknown ? Math.Min(clock.WallMs - BootMs, Volatile.Read(ref _earliestMs)) : offset", "offset >= Unknown ? Math.Min(clock.WallMs - BootMs, Volatile.Read(ref _earliestMs)) : offset"))
+            new PlantedEdit(
+                ClusterTime, "offset == Unknown ? Math.Min(clock.WallMs - BootMs, Volatile.Read(ref _earliestMs)) : offset",
+                "offset >= Unknown ? Math.Min(clock.WallMs - BootMs, Volatile.Read(ref _earliestMs)) : offset"))
         {
             Story = "ClusterTimeTests",
         },
         new("own-clock-within-limit", "a clock that is off within max_clock_skew lets nothing expire",
-            new PlantedEdit(ClusterTime, "Math.Clamp(_offsetMs, lower, upper)", "Math.Abs(own - lower) <= maxSkewMs ? own : Math.Clamp(_offsetMs, lower, upper)"))
+            new PlantedEdit(
+                ClusterTime, "Math.Clamp(_offsetMs, lower, upper)", "Math.Abs(own - lower) <= maxSkewMs ? own : Math.Clamp(_offsetMs, lower, upper)"))
         {
             Story = "A_clock_that_is_off_within_the_limit",
         },
         new("condition-at-append", "a condition is decided when the entry is applied",
             new PlantedEdit(
-                Partition, "new EntryHeader(EntryKind.Write, operation.Fast, Context.Self, ticks) { IsSystem = operation.IsSystem, HasId = EntryHeader.MarksId(payload) }.Write(payload);",
+                Partition, "header.Write(payload);",
                 """
-                new EntryHeader(EntryKind.Write, operation.Fast, Context.Self, ticks) { IsSystem = operation.IsSystem, HasId = EntryHeader.MarksId(payload) }.Write(payload);
+                header.Write(payload);
                 using (var view = Store.Pin())
                 {
                     foreach (var op in EntryOperations.Of(payload))
@@ -52,7 +55,8 @@ internal static class ReplicaBugs
                             _ => true,
                         };
                         if (holds) continue;
-                        operation.Completion.Complete(operation, new WriteEnd(WriteVerdict.ConditionFailed, found ? info.Revision : Revision.None, false, default, default));
+                        var current = found ? info.Revision : Revision.None;
+                        write.Completion.Complete(write, new WriteEnd(WriteVerdict.ConditionFailed, current, false, default, default));
                         return;
                     }
                 }
@@ -83,7 +87,8 @@ internal static class ReplicaBugs
         new("lose-parked-entry", "an entry that waits for the disk is applied after all",
             new PlantedEdit(
                 ApplyQueue, "Park(EntryKinds.Of(payload).RecordsFor(index, payload, isAwaited));\n                return;",
-                "store.Publish(new AppliedState(index, term, Math.Max(store.Applied.LogTime, EntryHeader.Read(payload).Ticks))); raft.OnApplied(index); continue;")),
+                "store.Publish(new AppliedState(index, term, Math.Max(store.Applied.LogTime, EntryHeader.Read(payload).Ticks))); "
+                + "raft.OnApplied(index); continue;")),
         new("acked-by-everybody", "acked_by names who has it on disk",
             new PlantedEdit(
                 ApplyQueue, "member.Replica != raft.Self && raft.TryGetProgress(member.Replica, out var progress) && progress.Match >= index",
@@ -102,7 +107,10 @@ internal static class ReplicaBugs
         new("hash-of-a-later-state", "replicas are compared as they are after one entry",
             new PlantedEdit("KvStore.Core/Node/Scrub/ReplicaReader.cs", "_records ??= state.OpenFromDisk();", "_records ??= store.PinState().Open();")),
         new("hash-without-values", "a value that differs is found",
-            new PlantedEdit("KvStore.Core/Node/Scrub/ReplicaDigest.cs", "!info.IsDead((long)(records.State.LogTime >> 16))", "false")) { Story = "DifferentReplicaTests" },
+            new PlantedEdit("KvStore.Core/Node/Scrub/ReplicaDigest.cs", "!info.IsDead((long)(records.State.LogTime >> 16))", "false"))
+        {
+            Story = "DifferentReplicaTests",
+        },
         new("overlay-kept-after-cut", "a fast write that was cut is not shown any more",
             new PlantedEdit(Partition, "Store.OverlayTruncate(from);", ""))
         {

@@ -4,7 +4,7 @@ namespace KvStore.Core.Node.Replicas.Detached;
 
 /// <summary>
 /// The detached writes of one partition on this node, in the order of their times. The list belongs to the node: it outlives a replica that is removed,
-/// and a later one goes on with it.
+/// and a later one continues with it.
 /// </summary>
 internal sealed class DetachedList
 {
@@ -12,12 +12,12 @@ internal sealed class DetachedList
 
     private readonly SortedDictionary<ulong, DetachedWrite> _byTime = [];
 
-    /// <summary>In the order of the WAL, also those that are not needed any more, until the WAL is told.</summary>
+    /// <summary>The writes in the order of the WAL. Those that are no longer needed stay until their release is logged.</summary>
     private readonly Queue<DetachedWrite> _byRecord = new();
 
     public bool IsEmpty => _byTime.Count == 0;
 
-    /// <summary>Whether it is empty, and the WAL knows.</summary>
+    /// <summary>Whether the list is empty, and all its records are released in the WAL.</summary>
     public bool IsDone => _byTime.Count == 0 && _byRecord.Count == 0;
 
     public int Count => _byTime.Count;
@@ -27,21 +27,21 @@ internal sealed class DetachedList
 
     public long Bytes { get; private set; }
 
-    /// <summary>Only if the list is not empty.</summary>
+    /// <summary>The time of the first write. The list must not be empty.</summary>
     public ulong FirstTime => _byTime.First().Key;
 
-    /// <summary>When the first write was acknowledged, as far as that is known. Only if the list is not empty.</summary>
+    /// <summary>When the first write was acknowledged, as far as that is known. The list must not be empty.</summary>
     public ulong FirstTakenAt => Math.Max(FirstTime, _byTime.First().Value.TakenAt);
 
-    /// <summary>The greatest time of all that were ever in the list.</summary>
+    /// <summary>The greatest time of all writes that were ever in the list.</summary>
     public ulong LastTime { get; private set; }
 
-    /// <summary>None of them had seen less of the partition's log. The greatest index if the list is empty.</summary>
+    /// <summary>The lowest <see cref="DetachedWrite.Seen"/> of the writes, or the greatest index if the list is empty.</summary>
     public LogIndex LeastSeen { get; private set; } = s_everything;
 
     public bool Contains(ulong time) => _byTime.ContainsKey(time);
 
-    /// <summary>Takes the place of a write with the same time.</summary>
+    /// <summary>Adds a write, which replaces one with the same time.</summary>
     public void Add(DetachedWrite write)
     {
         Remove(write.Time);
@@ -60,13 +60,13 @@ internal sealed class DetachedList
         if (IsEmpty) LeastSeen = s_everything;
     }
 
-    /// <summary>All up to a time are merged.</summary>
+    /// <summary>Removes the writes up to a time, because they are merged.</summary>
     public void RemoveThrough(ulong time)
     {
         while (!IsEmpty && FirstTime <= time) Remove(FirstTime);
     }
 
-    /// <summary>The log was cut behind an entry. No write may claim to have seen the entries that are gone.</summary>
+    /// <summary>The log was truncated after an entry. No write may claim to have seen the entries that are gone.</summary>
     public void LowerSeen(LogIndex last)
     {
         foreach (var write in _byTime.Values) write.Seen = LogIndex.Min(write.Seen, last);
@@ -88,7 +88,7 @@ internal sealed class DetachedList
         return front;
     }
 
-    /// <summary>Writes whose records are not behind another one, as many as fit into a number of bytes, and at least one if there is one.</summary>
+    /// <summary>Returns live writes whose records are at or before an LSN: as many as fit into a number of bytes, and at least one if there is one.</summary>
     public List<DetachedWrite> Until(Lsn last, int maxBytes)
     {
         var found = new List<DetachedWrite>();
@@ -114,7 +114,7 @@ internal sealed class DetachedList
         }
     }
 
-    /// <summary>Returns the last record that the WAL need not keep for this list any more, if that is news. Otherwise 0.</summary>
+    /// <summary>Returns the LSN up to which the WAL no longer needs this list's records, or 0 if that has not advanced.</summary>
     public Lsn TakeRelease()
     {
         var through = Lsn.Zero;

@@ -5,7 +5,8 @@ using KvStore.Core.Storage.Wal;
 namespace KvStore.Core.Node.Replicas.Detached;
 
 /// <summary>
-/// Rebuilds the lists of detached writes from the WAL. Some of their writes may be merged already: the <see cref="KvStore.Core.Node.StateMachine.MergeMark"/> says which.
+/// Rebuilds the lists of detached writes from the WAL. Some of their writes may be merged already: the <see cref="KvStore.Core.Node.StateMachine.MergeMark"/>
+/// says which.
 /// </summary>
 internal sealed class DetachedRecovery
 {
@@ -14,29 +15,29 @@ internal sealed class DetachedRecovery
     private readonly Dictionary<PartitionId, LogIndex> _ends = [];
     private readonly Dictionary<PartitionId, List<LeftEntry>> _left = [];
 
-    /// <summary>Also those of partitions that are not here any more.</summary>
+    /// <summary>The lists of all partitions, including those that no longer have a replica on this node.</summary>
     public IEnumerable<(PartitionId Partition, DetachedList Writes)> Lists =>
         _lists.Where(list => !list.Value.IsEmpty).Select(list => (list.Key, list.Value));
 
     /// <summary>
-    /// What a node had acknowledged at the end of a log with which no replica goes on, and how far that log is known to be decided. Nobody else may have
-    /// these writes.
+    /// Returns the uncommitted fast writes of a node in an abandoned log, and the known commit index of that log. No other node may have these writes.
     /// </summary>
-    public (LogIndex Decided, IReadOnlyList<LeftEntry> Entries) LeftOf(PartitionId partition, NodeId author) => (
+    public (LogIndex Commit, IReadOnlyList<LeftEntry> Entries) LeftOf(PartitionId partition, NodeId author) => (
         _commits.GetValueOrDefault(partition),
-        [.. _left.GetValueOrDefault(partition, []).Where(entry => entry.Author == author && _lists.GetValueOrDefault(partition)?.Contains(entry.Time) != true)]);
+        [.. _left.GetValueOrDefault(partition, [])
+            .Where(entry => entry.Author == author && _lists.GetValueOrDefault(partition)?.Contains(entry.Time) != true)]);
 
-    /// <summary>All writes that only this log may have. No replica goes on with any part of it.</summary>
-    /// <param name="author">Whose log it is.</param>
+    /// <summary>Returns all writes that only this WAL may have. The caller abandons the whole WAL.</summary>
+    /// <param name="author">The node that wrote the WAL.</param>
     public Dictionary<PartitionId, DetachedList> AllOf(NodeId author)
     {
         foreach (var partition in _ends.Keys.ToList())
         {
-            var (decided, left) = LeftOf(partition, author);
+            var (commit, left) = LeftOf(partition, author);
             OnLogGone(partition);
             foreach (var entry in left)
             {
-                var write = new DetachedWrite(entry.Time, decided, entry.Bytes) { Entry = entry.Index };
+                var write = new DetachedWrite(entry.Time, commit, entry.Bytes) { Entry = entry.Index };
                 write.PlaceAt(entry.Address, entry.Lsn);
                 ListOf(partition).Add(write);
             }
@@ -53,10 +54,10 @@ internal sealed class DetachedRecovery
 
     public void OnEntry(PartitionId partition, LogIndex index) => _ends[partition] = index;
 
-    /// <summary>No replica here goes on with the log in which this entry stands.</summary>
+    /// <summary>Notes an entry of an abandoned log, which no replica on this node continues.</summary>
     public void OnLeftEntry(PartitionId partition, LogIndex index, Lsn lsn, WalAddress address, ReadOnlySpan<byte> payload)
     {
-        if (index <= _commits.GetValueOrDefault(partition)) return; // It was decided, and then written again (PinnedLog).
+        if (index <= _commits.GetValueOrDefault(partition)) return; // The entry was committed, and then rewritten (PinnedLog).
         if (payload.Length < EntryHeader.Size || !WriteEntry.IsFast(payload, out var header)) return;
         if (!_left.TryGetValue(partition, out var left)) _left.Add(partition, left = []);
         left.Add(new LeftEntry(index, header.Origin, header.Ticks, address, lsn, payload.Length - EntryHeader.Size));
@@ -78,8 +79,8 @@ internal sealed class DetachedRecovery
     }
 
     /// <summary>
-    /// The partition's log was cut behind an entry. What only it had was copied before. What was decided is never lost: if the cut is before it, it is
-    /// written again (PinnedLog).
+    /// The partition's log was truncated after an entry. Its fast writes were salvaged before. Committed entries are never lost: a truncation below the
+    /// commit index only precedes their rewrite (PinnedLog).
     /// </summary>
     public void OnCut(PartitionId partition, LogIndex last)
     {
@@ -88,11 +89,11 @@ internal sealed class DetachedRecovery
         if (_left.TryGetValue(partition, out var left)) left.RemoveAll(entry => entry.Index > last);
     }
 
-    /// <summary>The partition's log was replaced by a snapshot, or removed. Of what it held, only what had been decided is certain.</summary>
+    /// <summary>The partition's log was replaced by a snapshot, or removed. Only its committed entries are certain.</summary>
     public void OnLogGone(PartitionId partition)
     {
-        var decided = _commits.GetValueOrDefault(partition);
-        if (_ends.Remove(partition, out var end) && end > decided) OnCut(partition, decided);
+        var commit = _commits.GetValueOrDefault(partition);
+        if (_ends.Remove(partition, out var end) && end > commit) OnCut(partition, commit);
     }
 
     private DetachedList ListOf(PartitionId partition)
@@ -102,8 +103,8 @@ internal sealed class DetachedRecovery
     }
 }
 
-/// <summary>A fast write in a log with which no replica goes on.</summary>
+/// <summary>A fast write in an abandoned log.</summary>
 /// <param name="Author">The node that acknowledged it.</param>
-/// <param name="Time">Names it, with the author.</param>
+/// <param name="Time">Identifies the write, together with the author.</param>
 /// <param name="Bytes">The size of its operations.</param>
 internal readonly record struct LeftEntry(LogIndex Index, NodeId Author, ulong Time, WalAddress Address, Lsn Lsn, int Bytes);

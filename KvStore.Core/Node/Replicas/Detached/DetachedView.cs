@@ -7,7 +7,7 @@ using KvStore.Core.Storage;
 namespace KvStore.Core.Node.Replicas.Detached;
 
 /// <summary>Finds the detached writes of a partition that local reads should show: those that would win if they were merged now.</summary>
-/// <remarks>The reader's thread and the shard take turns, a few MiB at a time, because the list may be as large as the memory that it may take.</remarks>
+/// <remarks>The reading thread and the shard alternate, a few MiB at a time, because the list may be as large as its memory limit.</remarks>
 internal sealed class DetachedView(DetachedList list)
 {
     private const int StepBytes = 4 << 20;
@@ -19,10 +19,10 @@ internal sealed class DetachedView(DetachedList list)
 
     public bool IsAtEnd => _read == _writes.Count;
 
-    /// <summary>Whether a write that is still needed was not found, because it was written again elsewhere, or the disk did not give it.</summary>
+    /// <summary>Whether a write that is still needed was not found, because it was rewritten elsewhere or the read failed.</summary>
     public bool IsOutdated(DetachedList now) => _missing.Exists(now.Contains);
 
-    /// <summary>Reads the next ones, and the records of their keys. Blocks on the disk.</summary>
+    /// <summary>Reads the next writes, and the records of their keys. Blocks on the disk.</summary>
     public void Read(Shard shard, PartitionStore store)
     {
         using var view = store.Pin();
@@ -34,7 +34,8 @@ internal sealed class DetachedView(DetachedList list)
             {
                 var operations = new ByteBuffer();
                 if (!write.TryRead(shard, store.Id, operations)) _missing.Add(write.Time);
-                else if (Wins(view, store.GcHorizon, new HybridTimestamp(write.Time, shard.Context.Self), write.Seen, operations.Written)) _winners.Add((write.Time, operations.Written.ToArray()));
+                else if (Wins(view, store.GcHorizon, new HybridTimestamp(write.Time, shard.Context.Self), write.Seen, operations.Written))
+                    _winners.Add((write.Time, operations.Written.ToArray()));
             }
             catch (DiskException failure) when (failure.IsShortage)
             {
@@ -43,14 +44,14 @@ internal sealed class DetachedView(DetachedList list)
         }
     }
 
-    /// <summary>Gives what was read to the store, which publishes it when all is there.</summary>
+    /// <summary>Gives the winners that were read to the store. The caller publishes them when all are there.</summary>
     public void Fill(PartitionStore store, NodeId self)
     {
         foreach (var (time, operations) in _winners) WriteEntry.PutDetached(store, new HybridTimestamp(time, self), operations);
         _winners.Clear();
     }
 
-    /// <summary>If a record is damaged, the write is all that there is to show.</summary>
+    /// <summary>If a record is corrupt, the write wins, because there is nothing else to show.</summary>
     private static bool Wins(in ReadView view, LogIndex gcHorizon, HybridTimestamp write, LogIndex seen, ReadOnlySpan<byte> operations)
     {
         try
@@ -71,7 +72,9 @@ internal sealed class DetachedView(DetachedList list)
             if (ConflictRule.Judge(record, write, seen, gcHorizon) != Protocol.Messages.ConflictReason.None) return false;
 
             // This node may have led for a moment since, and have taken a later write that is not applied.
-            if (view.TryGet(operation.Key, includeOverlay: true, out var shown) && shown.Revision != info.Revision && shown.Revision.Timestamp.Ticks > write.Ticks) return false;
+            if (view.TryGet(operation.Key, includeOverlay: true, out var shown) && shown.Revision != info.Revision
+                && shown.Revision.Timestamp.Ticks > write.Ticks)
+                return false;
         }
 
         return true;

@@ -5,16 +5,18 @@ using KvStore.Core.Storage.Wal;
 
 namespace KvStore.Core.Node.Replicas.Detached;
 
-/// <summary>A fast write that this node has acknowledged, and that is not in the log that counts. Its operations stand in the WAL.</summary>
-/// <param name="time">Names it, with the node.</param>
+/// <summary>A fast write that this node has acknowledged, and that is not in the partition's Raft log. Its operations are in the WAL.</summary>
+/// <param name="time">Identifies the write, together with the node.</param>
 /// <param name="seen">See <see cref="KvStore.Core.Node.StateMachine.MergeHead.Seen"/>.</param>
 /// <param name="bytes">The size of its operations.</param>
 internal sealed class DetachedWrite(ulong time, LogIndex seen, int bytes)
 {
-    /// <summary>Only this disk has the write, and some errors pass. So it counts as lost only when every attempt to read it has failed for so long.</summary>
+    /// <summary>
+    /// Only this disk has the write, and some errors are transient. So it counts as lost only when every attempt to read it has failed for so long.
+    /// </summary>
     private const long TimeoutNs = 10_000_000_000;
 
-    /// <summary>The first of the failures since it was last read. 0 = there is none. The thread that reads owns this.</summary>
+    /// <summary>The time of the first failed read since the last successful one, or 0. The reading thread owns this field.</summary>
     private long _failingSinceNs;
 
     public ulong Time => time;
@@ -25,28 +27,27 @@ internal sealed class DetachedWrite(ulong time, LogIndex seen, int bytes)
     /// </summary>
     public ulong TakenAt { get; init; }
 
-    /// <summary>Falls when the log gives way: nobody may count as known what is not there any more.</summary>
+    /// <summary>This falls when the log is truncated, because the write must not count as having seen entries that are gone.</summary>
     public LogIndex Seen { get; set; } = seen;
 
     public int Bytes => bytes;
 
     public WalAddress Address { get; private set; }
 
-    /// <summary>Of its record in the WAL. 0 until that was submitted.</summary>
+    /// <summary>The LSN of its record in the WAL, or 0 until that is submitted.</summary>
     public Lsn Lsn { get; private set; }
 
-    /// <summary>The entry of the log in which its operations stand. 0: they stand in a record of their own.</summary>
+    /// <summary>The log entry that holds its operations, or 0 if they are in a WAL record of their own.</summary>
     public LogIndex Entry { get; init; }
 
-    /// <summary>False once it is merged, or another one has taken its place.</summary>
+    /// <summary>This is false once the write is merged or replaced.</summary>
     public bool IsLive { get; set; } = true;
 
     public void PlaceAt(WalAddress address, Lsn lsn) => (Address, Lsn) = (address, lsn);
 
-    /// <summary>Reads its operations. Waits for the disk. False if it was merged or written again a moment ago, or if the disk does not give it now.</summary>
-    /// <param name="shard">Hears of it if the write is lost.</param>
-    /// <param name="partition">The write's. All its reads happen on one thread.</param>
-    /// <param name="operations">Gets them.</param>
+    /// <summary>Reads the operations, and blocks on the disk. Returns false if the write has just been merged or rewritten, or if the read fails.</summary>
+    /// <param name="shard">Is notified if the write is lost.</param>
+    /// <param name="partition">The partition of the write. All its reads happen on one thread.</param>
     public bool TryRead(Shard shard, PartitionId partition, ByteBuffer operations)
     {
         try

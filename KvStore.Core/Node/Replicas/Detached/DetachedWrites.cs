@@ -8,18 +8,30 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Core.Node.Replicas.Detached;
 
 /// <summary>
-/// The fast writes of a partition that this node has acknowledged, or may have, and that are not in the log that counts. It took them while it was cut off
-/// (<see cref="Take"/>), or its log gave way to that of another primary or to a snapshot (<see cref="Salvage"/>). They wait here to be merged.
+/// <para>
+/// Creates and tracks the detached writes of one replica. A detached write is a fast write that this node has acknowledged, or may have, and that is not in
+/// the partition's Raft log.
+/// </para>
+/// <para>
+/// A write becomes detached in two ways. A node that cannot reach a leader accepts it anyway (<see cref="Take"/>). Or a former leader must drop an
+/// uncommitted entry for a new leader's log or for a snapshot, and copies it first (<see cref="Salvage"/>). Either way the write is a WAL record outside the
+/// Raft log, with its timestamp and the last log index that its node had seen. While there is no leader, local reads show it (<see cref="DetachedView"/>).
+/// </para>
+/// <para>
+/// Once the replica has applied an entry of the new leader's term, <see cref="MergeQueue"/> sends the writes in timestamp order, and the leader logs each as
+/// a <see cref="MergeEntry"/> (<see cref="MergeReceiver"/>). On apply, <see cref="ConflictRule"/> picks the winner, and the loser goes to the
+/// <see cref="ConflictJournal"/>. The <see cref="MergeMark"/> makes a retransmission harmless, and tells this node which WAL records it may release.
+/// </para>
 /// </summary>
-internal sealed class DetachedWrites(Shard shard, Replica partition, RaftNode raft, AppendFlowControl flowControl)
+internal sealed class DetachedWrites(Shard shard, Replica replica, RaftNode raft, AppendFlowControl flowControl)
 {
     /// <summary>The list is not read for local reads more often than this.</summary>
     private const long ReadPauseNs = 1_000_000_000;
 
-    /// <summary>Writes that were taken without a primary, and are not synced yet.</summary>
+    /// <summary>Writes that were taken without a leader, and are not synced yet.</summary>
     private readonly HashSet<PendingWrite> _unsynced = [];
 
-    /// <summary>Where the last reading of the list began. It is in vain if anything was applied since, or hidden.</summary>
+    /// <summary>The state in which the last read of the list began. The result is discarded if anything was applied or hidden since.</summary>
     private (LogIndex Applied, int TimesHidden) _readAt;
     private long _readNotBeforeNs;
     private int _timesHidden;
@@ -29,99 +41,98 @@ internal sealed class DetachedWrites(Shard shard, Replica partition, RaftNode ra
     /// Whether local reads show all detached writes of this node. Until they do, the replica takes no new ones: the conflict rule assumes that a
     /// writer could read this node's earlier writes.
     /// </summary>
-    public bool ShowsAll => partition.Store.ShowsDetached || shard.FindDetached(partition.Id) is not { Writes.IsEmpty: false };
+    public bool ShowsAll => replica.Store.ShowsDetached || shard.FindDetached(replica.Id) is not { Writes.IsEmpty: false };
 
     public bool HasUnsynced => _unsynced.Count > 0;
 
-    /// <summary>Takes a fast write without a primary, if <see cref="ShowsAll"/>.</summary>
-    /// <param name="operation">Its expiries are points in time.</param>
-    /// <param name="time">Greater than all earlier ones here.</param>
-    public void Take(PendingWrite operation, ulong time)
+    /// <summary>Takes a fast write without a leader, if <see cref="ShowsAll"/>.</summary>
+    /// <param name="write">A write whose expiries are absolute.</param>
+    /// <param name="time">A time greater than that of all earlier writes of this replica.</param>
+    public void Take(PendingWrite write, ulong time)
     {
-        var operations = operation.Payload[EntryHeader.Size..];
-        var queue = shard.DetachedOf(partition.Id);
+        var operations = write.Payload[EntryHeader.Size..];
+        var queue = shard.DetachedOf(replica.Id);
         var seen = raft.Applied;
         var replaced = queue.PredecessorOf(time, operations, (seen, raft.Log.LastIndex, raft.Log.LastTerm));
         if (queue.Writes.IsEmpty)
         {
-            partition.Store.BeginDetached();
-            partition.Store.PublishDetached();
+            replica.Store.BeginDetached();
+            replica.Store.PublishDetached();
         }
 
         queue.Keep(time, seen, operations, replaced, takenAt: (ulong)Math.Max(0, shard.Context.Clock.WallMs) << 16);
-        if (raft.Commit != partition.LoggedCommit) shard.Log.AddHardState(partition, raft.HardState);
+        if (raft.Commit != replica.LoggedCommit) shard.Log.AddHardState(replica, raft.HardState);
         Interlocked.Increment(ref shard.Context.Counters.DetachedTaken);
-        _unsynced.Add(operation);
-        shard.Log.WhenDurable(() => OnDurable(operation, new HybridTimestamp(time, shard.Context.Self), seen));
+        _unsynced.Add(write);
+        shard.Log.WhenDurable(() => OnDurable(write, new HybridTimestamp(time, shard.Context.Self), seen));
     }
 
     /// <summary>Ends writes whose sync takes too long. They may have an effect.</summary>
     public void Expire(long nowNs)
     {
         if (_unsynced.Count == 0) return;
-        foreach (var operation in _unsynced.Where(operation => operation.DeadlineNs <= nowNs).ToList())
+        foreach (var write in _unsynced.Where(write => write.DeadlineNs <= nowNs).ToList())
         {
-            _unsynced.Remove(operation);
-            operation.Completion.Complete(operation, WriteEnd.Refused(WriteVerdict.Unknown));
+            _unsynced.Remove(write);
+            write.Completion.Complete(write, WriteEnd.Refused(WriteVerdict.Unknown));
         }
     }
 
     /// <summary>
-    /// Copies what is not known to be committed. The caller cuts the log before anything else is written. So copy and cut are one submission, and a crash
-    /// leaves each write in one of the two places.
+    /// Copies this node's fast writes out of the entries that are about to be truncated. The caller truncates the log before it writes anything else. So copy
+    /// and truncation are one WAL submission, and a crash leaves each write in one of the two places.
     /// </summary>
-    /// <param name="from">The first entry that goes.</param>
+    /// <param name="from">The first entry that is truncated.</param>
     public void Salvage(LogIndex from)
     {
-        if (partition.Log.LastIndex < from) return;
-        shard.FindDetached(partition.Id)?.Writes.LowerSeen(from.Previous);
+        if (replica.Log.LastIndex < from) return;
+        shard.FindDetached(replica.Id)?.Writes.LowerSeen(from.Previous);
         var isFirst = true;
-        for (var index = from; partition.Log.Contains(index); index = index.Next)
+        for (var index = from; replica.Log.Contains(index); index = index.Next)
         {
-            if (!partition.Log.TryGet(index, out var payload) || !WriteEntry.IsFast(payload, out var header) || header.Origin != shard.Context.Self)
+            if (!replica.Log.TryGet(index, out var payload) || !WriteEntry.IsFast(payload, out var header) || header.Origin != shard.Context.Self)
                 continue;
             var time = header.Ticks;
             if (isFirst) shard.Log.Submit();
             isFirst = false;
-            var queue = shard.DetachedOf(partition.Id);
+            var queue = shard.DetachedOf(replica.Id);
             if (queue.Writes.Contains(time)) continue;
             queue.Keep(time, from.Previous, payload[EntryHeader.Size..]);
             Hide();
             Interlocked.Increment(ref shard.Context.Counters.Salvaged);
         }
 
-        // A restart must not fall behind what the list relies on.
-        if (!isFirst) shard.Log.AddHardState(partition, raft.HardState);
+        // A restart must not fall behind the commit index that the list relies on.
+        if (!isFirst) shard.Log.AddHardState(replica, raft.HardState);
     }
 
-    /// <summary>The whole log is about to go.</summary>
+    /// <summary>Salvages all uncommitted entries, because the whole log is about to be dropped.</summary>
     public void SalvageAll() => Salvage(raft.Commit.Next);
 
     /// <summary>
-    /// A snapshot will replace the log. As soon as it is installed, the fast writes that only the log had are gone. So they must be safe in another place
-    /// before anything of it is asked for.
+    /// Prepares for a snapshot that will replace the log. Once it is installed, the fast writes that only the log had are gone. So they must be durable as
+    /// detached writes before the transfer begins.
     /// </summary>
-    /// <param name="mayCome">Called when that is so.</param>
-    public void BeforeSnapshot(Action mayCome)
+    /// <param name="ready">Called when they are durable.</param>
+    public void BeforeSnapshot(Action ready)
     {
-        partition.Status.Staleness.Forget();
+        replica.Status.Staleness.Forget();
         SalvageAll();
-        shard.Log.WhenDurable(mayCome);
+        shard.Log.WhenDurable(ready);
     }
 
     /// <summary>
-    /// Sends the detached writes to the primary when an entry of its term is applied here. Until then this log may still lose entries, and their fast writes
-    /// must be sent first: earlier ones that come later count as merged.
+    /// Sends the detached writes to the leader when an entry of its term is applied here. Until then this log may still lose entries, whose fast writes must
+    /// be sent first, because a write that arrives after a later one counts as a duplicate.
     /// </summary>
-    /// <param name="queue">The partition's.</param>
-    /// <param name="primary">None if it is not known.</param>
-    public void Tend(MergeQueue queue, NodeId primary)
+    /// <param name="leader">The leader's node, or none if it is not known.</param>
+    public void Advance(MergeQueue queue, NodeId leader)
     {
-        if (queue.Release() && raft.Commit != partition.LoggedCommit) shard.Log.AddHardState(partition, raft.HardState);
-        partition.Status.DetachedWrites = queue.Writes.Count;
-        if (!shard.Context.LeaderOf(partition.Id).IsNone)
+        if (queue.Release() && raft.Commit != replica.LoggedCommit) shard.Log.AddHardState(replica, raft.HardState);
+        replica.Status.DetachedWrites = queue.Writes.Count;
+        if (!shard.Context.LeaderOf(replica.Id).IsNone)
         {
-            if (raft.Log.TermAt(raft.Applied) == raft.Term) queue.SendTo(primary);
+            if (raft.Log.TermAt(raft.Applied) == raft.Term) queue.SendTo(leader);
         }
         else if (!ShowsAll) Read(queue);
     }
@@ -130,55 +141,56 @@ internal sealed class DetachedWrites(Shard shard, Replica partition, RaftNode ra
     public void Show(DetachedView view)
     {
         _isReading = false;
-        if (partition.Store.ShowsDetached) return; // The list was empty meanwhile, and new writes came.
-        if (_readAt != (raft.Applied, _timesHidden) || flowControl.IsInstalling || shard.FindDetached(partition.Id) is not { } queue || view.IsOutdated(queue.Writes))
+        if (replica.Store.ShowsDetached) return; // The list was empty meanwhile, and new writes came.
+        if (_readAt != (raft.Applied, _timesHidden) || flowControl.IsInstalling
+            || shard.FindDetached(replica.Id) is not { } queue || view.IsOutdated(queue.Writes))
         {
             Hide();
             return;
         }
 
-        view.Fill(partition.Store, shard.Context.Self);
-        if (view.IsAtEnd) partition.Store.PublishDetached();
-        else ReadOn(view);
+        view.Fill(replica.Store, shard.Context.Self);
+        if (view.IsAtEnd) replica.Store.PublishDetached();
+        else ReadNext(view);
     }
 
-    /// <summary>Without a primary, local reads show detached writes also after a restart, and after the log has given way.</summary>
+    /// <summary>Without a leader, local reads show detached writes also after a restart, and after the log was truncated.</summary>
     private void Read(MergeQueue queue)
     {
         if (_isReading || flowControl.IsInstalling || shard.NowNs < _readNotBeforeNs) return;
         shard.Log.Submit();
         _readNotBeforeNs = shard.NowNs + ReadPauseNs;
         _readAt = (raft.Applied, _timesHidden);
-        partition.Store.BeginDetached();
-        ReadOn(new DetachedView(queue.Writes));
+        replica.Store.BeginDetached();
+        ReadNext(new DetachedView(queue.Writes));
     }
 
-    private void ReadOn(DetachedView view) => _isReading = shard.Context.LogReads.TryPost(partition.Id, 0, () =>
+    private void ReadNext(DetachedView view) => _isReading = shard.Context.LogReads.TryPost(replica.Id, 0, () =>
     {
-        view.Read(shard, partition.Store);
-        shard.Post(ShardEvent.ForReplica(partition.Id, current => current.Detached.Show(view)));
+        view.Read(shard, replica.Store);
+        shard.Post(ShardEvent.ForReplica(replica.Id, current => current.Detached.Show(view)));
     });
 
     /// <summary>Local reads show no detached write until the list has been read.</summary>
     private void Hide()
     {
         _timesHidden++;
-        partition.Store.HideDetached();
+        replica.Store.HideDetached();
     }
 
-    private void OnDurable(PendingWrite operation, HybridTimestamp timestamp, LogIndex seen)
+    private void OnDurable(PendingWrite write, HybridTimestamp timestamp, LogIndex seen)
     {
-        // If something was applied meanwhile, or is about to be replaced, a primary is there, and decides.
-        var isAwaited = _unsynced.Remove(operation);
-        if (isAwaited && partition.Store.ShowsDetached && raft.Applied == seen && !flowControl.IsInstalling)
+        // If an entry was applied meanwhile, or a snapshot is arriving, there is a leader, and the merge decides what reads see.
+        var isAwaited = _unsynced.Remove(write);
+        if (isAwaited && replica.Store.ShowsDetached && raft.Applied == seen && !flowControl.IsInstalling)
         {
-            WriteEntry.PutDetached(partition.Store, timestamp, operation.Payload[EntryHeader.Size..]);
-            partition.Store.PublishDetached();
+            WriteEntry.PutDetached(replica.Store, timestamp, write.Payload[EntryHeader.Size..]);
+            replica.Store.PublishDetached();
         }
         else Hide();
 
         if (!isAwaited) return;
-        operation.Completion.Complete(operation, new WriteEnd(
-            WriteVerdict.Applied, new Revision(default, timestamp), operation.Existed, default(NodeList).With(shard.Context.Self.Value), default));
+        write.Completion.Complete(write, new WriteEnd(
+            WriteVerdict.Applied, new Revision(default, timestamp), write.Existed, default(NodeList).With(shard.Context.Self.Value), default));
     }
 }

@@ -8,12 +8,13 @@ using KvStore.Core.Storage;
 namespace KvStore.Core.Node.Replicas.Detached;
 
 /// <summary>
-/// Tells a node without a replica which of its detached writes are merged. Only what is applied counts, because what is merely logged may be cut. A replica
-/// needs no answer: it applies the merges itself.
+/// Tells a node without a replica which of its detached writes are merged. Only applied entries count, because others may still be truncated. A replica needs
+/// no answer: it applies the merges itself.
 /// </summary>
 internal static class MergeAnswer
 {
-    public static void Send(NodeContext context, PartitionStore store, NodeId to) => context.ColdReads.TryPost(store.Id, 0, () => Send(context, store.Id, to, MergeMark.Of(store, to)));
+    public static void Send(NodeContext context, PartitionStore store, NodeId to) =>
+        context.ColdReads.TryPost(store.Id, 0, () => Send(context, store.Id, to, MergeMark.Of(store, to)));
 
     /// <param name="through">The time up to which the node's writes are merged.</param>
     public static void Send(NodeContext context, PartitionId partition, NodeId to, ulong through)

@@ -12,7 +12,7 @@ internal sealed class MergeBatch(PartitionId partition, DetachedList list, NodeI
 {
     private const int MaxBytes = 1 << 20;
 
-    /// <summary>The primary logs them in one go, and other partitions wait meanwhile.</summary>
+    /// <summary>The leader logs them all in one slice, and other partitions wait meanwhile.</summary>
     private const int MaxWrites = 256;
 
     private readonly List<(DetachedWrite Write, MergeHead Head)> _writes =
@@ -25,10 +25,13 @@ internal sealed class MergeBatch(PartitionId partition, DetachedList list, NodeI
     public ulong LastTime => _writes[^1].Head.Time;
 
     /// <summary>
-    /// The message for the primary, and the time of the last write in it. Null if the first one cannot be read. The message ends before an unreadable write:
+    /// The message for the leader, and the time of the last write in it. Null if the first one cannot be read. The message ends before an unreadable write:
     /// if a later one were merged, that one would count as merged, and be lost without a trace.
     /// </summary>
-    /// <param name="tryRead">Appends the operations of a write. Also called for those behind an unreadable one, because often there are several, and it may take a while until each counts as lost.</param>
+    /// <param name="tryRead">
+    /// Appends the operations of a write. It is also called for the writes after an unreadable one, because often several are unreadable, and each counts as
+    /// lost only after a timeout.
+    /// </param>
     public (ByteBuffer Message, ulong Through)? Read(Func<DetachedWrite, ByteBuffer, bool> tryRead)
     {
         var (message, operations) = (new ByteBuffer(), new ByteBuffer());

@@ -6,8 +6,8 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Node.Replicas.Detached;
 
 /// <summary>
-/// Detached writes on their way to the primary: u16 partition, then of each write u32 length and the Merge entry that the primary is to log. The primary
-/// fills in the entry's header. The answer is u16 partition, u64 time up to which the primary has applied the sender's writes.
+/// Detached writes on their way to the leader: u16 partition, then of each write u32 length and the Merge entry that the leader is to log. The leader
+/// fills in the entry's header. The answer is u16 partition, u64 time up to which the leader has applied the sender's writes.
 /// </summary>
 internal static class MergeMessage
 {
@@ -26,7 +26,7 @@ internal static class MergeMessage
         message.Append(operations);
     }
 
-    /// <summary>The partition that a message is about. The writes follow. Null if there is none.</summary>
+    /// <summary>Returns the partition of a message and the bytes of its writes, or null if the message is too short.</summary>
     public static PartitionId? PartitionOf(ReadOnlySpan<byte> message, out ReadOnlySpan<byte> writes)
     {
         writes = message.Length < HeadBytes ? default : message[HeadBytes..];

@@ -10,7 +10,7 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Node.Replicas.Detached;
 
 /// <summary>
-/// Brings the detached writes of one partition from this node to its primary, which merges them into the log. The queue belongs to the partition's shard,
+/// Brings the detached writes of one partition from this node to its leader, which merges them into the log. The queue belongs to the partition's shard,
 /// whether there is a replica here or not.
 /// </summary>
 /// <remarks>
@@ -19,7 +19,7 @@ namespace KvStore.Core.Node.Replicas.Detached;
 /// </remarks>
 internal sealed class MergeQueue(Shard shard, PartitionId id, DetachedList writes)
 {
-    /// <summary>If no merge has been applied for this long, the message or the primary may be lost.</summary>
+    /// <summary>If no merge has been applied for this long, the message or the leader may be lost.</summary>
     private const long TimeoutNs = 1_000_000_000;
 
     /// <summary>The newest write of each key since <see cref="_since"/>.</summary>
@@ -40,7 +40,7 @@ internal sealed class MergeQueue(Shard shard, PartitionId id, DetachedList write
     /// <param name="time">See <see cref="MergeHead.Time"/>.</param>
     /// <param name="seen">See <see cref="MergeHead.Seen"/>.</param>
     /// <param name="operations">As in a log entry: a count, then the operations.</param>
-    /// <param name="replaced">The time of the write whose place it takes; 0 for none.</param>
+    /// <param name="replaced">The time of the write that it replaces, or 0.</param>
     /// <param name="takenAt">See <see cref="DetachedWrite.TakenAt"/>.</param>
     public void Keep(ulong time, LogIndex seen, ReadOnlySpan<byte> operations, ulong replaced = 0, ulong takenAt = 0)
     {
@@ -52,11 +52,10 @@ internal sealed class MergeQueue(Shard shard, PartitionId id, DetachedList write
     }
 
     /// <summary>
-    /// The write whose place a new one may take, and 0 if there is none: the last one of the same key, if nothing was logged or applied in between. So a
-    /// long night leaves one write per key. If something came in between, the earlier one may be in conflict with that, and somebody must hear of it.
+    /// Returns the time of the write that a new one may replace, or 0. That is the last write of the same key, if nothing was logged or applied in between.
+    /// So a long outage leaves one write per key. If an entry came in between, the earlier write may conflict with it, and must reach the conflict journal.
     /// </summary>
-    /// <param name="time">Of the new write.</param>
-    /// <param name="operations">Its operations. A batch takes nobody's place.</param>
+    /// <param name="operations">The operations of the new write. A batch replaces no write.</param>
     /// <param name="log">How far the log here is applied, and where it ends.</param>
     public ulong PredecessorOf(ulong time, ReadOnlySpan<byte> operations, (LogIndex Applied, LogIndex Last, Term LastTerm) log)
     {
@@ -83,7 +82,7 @@ internal sealed class MergeQueue(Shard shard, PartitionId id, DetachedList write
         Count();
     }
 
-    /// <summary>Lets the WAL forget what is merged. True if there was something to forget.</summary>
+    /// <summary>Releases the WAL records of merged writes. Returns true if there were any.</summary>
     public bool Release()
     {
         if (writes.TakeRelease() is not { Value: > 0 } through) return false;
@@ -91,39 +90,39 @@ internal sealed class MergeQueue(Shard shard, PartitionId id, DetachedList write
         return true;
     }
 
-    /// <summary>Sends the front of the list, unless an earlier message is still under way.</summary>
-    /// <param name="primary">None if nobody leads.</param>
-    public void SendTo(NodeId primary)
+    /// <summary>Sends the front of the list, unless an earlier message is still in flight.</summary>
+    /// <param name="leader">The leader's node, or none.</param>
+    public void SendTo(NodeId leader)
     {
-        if (primary.IsNone || writes.IsEmpty || (writes.FirstTime <= _sentThrough && shard.NowNs - _sentNs < TimeoutNs)) return;
+        if (leader.IsNone || writes.IsEmpty || (writes.FirstTime <= _sentThrough && shard.NowNs - _sentNs < TimeoutNs)) return;
         var batch = new MergeBatch(id, writes, Context.Self);
         if (batch.IsEmpty) return;
         (_sentThrough, _sentNs) = (batch.LastTime, shard.NowNs);
         Context.LogReads.TryPost(id, 0, () =>
         {
-            if (batch.Read((write, operations) => write.TryRead(shard, id, operations)) is var (message, _)) Send(primary, batch.FirstTime, message);
+            if (batch.Read((write, operations) => write.TryRead(shard, id, operations)) is var (message, _)) Send(leader, batch.FirstTime, message);
         });
     }
 
-    /// <summary>The disk has lost a write. If it stayed, those behind it would never be merged, and the log would keep everything behind it.</summary>
+    /// <summary>The disk has lost a write. If it stayed, those behind it would never be merged, and it would pin the WAL forever.</summary>
     public void OnLost(DetachedWrite write, CorruptionException corruption)
     {
         if (!write.IsLive) return;
-        Context.Log.Warn($"partition {id.Value}: a fast write that only this node had is lost, because it cannot be read from the log: {corruption.Message}");
+        Context.Log.Warn($"partition {id.Value}: a fast write that only this node had is lost, because it cannot be read from the WAL: {corruption.Message}");
         writes.Remove(write.Time);
         Count();
     }
 
-    /// <summary>Brings the figures of the node up to date.</summary>
+    /// <summary>Updates the node's counters.</summary>
     public void Count()
     {
         Context.Counters.AddDetached(writes.Count - _counted.Writes, writes.Bytes - _counted.Bytes);
         _counted = (writes.Count, writes.Bytes);
     }
 
-    private void Send(NodeId primary, ulong first, ByteBuffer message)
+    private void Send(NodeId leader, ulong first, ByteBuffer message)
     {
-        if (primary == Context.Self) shard.Post(ShardEvent.Merge(id, primary, message.Written.ToArray()));
-        else Context.Fragments.TrySend(primary, PeerFrame.Merge, RaftBatch.NumberOf(id, new LogIndex(first)), message);
+        if (leader == Context.Self) shard.Post(ShardEvent.Merge(id, leader, message.Written.ToArray()));
+        else Context.Fragments.TrySend(leader, PeerFrame.Merge, RaftBatch.NumberOf(id, new LogIndex(first)), message);
     }
 }

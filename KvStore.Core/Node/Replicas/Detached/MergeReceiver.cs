@@ -5,11 +5,11 @@ using KvStore.Core.Raft;
 
 namespace KvStore.Core.Node.Replicas.Detached;
 
-/// <summary>Logs detached writes that a node sends to the primary here.</summary>
+/// <summary>Logs detached writes that a node sends to the leader here.</summary>
 internal sealed class MergeReceiver
 {
     private readonly Shard _shard;
-    private readonly Replica _partition;
+    private readonly Replica _replica;
     private readonly RaftNode _raft;
     private readonly WriteAdmission _admission;
     private readonly ApplyQueue _applies;
@@ -21,14 +21,14 @@ internal sealed class MergeReceiver
     private readonly Dictionary<NodeId, ulong> _logged = [];
     private Term _term;
 
-    public MergeReceiver(Shard shard, Replica partition, RaftNode raft, WriteAdmission admission, ApplyQueue applies)
+    public MergeReceiver(Shard shard, Replica replica, RaftNode raft, WriteAdmission admission, ApplyQueue applies)
     {
-        (_shard, _partition, _raft, _admission, _applies) = (shard, partition, raft, admission, applies);
+        (_shard, _replica, _raft, _admission, _applies) = (shard, replica, raft, admission, applies);
         applies.Merged = OnMerged;
     }
 
-    /// <summary>Logs all, or as many as there is room for. The node sends the others again.</summary>
-    /// <param name="from">Acknowledged the writes.</param>
+    /// <summary>Logs as many of the writes as the leader admits. The sender retransmits the others.</summary>
+    /// <param name="from">The node that acknowledged the writes.</param>
     /// <param name="message">A <see cref="MergeMessage"/>.</param>
     public void Take(NodeId from, ReadOnlySpan<byte> message)
     {
@@ -37,23 +37,23 @@ internal sealed class MergeReceiver
         MergeMessage.PartitionOf(message, out var writes);
         while (_admission.TakesMerges && MergeMessage.TryTake(ref writes, out var payload))
         {
-            _partition.Stamp(EntryKind.Merge, payload);
+            _replica.Stamp(EntryKind.Merge, payload);
             if (!EntryCheck.IsWellFormed(payload) || MergeHead.Read(payload).Node != from) break;
             var time = MergeHead.Read(payload).Time;
             if (time <= _logged.GetValueOrDefault(from)) continue;
             if (_raft.Propose(payload.Length, out var index) != ProposeResult.Accepted) break;
             _logged[from] = time;
-            _partition.Append(index, payload);
+            _replica.Append(index, payload);
             _applies.Prefetch(index, payload, isAwaited: false);
         }
 
-        if (_raft.Role == RaftRole.Leader && _raft.Configuration.ReplicaOn(from) is null) MergeAnswer.Send(_shard.Context, _partition.Store, from);
+        if (_raft.Role == RaftRole.Leader && _raft.Configuration.ReplicaOn(from) is null) MergeAnswer.Send(_shard.Context, _replica.Store, from);
     }
 
     /// <summary>A node without a replica does not see its writes being merged. It sends the next ones when the last one is.</summary>
     private void OnMerged(MergeHead write)
     {
         if (write.Time == _logged.GetValueOrDefault(write.Node) && _raft.Configuration.ReplicaOn(write.Node) is null)
-            MergeAnswer.Send(_shard.Context, _partition.Id, write.Node, write.Time);
+            MergeAnswer.Send(_shard.Context, _replica.Id, write.Node, write.Time);
     }
 }

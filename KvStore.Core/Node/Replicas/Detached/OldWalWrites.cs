@@ -8,12 +8,12 @@ using KvStore.Core.Storage.Wal;
 namespace KvStore.Core.Node.Replicas.Detached;
 
 /// <summary>
-/// The fast writes that only a former log may have: its node was removed from the cluster, or has begun anew. Somebody reads them there and hands them to the
-/// primaries, which merge them like other detached writes. One thread at a time.
+/// The fast writes that only the WAL of a previous member may have: its node was removed from the cluster, or has rejoined with an empty store. The caller
+/// reads them from there and sends them to the leaders, which merge them like other detached writes. Only one thread may use it at a time.
 /// </summary>
 /// <remarks>
-/// What the log does not say to be decided counts as one of them. So some have been there all the time. They change nothing, but the journal of conflicts may
-/// name one that was overwritten since.
+/// Every fast write that the WAL does not show as committed counts as one of them. So some were committed after all. Merging those changes nothing, but the
+/// conflict journal may name one that was overwritten since.
 /// </remarks>
 public sealed class OldWalWrites
 {
@@ -31,15 +31,15 @@ public sealed class OldWalWrites
         _lists = replay.Detached.AllOf(owner.Node);
     }
 
-    /// <summary>Acknowledged them.</summary>
+    /// <summary>The node that acknowledged the writes.</summary>
     public NodeId Node { get; }
 
-    /// <summary>The log was read up to here. Null: to its end.</summary>
+    /// <summary>The corruption at which reading stopped, or null if the WAL was read to its end.</summary>
     public WalCorruption? Corruption { get; }
 
     public IReadOnlyList<PartitionId> Partitions => [.. _lists.Keys];
 
-    /// <summary>How many are not merged yet.</summary>
+    /// <summary>The number of writes that are not merged yet.</summary>
     public int Count => _lists.Values.Sum(list => list.Count);
 
     public long Bytes => _lists.Values.Sum(list => list.Bytes);
@@ -47,13 +47,15 @@ public sealed class OldWalWrites
     /// <summary>When the oldest was acknowledged, in ticks of the hybrid clock. 0 if there is none.</summary>
     public ulong Oldest => _lists.Values.Select(list => list.FirstTime).DefaultIfEmpty().Min();
 
-    /// <summary>Reads a log that nobody has open. Changes nothing.</summary>
-    /// <param name="prefix">In front of the names of its files, if they were set aside.</param>
+    /// <summary>Reads a WAL that no node has open, and changes nothing.</summary>
+    /// <param name="prefix">The prefix of its file names, if the files were set aside.</param>
     /// <exception cref="DiskException">It cannot be read now.</exception>
     /// <exception cref="WalRefusedException">A newer release wrote it.</exception>
     public static OldWalWrites Read(IFileSystem files, string directory, string prefix = "") => new(files, directory, prefix);
 
-    /// <summary>The first writes of a partition, in the order of their times, as the primary wants them, and the time of the last one. Null if there are none.</summary>
+    /// <summary>
+    /// Returns a <see cref="MergeMessage"/> with the oldest writes of a partition, and the time of the last one in it. Returns null if there are none.
+    /// </summary>
     /// <exception cref="DiskException">They cannot be read now.</exception>
     public (byte[] Message, ulong Through)? Next(PartitionId partition)
     {
@@ -75,14 +77,15 @@ public sealed class OldWalWrites
         if (list.IsEmpty) _lists.Remove(partition);
     }
 
-    /// <summary>False if the disk has lost the write since the log was read. Then it is in the list no more.</summary>
+    /// <summary>Returns false, and removes the write from the list, if the disk has lost it since the WAL was read.</summary>
     private bool TryRead(PartitionId partition, DetachedList list, DetachedWrite write, ByteBuffer operations)
     {
         var isEntry = write.Entry > LogIndex.Zero;
         var record = new ByteBuffer();
         try
         {
-            WalInspection.Read(_files, _directory, _prefix, write.Address, isEntry ? SoughtRecord.Entry(partition, write.Entry) : SoughtRecord.DetachedWrite(partition, write.Time), record);
+            var sought = isEntry ? SoughtRecord.Entry(partition, write.Entry) : SoughtRecord.DetachedWrite(partition, write.Time);
+            WalInspection.Read(_files, _directory, _prefix, write.Address, sought, record);
         }
         catch (IOException lost) when (lost is CorruptionException or DiskException { IsShortage: false })
         {

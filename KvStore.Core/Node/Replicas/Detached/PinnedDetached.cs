@@ -5,14 +5,14 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Node.Replicas.Detached;
 
 /// <summary>
-/// Writes detached writes again that wait long for a primary (<see cref="RewritePace"/>). They are read from the log for that, a few MiB at a time.
+/// Rewrites detached writes that wait long for a leader at the end of the WAL (<see cref="RewritePace"/>). It reads them from the WAL, a few MiB at a time.
 /// </summary>
 internal sealed class PinnedDetached(Shard shard, PartitionId id, DetachedList writes)
 {
-    /// <summary>The list remembers so many records that are not needed any more, because an older one is. Then that one is written again earlier.</summary>
+    /// <summary>An old live record keeps later, dead ones in the list. Beyond this many, it is rewritten early.</summary>
     private const int MaxRecords = 100_000;
 
-    /// <summary>What is written again in one step. A greater write takes a step of its own.</summary>
+    /// <summary>The bytes that are rewritten in one step. A larger write takes a step of its own.</summary>
     private readonly int _stepBytes = Math.Min(4 << 20, shard.Context.Options.WalSegmentBytes / 4);
 
     private readonly RewritePace _pace = new(shard);

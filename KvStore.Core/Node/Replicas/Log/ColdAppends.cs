@@ -9,8 +9,8 @@ using KvStore.Core.Storage.Wal;
 namespace KvStore.Core.Node.Replicas.Log;
 
 /// <summary>
-/// Sends appends to followers that need entries which are not in memory any more. A separate thread reads these entries from the log, so that a slow
-/// disk does not delay the shard. Everything here belongs to the shard, except the work of this thread.
+/// Sends appends to followers that need entries which are not in memory any more. A separate thread reads these entries from the WAL, so that a slow disk
+/// does not delay the shard. Everything here belongs to the shard, except the work of this thread.
 /// </summary>
 /// <remarks>
 /// For Raft, such a message was only delayed or lost. Term, log or leadership may change meanwhile, but the message says what was true when it was
@@ -20,19 +20,19 @@ internal sealed class ColdAppends(Shard shard, PartitionId id, RaftNode raft, Pa
 {
     private const int EntryDescriptionBytes = 32;
 
-    private readonly Dictionary<NodeId, UnderWay> _underWay = [];
+    private readonly Dictionary<NodeId, InFlight> _inFlight = [];
 
     private readonly record struct ColdEntry(LogIndex Index, Term Term, WalAddress Address);
 
-    /// <summary>The appends of one follower that wait for the thread.</summary>
-    private sealed class UnderWay
+    /// <summary>The appends for one follower that are queued for the reading thread.</summary>
+    private sealed class InFlight
     {
-        /// <summary>How many appends. Any thread.</summary>
+        /// <summary>The number of appends. Any thread.</summary>
         public int Count;
 
         public Term Term { get; private set; }
 
-        /// <summary>The index after the last of these entries, which have no gaps.</summary>
+        /// <summary>The index of the last entry of these appends, which have no gaps.</summary>
         public LogIndex Through { get; private set; }
 
         public bool IsEmpty => Volatile.Read(ref Count) == 0;
@@ -45,7 +45,7 @@ internal sealed class ColdAppends(Shard shard, PartitionId id, RaftNode raft, Pa
             if (last > Through) Through = last;
         }
 
-        /// <summary>If much waits for the thread, a follower gets nothing for a while. After this time it is sent the same again.</summary>
+        /// <summary>Whether an append is already queued. Raft retransmits when a long queue leaves the follower without messages.</summary>
         public bool Holds(in RaftMessage append) => append.EntryCount > 0 && append.Index + (ulong)append.EntryCount <= Through;
     }
 
@@ -59,19 +59,19 @@ internal sealed class ColdAppends(Shard shard, PartitionId id, RaftNode raft, Pa
     {
         var first = append.Index.Next;
         var cold = (int)Math.Min((ulong)append.EntryCount, first < log.FirstInMemory ? log.FirstInMemory - first : 0);
-        if (!_underWay.TryGetValue(to, out var underWay))
+        if (!_inFlight.TryGetValue(to, out var inFlight))
         {
             if (cold == 0) return false;
-            _underWay.Add(to, underWay = new UnderWay());
+            _inFlight.Add(to, inFlight = new InFlight());
         }
 
-        if (cold == 0 && underWay.IsEmpty) return false;
-        if (underWay.IsEmpty || underWay.Term != append.Term) underWay.Begin(append);
+        if (cold == 0 && inFlight.IsEmpty) return false;
+        if (inFlight.IsEmpty || inFlight.Term != append.Term) inFlight.Begin(append);
 
         // An earlier append was refused here, so the follower could not accept this one.
-        if (underWay.Holds(append) || append.Index > underWay.Through) return true;
-        if (cold > 0 && !TryPostCold(to, append with { EntryCount = cold }, underWay)) return true;
-        if (cold < append.EntryCount || append.EntryCount == 0) PostWarm(to, RestOf(append, cold), underWay);
+        if (inFlight.Holds(append) || append.Index > inFlight.Through) return true;
+        if (cold > 0 && !TryPostCold(to, append with { EntryCount = cold }, inFlight)) return true;
+        if (cold < append.EntryCount || append.EntryCount == 0) PostWarm(to, RestOf(append, cold), inFlight);
         return true;
     }
 
@@ -83,17 +83,17 @@ internal sealed class ColdAppends(Shard shard, PartitionId id, RaftNode raft, Pa
         return append with { Index = index, LogTerm = raft.Log.TermAt(index), EntryCount = append.EntryCount - cold };
     }
 
-    private bool TryPostCold(NodeId to, RaftMessage append, UnderWay underWay)
+    private bool TryPostCold(NodeId to, RaftMessage append, InFlight inFlight)
     {
         var entries = new ColdEntry[append.EntryCount];
         for (var i = 0; i < entries.Length; i++)
         {
             var index = append.Index + (ulong)i + 1;
-            if (!log.Contains(index)) return false; // Recycled a moment ago: Raft asks for a snapshot once it hears of it.
+            if (!log.Contains(index)) return false; // The WAL has just recycled the entry. Raft will ask for a snapshot.
             entries[i] = new ColdEntry(index, raft.Log.TermAt(index), log.AddressOf(index));
         }
 
-        return TryPost(append, underWay, entries.Length * EntryDescriptionBytes, () =>
+        return TryPost(append, inFlight, entries.Length * EntryDescriptionBytes, () =>
         {
             var buffer = new ByteBuffer();
             var start = RaftBatch.Begin(buffer, id, append);
@@ -110,7 +110,7 @@ internal sealed class ColdAppends(Shard shard, PartitionId id, RaftNode raft, Pa
         });
     }
 
-    private void PostWarm(NodeId to, RaftMessage append, UnderWay underWay)
+    private void PostWarm(NodeId to, RaftMessage append, InFlight inFlight)
     {
         var buffer = new ByteBuffer();
         var start = RaftBatch.Begin(buffer, id, append);
@@ -122,31 +122,32 @@ internal sealed class ColdAppends(Shard shard, PartitionId id, RaftNode raft, Pa
         }
 
         RaftBatch.End(buffer, start);
-        TryPost(append, underWay, buffer.Length, () => Send(to, append, buffer));
+        TryPost(append, inFlight, buffer.Length, () => Send(to, append, buffer));
     }
 
-    private bool TryPost(in RaftMessage append, UnderWay underWay, int bytes, Action send)
+    private bool TryPost(in RaftMessage append, InFlight inFlight, int bytes, Action send)
     {
-        Interlocked.Increment(ref underWay.Count);
+        Interlocked.Increment(ref inFlight.Count);
         var taken = Context.LogReads.TryPost(id, bytes, () =>
         {
             send();
-            Interlocked.Decrement(ref underWay.Count);
+            Interlocked.Decrement(ref inFlight.Count);
         });
         if (taken)
         {
-            underWay.Add(append);
+            inFlight.Add(append);
             return true;
         }
 
-        Interlocked.Decrement(ref underWay.Count);
+        Interlocked.Decrement(ref inFlight.Count);
         Interlocked.Increment(ref Context.Counters.RaftMessagesDropped);
         return false;
     }
 
     private void Send(NodeId to, in RaftMessage append, ByteBuffer batch)
     {
-        if (!Context.Fragments.TrySend(to, PeerFrame.Raft, RaftBatch.NumberOf(id, append.Index), batch)) Interlocked.Increment(ref Context.Counters.RaftMessagesDropped);
+        if (!Context.Fragments.TrySend(to, PeerFrame.Raft, RaftBatch.NumberOf(id, append.Index), batch))
+            Interlocked.Increment(ref Context.Counters.RaftMessagesDropped);
     }
 
     /// <summary>
@@ -164,7 +165,8 @@ internal sealed class ColdAppends(Shard shard, PartitionId id, RaftNode raft, Pa
         }
         catch (IOException corruption) when (corruption is CorruptionException or DiskException)
         {
-            Context.Log.Warn($"partition {id.Value}: entry {entry.Index} cannot be read from the log, so replicas that lack it get a snapshot: {corruption.Message}");
+            Context.Log.Warn(
+                $"partition {id.Value}: entry {entry.Index} cannot be read from the WAL, so replicas that lack it get a snapshot: {corruption.Message}");
             shard.Post(ShardEvent.LogRecycled(id, entry.Index));
             return false;
         }

@@ -21,17 +21,17 @@ public sealed unsafe class PayloadLog : IDisposable
     private readonly List<Chunk> _chunks = [];
     private readonly Dictionary<LogIndex, ReadOnlyMemory<byte>> _large = [];
 
-    /// <summary>Of all entries. There may be many millions of them.</summary>
+    /// <summary>The addresses of all entries. There may be many millions.</summary>
     private readonly PagedQueue<WalAddress> _addresses = new();
 
-    /// <summary>Of the newest entries, which are in memory.</summary>
+    /// <summary>The payloads of the newest entries, which are in memory.</summary>
     private readonly PagedQueue<Payload> _payloads = new();
 
     private int _chunksDropped;
 
     private struct Payload
     {
-        /// <summary>Null for a large one.</summary>
+        /// <summary>This is null for a large payload.</summary>
         public byte* Start;
 
         public int Length;
@@ -68,8 +68,7 @@ public sealed unsafe class PayloadLog : IDisposable
     }
 
     /// <summary>As <see cref="Append(LogIndex, ReadOnlySpan{byte})"/>, without a copy.</summary>
-    /// <param name="index">The entry's.</param>
-    /// <param name="payload">Nobody changes it any more.</param>
+    /// <param name="payload">The caller must not change it afterwards.</param>
     public void Append(LogIndex index, ReadOnlyMemory<byte> payload)
     {
         Add(index, default);
@@ -115,11 +114,11 @@ public sealed unsafe class PayloadLog : IDisposable
         return payload.ToArray();
     }
 
-    /// <summary>The array in which the payload of a large entry stands; null for others. Nobody changes it.</summary>
+    /// <summary>Returns the immutable array that holds the payload of a large entry, or null for other entries.</summary>
     public byte[]? LargeArrayOf(LogIndex index) =>
         _large.TryGetValue(index, out var large) && MemoryMarshal.TryGetArray(large, out var segment) ? segment.Array : null;
 
-    /// <summary>Forgets the entries from <paramref name="from"/> on (a leader's log won over ours).</summary>
+    /// <summary>Removes the entries from <paramref name="from"/> on, which conflict with the leader's log.</summary>
     public void TruncateFrom(LogIndex from)
     {
         while (_payloads.Count > 0 && LastIndex >= from)

@@ -6,40 +6,40 @@ using KvStore.Core.Storage.Wal;
 namespace KvStore.Core.Node.Replicas.Log;
 
 /// <summary>
-/// Writes entries again that a replica cannot apply for now, because it has halted or is being replaced, or because no majority has decided them
-/// (<see cref="RewritePace"/>). They are in memory, and bounded.
+/// Rewrites unapplied entries at the end of the WAL, so that they do not pin old segments (<see cref="RewritePace"/>). They stay unapplied if the replica has
+/// halted or is installing a snapshot, or if no majority has committed them. They are in memory, and their size is bounded.
 /// </summary>
-internal sealed class PinnedLog(Shard shard, Replica partition, RaftNode raft, AppendFlowControl flowControl)
+internal sealed class PinnedLog(Shard shard, Replica replica, RaftNode raft, AppendFlowControl flowControl)
 {
     /// <summary>
-    /// More may not fit into one submission. With large memtables, a replica that halted before a crash can have more. The log keeps it until the replica is
-    /// replaced.
+    /// More may not fit into one submission. With large memtables, a replica that halted before a crash can have more. The WAL keeps those until the replica
+    /// is replaced.
     /// </summary>
     private const long MaxBytes = WalFormat.MaxSegmentBytes / 4;
 
     /// <summary>A replica that has applied nothing for so long waits for something, for example for a disk that hangs.</summary>
     private const long MaxMsPerEntry = 10_000;
 
-    /// <summary>Of each entry in a submission, beside its payload.</summary>
+    /// <summary>The bytes that an entry takes in a submission, beside its payload.</summary>
     private const long EntryOverhead = 64;
 
     private readonly RewritePace _pace = new(shard);
     private (LogIndex Applied, long SinceMs) _last = (LogIndex.Zero, shard.NowMs);
 
-    /// <summary>Callers may repeat this.</summary>
+    /// <summary>Rewrites the entries if that is due. Callers may repeat this.</summary>
     public void WriteAgain()
     {
         var from = raft.Applied.Next;
-        var bytes = partition.Log.MemoryBytes + ((long)(raft.Log.LastIndex.Value - raft.Applied.Value) * EntryOverhead);
+        var bytes = replica.Log.MemoryBytes + ((long)(raft.Log.LastIndex.Value - raft.Applied.Value) * EntryOverhead);
         if (from > raft.Log.LastIndex || IsApplying() || bytes > MaxBytes || !_pace.IsDue || !shard.Log.HasCapacityFor(bytes)) return;
         _pace.Pause();
-        _pace.Count(shard.Log.AddAgain(partition, from, raft.Log));
+        _pace.Count(shard.Log.AddAgain(replica, from, raft.Log));
     }
 
-    /// <summary>Decided entries are applied in a moment. Just after a start, they may be most of the log.</summary>
+    /// <summary>Committed entries will be applied in a moment, and need no rewrite. Just after a start, they may be most of the WAL.</summary>
     private bool IsApplying()
     {
         if (_last.Applied != raft.Applied) _last = (raft.Applied, shard.NowMs);
-        return raft.Applied < raft.Commit && partition.Status.Halt is null && !flowControl.IsInstalling && shard.NowMs - _last.SinceMs < MaxMsPerEntry;
+        return raft.Applied < raft.Commit && replica.Status.Halt is null && !flowControl.IsInstalling && shard.NowMs - _last.SinceMs < MaxMsPerEntry;
     }
 }

@@ -4,14 +4,16 @@ using KvStore.Core.Storage.Wal;
 
 namespace KvStore.Core.Node.Replicas.Log;
 
-/// <summary>Gives each record of the log to its replica.</summary>
+/// <summary>Dispatches each record of the WAL to the recovery of its replica.</summary>
 internal sealed class RecoveryReplay(Dictionary<PartitionId, ReplicaRecovery> partitions) : IWalReplay
 {
     private readonly HashSet<PartitionId> _strangers = [];
 
     public DetachedRecovery Detached { get; } = new();
 
-    /// <summary>Partitions that are in the log, but are no replicas here. There was a crash while they were being closed, or only a spare copy is left.</summary>
+    /// <summary>
+    /// The partitions that are in the WAL, but have no replica on this node. The node crashed while it closed them, or only an orphaned replica is left.
+    /// </summary>
     public IReadOnlyCollection<PartitionId> Strangers => _strangers;
 
     public void OnRecycled(PartitionId partition, LogIndex through)

@@ -10,10 +10,10 @@ namespace KvStore.Core.Node.Replicas.Log;
 /// Rebuilds one partition's log from the WAL. Only the storage engine's manifest says what is applied. Older entries are kept by address, for
 /// followers. If a log does not have the applied entry, it is dropped.
 /// </summary>
-/// <param name="applied">As the manifest says.</param>
+/// <param name="applied">The applied state according to the manifest.</param>
 internal sealed class ReplicaRecovery(AppliedState applied)
 {
-    /// <summary>There may be many millions. They take no more memory than while the node runs.</summary>
+    /// <summary>There may be many millions of entries. They take no more memory here than in a running node.</summary>
     private readonly RaftLog _entries = new();
     private HardStateRecord _hardState;
 
@@ -30,7 +30,7 @@ internal sealed class ReplicaRecovery(AppliedState applied)
     public bool MustRestartLog { get; private set; }
 
     /// <summary>
-    /// Entries are neither in the store nor in the log. The log drops entries only when the store has them, so the store is an older copy than the log.
+    /// Whether entries are missing from both the store and the log. The WAL drops only flushed entries, so the store must be older than the WAL.
     /// </summary>
     public bool IsStoreOlder => HasGap && !IsOfAnotherLog;
 
@@ -43,7 +43,7 @@ internal sealed class ReplicaRecovery(AppliedState applied)
     private bool IsOfAnotherLog =>
         applied.Index <= _entries.SnapshotIndex && _entries.FirstIndex <= _entries.LastIndex && _entries.TermAt(_entries.FirstIndex) < applied.Term;
 
-    /// <summary>The entry before the first one was in a segment that is gone.</summary>
+    /// <summary>Whether the entry before the first one was in a recycled segment, so that its term is unknown.</summary>
     private bool IsStartUnknown => _entries.SnapshotIndex > LogIndex.Zero && _entries.SnapshotTerm == Term.Zero;
 
     public void OnRecycled(LogIndex through) => Restart(through.Next);
@@ -98,7 +98,7 @@ internal sealed class ReplicaRecovery(AppliedState applied)
     }
 
     /// <summary>The Raft node, in the state of its last durable record.</summary>
-    /// <param name="configuration">As of the applied entry.</param>
+    /// <param name="configuration">The configuration as of the applied entry.</param>
     public RaftNode Finish(RaftOptions options, ReplicaId self, RaftConfiguration configuration, Prng random)
     {
         var log = Entries();
@@ -107,7 +107,7 @@ internal sealed class ReplicaRecovery(AppliedState applied)
         return new RaftNode(options, self, configuration, hardState, log, applied.Index, log.LastIndex, random);
     }
 
-    /// <summary>What the log holds, from the applied entry on or from before. Called once.</summary>
+    /// <summary>Returns the recovered log, which begins at or before the applied entry. Called once.</summary>
     public RaftLog Entries()
     {
         if (IsStartUnknown && _entries.SnapshotIndex == applied.Index && !IsOfAnotherLog) _entries.SnapshotTerm = applied.Term;
@@ -121,16 +121,18 @@ internal sealed class ReplicaRecovery(AppliedState applied)
         return _entries;
     }
 
-    /// <summary>This node's own fast writes may have been acknowledged. So local reads show them again, and they are at risk until they are committed.</summary>
-    public void RestoreFastWrites(Replica partition)
+    /// <summary>
+    /// This node's own fast writes may have been acknowledged. So local reads show them again, and they are at risk until they are committed.
+    /// </summary>
+    public void RestoreFastWrites(Replica replica)
     {
-        var (log, context) = (partition.Raft.Log, partition.Context);
+        var (log, context) = (replica.Raft.Log, replica.Context);
         for (var index = applied.Index.Next; index <= log.LastIndex; index = index.Next)
         {
             if (!Log.TryGet(index, out var payload)) continue;
             if (!WriteEntry.IsFast(payload, out var header) || header.Origin != context.Self) continue;
-            WriteEntry.ShowInOverlay(partition.Store, log.TermAt(index), index, payload);
-            if (index > partition.Raft.Commit) partition.Writes.AddAtRisk(index, payload.Length, context.NowNs);
+            WriteEntry.ShowInOverlay(replica.Store, log.TermAt(index), index, payload);
+            if (index > replica.Raft.Commit) replica.Writes.AddAtRisk(index, payload.Length, context.NowNs);
         }
     }
 

@@ -1,11 +1,11 @@
 namespace KvStore.Core.Node.Replicas.Log;
 
 /// <summary>
-/// Records that are needed for long would keep all of the log behind them. So they are written again at its end, and the log in between can be dropped. This
-/// says how often.
+/// Limits how often long-lived records are rewritten. Such a record would pin all later segments of the WAL, so it is rewritten at the end, and the segments
+/// in between can be dropped.
 /// </summary>
 /// <remarks>
-/// What is written again does not count as written. Otherwise two partitions whose records exceed the log's budget would move each other to the end for ever.
+/// Rewritten bytes do not count as written. Otherwise two partitions whose records exceed the WAL's budget would make each other rewrite forever.
 /// </remarks>
 internal sealed class RewritePace(Shard shard)
 {
@@ -20,6 +20,6 @@ internal sealed class RewritePace(Shard shard)
 
     public void Pause() => _notBeforeBytes = WrittenBytes + _pauseBytes;
 
-    /// <summary>So many bytes are written again.</summary>
+    /// <summary>Counts bytes that were rewritten.</summary>
     public void Count(int bytes) => Interlocked.Add(ref shard.Context.LogBytesWrittenAgain, bytes);
 }

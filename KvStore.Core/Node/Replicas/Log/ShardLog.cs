@@ -7,28 +7,27 @@ using KvStore.Core.Storage.Wal;
 namespace KvStore.Core.Node.Replicas.Log;
 
 /// <summary>
-/// Gathers what the partitions of one shard write to the WAL during a slice, and submits it once. Each partition hears when its part is durable. Only
-/// the shard uses this.
+/// Collects the records that the replicas of one shard write during a slice, and submits them to the WAL at once. It notifies each replica when its records
+/// are durable. Only the shard uses this class.
 /// </summary>
-/// <param name="context">Of the node.</param>
-/// <param name="active">The partitions that took part in this slice.</param>
+/// <param name="active">The replicas that take part in the current slice.</param>
 internal sealed class ShardLog(NodeContext context, IReadOnlyList<Replica> active)
 {
     private const int MaxSubmissionBytes = 8 << 20;
 
-    /// <summary>A disk that hangs or has died is noticed only by a write. So a log that has been idle for this long gets one.</summary>
+    /// <summary>A disk that hangs or has died is noticed only by a write. So a WAL that has been idle for this long gets a probe record.</summary>
     private const long ProbeAfterNs = 10_000_000_000;
 
     private readonly WalWriteBuffer _buffer = new();
-    private readonly List<(Replica? Partition, LogIndex Index, DetachedWrite? Write)> _owners = [];
+    private readonly List<(Replica? Replica, LogIndex Index, DetachedWrite? Write)> _owners = [];
     private Queue<DurableWait> _waits = new();
     private WalAddress[] _addresses = new WalAddress[64];
     private WriteAheadLog? _wal;
     private (Lsn Last, long SinceNs) _idle;
 
-    private readonly record struct DurableWait(Lsn After, Replica? Partition, Term Term, LogIndex Index, Term HardStateTerm, Action? Next = null);
+    private readonly record struct DurableWait(Lsn After, Replica? Replica, Term Term, LogIndex Index, Term HardStateTerm, Action? Next = null);
 
-    /// <summary>Whether an idle log gets a record every second. Any thread.</summary>
+    /// <summary>Whether an idle WAL gets a record every second. Any thread.</summary>
     public bool ProbesEverySecond { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     public WriteAheadLog Wal => _wal!;
@@ -37,17 +36,17 @@ internal sealed class ShardLog(NodeContext context, IReadOnlyList<Replica> activ
 
     public Lsn Durable => _wal!.Durable;
 
-    /// <summary>Whether a partition waits for submitted records.</summary>
+    /// <summary>Whether a replica waits for submitted records.</summary>
     public bool IsAwaited => _waits.Count > 0;
 
-    /// <summary>Whether something that a partition waits for is durable.</summary>
-    public bool HasNews => _waits.TryPeek(out var wait) && wait.After <= Durable;
+    /// <summary>Whether records that a replica waits for have become durable.</summary>
+    public bool HasNewlyDurable => _waits.TryPeek(out var wait) && wait.After <= Durable;
 
     public void Attach(WriteAheadLog wal) => _wal = wal;
 
     /// <summary>
-    /// Whether entries fit into the log without new space. On a full disk, asking for space would end the node. Half a segment is reserved for
-    /// records that cannot be refused, and for other shards. Larger entries may need a separate file.
+    /// Whether entries fit into the WAL without new disk space. On a full disk, asking for space would stop the node. Half a segment is reserved for records
+    /// that cannot be refused, and for other shards. Larger entries may need a separate file.
     /// </summary>
     public bool HasCapacityFor(long bytes)
     {
@@ -56,49 +55,46 @@ internal sealed class ShardLog(NodeContext context, IReadOnlyList<Replica> activ
         return bytes <= half && _wal!.ReservedBytes - _buffer.Bytes >= bytes + half;
     }
 
-    /// <summary>Whether the disk has to show that it still works. Called once a second.</summary>
+    /// <summary>Whether the WAL needs a probe record to test the disk. Called once a second.</summary>
     public bool NeedsProbe(long nowNs)
     {
         if (_idle.Last != LastSubmitted) _idle = (LastSubmitted, nowNs);
         return (ProbesEverySecond || nowNs - _idle.SinceNs >= ProbeAfterNs) && Durable == _idle.Last;
     }
 
-    /// <summary>Hands an entry to the WAL, and keeps it in the partition's log: a large one stands in the same array for both, and for the followers.</summary>
-    /// <param name="partition">Whose.</param>
-    /// <param name="term">The entry's.</param>
-    /// <param name="index">The entry's.</param>
-    /// <param name="payload">The entry.</param>
+    /// <summary>
+    /// Hands an entry to the WAL, and appends it to the replica's log. A large entry is not copied: the WAL, the log and the followers' messages share its
+    /// array.
+    /// </summary>
     /// <param name="around">See <see cref="WalWriteBuffer.AddLargeEntry"/>.</param>
-    public void Add(Replica partition, Term term, LogIndex index, ReadOnlySpan<byte> payload, byte[]? around)
+    public void Add(Replica replica, Term term, LogIndex index, ReadOnlySpan<byte> payload, byte[]? around)
     {
         var isLarge = payload.Length > context.Fragments.LargeBytes;
         if (isLarge || _buffer.HoldsLarge || _buffer.Bytes + payload.Length > Math.Min(MaxSubmissionBytes, context.Options.WalSegmentBytes / 2)) Submit();
-        if (isLarge) partition.Log.Append(index, _buffer.AddLargeEntry(partition.Id, term, index, payload, around));
+        if (isLarge) replica.Log.Append(index, _buffer.AddLargeEntry(replica.Id, term, index, payload, around));
         else
         {
-            partition.Log.Append(index, payload);
-            _buffer.AddEntry(partition.Id, term, index, payload);
+            replica.Log.Append(index, payload);
+            _buffer.AddEntry(replica.Id, term, index, payload);
         }
 
-        _owners.Add((partition, index, null));
+        _owners.Add((replica, index, null));
     }
 
     /// <summary>
     /// Writes the entries of a partition from an index to its end again. They replace the older ones. This happens in one submission, so a crash
     /// leaves either the old or the new ones. Returns their size in bytes.
     /// </summary>
-    /// <param name="partition">Whose.</param>
-    /// <param name="from">The first.</param>
-    /// <param name="terms">Knows the entries' terms; their payloads are in memory.</param>
-    public int AddAgain(Replica partition, LogIndex from, RaftLog terms)
+    /// <param name="terms">Supplies the terms of the entries. Their payloads must be in memory.</param>
+    public int AddAgain(Replica replica, LogIndex from, RaftLog terms)
     {
         Submit();
-        AddTruncate(partition, from);
+        AddTruncate(replica, from);
         for (var index = from; index <= terms.LastIndex; index = index.Next)
         {
-            Invariant.Check(partition.Log.TryGet(index, out var payload));
-            _buffer.AddEntry(partition.Id, terms.TermAt(index), index, payload);
-            _owners.Add((partition, index, null));
+            Invariant.Check(replica.Log.TryGet(index, out var payload));
+            _buffer.AddEntry(replica.Id, terms.TermAt(index), index, payload);
+            _owners.Add((replica, index, null));
         }
 
         var bytes = _buffer.Bytes;
@@ -106,37 +102,37 @@ internal sealed class ShardLog(NodeContext context, IReadOnlyList<Replica> activ
         return bytes;
     }
 
-    /// <summary>Keeps a detached write. Its address is known after the next submission.</summary>
-    /// <param name="replaced">The time of the write whose place it takes; 0 for none.</param>
+    /// <summary>Adds a detached write. Its address is known after the next submission.</summary>
+    /// <param name="replaced">The time of the write that it replaces, or 0.</param>
     public void AddDetached(PartitionId partition, DetachedWrite write, ulong replaced, ReadOnlySpan<byte> operations)
     {
         _buffer.AddDetachedWrite(partition, write.Time, write.Seen, replaced, operations);
         _owners.Add((null, default, write));
     }
 
-    /// <summary>Detached writes up to a record are merged.</summary>
+    /// <summary>Records that the detached writes up to an LSN are merged.</summary>
     public void AddRelease(PartitionId partition, Lsn through)
     {
         _buffer.AddDetachedRelease(partition, through);
         _owners.Add(default);
     }
 
-    public void AddTruncate(Replica partition, LogIndex from)
+    public void AddTruncate(Replica replica, LogIndex from)
     {
-        _buffer.AddTruncate(partition.Id, from);
+        _buffer.AddTruncate(replica.Id, from);
         _owners.Add(default);
     }
 
-    public void AddHardState(Replica partition, in HardState state)
+    public void AddHardState(Replica replica, in HardState state)
     {
-        _buffer.AddHardState(partition.Id, new HardStateRecord(state.Term, state.Vote.Value, state.Commit));
+        _buffer.AddHardState(replica.Id, new HardStateRecord(state.Term, state.Vote.Value, state.Commit));
         _owners.Add(default);
-        (partition.LoggedHardState, partition.LoggedCommit) = (state.Term, state.Commit);
+        (replica.LoggedHardState, replica.LoggedCommit) = (state.Term, state.Commit);
     }
 
-    public void AddSnapshot(Replica partition, LogIndex index, Term term)
+    public void AddSnapshot(Replica replica, LogIndex index, Term term)
     {
-        _buffer.AddAppliedSnapshot(partition.Id, index, term);
+        _buffer.AddAppliedSnapshot(replica.Id, index, term);
         _owners.Add(default);
     }
 
@@ -148,40 +144,40 @@ internal sealed class ShardLog(NodeContext context, IReadOnlyList<Replica> activ
         var lsn = _wal!.Submit(_buffer, _addresses);
         for (var i = 0; i < count; i++)
         {
-            if (_owners[i].Partition is { } owner) owner.Log.SetAddress(_owners[i].Index, _addresses[i]);
+            if (_owners[i].Replica is { } owner) owner.Log.SetAddress(_owners[i].Index, _addresses[i]);
             else _owners[i].Write?.PlaceAt(_addresses[i], new Lsn(lsn.Value - (ulong)(count - 1 - i)));
         }
 
         _owners.Clear();
-        foreach (var partition in active)
+        foreach (var replica in active)
         {
-            if (partition.LastLogged.Index.Value == 0 && partition.LoggedHardState is null) continue;
+            if (replica.LastLogged.Index.Value == 0 && replica.LoggedHardState is null) continue;
             _waits.Enqueue(new DurableWait(
-                lsn, partition, partition.LastLogged.Term, partition.LastLogged.Index, partition.LoggedHardState ?? Term.Zero));
-            partition.LastLogged = default;
-            partition.LoggedHardState = null;
+                lsn, replica, replica.LastLogged.Term, replica.LastLogged.Index, replica.LoggedHardState ?? Term.Zero));
+            replica.LastLogged = default;
+            replica.LoggedHardState = null;
         }
     }
 
-    /// <summary>Runs something when everything that was added so far is durable.</summary>
+    /// <summary>Runs a callback when everything that was added so far is durable.</summary>
     public void WhenDurable(Action next)
     {
         Submit();
         _waits.Enqueue(new DurableWait(LastSubmitted, null, default, default, default, next));
     }
 
-    /// <summary>Tells the partitions what has become durable. Those that then have something to do take part in this slice.</summary>
-    public void TellDurable(Lsn through, Action<Replica> takesPart)
+    /// <summary>Notifies the replicas whose records have become durable. Those that then have work take part in this slice.</summary>
+    public void NotifyDurable(Lsn through, Action<Replica> markDirty)
     {
         while (_waits.TryPeek(out var wait) && wait.After <= through)
         {
             _waits.Dequeue();
             wait.Next?.Invoke();
-            if (wait.Partition is not { } partition) continue;
-            if (partition.OnDurable(wait.Term, wait.Index, wait.HardStateTerm)) takesPart(partition);
+            if (wait.Replica is not { } replica) continue;
+            if (replica.OnDurable(wait.Term, wait.Index, wait.HardStateTerm)) markDirty(replica);
         }
     }
 
-    /// <summary>A partition is closed, so nobody needs its notices any more.</summary>
-    public void Forget(Replica partition) => _waits = new Queue<DurableWait>(_waits.Where(wait => wait.Partition != partition));
+    /// <summary>Drops the pending notifications of a closed replica.</summary>
+    public void Forget(Replica replica) => _waits = new Queue<DurableWait>(_waits.Where(wait => wait.Replica != replica));
 }

@@ -11,7 +11,7 @@ public enum BarrierVerdict : byte
     /// </summary>
     Ready,
 
-    /// <summary>This node is not the primary, or not any more. Ask another node. That is always permitted, because a read has no effect.</summary>
+    /// <summary>This node is not the leader, or not any more. Ask another node. That is always permitted, because a read has no effect.</summary>
     NotPrimary,
 
     /// <summary>The deadline passed.</summary>
@@ -21,14 +21,14 @@ public enum BarrierVerdict : byte
 /// <summary>Receives the end of a read's wait. Called once, on the shard's thread, so it must not block.</summary>
 public interface IBarrierCompletion
 {
-    /// <summary>Nobody waits for the read any more. Then it ends as if its deadline had passed.</summary>
+    /// <summary>Whether the client has stopped waiting. The read then ends as if its deadline had passed.</summary>
     bool IsPointless => false;
 
     void OnBarrier(PartitionId partition, BarrierVerdict verdict, NodeId leader);
 }
 
 /// <summary>
-/// A read that waits at a replica until it may be answered. A quorum read waits for the confirmation of the primary (ReadIndex: Ongaro's thesis,
+/// A read that waits at a replica until it may be answered. A quorum read waits for the confirmation of the leader (ReadIndex: Ongaro's thesis,
 /// section 6.4). Any other read waits for entries that this replica does not have yet.
 /// </summary>
 public sealed class ReadBarrier

@@ -5,7 +5,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Replicas.Reads;
 
-/// <summary>The reads that wait at one replica, until it is confirmed as primary, or until an entry is applied.</summary>
+/// <summary>The reads that wait at one replica, until it is confirmed as leader, or until an entry is applied.</summary>
 /// <remarks>
 /// When a read arrives, it notes the index that it must see. Then it needs a confirmation of leadership that began after that, in a term in which the
 /// leader has committed an entry (Ongaro's thesis, section 6.4). One round of confirmations serves every read that waited when it began.
@@ -69,7 +69,7 @@ internal sealed class ReplicaReads(PartitionId id, RaftNode raft, ReplicaWrites 
         while (_unapplied.TryPeek(out var read, out var entry) && raft.Applied >= entry) End(_unapplied.Dequeue(), BarrierVerdict.Ready);
     }
 
-    /// <summary>Leadership is gone, or the node stops: whatever waits is asked elsewhere.</summary>
+    /// <summary>Ends all waiting reads, because leadership is lost or the node stops. The coordinator retries them elsewhere.</summary>
     public void OnLost()
     {
         foreach (var queue in (ReadOnlySpan<Queue<ReadBarrier>>)[_beforeRound, _inRound, _confirmed])
@@ -111,17 +111,17 @@ internal sealed class ReplicaReads(PartitionId id, RaftNode raft, ReplicaWrites 
     /// <summary>See <see cref="ReplicaState.HoldsAllAcknowledged"/>.</summary>
     private bool HoldsAllAcknowledged => HasAppliedInTerm && raft.TransferTarget.IsNone;
 
-    /// <summary>Whether this primary has applied an entry of its term: then it has applied all entries of earlier terms that will ever be in the log.</summary>
+    /// <summary>Whether this leader has applied an entry of its term: then it has applied all entries of earlier terms that will ever be in the log.</summary>
     private bool HasAppliedInTerm => raft.Role == RaftRole.Leader && raft.Log.TermAt(raft.Applied) == raft.Term;
 
     /// <summary>The index of the first entry of this term, also if that is still to come. Only known until the entry is applied.</summary>
     private LogIndex FirstOfTerm => raft.Log.LastAtOrBelow(raft.Log.LastIndex, new Term(raft.Term.Value - 1)).Next;
 
     /// <summary>
-    /// Whether a read that is not a quorum read sees every acknowledged write up to an entry. The overlay has only fast writes. So it is enough only
-    /// if no other write above the applied index can have been acknowledged: at a primary that has applied an entry of its term, and for entries of
-    /// this term. (A deposed primary that does not know it still acknowledges fast writes. Their indexes say nothing about the later primary's
-    /// entries at the same indexes. So nobody waits for these, either.)
+    /// Whether a read that is not a quorum read sees every acknowledged write up to an entry. The overlay has only fast writes. So it is enough only if no
+    /// other write above the applied index can have been acknowledged: at a leader that has applied an entry of its term, and for entries of this term. (A
+    /// deposed leader that does not know it still acknowledges fast writes. Their indexes say nothing about the later leader's entries at the same indexes.
+    /// So no read waits for these, either.)
     /// </summary>
     private bool Shows(in Primitives.Version entry) => raft.Applied >= entry.Index
         || (HasAppliedInTerm && entry.Term < raft.Term)

@@ -4,7 +4,7 @@ namespace KvStore.Core.Node.Replicas.Reads;
 
 /// <summary>Calculates how old a local answer of one replica may be at most.</summary>
 /// <remarks>
-/// A follower sends each peer its own clock reading s. When s has arrived, the primary reads its last log index L, and sends s back. Every write that
+/// A follower sends each peer its own clock reading s. When s has arrived, the leader reads its last log index L, and sends s back. Every write that
 /// was acknowledged before s has an index of at most L. So when the follower has applied L, its state is not older than s. The arrival time of a
 /// heartbeat would be wrong, because it may have waited in a socket. The commit index would be wrong, because a fast write is acknowledged before it
 /// is committed. Only one attestation is pending at a time. If each newer one replaced it, none would ever complete under steady writes.
@@ -19,8 +19,11 @@ public sealed class Staleness
     private long _newestNs;
     private LogIndex _newestIndex;
 
-    /// <summary>The primary of <paramref name="term"/> says that its log ended at <paramref name="last"/> some time after this node's clock read <paramref name="sentNs"/>.</summary>
-    /// <param name="durableTerm">This replica's durable term. Attestations of other terms are worthless here.</param>
+    /// <summary>
+    /// The leader of <paramref name="term"/> says that its log ended at <paramref name="last"/> some time after this node's clock read
+    /// <paramref name="sentNs"/>.
+    /// </summary>
+    /// <param name="durableTerm">This replica's durable term. Attestations of other terms are ignored.</param>
     public void Attest(Term term, LogIndex last, long sentNs, Term durableTerm, LogIndex applied)
     {
         if (term != durableTerm) return;
@@ -35,7 +38,7 @@ public sealed class Staleness
         }
     }
 
-    /// <summary>For the primary itself: a majority followed it in its term when it sent the heartbeat with this time.</summary>
+    /// <summary>Called on the leader: a majority followed it in its term when it sent the heartbeat with this time.</summary>
     public void Confirm(long sentNs)
     {
         lock (_gate)
@@ -46,7 +49,7 @@ public sealed class Staleness
         }
     }
 
-    /// <summary>The replica's state was replaced. Nothing is known about it until the next attestation of the primary.</summary>
+    /// <summary>The replica's state was replaced. Nothing is known about it until the next attestation of the leader.</summary>
     public void Forget()
     {
         lock (_gate) _baseNs = _pendingNs = _newestNs = 0;

@@ -4,36 +4,36 @@ using KvStore.Core.Raft;
 namespace KvStore.Core.Node.Replicas.Replication;
 
 /// <summary>
-/// Decides how much of an append this replica accepts. While a snapshot replaces the state, it accepts nothing, because the snapshot will reset the log.
-/// When memory or the log is full, or the disk is behind, it accepts no entries with records. Entries without records are accepted with all that comes before them, because
-/// a new primary needs them.
-/// The leader is told when there is room again (docs/decisions/006-room.md).
+/// Decides how much of an append this follower accepts. While a snapshot replaces the state, it accepts nothing, because the snapshot will reset the log.
+/// When memory or the WAL is full, or the disk is behind, it accepts only entries that a new leader needs (<see cref="EntryHandler.BypassesFlowControl"/>),
+/// with all that precede them. It tells the leader when it has capacity again (docs/decisions/006-room.md).
 /// </summary>
 internal sealed class AppendFlowControl(Shard shard, RaftNode raft, ApplyQueue applies)
 {
     private const long CapacityPollMs = 5;
     private const int None = -1;
 
-    /// <summary>The size of the last refused append. None if there is room again.</summary>
-    private int _turnedAwayBytes = None;
+    /// <summary>The size of the last refused append, or <see cref="None"/> once there is capacity again.</summary>
+    private int _refusedBytes = None;
 
-    /// <summary>A snapshot is replacing the state.</summary>
+    /// <summary>Whether a snapshot is replacing the state.</summary>
     public bool IsInstalling { get; set; }
 
-    /// <summary>When to call <see cref="HasCapacityAgain"/>, in the shard's ms; long.MaxValue if nothing waits for room.</summary>
-    public long NextLookMs => _turnedAwayBytes != None || (applies.WaitsForCapacity && !IsInstalling) ? shard.NowMs + CapacityPollMs : long.MaxValue;
+    /// <summary>When to call <see cref="HasCapacityAgain"/>, in the shard's ms; long.MaxValue if nothing waits for capacity.</summary>
+    public long NextCheckMs => _refusedBytes != None || (applies.WaitsForCapacity && !IsInstalling) ? shard.NowMs + CapacityPollMs : long.MaxValue;
 
     private bool IsEngineFull => shard.Context.Storage().IsFull;
 
-    /// <summary>The disk hangs, or is far behind. What is on its way to it is in memory, for all partitions, and the others commit without this node.</summary>
+    /// <summary>
+    /// Whether the disk hangs or is far behind. Pending WAL writes of all partitions pile up in memory, because the other nodes commit without this one.
+    /// </summary>
     private bool IsDiskBehind => shard.Log.Wal.PendingBytes > shard.Context.Options.MaxNodeUncommittedBytes;
 
     private bool HasCapacityFor(int bytes) => !IsInstalling && !applies.IsFull && !IsEngineFull && !IsDiskBehind && shard.Log.HasCapacityFor(bytes);
 
     /// <summary>Reads what Raft needs to know about the entries of an append.</summary>
-    /// <param name="entries">As they came.</param>
-    /// <param name="count">How many there should be.</param>
-    /// <param name="meta">Of each.</param>
+    /// <param name="entries">The encoded entries.</param>
+    /// <param name="count">The number of entries according to the message.</param>
     /// <param name="capacity">How many entries, from the first on, can be accepted.</param>
     /// <returns>False if they are not well-formed.</returns>
     public bool TryRead(ReadOnlySpan<byte> entries, int count, out ReadOnlySpan<EntryMeta> meta, out int capacity)
@@ -51,20 +51,20 @@ internal sealed class AppendFlowControl(Shard shard, RaftNode raft, ApplyQueue a
             scratch[i] = new EntryMeta(term, payload.Length, ConfigurationEntry.Is(payload));
         }
 
-        if (capacity < count) _turnedAwayBytes = size;
+        if (capacity < count) _refusedBytes = size;
         return true;
     }
 
-    /// <summary>Tells the leader that there is room again. True if something has waited for room. This may also be a committed entry.</summary>
+    /// <summary>Tells the leader when there is capacity again. Returns true if an append or a committed entry has waited for it.</summary>
     public bool HasCapacityAgain()
     {
-        var wasTurnedAway = _turnedAwayBytes != None && HasCapacityFor(_turnedAwayBytes);
-        if (wasTurnedAway)
+        var wasRefused = _refusedBytes != None && HasCapacityFor(_refusedBytes);
+        if (wasRefused)
         {
-            _turnedAwayBytes = None;
+            _refusedBytes = None;
             raft.ReportCapacity();
         }
 
-        return wasTurnedAway || (applies.WaitsForCapacity && !IsInstalling && !IsEngineFull);
+        return wasRefused || (applies.WaitsForCapacity && !IsInstalling && !IsEngineFull);
     }
 }

@@ -4,9 +4,9 @@ using KvStore.Core.Raft;
 
 namespace KvStore.Core.Node.Replicas.Replication;
 
-/// <summary>What a primary knows about another member of its group, while that has learners.</summary>
-/// <param name="HasAnswered">It has stored something. Before that, its node may not know about it.</param>
-/// <param name="HasCaughtUp">It durably holds everything that the primary's log held a second ago, so it does not delay writes as a voter.</param>
+/// <summary>What a leader knows about another member of its group, while that has learners.</summary>
+/// <param name="HasAnswered">Whether it has stored an entry. Before that, its node may not have opened the replica.</param>
+/// <param name="HasCaughtUp">Whether it durably holds everything that the leader's log held a second ago, so it does not delay writes as a voter.</param>
 public readonly record struct MemberProgress(ReplicaId Replica, bool HasAnswered, bool HasCaughtUp);
 
 /// <summary>Measures how far the other replicas of a group are behind the one here, if that one leads.</summary>
@@ -19,17 +19,17 @@ internal sealed class FollowerTracker(NodeContext context, PartitionId id, RaftN
     private (Term Term, LogIndex Last, long AtMs) _newest;
     private LogIndex? _secondAgo;
 
-    /// <summary>Whether this primary waits for a majority, and no entry has been committed for a while. Ends with the next committed entry.</summary>
+    /// <summary>Whether this leader waits for a majority, and no entry has been committed for a while. Ends with the next committed entry.</summary>
     public bool IsUndecided => raft.Role == RaftRole.Leader && _undecided == (raft.Term, raft.Commit);
 
-    /// <summary>Whether this primary is the only voter, because an operator gave up the others. A strong write promises more than one copy.</summary>
+    /// <summary>Whether this leader is the only voter, because a forced recovery gave up the others. A strong write promises more than one replica.</summary>
     public bool IsAlone => raft.Role == RaftRole.Leader && raft.Configuration.Voters.Length == 1;
 
     /// <summary>When a write has waited this long for a majority, the next one would have no better chance.</summary>
     private double UndecidedSeconds => (Math.Max(5_000_000_000, 5 * context.Options.TimeoutNs) + (2 * QuorumSyncTime.Of(context, raft.Configuration))) / 1e9;
 
     /// <summary>Publishes how far the members are. Called at least once a second, and at every tick while there are learners.</summary>
-    public void LookAtMembers(long nowMs)
+    public void PublishProgress(long nowMs)
     {
         if (_newest.Term != raft.Term || raft.Role != RaftRole.Leader)
         {
@@ -44,7 +44,8 @@ internal sealed class FollowerTracker(NodeContext context, PartitionId id, RaftN
         }
 
         var isChanging = raft.Role == RaftRole.Leader && !raft.Configuration.Learners.IsEmpty;
-        if (isChanging || status.Members.Length > 0) status.Members = isChanging ? [.. raft.Configuration.Members.Select(member => ProgressOf(member.Replica))] : [];
+        if (isChanging || status.Members.Length > 0)
+            status.Members = isChanging ? [.. raft.Configuration.Members.Select(member => ProgressOf(member.Replica))] : [];
     }
 
     /// <summary>How far the voters on other nodes are behind. Empty if this replica does not lead. Called once a second.</summary>
@@ -63,8 +64,8 @@ internal sealed class FollowerTracker(NodeContext context, PartitionId id, RaftN
             if (!raft.TryGetProgress(member.Replica, out var progress)) continue;
 
             // A snapshot stores entries without an acknowledgement for each.
-            var isCopied = progress.State == ProgressState.Snapshot && !snapshots.IsStuck(id, member.Node);
-            var storedMs = isCopied ? nowNs / 1_000_000 : progress.StoredMs;
+            var getsSnapshot = progress.State == ProgressState.Snapshot && !snapshots.IsStuck(id, member.Node);
+            var storedMs = getsSnapshot ? nowNs / 1_000_000 : progress.StoredMs;
             var lag = _lag.Measure(progress.Match, raft.Log, nowNs, progress.State == ProgressState.Snapshot) with { StoredMs = storedMs };
             lags.Add((member.Node, progress.HasForgotten ? lag with { Forgetful = 1 } : lag));
         }

@@ -4,8 +4,8 @@ using KvStore.Core.Raft;
 namespace KvStore.Core.Node.Replicas.Replication;
 
 /// <summary>
-/// Whom this replica follows. Heartbeats name the primary, and as long as they do, Raft needs no election timer. <see cref="FollowerTracker"/> is the
-/// counterpart for a primary.
+/// Tracks the leader that this replica follows. Heartbeats name the leader, and as long as they do, Raft needs no election timer.
+/// <see cref="FollowerTracker"/> is the counterpart on a leader.
 /// </summary>
 internal sealed class LeaderTracker(Shard shard, RaftNode raft)
 {
@@ -16,12 +16,12 @@ internal sealed class LeaderTracker(Shard shard, RaftNode raft)
     private bool _isClaimed;
 
     /// <summary>
-    /// Another replica leads, and has had the time to decide about what it found in the logs. Where this node's disk hangs, or the way to it is cut,
-    /// no verdict comes.
+    /// Whether another replica has led for long enough to commit or truncate the entries of earlier terms. If this node's disk hangs, or its link is down, it
+    /// does not learn the result.
     /// </summary>
     public bool IsTakenOver => !_leader.IsNone && _leader != raft.Self && shard.NowNs - _leaderSinceNs > shard.Context.Options.TimeoutNs;
 
-    /// <summary>A heartbeat says who leads.</summary>
+    /// <summary>A heartbeat names the leader.</summary>
     public void OnClaimed(NodeId leader, Term term)
     {
         (_isClaimed, _claimTerm) = (true, term);
@@ -29,7 +29,7 @@ internal sealed class LeaderTracker(Shard shard, RaftNode raft)
         TellRaft();
     }
 
-    /// <summary>Nobody leads, so this replica may stand for election after a while.</summary>
+    /// <summary>The partition has no leader, so this replica may campaign after a delay.</summary>
     public void OnLost(long campaignAfterNs)
     {
         _isClaimed = false;
@@ -37,7 +37,7 @@ internal sealed class LeaderTracker(Shard shard, RaftNode raft)
         if (_role is not (RaftRole.Leader or RaftRole.Learner)) raft.CampaignAt(shard.NowMs + (campaignAfterNs / 1_000_000));
     }
 
-    /// <summary>Before each step of Raft, because its term may have changed.</summary>
+    /// <summary>Tells Raft whether its leader is alive. Called before each step of Raft, because the term may have changed.</summary>
     public void TellRaft()
     {
         var leads = raft.Role == RaftRole.Leader;
@@ -45,8 +45,8 @@ internal sealed class LeaderTracker(Shard shard, RaftNode raft)
         if (!leads && !raft.LeaderAlive) raft.SyncDelayMs = (int)(QuorumSyncTime.Of(shard.Context, raft.Configuration) / 1_000_000);
     }
 
-    /// <summary>True if Raft follows another leader now, or none.</summary>
-    public bool Look()
+    /// <summary>Returns true if the leader has changed since the last call.</summary>
+    public bool PollChange()
     {
         if (raft.Role != _role)
         {

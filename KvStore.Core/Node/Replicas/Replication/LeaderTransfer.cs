@@ -5,21 +5,21 @@ using KvStore.Core.Raft;
 namespace KvStore.Core.Node.Replicas.Replication;
 
 /// <summary>
-/// Hands leadership of a partition to another replica. Proposals stop meanwhile, so it only begins if it will be short, and only one runs at a time.
-/// A replica that says it is damaged never gets leadership.
+/// Transfers leadership of a partition to another replica. Proposals stop meanwhile, so it only begins if it will be short, and only one runs at a time. A
+/// replica that reports corruption never gets leadership.
 /// </summary>
 internal sealed class LeaderTransfer(Shard shard, RaftNode raft, ReplicaStatus status)
 {
     /// <summary>How many entries the new leader may lack. Proposals wait until it has them.</summary>
     public const long MaxLag = 1024;
 
-    /// <summary>How often a damaged primary looks for a successor. Proposals stop during each attempt.</summary>
-    private const long LookForSoundMs = 5_000;
+    /// <summary>How often a corrupt leader looks for a healthy successor. Proposals stop during each attempt.</summary>
+    private const long CorruptRetryMs = 5_000;
 
     private readonly Dictionary<ReplicaId, long> _corruptUntilMs = [];
-    private long _lookForSoundAtMs;
+    private long _retryAtMs;
 
-    /// <summary>A replica says that it is damaged. It repeats this with each heartbeat.</summary>
+    /// <summary>Notes that another replica reports corruption, which it repeats with each heartbeat.</summary>
     public void NoteCorrupt(ReplicaId replica)
     {
         _corruptUntilMs[replica] = shard.NowMs + shard.Context.Options.TimeoutMs;
@@ -29,24 +29,24 @@ internal sealed class LeaderTransfer(Shard shard, RaftNode raft, ReplicaStatus s
     public bool TryTo(ReplicaId replica) => MayTakeOver(replica) && raft.TransferLeadership(replica, shard.NowMs, graceMs: 2 * SyncMsOf(replica));
 
     /// <summary>
-    /// Some records of this replica cannot be read. It continues, and heartbeats say so, until the primary rebuilds it. If it is the primary itself,
-    /// another replica has to take over first. If both others are damaged, this one continues to lead. Called at least once a second.
+    /// Reacts to corruption in this replica's store. The replica keeps running, and heartbeats report the corruption until the leader rebuilds it. A corrupt
+    /// leader first transfers leadership, unless both other replicas are corrupt too. Called at least once a second.
     /// </summary>
-    /// <param name="corruption">Null if there is none.</param>
-    /// <returns>Whether a handover has begun.</returns>
-    public bool LookAt(CorruptionException? corruption)
+    /// <returns>Whether a transfer has begun.</returns>
+    public bool CheckCorruption(CorruptionException? corruption)
     {
         if (corruption is null)
         {
-            // Some disk errors go away.
+            // Some disk errors are transient.
             status.HasCorruption = false;
             return false;
         }
 
-        if (!status.HasCorruption) shard.Context.Log.Warn($"partition {status.Id.Value}: waits to be rebuilt, because some of its records cannot be read: {corruption.Message}");
+        if (!status.HasCorruption)
+            shard.Context.Log.Warn($"partition {status.Id.Value}: waits to be rebuilt, because some of its records cannot be read: {corruption.Message}");
         status.HasCorruption = true;
-        if (raft.Role != RaftRole.Leader || shard.NowMs < _lookForSoundAtMs) return false;
-        _lookForSoundAtMs = shard.NowMs + LookForSoundMs;
+        if (raft.Role != RaftRole.Leader || shard.NowMs < _retryAtMs) return false;
+        _retryAtMs = shard.NowMs + CorruptRetryMs;
         foreach (var member in raft.Configuration.Voters)
             if (member.Replica != raft.Self && TryTo(member.Replica)) return true;
         return false;

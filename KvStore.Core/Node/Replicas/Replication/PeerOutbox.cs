@@ -15,18 +15,18 @@ internal sealed class PeerOutbox(IPeerTransport transport, NodeCounters counters
     private const int FlushBytes = 512 << 10;
 
     /// <summary>
-    /// A message that has waited longer for the WAL is dropped. Raft repeats its questions sooner (<see cref="RaftOptions.MaxRetransmitMs"/>), so a newer
-    /// answer waits behind it. While a disk hangs, answers would pile up for hours.
+    /// A message that has waited longer for the WAL is dropped. Raft retransmits sooner (<see cref="RaftOptions.MaxRetransmitMs"/>), so a newer response
+    /// waits behind it. While a disk hangs, responses would pile up for hours.
     /// </summary>
     private const long TimeoutMs = 60_000;
 
     /// <summary>When a slow disk has answered, most buffers are not needed any more.</summary>
     private const int MaxSpare = 64;
 
-    /// <summary>A lane refuses frames when 64 MiB wait. Answers to forwarded requests have to find room there, because nobody repeats them.</summary>
+    /// <summary>A lane refuses frames when 64 MiB wait. The rest is reserved for answers to forwarded requests, because those are not retransmitted.</summary>
     private const long MaxWaitingBytes = 48L << 20;
 
-    /// <summary>If more waits on the log lane, answers take the other one.</summary>
+    /// <summary>If more bytes wait on the log lane, responses take the control lane.</summary>
     private const long CongestedBytes = 64 << 10;
 
     private readonly Dictionary<NodeId, Lanes> _peers = [];
@@ -83,7 +83,9 @@ internal sealed class PeerOutbox(IPeerTransport transport, NodeCounters counters
         }
     }
 
-    /// <summary>Answers that have waited long enough travel with this slice's entries for the same peer: that saves both nodes a frame.</summary>
+    /// <summary>
+    /// Releases the responses whose WAL records are durable. They travel with this slice's entries for the same peer, which saves both nodes a frame.
+    /// </summary>
     private void Release(Lsn durable)
     {
         while (_deferred.TryPeek(out var next) && next.After <= durable)
@@ -103,7 +105,8 @@ internal sealed class PeerOutbox(IPeerTransport transport, NodeCounters counters
 
     private void Send(NodeId to, PeerLane lane, ByteBuffer body)
     {
-        if (transport.WaitingBytes(to, lane) > MaxWaitingBytes || !transport.TrySend(to, lane, PeerFrame.Raft, 0, body.Written)) Interlocked.Increment(ref counters.RaftMessagesDropped);
+        if (transport.WaitingBytes(to, lane) > MaxWaitingBytes || !transport.TrySend(to, lane, PeerFrame.Raft, 0, body.Written))
+            Interlocked.Increment(ref counters.RaftMessagesDropped);
         body.Clear();
     }
 }

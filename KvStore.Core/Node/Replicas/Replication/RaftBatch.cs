@@ -42,7 +42,7 @@ public static class RaftBatch
         return start;
     }
 
-    /// <summary>A number for an append of one large entry, so that it is not sent again while it is under way to a follower.</summary>
+    /// <summary>Identifies an append of one large entry, so that it is not sent again while it is in flight.</summary>
     public static ulong NumberOf(PartitionId partition, LogIndex index) => ((ulong)partition.Value << 48) | (index.Value & ((1UL << 48) - 1));
 
     public static void AddEntry(ByteBuffer buffer, Term term, ReadOnlySpan<byte> payload)
@@ -60,8 +60,7 @@ public static class RaftBatch
     }
 
     /// <param name="buffer">Where the message was begun.</param>
-    /// <param name="start">What <see cref="Begin"/> returned.</param>
-    /// <param name="bytesBehind">Of the message, that the sender adds.</param>
+    /// <param name="bytesBehind">The number of bytes of the message that the sender appends itself.</param>
     public static void End(ByteBuffer buffer, int start, int bytesBehind = 0) => buffer.PatchUInt32(start, (uint)(buffer.Length - start - 4 + bytesBehind));
 
     /// <summary>Takes the next message of a batch as raw bytes, and its partition, so that the owning shard can get it.</summary>

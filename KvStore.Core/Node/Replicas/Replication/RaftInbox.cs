@@ -7,7 +7,7 @@ namespace KvStore.Core.Node.Replicas.Replication;
 /// <summary>Gives the Raft messages of peers to the shards that own their partitions. Any thread.</summary>
 internal sealed class RaftInbox(Shard[] shards)
 {
-    /// <summary>Takes over a frame that came in pieces. An append of one large entry is not copied once more.</summary>
+    /// <summary>Takes over a frame that came in chunks. An append of one large entry is not copied again.</summary>
     public void TakeLarge(NodeId from, PeerFrame type, PooledBytes frame)
     {
         if (type == PeerFrame.Raft)
@@ -21,7 +21,7 @@ internal sealed class RaftInbox(Shard[] shards)
         frame.Release();
     }
 
-    /// <summary>Takes over what replicas send to each other.</summary>
+    /// <summary>Takes over a frame of Raft messages, merges or merge answers.</summary>
     public void Take(NodeId from, PeerFrame type, ReadOnlySpan<byte> body)
     {
         if (type == PeerFrame.Raft) Take(from, body);

@@ -8,8 +8,8 @@ using KvStore.Core.Storage.Wal;
 namespace KvStore.Core.Node.Replicas.Replication;
 
 /// <summary>
-/// Sends the messages of one replica. Most go in frames that all partitions share. A large entry goes separately, in pieces. Entries that are not in
-/// memory must first be read from the log.
+/// Sends the messages of one replica. Most go in frames that all partitions share. A large entry goes separately, in chunks. Entries that are not in memory
+/// must first be read from the WAL.
 /// </summary>
 internal sealed class RaftSender(Shard shard, PartitionId id, RaftNode raft, PayloadLog log, WriteAheadLog wal)
 {
@@ -19,23 +19,23 @@ internal sealed class RaftSender(Shard shard, PartitionId id, RaftNode raft, Pay
     /// The replica on each node that the configuration here does not name. A new member may lead or stand for election before its addition is applied
     /// here. If this replica did not answer it, two live voters of three could neither elect nor commit.
     /// </summary>
-    private readonly Dictionary<NodeId, ReplicaId> _strangers = [];
+    private readonly Dictionary<NodeId, ReplicaId> _nonMembers = [];
 
     private NodeContext Context => shard.Context;
 
-    /// <summary>A message arrived.</summary>
-    public void OnHeard(ReplicaId replica, NodeId node)
+    /// <summary>Notes the node of a replica from which a message has arrived.</summary>
+    public void OnMessage(ReplicaId replica, NodeId node)
     {
-        if (!raft.Configuration.Contains(replica)) _strangers[node] = replica;
+        if (!raft.Configuration.Contains(replica)) _nonMembers[node] = replica;
     }
 
-    /// <summary>None if the replica is not known.</summary>
+    /// <summary>Returns the node of a replica, or none if the replica is not known.</summary>
     public NodeId NodeOf(ReplicaId replica)
     {
         if (replica.IsNone) return default;
         if (raft.Configuration.Find(replica) is { } member) return member.Node;
-        foreach (var (node, stranger) in _strangers)
-            if (stranger == replica) return node;
+        foreach (var (node, nonMember) in _nonMembers)
+            if (nonMember == replica) return node;
         return default;
     }
 
@@ -49,7 +49,7 @@ internal sealed class RaftSender(Shard shard, PartitionId id, RaftNode raft, Pay
         else Write(shard.Outbox.BufferFor(to, message.Type, outgoing.AfterDurable), message);
     }
 
-    /// <summary>An entry that is under way is not sent again, although Raft repeats it when the follower is silent for long.</summary>
+    /// <summary>An entry that is in flight is not sent again, although Raft repeats it when the follower is silent for long.</summary>
     private void SendLarge(NodeId to, in RaftMessage append)
     {
         var number = RaftBatch.NumberOf(id, append.Index);
@@ -60,7 +60,8 @@ internal sealed class RaftSender(Shard shard, PartitionId id, RaftNode raft, Pay
         var start = RaftBatch.Begin(head, id, append);
         RaftBatch.AddEntryHead(head, raft.Log.TermAt(index), payload.Length);
         RaftBatch.End(head, start, payload.Length);
-        if (!Context.Fragments.TrySendLarge(to, PeerFrame.Raft, number, head.Detach(), payload)) Interlocked.Increment(ref Context.Counters.RaftMessagesDropped);
+        if (!Context.Fragments.TrySendLarge(to, PeerFrame.Raft, number, head.Detach(), payload))
+            Interlocked.Increment(ref Context.Counters.RaftMessagesDropped);
     }
 
     private void Write(ByteBuffer buffer, in RaftMessage message)

@@ -5,7 +5,7 @@ using KvStore.Core.Raft;
 
 namespace KvStore.Core.Node.Replicas.Replication;
 
-/// <summary>Changes the members of a group that is led here.</summary>
+/// <summary>Proposes changes of the Raft configuration on a leader.</summary>
 internal static class Reconfiguration
 {
     /// <summary>
@@ -13,19 +13,19 @@ internal static class Reconfiguration
     /// again. A new member gets its replica id here.
     /// </summary>
     /// <param name="current">See <see cref="ShardEvent.Reconfigure"/>.</param>
-    public static void Propose(Replica partition, ConfigurationChange change, LogIndex current)
+    public static void Propose(Replica replica, ConfigurationChange change, LogIndex current)
     {
-        var raft = partition.Raft;
+        var raft = replica.Raft;
         if (raft.Configuration.Index != current) return;
         var at = raft.Log.LastIndex.Next;
         if (change.Kind == ConfigurationChangeKind.AddLearner) change = ConfigurationChange.AddLearner(change.Member with { Replica = ReplicaId.AddedAt(at) });
         if (raft.Role != RaftRole.Leader || ConfigurationChange.Refusal(raft.Configuration, change) is not null) return;
         var next = ConfigurationChange.Apply(raft.Configuration, change).At(at);
         var payload = new ByteBuffer();
-        partition.Stamp(EntryKind.Configuration, payload.Take(EntryHeader.Size));
+        replica.Stamp(EntryKind.Configuration, payload.Take(EntryHeader.Size));
         payload.Append(next.Encode());
         if (raft.ProposeConfiguration(payload.Length, out var index) != ProposeResult.Accepted) return;
         Invariant.Check(index == next.Index);
-        partition.Append(index, payload.Written);
+        replica.Append(index, payload.Written);
     }
 }

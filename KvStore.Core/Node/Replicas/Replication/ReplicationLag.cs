@@ -4,15 +4,15 @@ using KvStore.Core.Raft;
 namespace KvStore.Core.Node.Replicas.Replication;
 
 /// <summary>How far the replicas of another node are behind those that this node leads.</summary>
-/// <param name="Entries">Log entries that they have not acknowledged.</param>
-/// <param name="Bytes">Their payloads.</param>
+/// <param name="Entries">The number of log entries that they have not acknowledged.</param>
+/// <param name="Bytes">The size of those entries.</param>
 /// <param name="Seconds">How many seconds the oldest of them has been waiting. Less than one counts as 0, because replication always takes a moment.</param>
 /// <param name="Behind">How many replicas have waited for that long.</param>
 /// <param name="Forgetful">How many replicas have lost entries that they had acknowledged.</param>
 /// <param name="StoredMs">When one of them last acknowledged something new (ms since boot). 0 = not yet.</param>
 public readonly record struct ReplicationLag(long Entries, long Bytes, double Seconds, int Behind = 0, int Forgetful = 0, long StoredMs = 0)
 {
-    /// <summary>A disk that works stores everything in less time.</summary>
+    /// <summary>A healthy disk stores an entry in less time than this.</summary>
     private const int StoringSeconds = 3;
 
     /// <summary>Combines several partitions: sums, and the longest wait.</summary>
@@ -24,7 +24,7 @@ public readonly record struct ReplicationLag(long Entries, long Bytes, double Se
     /// Whether the node lacks entries, but has acknowledged none in any partition for a while. Its disk then hangs or is full, whatever the node
     /// says.
     /// </summary>
-    /// <param name="upSinceMs">Since when this node has heard the other one. Before that it sent nothing.</param>
+    /// <param name="upSinceMs">Since when this node has received heartbeats from the other one. Before that, it sent no entries.</param>
     public bool StoresNothing(long upSinceMs, long nowMs) =>
         Seconds >= StoringSeconds && nowMs - Math.Max(StoredMs, upSinceMs) >= StoringSeconds * 1000;
 }
@@ -46,7 +46,7 @@ internal sealed class LagMeter
 
     /// <summary>Called before the followers are measured.</summary>
     /// <param name="term">The term of the leadership. Notes from an earlier one say nothing about entries that wait now.</param>
-    /// <param name="held">What all followers have.</param>
+    /// <param name="held">The index that all followers have.</param>
     public void Look(Term term, LogIndex held, LogIndex last, long nowNs)
     {
         if (term != _term) _ends.Clear();
@@ -58,8 +58,8 @@ internal sealed class LagMeter
         for (var i = _ends.Count - 2; i > 0; i -= 2) _ends.RemoveAt(i);
     }
 
-    /// <param name="match">What the follower has acknowledged to this leader. 0 = it has not answered yet.</param>
-    /// <param name="isCopied">Whether the follower gets a copy of the partition, because it lacks more than the log holds.</param>
+    /// <param name="match">The index that the follower has acknowledged to this leader, or 0 if it has not answered yet.</param>
+    /// <param name="isCopied">Whether the follower gets a snapshot, because it lacks more than the log holds.</param>
     public ReplicationLag Measure(LogIndex match, RaftLog log, long nowNs, bool isCopied = false)
     {
         if (match >= log.LastIndex) return default;

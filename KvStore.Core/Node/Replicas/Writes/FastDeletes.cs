@@ -5,8 +5,8 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Core.Node.Replicas.Writes;
 
 /// <summary>
-/// Finds out whether a fast delete deletes something, because its answer says so. If memory is not enough, another thread reads the tables, and then
-/// the write returns to the shard. Other writes continue meanwhile, because a delete without an index has no place among them yet.
+/// Finds out whether the key of a fast delete exists, because the answer reports that. If memory is not enough, another thread reads the tables, and then the
+/// write returns to the shard. Other writes continue meanwhile, because a delete without an index has no order among them yet.
 /// </summary>
 internal sealed class FastDeletes(Shard shard, PartitionStore store)
 {
@@ -14,7 +14,7 @@ internal sealed class FastDeletes(Shard shard, PartitionStore store)
 
     public bool IsReading => _reading.Count > 0;
 
-    /// <summary>Sets <see cref="PendingWrite.Existed"/>. False if only the disk knows, and it was not read yet.</summary>
+    /// <summary>Sets <see cref="PendingWrite.Existed"/>. Returns false if the tables must be read first.</summary>
     public bool TryJudge(PendingWrite write)
     {
         var position = 0;
@@ -51,7 +51,7 @@ internal sealed class FastDeletes(Shard shard, PartitionStore store)
         return isRead;
     }
 
-    /// <summary>The records that a write needs were read. False if it has ended meanwhile.</summary>
+    /// <summary>Notes that the records of a write were read. Returns false if the write has ended meanwhile.</summary>
     public bool OnRead(PendingWrite write)
     {
         write.Records!.IsRead = true;
@@ -59,8 +59,8 @@ internal sealed class FastDeletes(Shard shard, PartitionStore store)
     }
 
     /// <summary>Ends writes that wait for a disk which may never answer.</summary>
-    /// <param name="verdict">They were not logged.</param>
-    /// <param name="dueNs">Only those whose deadline is not later.</param>
+    /// <param name="verdict">The answer. The writes were not logged.</param>
+    /// <param name="dueNs">Only writes whose deadline is not later than this are ended.</param>
     public void End(WriteVerdict verdict, long dueNs)
     {
         for (var i = _reading.Count - 1; i >= 0; i--)

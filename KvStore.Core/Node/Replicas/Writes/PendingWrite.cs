@@ -15,7 +15,7 @@ public enum WriteVerdict : byte
     /// <summary>The write was committed, but its condition was not true. It never has an effect.</summary>
     ConditionFailed,
 
-    /// <summary>Refused before it had an index: this node is not the primary.</summary>
+    /// <summary>Refused before it had an index: this node is not the leader.</summary>
     NotPrimary,
 
     /// <summary>Refused before it had an index: a queue or a quota is full.</summary>
@@ -24,7 +24,7 @@ public enum WriteVerdict : byte
     /// <summary>Refused before it had an index: earlier writes wait for a majority without success.</summary>
     NoMajority,
 
-    /// <summary>Refused without a primary: it has a time to live, and this node has not compared its clock with others since it started.</summary>
+    /// <summary>Refused without a leader: it has a time to live, and this node has not compared its clock with others since it started.</summary>
     TimeUnknown,
 
     /// <summary>Refused before it had an index: no space.</summary>
@@ -42,7 +42,9 @@ public enum WriteVerdict : byte
     /// <summary>Its index was committed with an entry of another term. It never has an effect.</summary>
     Superseded,
 
-    /// <summary>Committed, but the time of its idempotency id was over (<see cref="WriteEnd.Revision"/> has the log's). Earlier attempts may have had an effect.</summary>
+    /// <summary>
+    /// Committed, but the time of its idempotency id was over (<see cref="WriteEnd.Revision"/> has the log's). Earlier attempts may have had an effect.
+    /// </summary>
     IdExpired,
 
     /// <summary>Committed, but its idempotency id belongs to another request. It never has an effect.</summary>
@@ -51,13 +53,13 @@ public enum WriteVerdict : byte
     /// <summary>Committed. No write with this idempotency id has had an effect, and none ever will.</summary>
     IdCancelled,
 
-    /// <summary>Committed, but somebody has asked for the outcome before. It never has an effect.</summary>
+    /// <summary>Committed, but a client had asked for the outcome before. It never has an effect.</summary>
     IdTooLate,
 
     /// <summary>It has an index, but no result came in time.</summary>
     Unknown,
 
-    /// <summary>It has an index, and this node does not learn what the next primary decided about it.</summary>
+    /// <summary>It has an index, and this node does not learn what the next leader decided about it.</summary>
     TakenOver,
 }
 
@@ -78,8 +80,8 @@ public interface IWriteCompletion
 }
 
 /// <summary>
-/// One write on its way through a shard: the log entry, and who waits for it. The primary fills in the header of the entry. The coordinator owns the
-/// write until it is posted to a shard, and the shard until it is completed.
+/// One write on its way through a shard: the log entry, and its completion. The leader fills in the header of the entry. The coordinator owns the write
+/// until it is posted to a shard, and the shard until it is completed.
 /// </summary>
 public sealed class PendingWrite
 {
@@ -96,7 +98,7 @@ public sealed class PendingWrite
         _isRented = entryLength <= MaxRentedBytes;
         _array = _isRented ? ArrayPool<byte>.Shared.Rent(entryLength) : WalWriteBuffer.NewLarge(entryLength);
 
-        // The array may hold anything, and the header is looked at before the primary fills it in.
+        // The array may hold anything, and the header is looked at before the leader fills it in.
         Payload[..Math.Min(entryLength, EntryHeader.Size)].Clear();
     }
 
@@ -104,10 +106,10 @@ public sealed class PendingWrite
 
     public required bool Fast { get; init; }
 
-    /// <summary>Its records are the cluster's own.</summary>
+    /// <summary>Whether it writes system records.</summary>
     public bool IsSystem { get; init; }
 
-    /// <summary>No primary can be reached, so this node takes the write by itself. Only a fast one.</summary>
+    /// <summary>Whether this node takes the write by itself, because it cannot reach a leader. Only a fast write can be detached.</summary>
     public bool IsDetached { get; init; }
 
     /// <summary>
@@ -120,24 +122,24 @@ public sealed class PendingWrite
 
     public int EntryLength { get; }
 
-    /// <summary>When the primary gave it to the log (ns since boot).</summary>
+    /// <summary>When the leader gave it to the log (ns since boot).</summary>
     public long LoggedNs { get; internal set; }
 
-    /// <summary>When the primary knew that a majority has it. Only a strong write.</summary>
+    /// <summary>When the leader knew that a majority has it. This is set only for a strong write.</summary>
     public long ConfirmedNs { get; internal set; }
 
-    /// <summary>Whether a fast delete found a record when the primary accepted it.</summary>
+    /// <summary>Whether a fast delete found a record when the leader accepted it.</summary>
     public bool Existed { get; internal set; }
 
-    /// <summary>What the tables say about the deleted keys, if they had to be read for <see cref="Existed"/>.</summary>
+    /// <summary>The records of the deleted keys, if the tables had to be read for <see cref="Existed"/>.</summary>
     internal WriteRecords? Records { get; set; }
 
-    /// <summary>Its sender has been answered, although somebody still reads for it.</summary>
+    /// <summary>Whether its client has been answered, although a thread still reads the tables for it.</summary>
     internal bool IsGivenUp { get; set; }
 
     /// <summary>
-    /// The entry's payload, whose expiries count from now until the primary takes it. Nobody changes it once it is in the log, because the log may
-    /// have taken over the array of a large one.
+    /// The entry's payload. Its expiries are relative until the leader takes it. It must not change once it is in the log, because the log may have taken
+    /// over the array of a large one.
     /// </summary>
     public Span<byte> Payload => _array.AsSpan(_isRented ? 0 : WalWriteBuffer.LargeDataAt, EntryLength);
 

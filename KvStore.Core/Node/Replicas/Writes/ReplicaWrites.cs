@@ -26,7 +26,7 @@ internal sealed class ReplicaWrites(NodeContext context)
     /// <summary>The index of the newest acknowledged fast write. Quorum reads wait until it is applied.</summary>
     public LogIndex NewestAcknowledged { get; private set; }
 
-    /// <summary>0 = no acknowledged write is waiting for a majority.</summary>
+    /// <summary>When the oldest uncommitted fast write was acknowledged, or 0 if there is none.</summary>
     public long OldestAtRiskNs => _atRisk.TryPeek(out var oldest) ? oldest.AtNs : 0;
 
     public bool IsEmpty => _strong.Count + _fast.Count + _atRisk.Count == 0;
@@ -40,7 +40,7 @@ internal sealed class ReplicaWrites(NodeContext context)
             return;
         }
 
-        // The list is in the order of indexes. Writes from an earlier leadership, whose entries were cut, may still wait for higher ones.
+        // The list is in the order of indexes. Writes from an earlier leadership, whose entries were truncated, may still wait for higher ones.
         var at = _strong.Count;
         while (at > 0 && _strong[at - 1].Index > index) at--;
         _strong.Insert(at, pending);
@@ -76,7 +76,7 @@ internal sealed class ReplicaWrites(NodeContext context)
         context.Counters.AddAtRisk(1, bytes);
     }
 
-    /// <summary>Whether somebody waits for the result of exactly this entry.</summary>
+    /// <summary>Whether a client waits for the result of exactly this entry.</summary>
     public bool IsAwaited(LogIndex index, Term term)
     {
         for (var i = 0; i < _strong.Count && _strong[i].Index <= index; i++)
@@ -85,7 +85,7 @@ internal sealed class ReplicaWrites(NodeContext context)
     }
 
     /// <summary>The entry at <paramref name="index"/> was applied, so it is committed. This ends all writes that wait for this index.</summary>
-    /// <param name="confirmedNs">When it could have been applied.</param>
+    /// <param name="confirmedNs">The time from which the entry could have been applied.</param>
     public void OnApplied(LogIndex index, Term term, in PartitionStateMachine.Outcome outcome, NodeList holders, long confirmedNs)
     {
         var done = 0;
@@ -107,7 +107,7 @@ internal sealed class ReplicaWrites(NodeContext context)
     }
 
     /// <summary>
-    /// The log was cut. Fast writes without an acknowledgement end with an unknown outcome. Strong ones wait until their index is decided.
+    /// The log was truncated. Fast writes without an acknowledgement end with an unknown outcome. Strong ones wait until their index is committed.
     /// </summary>
     public void OnTruncated(LogIndex from)
     {
@@ -127,7 +127,7 @@ internal sealed class ReplicaWrites(NodeContext context)
         }
     }
 
-    /// <summary>This replica decides nothing more.</summary>
+    /// <summary>Ends all strong writes with an unknown outcome, because this replica applies nothing more.</summary>
     public void OnHalted()
     {
         foreach (var write in _strong) Finish(write, WriteEnd.Refused(WriteVerdict.Unknown));
@@ -142,7 +142,7 @@ internal sealed class ReplicaWrites(NodeContext context)
         NewestAcknowledged = index;
     }
 
-    /// <summary>The replica ends here: nobody waits any more, and its fast writes are no longer this node's to answer for.</summary>
+    /// <summary>Ends all waiting writes, and removes the replica's fast writes from the at-risk counters.</summary>
     public void OnStopped()
     {
         Expire(long.MaxValue);
@@ -151,7 +151,7 @@ internal sealed class ReplicaWrites(NodeContext context)
 
     public void Expire(long nowNs) => End(WriteVerdict.Unknown, nowNs);
 
-    /// <summary>Another node has led for a while, and nothing of what it decided came here: whoever waits is told so now, not at his deadline.</summary>
+    /// <summary>Ends all waiting writes before their deadlines, because another node has led for a while, and none of its commits has arrived here.</summary>
     public void OnTakenOver() => End(WriteVerdict.TakenOver, long.MaxValue);
 
     private void End(WriteVerdict verdict, long deadlineNs)

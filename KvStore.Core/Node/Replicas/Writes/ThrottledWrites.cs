@@ -11,27 +11,24 @@ internal sealed class ThrottledWrites
     /// <summary>Shorter pauses are skipped. They add up, and a later write waits for all of them.</summary>
     private const long ShortestPauseNs = NsPerMs;
 
-    private const long LookAgainNs = 5 * NsPerMs;
+    private const long RecheckNs = 5 * NsPerMs;
     private const long LongestOverdueNs = 1_000 * NsPerMs;
     private const long NsPerMs = 1_000_000;
 
     private readonly Queue<(long DueNs, PendingWrite Write)> _queue = new();
 
     /// <summary>When to check again, in ms since boot, rounded up. The largest value if nothing waits.</summary>
-    public long NextLookMs(long nowNs) =>
-        _queue.TryPeek(out var next) ? ((next.DueNs > nowNs ? next.DueNs : nowNs + LookAgainNs) / NsPerMs) + 1 : long.MaxValue;
+    public long NextCheckMs(long nowNs) =>
+        _queue.TryPeek(out var next) ? ((next.DueNs > nowNs ? next.DueNs : nowNs + RecheckNs) / NsPerMs) + 1 : long.MaxValue;
 
-    /// <summary>
-    /// Whether a write must wait: because the storage engine wants a pause, because there is no room, or because others already wait.
-    /// </summary>
+    /// <summary>Whether a write must wait: because the storage engine wants a pause, because the memtables are full, or because others already wait.</summary>
     public bool MustWait(long pauseNs, bool isFull) => isFull || pauseNs >= ShortestPauseNs || _queue.Count > 0;
 
-    /// <param name="dueNs">Since boot.</param>
+    /// <param name="dueNs">The time at which the write may proceed, in ns since boot.</param>
     public void Add(PendingWrite write, long dueNs) => _queue.Enqueue((dueNs, write));
 
     /// <summary>
-    /// Takes the first write if it has waited for long enough. While the engine is full, no write has, for up to a second. After that the replica
-    /// refuses it.
+    /// Takes the first write if its pause is over. While the engine is full, a write waits up to a second longer, and then the replica refuses it.
     /// </summary>
     public bool TryTake(long nowNs, bool isFull, [NotNullWhen(true)] out PendingWrite? write)
     {

@@ -7,49 +7,55 @@ using KvStore.Core.Storage;
 
 namespace KvStore.Core.Node.Replicas.Writes;
 
-/// <summary>Decides whether a primary takes a write. What it refuses has no index, and never has an effect.</summary>
-internal sealed class WriteAdmission(Shard shard, RaftNode raft, ApplyQueue applies, FollowerTracker followers, AppendFlowControl flowControl, DetachedWrites detached)
+/// <summary>Decides whether a replica admits a write. A refused write has no index, and never has an effect.</summary>
+internal sealed class WriteAdmission(
+    Shard shard, RaftNode raft, ApplyQueue applies, FollowerTracker followers, AppendFlowControl flowControl, DetachedWrites detached)
 {
-    /// <summary>How much memory a node takes for writes without a primary, for all partitions together. Reads need them.</summary>
+    /// <summary>The memory limit for the detached writes of all partitions. They are in memory because local reads must see them.</summary>
     private const long MaxDetachedBytes = 256L << 20;
 
-    /// <summary>What each of them takes beside its keys and values.</summary>
+    /// <summary>The memory that a detached write takes beside its keys and values.</summary>
     private const long DetachedOverhead = 300;
 
     private NodeContext Context => shard.Context;
 
-    /// <summary>Whether detached writes can have an index now. Their nodes keep them, and ask again.</summary>
+    /// <summary>Whether the leader can log Merge entries now. If not, the senders keep their writes and retry.</summary>
     public bool TakesMerges => raft.Role == RaftRole.Leader && !applies.IsHalted && !applies.IsFull && !followers.IsUndecided && Context.Clock.IsKnown
         && Context.Storage().Pressure is not (WritePressure.DiskFull or WritePressure.Stall)
         && Volatile.Read(ref Context.UncommittedBytes) <= Context.Options.MaxNodeUncommittedBytes;
 
-    /// <summary>Null if the write can have an index now.</summary>
-    public WriteVerdict? RefusalOf(PendingWrite operation)
+    /// <summary>Returns why a write is refused, or null if it is admitted.</summary>
+    public WriteVerdict? RefusalOf(PendingWrite write)
     {
-        if (operation.IsDetached) return DetachedRefusalOf(operation);
+        if (write.IsDetached) return DetachedRefusalOf(write);
         if (raft.Role != RaftRole.Leader || applies.IsHalted || !Context.Clock.IsKnown) return WriteVerdict.NotPrimary;
-        if (shard.NowNs >= operation.DeadlineNs) return WriteVerdict.Expired;
-        if (!operation.Fast && (followers.IsUndecided || (followers.IsAlone && !operation.IsSystem))) return WriteVerdict.NoMajority;
-        if (operation.Records?.Corruption is not null) return WriteVerdict.Corrupt;
-        if (applies.IsFull || operation.Records is { MustReadAgain: true }) return WriteVerdict.Overloaded;
+        if (shard.NowNs >= write.DeadlineNs) return WriteVerdict.Expired;
+        if (!write.Fast && (followers.IsUndecided || (followers.IsAlone && !write.IsSystem))) return WriteVerdict.NoMajority;
+        if (write.Records?.Corruption is not null) return WriteVerdict.Corrupt;
+        if (applies.IsFull || write.Records is { MustReadAgain: true }) return WriteVerdict.Overloaded;
         var pressure = Context.Storage().Pressure;
-        if (pressure == WritePressure.DiskFull && !MakesSpace(operation)) return WriteVerdict.DiskFull;
+        if (pressure == WritePressure.DiskFull && !MakesSpace(write)) return WriteVerdict.DiskFull;
         if (pressure == WritePressure.Stall || Volatile.Read(ref Context.UncommittedBytes) > Context.Options.MaxNodeUncommittedBytes)
             return WriteVerdict.Overloaded;
         return null;
     }
 
-    /// <summary>A replica that leads, or is about to be replaced by a copy, takes no detached writes. Others may, also if there is a primary.</summary>
-    private WriteVerdict? DetachedRefusalOf(PendingWrite operation)
+    /// <summary>A replica that leads, or is about to be replaced by a snapshot, takes no detached writes. Others may, also if there is a leader.</summary>
+    private WriteVerdict? DetachedRefusalOf(PendingWrite write)
     {
-        if (shard.NowNs >= operation.DeadlineNs) return WriteVerdict.Expired;
-        if (raft.Role == RaftRole.Leader || !raft.Configuration.IsVoter(raft.Self) || applies.IsHalted || flowControl.IsInstalling || !detached.ShowsAll) return WriteVerdict.NotPrimary;
-        if (!Context.Clock.IsAgreed && Expires(operation)) return WriteVerdict.TimeUnknown; // With a clock that is behind, it would vanish at its merge.
-        if (raft.Applied < raft.Commit) return WriteVerdict.Overloaded; // What is decided, and not shown here yet, must not count as unseen.
-        if (operation.Records?.Corruption is not null) return WriteVerdict.Corrupt;
-        if (Context.Storage().Pressure == WritePressure.DiskFull || !shard.Log.HasCapacityFor(operation.EntryLength)) return WriteVerdict.DiskFull;
-        var bytes = (Context.Counters.DetachedBytes * 5 / 4) + (Context.Counters.DetachedWrites * DetachedOverhead); // A quarter may be replaced ones.
-        return bytes > MaxDetachedBytes || operation.Records is { MustReadAgain: true } ? WriteVerdict.Overloaded : null;
+        if (shard.NowNs >= write.DeadlineNs) return WriteVerdict.Expired;
+        if (raft.Role == RaftRole.Leader || !raft.Configuration.IsVoter(raft.Self) || applies.IsHalted || flowControl.IsInstalling || !detached.ShowsAll)
+            return WriteVerdict.NotPrimary;
+        if (!Context.Clock.IsAgreed && Expires(write)) return WriteVerdict.TimeUnknown; // With a clock that is behind, it would vanish at its merge.
+
+        // Committed entries must be applied first, or the write would count as not having seen them.
+        if (raft.Applied < raft.Commit) return WriteVerdict.Overloaded;
+        if (write.Records?.Corruption is not null) return WriteVerdict.Corrupt;
+        if (Context.Storage().Pressure == WritePressure.DiskFull || !shard.Log.HasCapacityFor(write.EntryLength)) return WriteVerdict.DiskFull;
+
+        // The extra quarter allows for replaced writes.
+        var bytes = (Context.Counters.DetachedBytes * 5 / 4) + (Context.Counters.DetachedWrites * DetachedOverhead);
+        return bytes > MaxDetachedBytes || write.Records is { MustReadAgain: true } ? WriteVerdict.Overloaded : null;
     }
 
     private static bool Expires(PendingWrite write)
@@ -60,9 +66,9 @@ internal sealed class WriteAdmission(Shard shard, RaftNode raft, ApplyQueue appl
     }
 
     /// <summary>
-    /// On a full disk, deletions are still accepted, as long as tables and log have some reserve. So is a new topology, because another node may be the
-    /// only help.
+    /// On a full disk, deletions are still accepted, as long as tables and WAL have some reserve. So is a new topology, because adding a node may be the only
+    /// remedy.
     /// </summary>
-    private bool MakesSpace(PendingWrite operation) =>
-        (operation.IsSystem || WriteEntry.OnlyDeletes(operation.Payload)) && Context.Storage().TakesDeletions && shard.Log.HasCapacityFor(operation.EntryLength);
+    private bool MakesSpace(PendingWrite write) =>
+        (write.IsSystem || WriteEntry.OnlyDeletes(write.Payload)) && Context.Storage().TakesDeletions && shard.Log.HasCapacityFor(write.EntryLength);
 }
