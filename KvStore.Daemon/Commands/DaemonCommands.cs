@@ -11,7 +11,7 @@ using KvStore.Daemon.Membership.Lifecycle;
 
 namespace KvStore.Daemon.Commands;
 
-/// <summary>The verbs of kvd itself.</summary>
+/// <summary>The commands of kvd itself.</summary>
 internal static class DaemonCommands
 {
     private const int ExitUnclassified = 1;
@@ -25,13 +25,15 @@ internal static class DaemonCommands
     private static readonly HelpSection ExitStatus = new(
         "Exit status",
         [
-            new("0", "stopped as it was asked to, or removed from its cluster"),
-            new($"{ExitUnclassified}", "out of memory, or a bug in kvd; systemd tries again"),
-            new($"{ExitUsage}", "the command line is wrong"),
-            new($"{ExitCorrupt}", "the data directory is of a newer release or of data format 0, or it is another node's, or its small files are damaged"),
-            new($"{ExitIo}", "disk full, I/O error, no file descriptor at the start, or an address that cannot be listened on yet; systemd tries again"),
-            new($"{ExitReplaced}", "the program was replaced; systemd starts the new one"),
-            new($"{ConfigException.ExitCode}", "the configuration is wrong, or the directory is a copy of another node's"),
+            new("0", "clean shutdown, or the node was removed from its cluster"),
+            new($"{ExitUnclassified}", "out of memory, or a bug in kvd; systemd restarts kvd"),
+            new($"{ExitUsage}", "invalid command line"),
+            new(
+                $"{ExitCorrupt}",
+                "unusable data directory: written by a newer release, in data format 0, owned by another node, or with corrupt metadata files"),
+            new($"{ExitIo}", "disk full, I/O error, out of file descriptors at startup, or cannot bind an address; systemd restarts kvd"),
+            new($"{ExitReplaced}", "the binary was replaced; systemd starts the new one"),
+            new($"{ConfigException.ExitCode}", "invalid configuration, or the data directory is a clone of another node's"),
         ]);
 
     public static int Run(string[] args)
@@ -50,18 +52,18 @@ internal static class DaemonCommands
 
             if (parsed.Errors.Count == 0) return parsed.Invoke(new InvocationConfiguration { EnableDefaultExceptionHandler = false });
         }
-        catch (Exception trouble)
+        catch (Exception failure)
         {
-            // Output that cannot be written, say: a line and a status, not a stack trace and an abort.
-            return ExitCodeOf(trouble);
+            // A failure such as unwritable output must end with one line and a status, not with a stack trace and an abort.
+            return ExitCodeOf(failure);
         }
 
         return Refuse(CommandLine.Complaint(parsed)!, parsed);
     }
 
-    private static int Refuse(string complaint, ParseResult parsed)
+    private static int Refuse(string error, ParseResult parsed)
     {
-        Console.Error.WriteLine($"kvd: {CommandLine.Printable(complaint, parsed)}");
+        Console.Error.WriteLine($"kvd: {CommandLine.Printable(error, parsed)}");
         Console.Error.WriteLine("See 'kvd help'.");
         return ExitUsage;
     }
@@ -72,23 +74,24 @@ internal static class DaemonCommands
         var root = new ToolCommand("kvd", "a distributed key-value store", "kvd dev") { More = [ExitStatus] };
         root.Options.Add(new HelpOption("--help", "-h") { Description = "show help", Recursive = true });
         OldOptions.AddTo(root);
-        foreach (var verb in (ToolCommand[])[DefineRun(), DefineDev(), DefineCheckConfig(), DefineStorage(), DefineHelp(root), DefineVersion()]) root.Subcommands.Add(verb);
+        foreach (var command in (ToolCommand[])[DefineRun(), DefineDev(), DefineCheckConfig(), DefineStorage(), DefineHelp(root), DefineVersion()])
+            root.Subcommands.Add(command);
         return root;
     }
 
-    /// <summary>One line on stderr says what, where and what to do; the exit code says what kind of trouble it is.</summary>
-    public static int ExitCodeOf(Exception trouble)
+    /// <summary>One line on stderr says what, where and what to do; the exit code says what kind of failure it is.</summary>
+    public static int ExitCodeOf(Exception failure)
     {
-        Console.Error.WriteLine(trouble is OutOfMemoryException
+        Console.Error.WriteLine(failure is OutOfMemoryException
             ? "kvd: out of memory. Give the node 2 GB or more, or lower memtable, block_cache or max_connections"
-            : $"kvd: {trouble.Message}");
-        return KindOf(trouble);
+            : $"kvd: {failure.Message}");
+        return KindOf(failure);
     }
 
-    /// <summary>Whether the message says all that an operator can use. Anything else is a bug, and needs its place in the code.</summary>
-    public static bool IsExplained(Exception trouble) => KindOf(trouble) != ExitUnclassified;
+    /// <summary>Whether the message says all that an operator can use. Anything else is a bug, and needs a stack trace.</summary>
+    public static bool IsExplained(Exception failure) => KindOf(failure) != ExitUnclassified;
 
-    private static int KindOf(Exception trouble) => trouble switch
+    private static int KindOf(Exception failure) => failure switch
     {
         Core.Node.RemovedException => 0,
         ProgramReplacedException => ExitReplaced,
@@ -100,12 +103,12 @@ internal static class DaemonCommands
     };
 
     private static ToolCommand DefineRun() =>
-        ConfiguredVerb("run", "run one node, as the service does", "kvd run --data-dir /tmp/n1 --name n1", RunCommand.Run);
+        ConfiguredCommand("run", "run a node in the foreground, as the systemd service does", "kvd run --data-dir /tmp/n1 --name n1", RunCommand.Run);
 
     private static ToolCommand DefineCheckConfig() =>
-        ConfiguredVerb("check-config", "print the settings of the service, and where each comes from", "kvd check-config", sources =>
+        ConfiguredCommand("check-config", "validate the configuration, and print each setting's source", "kvd check-config", sources =>
         {
-            // Without --config it is the service that is looked at, and systemd gives it variables that this shell does not have.
+            // Without --config, the command checks the service, to which systemd passes variables that this shell does not have.
             if (sources.File is null) sources = sources with { EnvironmentFile = Settings.EnvironmentFile };
             var config = KvdConfig.Load(sources);
             ConfigReport.Write(Console.Out, config);
@@ -114,19 +117,21 @@ internal static class DaemonCommands
         });
 
     /// <summary>A command that takes a configuration file, and flags for the common settings.</summary>
-    private static ToolCommand ConfiguredVerb(string name, string description, string example, Func<ConfigSources, int> run)
+    private static ToolCommand ConfiguredCommand(string name, string description, string example, Func<ConfigSources, int> run)
     {
-        var config = new Option<string>("--config") { Description = $"configuration file; default {Settings.DefaultFile} if it exists", HelpName = "FILE" };
+        var config = new Option<string>("--config") { Description = $"configuration file (default {Settings.DefaultFile}, if it exists)", HelpName = "FILE" };
         var flags = Flags.ToDictionary(s => s, s => new Option<string>(s.Flag!) { Description = s.Meaning, HelpName = WordOf(s) });
-        var verb = new ToolCommand(name, description, example) { config };
-        foreach (var flag in flags.Values) verb.Options.Add(flag);
-        verb.SetAction(result => run(new ConfigSources
+        var command = new ToolCommand(name, description, example) { config };
+        foreach (var flag in flags.Values) command.Options.Add(flag);
+        command.SetAction(result => run(new ConfigSources
         {
             File = result.GetValue(config),
             Environment = ConfigSources.ProcessEnvironment(),
-            Flags = [.. flags.Where(f => result.GetResult(f.Value) is { Implicit: false }).Select(f => KeyValuePair.Create(f.Key.Flag!, result.GetValue(f.Value)!))],
+            Flags = [.. flags
+                .Where(f => result.GetResult(f.Value) is { Implicit: false })
+                .Select(f => KeyValuePair.Create(f.Key.Flag!, result.GetValue(f.Value)!))],
         }));
-        return verb;
+        return command;
     }
 
     private static string WordOf(Setting setting) =>
@@ -134,54 +139,59 @@ internal static class DaemonCommands
 
     private static ToolCommand DefineDev()
     {
-        var nodes = new Option<int>("--nodes") { Description = "how many nodes, at least 3 (default 3)", HelpName = "N", DefaultValueFactory = _ => 3 };
-        var directory = new Option<string>("--data-dir") { Description = "where to keep the data (default: a temporary directory, removed at exit)", HelpName = "DIR" };
-        var listen = new Option<string>("--listen") { Description = "loopback address of the first node; the others are at the next tens (default 127.0.0.1:7400)", HelpName = "H:P", DefaultValueFactory = _ => "127.0.0.1:7400" };
-        var verb = new ToolCommand("dev", "run a whole cluster in one process, for trying and developing", "kvd dev") { nodes, directory, listen };
-        verb.SetAction(result => DevCommand.Run(result.GetValue(nodes), result.GetValue(directory), result.GetValue(listen)!));
-        return verb;
+        var nodes = new Option<int>("--nodes") { Description = "number of nodes, at least 3 (default 3)", HelpName = "N", DefaultValueFactory = _ => 3 };
+        var directory = new Option<string>("--data-dir") { Description = "data directory (default: a temporary directory, removed at exit)", HelpName = "DIR" };
+        var listen = new Option<string>("--listen")
+        {
+            Description = "loopback address of the first node; each further node adds 10 to the port (default 127.0.0.1:7400)",
+            HelpName = "H:P",
+            DefaultValueFactory = _ => "127.0.0.1:7400",
+        };
+        var command = new ToolCommand("dev", "run a local development cluster in one process", "kvd dev") { nodes, directory, listen };
+        command.SetAction(result => DevCommand.Run(result.GetValue(nodes), result.GetValue(directory), result.GetValue(listen)!));
+        return command;
     }
 
     private static ToolCommand DefineStorage()
     {
-        return new ToolCommand("storage", "inspect the data directory of a stopped node, without changing it", "kvd storage verify /var/lib/kvd")
+        return new ToolCommand("storage", "examine the data directory of a stopped node, read-only", "kvd storage verify /var/lib/kvd")
         {
-            Look("inspect", "show what it holds", everything: false),
-            Look("verify", "read everything and list what is damaged", everything: true),
-            ConvertCommand.Verb(),
+            Inspection("inspect", "show a stopped node's partitions, tables and WAL", everything: false),
+            Inspection("verify", "check a stopped node's files for corruption", everything: true),
+            ConvertCommand.Define(),
         };
 
-        static ToolCommand Look(string name, string description, bool everything)
+        static ToolCommand Inspection(string name, string description, bool everything)
         {
-            var directory = new Argument<string>("DIR") { Description = "what [node] data_dir names" };
-            var json = new Option<bool>("--json") { Description = "one JSON document instead of text" };
-            var verb = new ToolCommand(name, description, $"kvd storage {name} /var/lib/kvd") { directory, json };
-            verb.SetAction(result => StorageCommand.Run(result.GetValue(directory)!, everything, result.GetValue(json)));
-            return verb;
+            var directory = new Argument<string>("DIR") { Description = "the data directory (setting node.data_dir)" };
+            var json = new Option<bool>("--json") { Description = "print a JSON document instead of text" };
+            var command = new ToolCommand(name, description, $"kvd storage {name} /var/lib/kvd") { directory, json };
+            command.SetAction(result => StorageCommand.Run(result.GetValue(directory)!, everything, result.GetValue(json)));
+            return command;
         }
     }
 
     private static ToolCommand DefineHelp(ToolCommand root)
     {
-        var command = Parameters.OptionalOperands("COMMAND", HelpRequest.CommandMeaning);
-        var manual = Parameters.Flag("--man", "everything, as a manual page: kvd help --man | man -l -");
-        var verb = new ToolCommand("help", "explain a command", "kvd help run") { command, manual };
-        verb.SetAction(result =>
+        var topic = Parameters.OptionalOperands("COMMAND", HelpRequest.CommandMeaning);
+        var manual = Parameters.Flag("--man", "print the whole help as a man page: kvd help --man | man -l -");
+        var command = new ToolCommand("help", "show help for a command", "kvd help run") { topic, manual };
+        command.SetAction(result =>
         {
-            Console.Out.Write(HelpRequest.Answer(root, result.GetValue(command) ?? [], result.GetValue(manual)));
+            Console.Out.Write(HelpRequest.Answer(root, result.GetValue(topic) ?? [], result.GetValue(manual)));
             return 0;
         });
-        return verb;
+        return command;
     }
 
     private static ToolCommand DefineVersion()
     {
-        var verb = new ToolCommand("version", "print the version", "kvd version");
-        verb.SetAction(_ =>
+        var command = new ToolCommand("version", "print the version", "kvd version");
+        command.SetAction(_ =>
         {
             Console.Out.WriteLine($"kvd {BuildInfo.Version}");
             return 0;
         });
-        return verb;
+        return command;
     }
 }

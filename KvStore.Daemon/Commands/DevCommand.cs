@@ -33,8 +33,10 @@ internal static class DevCommand
         {
             if (nodes is < 3 or > 100) throw new UsageException($"--nodes {nodes}: a cluster has 3 to 100 nodes");
             if (!HostPort.TryParse(listen, out var first)) throw new UsageException($"--listen {listen} is not HOST:PORT");
-            if (!first.IsLoopback) throw new UsageException($"--listen {listen}: this cluster is for this host alone. Name a loopback address, such as 127.0.0.1:{first.Port}");
-            if (HttpOf(first, nodes - 1).Port is > ushort.MaxValue and var last) throw new UsageException($"--listen {listen}: {nodes} nodes would need ports up to {last}. Name a lower port");
+            if (!first.IsLoopback)
+                throw new UsageException($"--listen {listen}: a development cluster is local only. Use a loopback address, such as 127.0.0.1:{first.Port}");
+            if (HttpOf(first, nodes - 1).Port is > ushort.MaxValue and var last)
+                throw new UsageException($"--listen {listen}: {nodes} nodes would need ports up to {last}. Use a lower port");
             if (directory == "") throw new UsageException("--data-dir is empty: name a directory, or leave the option out");
             var temporary = directory is null;
             SweepTemporaries();
@@ -50,11 +52,12 @@ internal static class DevCommand
         }
         catch (AddressException busy) when (busy.Cause is not null)
         {
-            return DaemonCommands.ExitCodeOf(new AddressException(busy.Cause, "--listen sets the address of the first node, and all other ports follow from it"));
+            return DaemonCommands.ExitCodeOf(
+                new AddressException(busy.Cause, "--listen sets the address of the first node, and all other ports follow from it"));
         }
-        catch (Exception trouble)
+        catch (Exception failure)
         {
-            return DaemonCommands.ExitCodeOf(trouble);
+            return DaemonCommands.ExitCodeOf(failure);
         }
     }
 
@@ -91,13 +94,18 @@ internal static class DevCommand
         }
     }
 
-    /// <summary>A cluster that was formed here before has its members. Other nodes would be in no cluster, and without one of its own, data would be missing.</summary>
+    /// <summary>
+    /// Checks that the nodes match an existing cluster in the directory. Extra nodes would belong to no cluster, and missing ones would lack data.
+    /// </summary>
     /// <exception cref="UsageException">These are not its members.</exception>
     internal static void RequireMembers(string directory, IReadOnlyList<KvdConfig> nodes)
     {
-        if (nodes.Select(node => ClusterFile.Read(new OsFileSystem(), node.DataDirectory)).FirstOrDefault(file => file is not null) is not { Topology.Members: var members }) return;
+        var existing = nodes.Select(node => ClusterFile.Read(new OsFileSystem(), node.DataDirectory)).FirstOrDefault(file => file is not null);
+        if (existing is not { Topology.Members: var members }) return;
         if (members.Select(member => member.Name).ToHashSet().SetEquals(nodes.Select(node => node.NodeName))) return;
-        throw new UsageException($"--nodes {nodes.Count}: the cluster in {directory} consists of {string.Join(", ", members.Select(member => member.Name))}. Start as many nodes, or name another --data-dir");
+        throw new UsageException(
+            $"--nodes {nodes.Count}: the cluster in {directory} consists of {string.Join(", ", members.Select(member => member.Name))}. "
+            + "Start the same number of nodes, or use another --data-dir");
     }
 
     internal static KvdConfig ConfigOf(string directory, int number, HostPort first) => KvdConfig.Load(new ConfigSources
@@ -129,7 +137,7 @@ internal static class DevCommand
         };
     }
 
-    /// <summary>Forms the cluster as an operator would: one node founds it, the others join. If that was done before, nothing changes.</summary>
+    /// <summary>Bootstraps the cluster as an operator would, with init on one node and join on the others. If that was done before, nothing changes.</summary>
     private static async Task Form(IReadOnlyList<string> sockets)
     {
         var invitation = "";
@@ -158,7 +166,7 @@ internal static class DevCommand
             }
             catch (KvException e) when ((e.Retryable || e.Code == KvError.DeadlineExceeded) && DateTime.UtcNow < deadline)
             {
-                // The first elections are under way.
+                // The first elections are in progress.
             }
 
             if (DateTime.UtcNow >= deadline) throw new TimeoutException($"some partitions still have no primary after {ReadyWithin.TotalSeconds} s");
@@ -171,7 +179,8 @@ internal static class DevCommand
         text.AppendLine($"kvd {BuildInfo.Version}: {endpoints.Length} nodes, ready");
         for (var i = 0; i < endpoints.Length; i++)
             text.AppendLine($"  n{i + 1}  {endpoints[i]}  http://{HttpOf(first, i)}/");
-        text.AppendLine($"  data in {directory}{(temporary ? ", removed at exit" : "")}{(IsMemory(directory) ? "; NOT DURABLE: this is a file system in memory" : "")}");
+        var warning = IsMemory(directory) ? "; NOT DURABLE: this is an in-memory file system" : "";
+        text.AppendLine($"  data in {directory}{(temporary ? ", removed at exit" : "")}{warning}");
         var option = endpoints[0] == OwnNode.Endpoint() ? "" : $" --endpoints {endpoints[0]}";
         text.AppendLine($"try:  kvctl{option} put hello world && kvctl{option} get hello");
         text.AppendLine("stop: Ctrl-C");
@@ -194,7 +203,7 @@ internal static class DevCommand
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
-                // Somebody else's: not ours to remove.
+                // The directory belongs to another user.
             }
         }
     }

@@ -44,18 +44,19 @@ internal static class RunCommand
             if (notifier.IsService) _ = program.WatchAsync(failure.Report);
             host.WaitForShutdown();
             notifier.Stopping();
-            if (failure.Cause is { } cause && !FailureLatch.IsOrderly(cause)) Environment.Exit(DaemonCommands.ExitCodeOf(cause)); // nothing more is flushed: what was not durable stays unacknowledged
+            // Nothing more is flushed, so a write that is not durable stays unacknowledged.
+            if (failure.Cause is { } cause && !FailureLatch.IsOrderly(cause)) Environment.Exit(DaemonCommands.ExitCodeOf(cause));
             node.Stop();
             return failure.Cause is { } orderly ? DaemonCommands.ExitCodeOf(orderly) : 0;
         }
-        catch (DiskException trouble) when (config is not null)
+        catch (DiskException error) when (config is not null)
         {
             return DaemonCommands.ExitCodeOf(DirectoryAccess.Explain(
-                trouble, config.DataDirectory, Environment.UserName, sources.Environment.GetValueOrDefault(DirectoryAccess.StateDirectoryVariable, "")));
+                error, config.DataDirectory, Environment.UserName, sources.Environment.GetValueOrDefault(DirectoryAccess.StateDirectoryVariable, "")));
         }
-        catch (Exception trouble)
+        catch (Exception error)
         {
-            return DaemonCommands.ExitCodeOf(trouble);
+            return DaemonCommands.ExitCodeOf(error);
         }
     }
 
@@ -103,7 +104,7 @@ internal sealed class FailureLatch(ILogger log, IHostApplicationLifetime lifetim
 
     public Exception? Cause => Volatile.Read(ref _cause);
 
-    /// <summary>Nothing is wrong, and the node ends what it has begun.</summary>
+    /// <summary>Whether the cause is a planned stop, in which the node shuts down gracefully.</summary>
     public static bool IsOrderly(Exception cause) => cause is RemovedException or ProgramReplacedException;
 
     public void Report(Exception cause)
@@ -111,12 +112,12 @@ internal sealed class FailureLatch(ILogger log, IHostApplicationLifetime lifetim
         if (Interlocked.CompareExchange(ref _cause, cause, null) is not null) return;
         if (IsOrderly(cause))
         {
-            // It stops as if it were told to.
-            log.LogInformation("the node stops: {Reason}", cause.Message);
+            // The node stops as it does on SIGTERM.
+            log.LogInformation("node is shutting down: {Reason}", cause.Message);
         }
         else
         {
-            log.LogCritical(DaemonCommands.IsExplained(cause) ? null : cause, "the node stops: {Reason}", cause.Message);
+            log.LogCritical(DaemonCommands.IsExplained(cause) ? null : cause, "node is shutting down: {Reason}", cause.Message);
             _ = EndAsync(cause);
         }
 

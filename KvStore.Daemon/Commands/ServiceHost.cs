@@ -17,8 +17,13 @@ internal static class ServiceHost
         builder.Logging.AddFilter("Microsoft", LogLevel.Warning);
         builder.Services.AddSingleton<ConsoleFormatter>(new LogLine(forJournal: JournalStream.IsStandardError));
 
-        // A journal that stands still must not stop the node.
-        builder.Logging.AddConsole(o => (o.FormatterName, o.LogToStandardErrorThreshold, o.QueueFullMode) = (LogLine.FormatterName, LogLevel.Trace, ConsoleLoggerQueueFullMode.DropWrite));
+        // A blocked journal must not block the node.
+        builder.Logging.AddConsole(o =>
+        {
+            o.FormatterName = LogLine.FormatterName;
+            o.LogToStandardErrorThreshold = LogLevel.Trace;
+            o.QueueFullMode = ConsoleLoggerQueueFullMode.DropWrite;
+        });
         return builder.Build();
     }
 }

@@ -8,7 +8,7 @@ namespace KvStore.Daemon.Commands;
 /// <summary>`kvd storage inspect|verify DIR`: what the directory of a stopped node holds, and whether all of it can be read.</summary>
 internal static class StorageCommand
 {
-    /// <param name="everything">Verify: read every block. Else what names and describes things, and the log.</param>
+    /// <param name="everything">True reads every block. False reads only the metadata and the WAL.</param>
     public static int Run(string directory, bool everything, bool json)
     {
         var fs = new OsFileSystem();
@@ -17,7 +17,8 @@ internal static class StorageCommand
             if (directory.Length > 0) directory = Path.GetFullPath(directory);
             if (directory.Length == 0 || !DataDirectoryInspection.IsDataDirectory(fs, directory))
             {
-                Console.Error.WriteLine($"kvd: '{directory}' is not the data directory of a node: it has no file 'identity'; give what [node] data_dir names");
+                Console.Error.WriteLine(
+                    $"kvd: '{directory}' is not the data directory of a node: it has no file 'identity'; pass the directory that node.data_dir is set to");
                 return DaemonCommands.ExitUsage;
             }
 
@@ -38,9 +39,9 @@ internal static class StorageCommand
 
             return problems.Count == 0 ? 0 : DaemonCommands.ExitCorrupt;
         }
-        catch (Exception trouble) when (trouble is DiskException or NewerReleaseException or Core.Storage.Wal.WalRefusedException)
+        catch (Exception failure) when (failure is DiskException or NewerReleaseException or Core.Storage.Wal.WalRefusedException)
         {
-            return DaemonCommands.ExitCodeOf(trouble);
+            return DaemonCommands.ExitCodeOf(failure);
         }
     }
 }

@@ -41,25 +41,34 @@ internal static class StorageDocument
         if (problems.Count > 0) text.Append('\n');
         text.Append(Summary(report)).Append('\n');
         if (!everything) AppendTables(text, report);
-        if (problems.Count > 0) text.Append(CultureInfo.InvariantCulture, $"\n{problems.Count} problems. Nothing was changed. See docs/operations.md, 'Look at a stopped store'.\n");
-        else if (everything) text.Append("Everything can be read, and nothing is damaged. Nothing was changed.\n");
+        if (problems.Count > 0)
+        {
+            text.Append(
+                CultureInfo.InvariantCulture, $"\n{problems.Count} problems. Nothing was changed. See docs/operations.md, 'Look at a stopped store'.\n");
+        }
+        else if (everything) text.Append("All files are readable, and no corruption was found. Nothing was changed.\n");
         return text.ToString();
     }
 
     private static string Summary(DataDirectoryReport report)
     {
-        var who = report.Member is { } member ? $"Node {member.Name} of cluster {ClusterIdText.Write(report.Cluster!.ClusterId)}" : "A node that is not a member of a cluster";
+        var node = report.Member is { } member
+            ? $"Node {member.Name} of cluster {ClusterIdText.Write(report.Cluster!.ClusterId)}"
+            : "A node that is not a member of a cluster";
         var tables = report.Store?.Tables ?? [];
-        var torn = report.Log.TornBytes == 0 ? "" : $", behind it {report.Log.TornBytes} bytes that were not synced (normal after a crash)";
+        var torn = report.Log.TornBytes == 0 ? "" : $", followed by {report.Log.TornBytes} bytes that were not synced (normal after a crash)";
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"{who}: {report.Store?.Partitions.Count ?? 0} partitions, {tables.Count} tables with {tables.Sum(t => t.Records)} records in {tables.Sum(t => t.Bytes)} bytes, a log of {report.Log.Segments.Count} segments with {report.Log.Records} records up to LSN {report.Log.LastLsn}{torn}.");
+            $"{node}: {report.Store?.Partitions.Count ?? 0} partitions, "
+            + $"{tables.Count} tables with {tables.Sum(t => t.Records)} records in {tables.Sum(t => t.Bytes)} bytes, "
+            + $"a WAL of {report.Log.Segments.Count} segments with {report.Log.Records} records up to LSN {report.Log.LastLsn}{torn}.");
     }
 
     private static void AppendTables(StringBuilder text, DataDirectoryReport report)
     {
         var groups = report.Log.Groups.ToDictionary(group => group.Id);
-        var partitions = new TextTable("PARTITION", "GENERATION", "APPLIED", "FLOOR", "TERM", "VOTE", "COMMIT", "LOG").Right("PARTITION", "GENERATION", "APPLIED", "FLOOR", "TERM", "VOTE", "COMMIT");
+        var partitions = new TextTable("PARTITION", "GENERATION", "APPLIED", "GC HORIZON", "TERM", "VOTE", "COMMIT", "LOG")
+            .Right("PARTITION", "GENERATION", "APPLIED", "GC HORIZON", "TERM", "VOTE", "COMMIT");
         foreach (var partition in report.Store?.Partitions ?? [])
         {
             var group = groups.GetValueOrDefault(partition.Id);
@@ -70,7 +79,9 @@ internal static class StorageDocument
 
         var tables = new TextTable("TABLE", "LEVEL", "BYTES", "RECORDS", "TOMBSTONES", "PARTITIONS").Right("TABLE", "LEVEL", "BYTES", "RECORDS", "TOMBSTONES");
         foreach (var table in report.Store?.Tables ?? [])
-            tables.Add($"{table.Number}", $"{table.Level}", $"{table.Bytes}", $"{table.Records}", $"{table.Tombstones}", $"{table.FirstPartition} to {table.LastPartition}");
+            tables.Add(
+                $"{table.Number}", $"{table.Level}", $"{table.Bytes}", $"{table.Records}", $"{table.Tombstones}",
+                $"{table.FirstPartition} to {table.LastPartition}");
         var segments = new TextTable("SEGMENT", "FIRST LSN", "BYTES", "USED").Right("SEGMENT", "FIRST LSN", "BYTES", "USED");
         foreach (var segment in report.Log.Segments)
             segments.Add($"{segment.Number}", $"{segment.FirstLsn}", $"{segment.Bytes}", $"{segment.UsedBytes}");

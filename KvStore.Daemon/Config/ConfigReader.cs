@@ -34,8 +34,8 @@ internal sealed class ConfigReader
     public ConfigValue this[Setting setting] => _values[setting.Key];
 
     /// <summary>
-    /// Neither of the two questions is enough to call a file absent. <see cref="File.Exists"/> says so of one in a directory that this process may not enter, and
-    /// the attempt to open it says so of a link to a disk that is not mounted.
+    /// A file counts as absent only if both checks agree. <see cref="File.Exists"/> is also false for a file in a directory that this process may not enter,
+    /// and opening also fails with 'not found' for a link to an unmounted disk.
     /// </summary>
     private void ReadFile(string path, bool mustExist)
     {
@@ -50,7 +50,9 @@ internal sealed class ConfigReader
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            var remedy = e is UnauthorizedAccessException ? $". This process runs as the user {Environment.UserName}; 'namei -l {path}' shows what keeps it out" : "";
+            var remedy = e is UnauthorizedAccessException
+                ? $". This process runs as the user {Environment.UserName}; 'namei -l {path}' shows the permissions along the path"
+                : "";
             throw new ConfigException($"configuration file {path} cannot be read: {e.Message}{remedy}");
         }
 
@@ -72,9 +74,10 @@ internal sealed class ConfigReader
         }
         else if (Settings.All.FirstOrDefault(s => name.StartsWith($"{VariablePrefix}{s.Section}_".ToUpperInvariant(), StringComparison.Ordinal)) is { } near)
         {
-            // KVD_NODE_NAME would otherwise be ignored in silence. Other KVD_ variables belong to somebody else (KVD_BINARY).
+            // KVD_NODE_NAME would otherwise be ignored in silence. Other KVD_ variables belong to other programs (KVD_BINARY).
             var meant = NearestName.Of(ConfigText.Excerpt($"{near.Section}.{name[(VariablePrefix.Length + near.Section.Length + 1)..]}"));
-            throw new ConfigException($"environment variable {origin} names no key: section and key are separated by two underscores; did you mean {meant.EnvironmentVariable}?");
+            throw new ConfigException(
+                $"environment variable {origin} names no key: section and key are separated by two underscores; did you mean {meant.EnvironmentVariable}?");
         }
     }
 
@@ -90,6 +93,7 @@ internal sealed class ConfigReader
         if (_values.TryGetValue(key, out var known)) return known.Setting;
         var shown = ConfigText.Excerpt(key);
         var nearest = NearestName.Of(shown);
-        throw new ConfigException($"unknown key {shown} in {place}; did you mean {nearest.Key}?{(shown.Contains('.') ? "" : $" It belongs below the line [{nearest.Section}]")}");
+        throw new ConfigException(
+            $"unknown key {shown} in {place}; did you mean {nearest.Key}?{(shown.Contains('.') ? "" : $" It belongs below the line [{nearest.Section}]")}");
     }
 }

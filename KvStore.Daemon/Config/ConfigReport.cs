@@ -16,7 +16,7 @@ public static class ConfigReport
     /// <summary>The text as it was given, but for the keys whose value depends on others, on the working directory or on a resolver.</summary>
     private static string Effective(KvdConfig config, ConfigValue value)
     {
-        if (value.Setting == Settings.Advertise) return config.Advertise?.ToString() ?? "(the one that this host uses towards others)";
+        if (value.Setting == Settings.Advertise) return config.Advertise?.ToString() ?? "(auto-detected: this host's outbound address)";
         if (value.Setting == Settings.Listen) return Resolved(value.Text, config.ListenOn);
         if (value.Setting == Settings.Http) return Resolved(value.Text, config.HttpOn);
         if (value.Setting == Settings.Snapshots) return config.SnapshotDirectory;

@@ -12,7 +12,7 @@ public sealed record ConfigSources
     /// <summary>Variables that systemd gives to the service (EnvironmentFile= in the unit); read if it exists. Null: none.</summary>
     public string? EnvironmentFile { get; init; }
 
-    /// <summary>Environment variables; those that do not begin with KVD_ are nobody's business here.</summary>
+    /// <summary>Environment variables; those that do not begin with KVD_ are ignored.</summary>
     public IReadOnlyDictionary<string, string> Environment { get; init; } = new Dictionary<string, string>();
 
     /// <summary>Flags that were given, in order, each with the name <see cref="Setting.Flag"/> says and its argument.</summary>

@@ -5,7 +5,7 @@ namespace KvStore.Daemon.Config;
 
 /// <summary>
 /// Opens the files that kvd and kvctl only read. <see cref="File.OpenRead"/> takes a shared flock and fails if it cannot have one,
-/// so any user who may read a file could keep everybody else from reading it.
+/// so any user who may read a file could keep kvd from reading it.
 /// </summary>
 internal static partial class InputFile
 {

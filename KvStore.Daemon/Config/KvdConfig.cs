@@ -9,7 +9,7 @@ namespace KvStore.Daemon.Config;
 /// </summary>
 public sealed record KvdConfig
 {
-    /// <summary>A flush makes one table, and its filter has to fit into a block (80 MiB): there is room for all of the smallest records in this.</summary>
+    /// <summary>A flush makes one table, and its filter has to fit into a block (80 MiB). At this size it fits even if all records are minimal.</summary>
     private const long MaxMemTableBytes = 2L << 30;
 
     private const long LongestIntervalMs = 365L * 24 * 3_600_000;
@@ -52,7 +52,7 @@ public sealed record KvdConfig
 
     public required bool Insecure { get; init; }
 
-    /// <summary>Whether this node may be in a cluster that lets everybody in: only this host reaches the node, or the operator accepts it.</summary>
+    /// <summary>Whether this node may be in a cluster that has no authentication: only this host reaches the node, or the operator accepts it.</summary>
     public bool MayBeOpen => Insecure || IPAddress.IsLoopback(ListenOn.Address);
 
     public required long MemTableBytes { get; init; }
@@ -146,10 +146,12 @@ public sealed record KvdConfig
             : written;
     }
 
-    /// <summary>What no single value shows.</summary>
+    /// <summary>Checks the constraints between settings.</summary>
     private static void CheckTogether(KvdConfig config, ConfigReader reader)
     {
-        if (config.HttpOn.Port == config.ListenOn.Port && (config.HttpOn.Equals(config.ListenOn) || IsAny(config.HttpOn.Address) || IsAny(config.ListenOn.Address))) throw ConfigValues.Refuse(reader[Settings.Http], $"another address than network.listen ({config.Listen})");
+        if (config.HttpOn.Port == config.ListenOn.Port
+            && (config.HttpOn.Equals(config.ListenOn) || IsAny(config.HttpOn.Address) || IsAny(config.ListenOn.Address)))
+            throw ConfigValues.Refuse(reader[Settings.Http], $"another address than network.listen ({config.Listen})");
 
         // Two heartbeats may be lost before the third saves a living node from being dropped.
         if (config.TimeoutMs < 3 * config.HeartbeatMs)

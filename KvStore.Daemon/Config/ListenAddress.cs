@@ -20,7 +20,8 @@ internal static class ListenAddress
             address = isName ? Resolve(value, written.Host, resolve) : IPAddress.Loopback;
         }
 
-        // Debian gives a host's own name the address 127.0.1.1 in /etc/hosts, and systemd gives it 127.0.0.2 until the network is up. The node would look well and be alone.
+        // Debian gives a host's own name the address 127.0.1.1 in /etc/hosts, and systemd gives it 127.0.0.2 until the network is up. The node would look
+        // healthy but be unreachable.
         if (isName && IPAddress.IsLoopback(address))
         {
             throw new AddressException(
@@ -41,7 +42,7 @@ internal static class ListenAddress
         }
         catch (SocketException e)
         {
-            throw new AddressException($"{value.Setting.Key} = {value.Text} (from {value.Place}): the name {name} has no address: {e.Message}", Remedy);
+            throw new AddressException($"{value.Setting.Key} = {value.Text} (from {value.Place}): the name {name} does not resolve: {e.Message}", Remedy);
         }
     }
 }

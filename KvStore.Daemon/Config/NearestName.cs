@@ -2,7 +2,7 @@ using KvStore.Daemon.Notation;
 
 namespace KvStore.Daemon.Config;
 
-/// <summary>Finds which setting somebody who mistyped a key most likely meant.</summary>
+/// <summary>Finds the setting that a mistyped key most likely meant.</summary>
 internal static class NearestName
 {
     /// <summary>The setting whose key is nearest to <paramref name="key"/>; one that only stands in another section is nearer than any other.</summary>

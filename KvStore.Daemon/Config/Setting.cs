@@ -1,8 +1,6 @@
 namespace KvStore.Daemon.Config;
 
-/// <summary>
-/// One key of the configuration: its section and name in kvd.conf, which says what it means, and the text it has when nobody says otherwise.
-/// </summary>
+/// <summary>One setting: its section and name in kvd.conf, and its default. packaging/kvd.conf documents its meaning.</summary>
 /// <param name="Meaning">For the help of the flag.</param>
 /// <param name="Flag">Of `kvd run`. Null: there is none.</param>
 public sealed record Setting(string Section, string Name, string Default, string Meaning = "", string? Flag = null)

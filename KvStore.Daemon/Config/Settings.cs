@@ -9,14 +9,16 @@ public static class Settings
     /// <summary>Where the systemd unit takes KVD_ variables from.</summary>
     public const string EnvironmentFile = "/etc/default/kvd";
 
-    public static readonly Setting NodeName = new("node", "name", HostName(), "the name of this node, unique in the cluster", "--name");
-    public static readonly Setting Zone = new("node", "zone", "", "the failure zone; replicas are spread over zones", "--zone");
-    public static readonly Setting DataDirectory = new("node", "data_dir", "/var/lib/kvd", "where the data lives, on a local disk", "--data-dir");
+    public static readonly Setting NodeName = new("node", "name", HostName(), "name of this node, unique in the cluster", "--name");
+    public static readonly Setting Zone = new("node", "zone", "", "failure zone, such as a rack; replicas are spread across zones", "--zone");
+    public static readonly Setting DataDirectory = new("node", "data_dir", "/var/lib/kvd", "data directory, on a local disk", "--data-dir");
     public static readonly Setting Snapshots = new("node", "snapshots", "/var/lib/kvd-snapshots");
 
-    public static readonly Setting Listen = new("network", "listen", "0.0.0.0:7400", "address for clients and peers", "--listen");
-    public static readonly Setting Advertise = new("network", "advertise", "", "address at which others reach this node; empty: where it listens, or the address that this host uses towards others", "--advertise");
-    public static readonly Setting Http = new("network", "http", "127.0.0.1:7401", "address of the status page, /metrics, /livez, /readyz and /clusterz", "--http");
+    public static readonly Setting Listen = new("network", "listen", "0.0.0.0:7400", "listen address for clients and peers", "--listen");
+    public static readonly Setting Advertise = new(
+        "network", "advertise", "", "address to advertise to peers and clients (default: the listen address, or this host's outbound address)", "--advertise");
+    public static readonly Setting Http =
+        new("network", "http", "127.0.0.1:7401", "HTTP listen address for the status page, /metrics, /livez, /readyz and /clusterz", "--http");
     public static readonly Setting HttpHosts = new("network", "http_hosts", "");
     public static readonly Setting MaxConnections = new("network", "max_connections", "20000");
     public static readonly Setting Insecure = new("network", "insecure", "false");

@@ -26,12 +26,19 @@ internal sealed class CommandTree
     public CommandTree()
     {
         // Not a RootCommand: that one is named after the executable, which may be kvd, and brings options of its own.
-        Root = new ToolCommand("kvctl", "read and write data, and look after a kvd cluster", "kvctl put greeting hello\nkvctl get greeting") { More = [ExitCode.Help] };
+        Root = new ToolCommand("kvctl", "read and write data, and manage a kvd cluster", "kvctl put greeting hello\nkvctl get greeting")
+        {
+            More = [ExitCode.Help],
+        };
         Root.Options.Add(new HelpOption("--help", "-h") { Description = "show help", Recursive = true });
         Global.AddTo(Root);
-        Add("Data", new PutCommand(), new GetCommand(), new DeleteCommand(), new ScanCommand(), new BatchCommand(), new OutcomeCommand(), new ExportCommand(), new ImportCommand(), Conflicts());
-        Add("Cluster", Cluster(), Operations(), Node(), new RepairCommand(), Collection(), Snapshot(), Tokens(), new ExplainCommand(), new TopCommand(), new DoctorCommand(), new CheckCommand(), new BenchCommand());
-        Add("This tool", new HelpCommand(Root), new VersionCommand(), new SchemaCommand(), new CompletionCommand(Root));
+        Add(
+            "Data", new PutCommand(), new GetCommand(), new DeleteCommand(), new ScanCommand(), new BatchCommand(), new OutcomeCommand(), new ExportCommand(),
+            new ImportCommand(), Conflicts());
+        Add(
+            "Cluster", Cluster(), Operations(), Node(), new RepairCommand(), Gc(), Snapshot(), Tokens(), new ExplainCommand(), new TopCommand(),
+            new DoctorCommand(), new CheckCommand(), new BenchCommand());
+        Add("Other", new HelpCommand(Root), new VersionCommand(), new SchemaCommand(), new CompletionCommand(Root));
     }
 
     public ToolCommand Root { get; }
@@ -51,14 +58,16 @@ internal sealed class CommandTree
         }
     }
 
-    private static ToolCommand Conflicts() => new("conflicts", "see writes that lost against others, and bring them back", "kvctl conflicts list")
+    private static ToolCommand Conflicts() => new("conflicts", "inspect and restore fast writes discarded in conflicts", "kvctl conflicts list")
     {
         new ConflictsListCommand(), new ConflictsShowCommand(), new ConflictsRestoreCommand(),
     };
 
-    private static ToolCommand Cluster() => new("cluster", "form the cluster and see how it is", "kvctl cluster status")
+    private static ToolCommand Cluster() => new("cluster", "bootstrap, resize and inspect the cluster", "kvctl cluster status")
     {
-        new ClusterInitCommand(), new ClusterJoinCommand(), new ClusterInviteCommand(), new ClusterReplaceCommand(), new ClusterLeaveCommand(), new ClusterRebalanceCommand(), new ClusterRecoverCommand(), AcceptCommand.Acknowledge(), new ClusterRotateKeyCommand(), new ClusterFinalizeCommand(), new ClusterStatusCommand(), new ClusterRingCommand(), new ClusterMembersCommand(),
+        new ClusterInitCommand(), new ClusterJoinCommand(), new ClusterInviteCommand(), new ClusterReplaceCommand(), new ClusterLeaveCommand(),
+        new ClusterRebalanceCommand(), new ClusterRecoverCommand(), AcceptCommand.Acknowledge(), new ClusterRotateKeyCommand(), new ClusterFinalizeCommand(),
+        new ClusterStatusCommand(), new ClusterRingCommand(), new ClusterMembersCommand(),
     };
 
     private static ToolCommand Node() => new("node", "prepare a node for maintenance", "kvctl node safe-to-stop n3")
@@ -66,16 +75,23 @@ internal sealed class CommandTree
         NodeSafetyCommand.Stop(), NodeSafetyCommand.Wipe(), new NodeDrainCommand(), AcceptCommand.Admit(),
     };
 
-    private static ToolCommand Collection() => new("gc", "see what keeps the space of deleted records", "kvctl gc why") { new GcWhyCommand(), new GcForgetCommand() };
+    private static ToolCommand Gc() => new("gc", "inspect the garbage collection of tombstones", "kvctl gc why") { new GcWhyCommand(), new GcForgetCommand() };
 
-    private static ToolCommand Tokens() => new("token", "say who may read and write", "sudo kvctl token list") { new TokenCreateCommand(), new TokenListCommand(), new TokenRotateCommand(), new TokenRevokeCommand() };
-
-    private static ToolCommand Operations() => new("op", "see how changes of the cluster go on, cancel or pause them", "kvctl op list")
+    private static ToolCommand Tokens() => new("token", "manage client access tokens", "sudo kvctl token list")
     {
-        new OpListCommand(), new OpShowCommand(), new OpWaitCommand(), new OpCancelCommand(), new OpPauseCommand(isPause: true), new OpPauseCommand(isPause: false),
+        new TokenCreateCommand(),
+        new TokenListCommand(),
+        new TokenRotateCommand(),
+        new TokenRevokeCommand(),
     };
 
-    private static ToolCommand Snapshot() => new("snapshot", "save all data into a file, and bring it back", "kvctl snapshot save before-upgrade.snapshot")
+    private static ToolCommand Operations() => new("op", "track, cancel or pause membership and rebalance operations", "kvctl op list")
+    {
+        new OpListCommand(), new OpShowCommand(), new OpWaitCommand(), new OpCancelCommand(), new OpPauseCommand(isPause: true),
+        new OpPauseCommand(isPause: false),
+    };
+
+    private static ToolCommand Snapshot() => new("snapshot", "back up and restore the cluster's data", "kvctl snapshot save before-upgrade.snapshot")
     {
         new SnapshotSaveCommand(), SnapshotFileCommand.Info(), SnapshotFileCommand.Verify(), new SnapshotRestoreCommand(),
     };

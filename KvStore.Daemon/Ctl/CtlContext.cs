@@ -27,28 +27,30 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
     /// <summary>Cancelled by Ctrl-C or SIGTERM.</summary>
     public CancellationToken Interrupted => interrupted;
 
-    /// <summary>For commands that take long.</summary>
+    /// <summary>The retry policy of long-running commands.</summary>
     public BulkRetry Retry => _retry ??= new BulkRetry(this, settings.IsTimeoutGiven ? settings.Timeout : BulkRetry.Usual);
 
-    /// <summary>For errors. Their numbers, until a command knows their names.</summary>
+    /// <summary>The node names for error messages. They are node IDs until a command has fetched the topology.</summary>
     public NodeNames Names { get; set; } = NodeNames.Numbers;
 
-    /// <summary>For what is never printed in another form.</summary>
+    /// <summary>Returns a context for a command that always prints JSON.</summary>
     public CtlContext WithJson() => new(streams, settings with { Json = true }, endsUnread, interrupted);
 
-    /// <summary>For what is done, or waited for, even if nobody reads how it goes any more, or the disk under the output is full: the exit status still tells how it ended.</summary>
+    /// <summary>
+    /// Returns a context whose command runs to completion even if its output is closed or its disk is full. The exit status still reports the outcome.
+    /// </summary>
     public CtlContext ToTheEnd() => new(streams, settings, endsUnread: false, interrupted);
 
     /// <summary>Connects to the first endpoint that answers, for a request or a few.</summary>
-    /// <param name="id">That the write will have for which it is.</param>
+    /// <param name="id">The idempotency ID of the write that will follow.</param>
     /// <exception cref="KvException">None answers.</exception>
-    /// <exception cref="UsageException">The id ends too late.</exception>
+    /// <exception cref="UsageException">The ID expires too far in the future.</exception>
     public async Task<KvClient> ConnectAsync(IdempotencyId id = default)
     {
         var client = await ConnectAsync(ClientOptions with { CoordinatorOnly = true });
         if (id.IsNone || client.ClusterTimeMs == 0 || id.NotAfterMs <= client.ClusterTimeMs + IdempotencyId.LongestMs) return client;
         await client.DisposeAsync();
-        throw new UsageException($"the id {id} ends more than an hour from now: the cluster would have to remember it until then");
+        throw new UsageException($"the id {id} expires more than an hour from now: use a TIME at most one hour ahead");
     }
 
     /// <summary>Connects to all nodes, for commands that read or write much.</summary>
@@ -62,21 +64,24 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
     }
 
     /// <summary>
-    /// Connects. Whoever may open the socket of the node on this host gets into the others, too, also if that node has gone meanwhile.
+    /// Connects. A user who may open the local node's socket also gets credentials for the other nodes, and keeps them if the local node stops.
     /// </summary>
     /// <exception cref="KvException">No endpoint answers.</exception>
     public async Task<KvClient> ConnectAsync(KvClientOptions options)
     {
-        if (options.Credentials is null && !options.Endpoints.Any(NodeAddress.IsPath) && NodeAddress.IsPath(OwnNode.Endpoint())) _learned ??= await CredentialsOfOwnNodeAsync();
+        if (options.Credentials is null && !options.Endpoints.Any(NodeAddress.IsPath) && NodeAddress.IsPath(OwnNode.Endpoint()))
+            _learned ??= await CredentialsOfOwnNodeAsync();
         try
         {
             var client = await KvClient.ConnectAsync(options with { Credentials = options.Credentials ?? _learned }, interrupted);
             _learned ??= client.Credentials;
             return client;
         }
-        catch (KvException e) when (e.Code == KvError.Unreachable && options.Credentials is null && _learned is not null && options.Endpoints.All(endpoint => HostPort.TryParse(endpoint, out var host) && host.IsLoopback))
+        catch (KvException e) when (e.Code == KvError.Unreachable && options.Credentials is null && _learned is not null
+            && options.Endpoints.All(endpoint => HostPort.TryParse(endpoint, out var host) && host.IsLoopback))
         {
-            // They may be nodes of another cluster, such as 'kvd dev'. On the way to another host, somebody could break the encryption to see this.
+            // The endpoints may belong to another cluster, such as 'kvd dev'. This fallback is for loopback only: on a network, an attacker could force the
+            // downgrade.
             return await KvClient.ConnectAsync(options, interrupted);
         }
     }
@@ -112,7 +117,7 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
         }
         catch (Exception lost) when (!endsUnread && lost is OutputClosedException or IOException)
         {
-            // What is printed next meets the same, and so does the end of the command.
+            // Later output fails in the same way, and so does the final flush.
         }
     }
 
@@ -130,13 +135,14 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
         using (document) Print(settings.Json ? document.Finish().Span : Encoding.UTF8.GetBytes(text));
     }
 
-    /// <summary>Reports a failed request: a document on standard output with --json, else words on standard error.</summary>
+    /// <summary>Reports a failed request: a document on standard output with --json, else text on standard error.</summary>
     /// <param name="key">Null when the request was not about one key.</param>
     /// <param name="requested">The consistency asked for, if there is one.</param>
     /// <returns>The exit status it means.</returns>
     public int Fail(CtlError error, byte[]? key = null, string? requested = null, NodeNames? names = null)
     {
-        if (names is null || names == NodeNames.Numbers) names = error.Missing.Count > 0 ? (_askedNames ??= AskForNamesAsync()).GetAwaiter().GetResult() : Names;
+        if (names is null || names == NodeNames.Numbers)
+            names = error.Missing.Count > 0 ? (_askedNames ??= AskForNamesAsync()).GetAwaiter().GetResult() : Names;
         if (settings.Json) Print(ErrorDocument.Json(key, error, requested, names));
         else Say(ErrorDocument.Text(key, error, names));
         return error.ExitCode;
@@ -149,7 +155,8 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
         try
         {
             using var limit = new CancellationTokenSource(s_namesTimeout);
-            await using var client = await KvClient.ConnectAsync(ClientOptions with { CoordinatorOnly = true, Credentials = settings.Credentials ?? _learned }, limit.Token);
+            await using var client =
+                await KvClient.ConnectAsync(ClientOptions with { CoordinatorOnly = true, Credentials = settings.Credentials ?? _learned }, limit.Token);
             return new NodeNames(await client.TopologyAsync(cancellation: limit.Token));
         }
         catch (KvException)
@@ -158,7 +165,7 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
         }
     }
 
-    /// <summary>Hands what was printed to the reader.</summary>
+    /// <summary>Flushes standard output.</summary>
     /// <exception cref="OutputClosedException">As for <see cref="Print(ReadOnlySpan{byte})"/>.</exception>
     public void Flush()
     {

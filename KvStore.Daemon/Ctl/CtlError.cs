@@ -3,7 +3,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl;
 
-/// <summary>Why a request, or its part for one key, failed: what is printed of it, and the exit status it means.</summary>
+/// <summary>The failure of a request, or of its part for one key: what is printed, and the exit status.</summary>
 internal sealed record CtlError(KvError Code, string Message, Outcome Outcome)
 {
     public bool Retryable { get; init; } = Code.IsRetryable();
@@ -12,7 +12,7 @@ internal sealed record CtlError(KvError Code, string Message, Outcome Outcome)
 
     public IReadOnlyList<MissingNode> Missing { get; init; } = [];
 
-    /// <summary>With a failed condition: what the record is; none = there is no record; null = not told.</summary>
+    /// <summary>The current revision after a failed condition. None means that the key does not exist, and null that the server did not report it.</summary>
     public WireRevision? Current { get; init; }
 
     /// <summary>A command with many writes has ended after some of them. None of the outcomes would be true of it.</summary>
@@ -20,12 +20,13 @@ internal sealed record CtlError(KvError Code, string Message, Outcome Outcome)
 
     public static CtlError Of(KvException e, bool isHalfDone = false) => Of(e, isHalfDone ? Outcome.None : e.Outcome) with { IsHalfDone = isHalfDone };
 
-    /// <summary>The error of a command that changes the cluster, or that only says what a change would lead to.</summary>
+    /// <summary>Returns the error of a command that changes the cluster, or of its dry run.</summary>
     public static CtlError OfOrder(KvException e, bool isPlan = false)
     {
         var error = Of(e, isPlan ? Outcome.None : e.Outcome);
-        return error.Outcome != Outcome.Unknown ? error
-            : error with { Retryable = true, Advice = e.Advice.Length > 0 ? e.Advice : "repeat the command: it goes on with what it began, or says that it is done" };
+        if (error.Outcome != Outcome.Unknown) return error;
+        var advice = e.Advice.Length > 0 ? e.Advice : "repeat the command: it resumes the change, or reports that it is already done";
+        return error with { Retryable = true, Advice = advice };
     }
 
     /// <summary>The error of one operation of a batch.</summary>
@@ -60,7 +61,7 @@ internal sealed record CtlError(KvError Code, string Message, Outcome Outcome)
         Current = e.CurrentRevision,
     };
 
-    /// <summary>What to do, where the server did not say.</summary>
+    /// <summary>Returns the default advice, for errors that the server sent without any.</summary>
     private static string AdviceFor(KvError code, Outcome outcome) =>
         outcome == Outcome.Unknown ? "the write may still take effect: read the key with 'kvctl get --quorum' before repeating it" : code.Advice();
 }

@@ -46,14 +46,14 @@ internal static class CtlMain
             return Refuse(streams, parse, "-h and --help ask for help, so nothing was changed; put -- before arguments that begin with -");
         if (parse.Action is HelpAction || parse is { CommandResult.Command: not CtlCommand, UnmatchedTokens.Count: 0 })
             return Print(streams, HelpText.Of((ToolCommand)parse.CommandResult.Command));
-        if (CommandLine.Complaint(parse) is { } complaint) return Refuse(streams, parse, complaint);
-        var verb = (CtlCommand)parse.CommandResult.Command;
+        if (CommandLine.Complaint(parse) is { } error) return Refuse(streams, parse, error);
+        var command = (CtlCommand)parse.CommandResult.Command;
         try
         {
-            var settings = tree.Global.Read(parse, streams.Environment, verb.IsForOwnNode(parse));
-            if (settings.Trace && !verb.KnowsTrace) throw new UsageException("--trace works with put, get and delete");
+            var settings = tree.Global.Read(parse, streams.Environment, command.IsForOwnNode(parse));
+            if (settings.Trace && !command.KnowsTrace) throw new UsageException("--trace works with put, get and delete");
             var context = new CtlContext(streams, settings, endsUnread: true, interrupted);
-            return Deliver(streams, await RunAsync(verb, parse, context));
+            return Deliver(streams, await RunAsync(command, parse, context));
         }
         catch (UsageException e)
         {
@@ -71,19 +71,19 @@ internal static class CtlMain
         {
             // Whatever it is, a script gets one line and a status, not a stack trace.
             streams.Error.WriteLine($"kvctl: {(e is IOException ? "" : $"unexpected {e.GetType().Name}: ")}{RawArguments.Printable(e.Message)}");
-            return verb.CodeOfFailure(ExitCode.Unclassified);
+            return command.CodeOfFailure(ExitCode.Unclassified);
         }
     }
 
-    private static async Task<int> RunAsync(CtlCommand verb, ParseResult parse, CtlContext context)
+    private static async Task<int> RunAsync(CtlCommand command, ParseResult parse, CtlContext context)
     {
         try
         {
-            return await verb.RunAsync(parse, context);
+            return await command.RunAsync(parse, context);
         }
         catch (KvException failure)
         {
-            return context.Fail(verb.ErrorOf(failure));
+            return context.Fail(command.ErrorOf(failure));
         }
     }
 
@@ -93,7 +93,7 @@ internal static class CtlMain
         return Deliver(streams, ExitCode.Done);
     }
 
-    /// <summary>Hands over what is printed. What became of the request outweighs what became of its words: a script must learn that a write failed.</summary>
+    /// <summary>Flushes the output. A failed request takes precedence over a failed flush, because a script must learn that a write failed.</summary>
     private static int Deliver(CtlStreams streams, int code)
     {
         try

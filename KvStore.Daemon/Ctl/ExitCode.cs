@@ -29,7 +29,7 @@ internal static class ExitCode
     /// <summary>No node could be reached and nothing was sent.</summary>
     public const int Unreachable = 8;
 
-    /// <summary>Somebody cancelled the operation that was waited for.</summary>
+    /// <summary>An operator cancelled the operation that was waited for.</summary>
     public const int Cancelled = 9;
 
     /// <summary>Several results that differ, a command that ended after some of its writes, or a cluster that is not healthy.</summary>
@@ -40,12 +40,14 @@ internal static class ExitCode
     public static HelpSection Help { get; } = new(
         "Exit status",
         [
-            new("0", "done at the requested level"), new("1", "something else went wrong"), new("2", "the command line is wrong, or there is no such node or operation"),
-            new("3", "no such key or conflict"), new("4", "condition failed"), new("5", "refused, and certainly not applied"),
-            new("6", "outcome unknown: the write or change may still take effect"), new("7", "not authorised"), new("8", "no node could be reached; nothing was sent"),
-            new("9", "the operation was cancelled"), new("10", "results differ between keys, only some records were written, or the cluster is not healthy"), new("130", "interrupted"),
+            new("0", "success, at the requested consistency"), new("1", "other error"), new("2", "invalid command line, or no such node or operation"),
+            new("3", "key or conflict not found"), new("4", "condition failed"), new("5", "request refused, and definitely not applied"),
+            new("6", "outcome unknown: the write or change may still take effect"), new("7", "authentication or authorization failed"),
+            new("8", "no node reachable; nothing was sent"),
+            new("9", "the operation was cancelled"),
+            new("10", "partial result: outcomes differ between keys, only some records were written, or the cluster is not healthy"), new("130", "interrupted"),
         ]);
 
-    /// <summary>The status of a command with several results, given the combined status so far and the next one: their common status, else <see cref="Partial"/>.</summary>
+    /// <summary>Combines the status so far with that of the next result: returns their common status, or <see cref="Partial"/> if they differ.</summary>
     public static int Combine(int? soFar, int next) => soFar is null || soFar == next ? next : Partial;
 }

@@ -12,7 +12,8 @@ public static class DurationText
     {
         foreach (var (suffix, ms) in Units)
         {
-            if (text.EndsWith(suffix, StringComparison.Ordinal) && ScaledNumber.TryParse(text.AsSpan(0, text.Length - suffix.Length), ms, out milliseconds)) return true;
+            if (text.EndsWith(suffix, StringComparison.Ordinal) && ScaledNumber.TryParse(text.AsSpan(0, text.Length - suffix.Length), ms, out milliseconds))
+                return true;
         }
 
         milliseconds = 0;

@@ -1,6 +1,6 @@
 namespace KvStore.Daemon.Notation;
 
-/// <summary>Finds what somebody who mistyped a word most likely meant.</summary>
+/// <summary>Finds the word that a mistyped word most likely meant.</summary>
 internal static class Spelling
 {
     /// <summary>The nearest of the words, if it is near: at most one letter in three is wrong.</summary>

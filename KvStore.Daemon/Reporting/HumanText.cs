@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace KvStore.Daemon.Reporting;
 
-/// <summary>Figures in tables and sentences.</summary>
+/// <summary>Formats numbers and paragraphs for the terminal.</summary>
 internal static class HumanText
 {
     /// <summary>Of the narrowest terminal that text is made for.</summary>

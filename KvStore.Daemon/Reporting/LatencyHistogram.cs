@@ -34,7 +34,9 @@ internal sealed class LatencyHistogram
         }
     }
 
-    /// <summary>The least duration, in nanoseconds, that at least <paramref name="fraction"/> (0 to 1) of all do not exceed, to three digits; 0 if there are none.</summary>
+    /// <summary>
+    /// The least duration, in nanoseconds, that at least <paramref name="fraction"/> (0 to 1) of all do not exceed, to three digits; 0 if there are none.
+    /// </summary>
     public long QuantileNs(double fraction)
     {
         var wanted = Math.Max(1, (long)Math.Ceiling(fraction * Count));

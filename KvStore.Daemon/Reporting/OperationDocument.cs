@@ -5,7 +5,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Reporting;
 
-/// <summary>A change of the cluster that takes a while, and how far it is.</summary>
+/// <summary>A long-running cluster change, and its progress.</summary>
 internal static class OperationDocument
 {
     public const string Schema = "kvd.op/1";
@@ -35,18 +35,20 @@ internal static class OperationDocument
     {
         var operation = progress.Operation;
         var text = new StringBuilder($"{operation.Title}: {(operation.IsOpen ? Percent(progress) : StateOf(operation))}\n");
-        text.Append($"{HumanText.Count(operation.Replicas)} replicas, {HumanText.Bytes(operation.Bytes)}; begun {DocumentWriter.MomentText((long)operation.StartedMs)}");
+        text.Append(
+            $"{HumanText.Count(operation.Replicas)} replicas, {HumanText.Bytes(operation.Bytes)}; "
+            + $"started {DocumentWriter.MomentText((long)operation.StartedMs)}");
         if (!operation.IsOpen) text.Append($", ended {DocumentWriter.MomentText((long)operation.EndedMs)}");
         text.Append('\n');
-        foreach (var reason in progress.WaitsFor) text.Append(HumanText.Wrap($"It waits: {reason}."));
+        foreach (var reason in progress.WaitsFor) text.Append(HumanText.Wrap($"Waiting: {reason}."));
         return text.ToString();
     }
 
     public static string Table(IReadOnlyCollection<OperationProgress> all)
     {
-        if (all.Count == 0) return "The cluster has not been changed yet.\n";
+        if (all.Count == 0) return "No operations yet.\n";
         var text = new StringBuilder();
-        var table = new TextTable("ID", "OPERATION", "STATE", "DATA", "BEGUN").Right("ID", "DATA");
+        var table = new TextTable("ID", "OPERATION", "STATE", "DATA", "STARTED").Right("ID", "DATA");
         foreach (var progress in all)
         {
             var operation = progress.Operation;
@@ -57,28 +59,28 @@ internal static class OperationDocument
 
         table.AppendTo(text);
         foreach (var progress in all)
-            foreach (var reason in progress.WaitsFor) text.Append(HumanText.Wrap($"Operation {progress.Operation.Id} waits: {reason}."));
+            foreach (var reason in progress.WaitsFor) text.Append(HumanText.Wrap($"Operation {progress.Operation.Id} is waiting: {reason}."));
         return text.ToString();
     }
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "A change of the cluster that takes a while, because data moves.",
+        Schema, ok: true, "A long-running cluster change that moves data.",
         Fields());
 
     public static Field[] Fields() =>
     [
-        new("id", Shape.Wide, "for 'kvctl op'"),
-        new("kind", Shape.OneOf([.. Enum.GetValues<OperationKind>().Select(NameOf)]), "what it does"),
-        new("title", Shape.Text, "the same for people"),
+        new("id", Shape.Wide, "operation ID, for 'kvctl op'"),
+        new("kind", Shape.OneOf([.. Enum.GetValues<OperationKind>().Select(NameOf)]), "type of the operation"),
+        new("title", Shape.Text, "human-readable title"),
         new("node", Shape.Text.OrNull(), "the node that joins, leaves or is replaced"),
-        new("successor", Shape.Text.OrNull(), "the node that takes its places"),
+        new("successor", Shape.Text.OrNull(), "the replacement node"),
         new("state", Shape.OneOf("open", "done", "cancelled"), "whether it has ended, and how"),
         new("started_at", Shape.Moment, "when it began"),
         new("ended_at", Shape.Moment.OrNull(), "when it ended"),
-        new("replicas", Shape.Integer, "how many replicas had to be copied when it began"),
-        new("bytes", Shape.Wide, "about how large they were"),
-        new("done", Shape.Number, "how much of that is copied, 0 to 1"),
-        new("waits_for", Shape.List(Shape.Text), "what keeps data from moving, for people; empty if nothing does"),
+        new("replicas", Shape.Integer, "number of replicas to move, at the start"),
+        new("bytes", Shape.Wide, "estimated size of those replicas"),
+        new("done", Shape.Number, "fraction moved, 0 to 1"),
+        new("waits_for", Shape.List(Shape.Text), "human-readable reasons why the moves are blocked; may be empty"),
     ];
 
     public static string NameOf(OperationKind kind) => kind.ToString().ToLowerInvariant();

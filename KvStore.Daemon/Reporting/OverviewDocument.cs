@@ -5,9 +5,9 @@ namespace KvStore.Daemon.Reporting;
 
 /// <summary>What a node's status page shows.</summary>
 /// <param name="Node">The node that answers.</param>
-/// <param name="BlockedReason">Why it cannot say how the cluster is.</param>
-/// <param name="Cluster">Null if there is an obstacle.</param>
-/// <param name="History">One glance for each ten seconds, the newest last. Null: nothing is known.</param>
+/// <param name="BlockedReason">Why the node cannot report the status of the cluster.</param>
+/// <param name="Cluster">Null if the status is unavailable.</param>
+/// <param name="History">One sample per ten seconds, the newest last. A null sample means that there is no data.</param>
 /// <param name="UntilMs">When the last of them was taken, since the Unix epoch.</param>
 internal sealed record OverviewDocument(string Node, string BlockedReason, ClusterHealth? Cluster, IReadOnlyList<Glance?> History, long UntilMs)
 {
@@ -15,13 +15,13 @@ internal sealed record OverviewDocument(string Node, string BlockedReason, Clust
 
     private static readonly (string Name, string Meaning, Func<Glance, long> Read)[] s_lines =
     [
-        ("levels", "0 healthy, 1 degraded, 2 critical", glance => (long)glance.Level),
-        ("reads", "answered reads, of all nodes", glance => glance.Traffic.Reads),
-        ("writes", "answered writes, of all nodes", glance => glance.Traffic.Writes),
-        ("failures", "requests that were refused, or whose outcome is unknown", glance => glance.Traffic.Failures),
-        ("median_us", "median of the answers, on the node where it is longest", glance => glance.Traffic.MedianUs),
-        ("p99_us", "99th percentile of the answers, on the node where it is longest", glance => glance.Traffic.P99Us),
-        ("lag_ms", "for how long the replica that is furthest behind has lacked something", glance => glance.LagMs),
+        ("levels", "0 healthy, 1 degraded, 2 critical", sample => (long)sample.Level),
+        ("reads", "reads served by all nodes", sample => sample.Traffic.Reads),
+        ("writes", "writes served by all nodes", sample => sample.Traffic.Writes),
+        ("failures", "requests that were refused, or whose outcome is unknown", sample => sample.Traffic.Failures),
+        ("median_us", "median latency of the slowest node", sample => sample.Traffic.MedianUs),
+        ("p99_us", "99th percentile latency of the slowest node", sample => sample.Traffic.P99Us),
+        ("lag_ms", "replication lag of the replica that is furthest behind", sample => sample.LagMs),
     ];
 
     public DocumentWriter Json()
@@ -37,16 +37,17 @@ internal sealed record OverviewDocument(string Node, string BlockedReason, Clust
         document.Texts("remarks", Cluster is null ? [] : StatusDocument.Remarks(Cluster));
         document.Json.WriteStartArray("changes");
         if (Cluster is not null)
-            foreach (var operation in StatusDocument.OpenOperations(Cluster)) Append(document, OperationDocument.Json(OperationProgress.Of(operation, Cluster)));
+            foreach (var operation in StatusDocument.OpenOperations(Cluster))
+                Append(document, OperationDocument.Json(OperationProgress.Of(operation, Cluster)));
         document.Json.WriteEndArray();
         document.Json.WriteStartObject("history");
         foreach (var (name, _, read) in s_lines)
         {
             document.Json.WriteStartArray(name);
-            foreach (var glance in History)
+            foreach (var sample in History)
             {
-                if (glance is null) document.Json.WriteNullValue();
-                else document.Json.WriteNumberValue(read(glance));
+                if (sample is null) document.Json.WriteNullValue();
+                else document.Json.WriteNumberValue(read(sample));
             }
 
             document.Json.WriteEndArray();
@@ -60,13 +61,15 @@ internal sealed record OverviewDocument(string Node, string BlockedReason, Clust
         Schema, ok: true, "What the status page of a node shows.",
         [
             new("node", Shape.Text, "the node that answers"),
-            new("until", Shape.Moment, "when the last step of the history ended"),
-            new("step_seconds", Shape.Integer, "from one step of the history to the next"),
-            new("obstacle", Shape.Text.OrNull(), "why the node cannot say how the cluster is; null if it can"),
-            new("status", Shape.Part(StatusDocument.Schema, StatusDocument.Fields()).OrNull(), "how the cluster is"),
-            new("remarks", Shape.List(Shape.Text), "what a person should know or do, as in 'kvctl cluster status'"),
+            new("until", Shape.Moment, "time of the newest sample of the history"),
+            new("step_seconds", Shape.Integer, "interval between two samples of the history"),
+            new("obstacle", Shape.Text.OrNull(), "why the node cannot report the cluster's status; null if it can"),
+            new("status", Shape.Part(StatusDocument.Schema, StatusDocument.Fields()).OrNull(), "the cluster's status"),
+            new("remarks", Shape.List(Shape.Text), "notes and advice for the operator, as in 'kvctl cluster status'"),
             new("changes", Shape.List(Shape.Part(OperationDocument.Schema, OperationDocument.Fields())), "operations in progress"),
-            new("history", Shape.Object([.. s_lines.Select(line => new Field(line.Name, Shape.List(Shape.Integer.OrNull()), line.Meaning))]), "the last hour, the newest last; null where this node knows nothing"),
+            new(
+                "history", Shape.Object([.. s_lines.Select(line => new Field(line.Name, Shape.List(Shape.Integer.OrNull()), line.Meaning))]),
+                "samples of the last hour, newest last; null where this node has no data"),
         ]);
 
     /// <summary>Without its line feed, because a document is one line.</summary>

@@ -13,14 +13,15 @@ internal static class RecordFields
     public static DocumentWriter Revision(this DocumentWriter document, in WireRevision revision)
     {
         if (revision.IsNone) return document.Text("revision", null).Text("version", null).Text("timestamp", null);
-        return document.Text("revision", revision.ToString()).Text("version", revision.Index == 0 ? null : revision.VersionText).Moment("timestamp", revision.WallMs);
+        return document.Text("revision", revision.ToString()).Text("version", revision.Index == 0 ? null : revision.VersionText)
+            .Moment("timestamp", revision.WallMs);
     }
 
     public static Field[] RevisionFields(string meaning) =>
     [
         new("revision", Shape.Revision.OrNull(), $"version and timestamp of {meaning}"),
-        new("version", Shape.Version.OrNull(), "term.index in the partition's log; null for a write without a primary"),
-        new("timestamp", Shape.Moment.OrNull(), "when its primary took it in"),
+        new("version", Shape.Version.OrNull(), "term.index in the partition's log; null for a detached write"),
+        new("timestamp", Shape.Moment.OrNull(), "when the primary accepted the write"),
     ];
 
     /// <summary>A text that may be absent: null if it is empty.</summary>

@@ -2,7 +2,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Reporting;
 
-/// <summary>What of the ring one member has.</summary>
+/// <summary>One member's share of the replicas and primaries.</summary>
 /// <param name="Owns">The share of all replicas that it holds, 0 to 1: the shares of all members add up to one.</param>
 /// <param name="Replicas">Partitions it holds.</param>
 /// <param name="Preferred">Partitions whose preference list it heads.</param>

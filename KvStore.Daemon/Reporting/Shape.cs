@@ -121,8 +121,8 @@ internal sealed class Shape
 
     private static Field[] Head(string name, bool ok) =>
     [
-        new("schema", OneOf(name), "which kind of document this is, and its version"),
-        new("ok", new Shape(json => json.WriteBoolean("const", ok)), "whether the request was done"),
+        new("schema", OneOf(name), "the document's type and version"),
+        new("ok", new Shape(json => json.WriteBoolean("const", ok)), "whether the request succeeded"),
     ];
 
     private static Shape Typed(string type) => new(json => json.WriteString("type", type));

@@ -44,40 +44,46 @@ internal static class StatusDocument
         return text.ToString();
     }
 
-    /// <summary>What a person should know or do, each as a paragraph.</summary>
+    /// <summary>Returns notes and advice for the operator, one paragraph each.</summary>
     public static IEnumerable<string> Remarks(ClusterHealth cluster)
     {
-        if (cluster.Topology.IsPaused) yield return "Moves are paused, and nobody takes the data of a node that stays away. To end that: 'sudo kvctl op resume'.";
+        if (cluster.Topology.IsPaused)
+            yield return "Replica moves are paused, so the data of a dead node is not re-replicated. To resume, run 'sudo kvctl op resume'.";
         if (cluster.Topology.Former.Count > 0)
-            yield return $"Deleted records wait for removed nodes ({string.Join(", ", cluster.Topology.Former.Select(former => former.Name).Distinct())}), which may have fast writes that nobody else has: see 'sudo kvctl gc why'.";
+            yield return $"Tombstones are kept for removed nodes ({string.Join(", ", cluster.Topology.Former.Select(former => former.Name).Distinct())}), "
+                + "which may have fast writes that no other node has: see 'sudo kvctl gc why'.";
         if (UpgradeNews.Of(cluster) is { Length: > 0 } upgrade) yield return upgrade;
         if (cluster.Advice.Length > 0) yield return cluster.Advice;
         foreach (var member in cluster.Members)
         {
             foreach (var finding in member.Findings)
             {
-                var failure = finding.State is HealthState.Down or HealthState.Silent && !member.IsVacant && member.Failure.Length > 0 ? $" ({member.Failure})" : "";
+                var failure = finding.State is HealthState.Down or HealthState.Silent && !member.IsVacant && member.Failure.Length > 0
+                    ? $" ({member.Failure})"
+                    : "";
                 if (finding.Advice.Length + failure.Length > 0) yield return $"{member.Member.Name} {finding.What}{failure}. {finding.Advice}".TrimEnd();
             }
         }
     }
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "The health of the cluster; nodes that do not answer are listed too, with null for what only they know.",
+        Schema, ok: true, "The health of the cluster; unreachable nodes are listed too, with null for the fields that they report.",
         Fields());
 
     public static Field[] Fields() =>
     [
-        new("cluster_id", Shape.Pattern(ClusterIdText.Pattern), "the cluster's identity"),
-        new("health", Shape.OneOf("healthy", "degraded", "critical"), "healthy: any one node may fail now; degraded: all works, but one more failure may do harm; critical: something is refused"),
-        new("sentence", Shape.Text, "the same for people"),
-        new("advice", Shape.Text.OrNull(), "what to do about the whole; null if the findings say it"),
-        new("topology_version", Shape.Wide, "of the topology document"),
-        new("partitions", Shape.Integer, "how many there are"),
-        new("without_primary", Shape.Integer, "partitions that nobody leads at the moment"),
-        new("paused", Shape.Flag, "whether 'op pause' keeps data from moving to other nodes, also from one that stays away"),
-        new("feature_level", Shape.Integer, "what the nodes may write; rises some days after an upgrade"),
-        new("upgrade", Shape.Text.OrNull(), "how far an upgrade is, for people; null if there is none"),
+        new("cluster_id", Shape.Pattern(ClusterIdText.Pattern), "the cluster ID"),
+        new(
+            "health", Shape.OneOf("healthy", "degraded", "critical"),
+            "healthy: any one node may fail; degraded: all requests are served, but another failure may cause an outage; critical: some requests are refused"),
+        new("sentence", Shape.Text, "human-readable summary"),
+        new("advice", Shape.Text.OrNull(), "advice for the whole cluster; null if the findings have it"),
+        new("topology_version", Shape.Wide, "version of the topology"),
+        new("partitions", Shape.Integer, "total number of partitions"),
+        new("without_primary", Shape.Integer, "number of partitions without a primary"),
+        new("paused", Shape.Flag, "whether 'op pause' has paused replica moves, including those away from a dead node"),
+        new("feature_level", Shape.Integer, "the newest formats that nodes may write; rises some days after an upgrade"),
+        new("upgrade", Shape.Text.OrNull(), "human-readable progress of an upgrade; null if there is none"),
         new("nodes", Shape.List(Shape.Object(MemberFields())), "the members"),
         new("operations", Shape.List(Shape.Wide), "ids of operations in progress"),
     ];
@@ -90,13 +96,14 @@ internal static class StatusDocument
         return color ? $"{Color(cluster.Level)}{cluster.Word}{Reset}{text[cluster.Word.Length..]}" : text;
     }
 
-    /// <summary>What is under way, and how far.</summary>
+    /// <summary>Appends the running operations and their progress.</summary>
     public static void AppendOperations(StringBuilder text, ClusterHealth cluster)
     {
         foreach (var operation in OpenOperations(cluster))
         {
             var progress = OperationProgress.Of(operation, cluster);
-            text.Append('\n').Append(HumanText.Wrap($"{operation.Title}: {HumanText.Percent(progress.Done)} (op {operation.Id}){string.Concat(progress.WaitsFor.Select(reason => $"; it waits: {reason}"))}."));
+            var waits = string.Concat(progress.WaitsFor.Select(reason => $"; waiting: {reason}"));
+            text.Append('\n').Append(HumanText.Wrap($"{operation.Title}: {HumanText.Percent(progress.Done)} (op {operation.Id}){waits}."));
         }
     }
 
@@ -104,27 +111,27 @@ internal static class StatusDocument
 
     private static Field[] MemberFields() =>
     [
-        new("id", Shape.Wide, "its number, never used again"),
-        new("name", Shape.Text, "its name"),
-        new("address", Shape.Text, "host:port of the data protocol"),
+        new("id", Shape.Wide, "node ID, never reused"),
+        new("name", Shape.Text, "node name"),
+        new("address", Shape.Text, "advertised host:port"),
         RecordFields.Zone,
-        new("state", Shape.OneOf([.. Enum.GetValues<HealthState>().Select(state => state.Name())]), "how it is, the worst of what there is to say"),
+        new("state", Shape.OneOf([.. Enum.GetValues<HealthState>().Select(state => state.Name())]), "the node's most severe state"),
         new("findings", Shape.List(Shape.Object(
-            new Field("state", Shape.OneOf([.. Enum.GetValues<HealthState>().Select(state => state.Name())]), "its name"),
-            new Field("what", Shape.Text, "for people: a clause that follows the node's name"),
-            new Field("advice", Shape.Text.OrNull(), "what to do; null if nothing"))), "all there is to say of it, the worst first"),
-        new("reachable", Shape.Flag, "whether it answered"),
-        new("failure", Shape.Text.OrNull(), "why it did not answer, for people"),
+            new Field("state", Shape.OneOf([.. Enum.GetValues<HealthState>().Select(state => state.Name())]), "name of the state"),
+            new Field("what", Shape.Text, "human-readable clause that follows the node's name"),
+            new Field("advice", Shape.Text.OrNull(), "what to do; null if nothing"))), "all findings for the node, most severe first"),
+        new("reachable", Shape.Flag, "whether it responded"),
+        new("failure", Shape.Text.OrNull(), "human-readable reason why it did not respond"),
         new("owns", Shape.Number, "the share of all replicas that it holds, 0 to 1"),
-        new("lag_seconds", Shape.Number, "for how long its replicas have lacked something; 0 if for less than a second"),
+        new("lag_seconds", Shape.Number, "replication lag of its replicas; 0 if below one second"),
         new("primaries", Shape.Integer.OrNull(), "partitions it leads"),
         new("data_bytes", Shape.Wide.OrNull(), "its data on disk and in memory"),
         new("wal_bytes", Shape.Wide.OrNull(), "its write-ahead log on disk"),
         new("free_bytes", Shape.Wide.OrNull(), "free space on its disk"),
-        new("fsync_p95_us", Shape.Integer.OrNull(), "95th percentile of its syncs, microseconds"),
-        new("requests_per_second", Shape.Number.OrNull(), "what clients asked of it in the last ten seconds"),
-        new("latency_p99_us", Shape.Integer.OrNull(), "99th percentile of its answers in the last ten seconds, microseconds; 0 if there were none"),
-        new("skew_ms", Shape.Integer.OrNull(), "its clock against what most clocks say; positive is ahead"),
+        new("fsync_p95_us", Shape.Integer.OrNull(), "95th percentile fsync latency, microseconds"),
+        new("requests_per_second", Shape.Number.OrNull(), "client request rate over the last ten seconds"),
+        new("latency_p99_us", Shape.Integer.OrNull(), "99th percentile latency over the last ten seconds, microseconds; 0 if there were none"),
+        new("skew_ms", Shape.Integer.OrNull(), "its clock offset from the cluster time; positive is ahead"),
         new("release", Shape.Text.OrNull(), "the version of kvd that it runs"),
         OldFields.NodeVersion,
     ];
@@ -137,7 +144,9 @@ internal static class StatusDocument
             .Text("address", member.Member.Address)
             .Optional("zone", member.Member.Zone)
             .Text("state", member.State.Name())
-            .List("findings", member.Findings, (item, finding) => item.Text("state", finding.State.Name()).Text("what", finding.What).Optional("advice", finding.Advice))
+            .List(
+                "findings", member.Findings,
+                (item, finding) => item.Text("state", finding.State.Name()).Text("what", finding.What).Optional("advice", finding.Advice))
             .Flag("reachable", member.Status is not null)
             .Text("failure", member.Status is null ? member.Failure : null)
             .Fraction("owns", owns, digits: 4)
@@ -147,14 +156,16 @@ internal static class StatusDocument
             .Wide("wal_bytes", member.Status?.WalBytes)
             .Wide("free_bytes", member.Status?.FreeBytes)
             .Number("fsync_p95_us", member.Status?.FsyncP95Us)
-            .Fraction("requests_per_second", member.Status?.Traffic is { } traffic ? ((double)traffic.Reads + traffic.Writes + traffic.Failures) / Traffic.Seconds : null, digits: 1)
+            .Fraction(
+                "requests_per_second",
+                member.Status?.Traffic is { } traffic ? ((double)traffic.Reads + traffic.Writes + traffic.Failures) / Traffic.Seconds : null, digits: 1)
             .Number("latency_p99_us", member.Status?.Traffic.P99Us)
             .Number("skew_ms", member.Status?.SkewMs)
             .Text("release", member.Status?.BuildVersion)
             .OldVersion(member.Status?.BuildVersion);
     }
 
-    /// <summary>A node that does not answer may lack something, even if nobody says so.</summary>
+    /// <summary>Formats the lag. That of an unreachable node is unknown, unless a leader reports one.</summary>
     public static string Lag(MemberHealth member) =>
         member.Status is null && member.LagMs == 0 ? NotKnown : SpokenDuration.Of(TimeSpan.FromMilliseconds(member.LagMs));
 

@@ -17,6 +17,7 @@ internal static class CommandsPage
             foreach (var help in group.SelectMany(Leaves).Select(HelpPage.Of))
             {
                 page.Paragraph($"### {help.Path[(tool.Name.Length + 1)..]}").Paragraph($"{Markdown.Code(help.Usage)}: {Markdown.Plain(help.Description)}.");
+                if (help.Details.Length > 0) page.Paragraph(Markdown.Plain(help.Details));
                 foreach (var section in help.Sections.Where(s => s.Title != HelpPage.CommonOptions)) Table(page, section.Title, section);
                 page.Shell(help.Example);
             }

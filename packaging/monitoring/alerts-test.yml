@@ -21,7 +21,7 @@ tests:
           - exp_labels: { severity: page, job: kvd }
             exp_annotations:
               summary: kvd refuses some requests
-              action: "Type 'sudo kvctl cluster status' on a node: it says what is refused, why, and what to do."
+              action: "Run 'sudo kvctl cluster status' on a node: it says what is refused, why, and what to do."
 
   - name: one node after the other goes, and at last all are away; in another cluster all stand still
     interval: 1m
@@ -43,7 +43,7 @@ tests:
           - exp_labels: { severity: page, job: kvd }
             exp_annotations:
               summary: No node of kvd serves clients
-              action: &down "On each host, 'systemctl status kvd' and 'journalctl -u kvd' say why. Start what does not run."
+              action: &down "On each host, 'systemctl status kvd' and 'journalctl -u kvd' show the cause. Start the nodes that are stopped."
           - exp_labels: { severity: page, job: kvd-shop }
             exp_annotations:
               summary: No node of kvd-shop serves clients
@@ -63,7 +63,7 @@ tests:
           - exp_labels: { severity: ticket, job: kvd }
             exp_annotations:
               summary: kvd has not been healthy for 15 minutes
-              action: "Stop no other node. 'sudo kvctl cluster status' on a node says what to do."
+              action: "Do not stop another node. 'sudo kvctl cluster status' on a node says what to do."
 
   - name: a cluster that flaps between degraded and critical is an alert
     interval: 1m
@@ -79,7 +79,7 @@ tests:
           - exp_labels: { severity: ticket, job: kvd }
             exp_annotations:
               summary: kvd has not been healthy for 15 minutes
-              action: "Stop no other node. 'sudo kvctl cluster status' on a node says what to do."
+              action: "Do not stop another node. 'sudo kvctl cluster status' on a node says what to do."
 
   - name: one node is down, and one runs without a cluster
     interval: 1m
@@ -103,7 +103,7 @@ tests:
           - exp_labels: { severity: ticket, job: kvd-shop, instance: b }
             exp_annotations:
               summary: b does not answer, or takes no part in kvd-shop
-              action: &away "Look there with 'systemctl status kvd', and start it if it does not run. If it runs, 'journalctl -u kvd' says why it keeps away."
+              action: &away "Check 'systemctl status kvd' on its host, and start it if it is stopped. If it is running, 'journalctl -u kvd' says why it does not take part."
           - exp_labels: { severity: ticket, job: kvd-shop, instance: c }
             exp_annotations:
               summary: c does not answer, or takes no part in kvd-shop
@@ -125,7 +125,7 @@ tests:
           - exp_labels: { severity: page, job: kvd }
             exp_annotations:
               summary: 5 requests per second to kvd fail, more than 1 in 100
-              action: "'sudo kvctl cluster status' says if the cluster is the reason. If it is healthy, look for 'a client was refused' in the logs of the nodes: kvd says what was full."
+              action: "'sudo kvctl cluster status' says if the cluster is the reason. If it is healthy, look for 'a client was refused' in the logs of the nodes: the message names the limit."
 
   - name: 400 GB are free, and 10 GB go each hour; the other disk loses 1 GB
     interval: 10m
@@ -141,7 +141,7 @@ tests:
           - exp_labels: { severity: ticket, job: kvd, instance: a }
             exp_annotations:
               summary: The disk of a will be full within two days
-              action: "Make room or add a node ('sudo kvctl cluster invite'). On a full disk, kvd takes only deletions."
+              action: "Free some disk space or add a node ('sudo kvctl cluster invite'). On a full disk, kvd accepts only deletes."
 
   - name: a damaged block
     interval: 1m
@@ -158,8 +158,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, job: kvd, instance: a }
             exp_annotations:
-              summary: a has met damaged data
-              action: "Other nodes replace it. See 'Damage on a disk' in docs/operations.md: if it happens again, replace the disk."
+              summary: a has found corrupt data
+              action: "The node repairs it from other replicas. See 'Damage on a disk' in docs/operations.md: if it happens again, replace the disk."
       - eval_time: 2h
         alertname: KvdDataDamaged
 
@@ -174,7 +174,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, job: kvd }
             exp_annotations:
-              summary: A node of kvd ran on an old copy of its data
+              summary: A node of kvd ran on an outdated copy of its data
               action: "Acknowledged writes may be missing. See 'Diverged logs' in docs/operations.md."
       - eval_time: 40m
         alertname: KvdOldCopy

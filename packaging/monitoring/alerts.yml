@@ -10,9 +10,9 @@ groups:
           severity: page
         annotations:
           summary: "{{ $labels.job }} refuses some requests"
-          action: "Type 'sudo kvctl cluster status' on a node: it says what is refused, why, and what to do."
+          action: "Run 'sudo kvctl cluster status' on a node: it says what is refused, why, and what to do."
 
-      # Nobody is left who could say how the cluster is.
+      # No node is left that could report the cluster's health.
       - alert: KvdDown
         expr: max by (job) (up{job=~"kvd.*"}) == 0 or max by (job) (kvd_partitions) == 0
         for: 2m
@@ -20,9 +20,9 @@ groups:
           severity: page
         annotations:
           summary: "No node of {{ $labels.job }} serves clients"
-          action: "On each host, 'systemctl status kvd' and 'journalctl -u kvd' say why. Start what does not run."
+          action: "On each host, 'systemctl status kvd' and 'journalctl -u kvd' show the cause. Start the nodes that are stopped."
 
-      # A planned restart takes less time than this. Critical counts, too: otherwise each short critical spell would start the time anew.
+      # A planned restart takes less time than this. Critical counts, too: otherwise each short critical period would reset the timer.
       - alert: KvdDegraded
         expr: max by (job) (kvd_cluster_health) >= 1
         for: 15m
@@ -30,7 +30,7 @@ groups:
           severity: ticket
         annotations:
           summary: "{{ $labels.job }} has not been healthy for 15 minutes"
-          action: "Stop no other node. 'sudo kvctl cluster status' on a node says what to do."
+          action: "Do not stop another node. 'sudo kvctl cluster status' on a node says what to do."
 
       - alert: KvdNodeAway
         expr: up{job=~"kvd.*"} == 0 or kvd_partitions == 0
@@ -39,9 +39,9 @@ groups:
           severity: ticket
         annotations:
           summary: "{{ $labels.instance }} does not answer, or takes no part in {{ $labels.job }}"
-          action: "Look there with 'systemctl status kvd', and start it if it does not run. If it runs, 'journalctl -u kvd' says why it keeps away."
+          action: "Check 'systemctl status kvd' on its host, and start it if it is stopped. If it is running, 'journalctl -u kvd' says why it does not take part."
 
-      # Clients that ask for nonsense are refused, too. So a few do not count.
+      # Invalid requests are refused too, so a small share of failures is normal.
       - alert: KvdRequestsFail
         expr: |
           sum by (job) (rate(kvd_request_duration_seconds_count{result=~"refused|unknown"}[5m]))
@@ -51,7 +51,7 @@ groups:
           severity: page
         annotations:
           summary: "{{ $value | humanize }} requests per second to {{ $labels.job }} fail, more than 1 in 100"
-          action: "'sudo kvctl cluster status' says if the cluster is the reason. If it is healthy, look for 'a client was refused' in the logs of the nodes: kvd says what was full."
+          action: "'sudo kvctl cluster status' says if the cluster is the reason. If it is healthy, look for 'a client was refused' in the logs of the nodes: the message names the limit."
 
       - alert: KvdDiskFillsUp
         expr: predict_linear(kvd_free_space_bytes[6h], 2 * 86400) < 0
@@ -60,22 +60,22 @@ groups:
           severity: ticket
         annotations:
           summary: "The disk of {{ $labels.instance }} will be full within two days"
-          action: "Make room or add a node ('sudo kvctl cluster invite'). On a full disk, kvd takes only deletions."
+          action: "Free some disk space or add a node ('sudo kvctl cluster invite'). On a full disk, kvd accepts only deletes."
 
       - alert: KvdDataDamaged
         expr: increase(kvd_corruptions_total[1h]) > 0 or increase(kvd_different_replicas_total[1h]) > 0
         labels:
           severity: ticket
         annotations:
-          summary: "{{ $labels.instance }} has met damaged data"
-          action: "Other nodes replace it. See 'Damage on a disk' in docs/operations.md: if it happens again, replace the disk."
+          summary: "{{ $labels.instance }} has found corrupt data"
+          action: "The node repairs it from other replicas. See 'Damage on a disk' in docs/operations.md: if it happens again, replace the disk."
 
       - alert: KvdOldCopy
         expr: max by (job) (kvd_rolled_back_nodes) > 0
         labels:
           severity: ticket
         annotations:
-          summary: "A node of {{ $labels.job }} ran on an old copy of its data"
+          summary: "A node of {{ $labels.job }} ran on an outdated copy of its data"
           action: "Acknowledged writes may be missing. See 'Diverged logs' in docs/operations.md."
 
       - alert: KvdExpiresLate
@@ -87,7 +87,7 @@ groups:
           summary: "Records of {{ $labels.job }} expire {{ $value | humanizeDuration }} too late"
           action: "Locks and sessions stay that long. See 'Records expire late' in docs/operations.md."
 
-      # The host with the snapshots may be away, and its metric with it.
+      # The host with the snapshots may be down, and its metric is then absent.
       - alert: KvdSnapshotOld
         expr: time() - max by (job) (max_over_time(kvd_snapshot_newest_timestamp_seconds[14d])) > 2 * 86400
         for: 1h

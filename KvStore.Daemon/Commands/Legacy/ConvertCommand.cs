@@ -16,7 +16,7 @@ namespace KvStore.Daemon.Commands.Legacy;
 /// <summary>`kvd storage convert DIR... --to FILE`: makes a snapshot of a stopped cluster of data format 0.</summary>
 internal static class ConvertCommand
 {
-    public static ToolCommand Verb()
+    public static ToolCommand Define()
     {
         var directories = new Argument<string[]>("DIR")
         {
@@ -24,19 +24,19 @@ internal static class ConvertCommand
             HelpName = "DIR...",
             Arity = ArgumentArity.OneOrMore,
         };
-        var to = new Option<string>("--to") { Description = "the new snapshot, for 'kvctl snapshot restore'", HelpName = "FILE", Required = true };
+        var to = new Option<string>("--to") { Description = "the snapshot file to create, for 'kvctl snapshot restore'", HelpName = "FILE", Required = true };
         var partial = Parameters.Flag("--partial", "write what can be read, even if committed records may be missing");
-        var json = Parameters.Flag("--json", "one JSON document instead of text");
-        var verb = new ToolCommand("convert", "write a snapshot of a stopped cluster of data format 0", "kvd storage convert n1 n2 n3 --to old.snapshot")
+        var json = Parameters.Flag("--json", "print a JSON document instead of text");
+        var command = new ToolCommand("convert", "convert a stopped format 0 cluster to a snapshot", "kvd storage convert n1 n2 n3 --to old.snapshot")
         {
             directories, to, partial, json,
         };
-        verb.SetAction(result => Run(
+        command.SetAction(result => Run(
             result.GetRequiredValue(directories), result.GetRequiredValue(to), result.GetValue(partial), result.GetValue(json), Console.Out, Console.Error));
-        return verb;
+        return command;
     }
 
-    /// <summary>Stops a command before it takes a directory of format 0 for a damaged one.</summary>
+    /// <summary>Stops a command before it takes a directory of format 0 for a corrupt one.</summary>
     /// <exception cref="KvdStartException">The directory has format 0. The message says what to do.</exception>
     public static void RequireCurrentFormat(string directory)
     {
@@ -44,8 +44,8 @@ internal static class ConvertCommand
         if (!Format0.Wrote(fs, directory)) return;
         var remedy = Format0.HasCluster(fs, directory)
             ? "Stop all nodes of that cluster, and run 'kvd storage convert DIR... --to FILE' on their data directories. "
-                + "Then form a new cluster on empty directories, and load the file with 'kvctl snapshot restore FILE'"
-            : "It names no cluster, so start this node on an empty directory. "
+                + "Then bootstrap a new cluster on empty directories, and load the file with 'kvctl snapshot restore FILE'"
+            : "It belongs to no cluster, so start this node on an empty directory. "
                 + "For the data of a cluster of that build, use 'kvd storage convert DIR... --to FILE'";
         throw new KvdStartException($"{directory} has data format 0, which an earlier build of kvd wrote. Nothing was changed. {remedy}");
     }

@@ -17,7 +17,8 @@ internal static class LiteralPath
         if (!IsInUse(value.Setting, literal)) return null;
         if (literal == value.Text || !IsInUse(value.Setting, value.Text)) return literal;
         throw ConfigValues.Refuse(
-            value, $"unambiguous, but \"{ConfigText.Excerpt(Path.GetFullPath(literal))}\" is in use, too. Write the right one in double quotes, without a comment");
+            value,
+            $"unambiguous, but \"{ConfigText.Excerpt(Path.GetFullPath(literal))}\" is in use, too. Write the right one in double quotes, without a comment");
     }
 
     private static bool IsInUse(Setting setting, string path) =>

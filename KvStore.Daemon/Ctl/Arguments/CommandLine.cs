@@ -34,10 +34,13 @@ internal static class CommandLine
         {
             if (RawArguments.LooksLikeOption(word)) return $"unknown option '{word}'{Suggestion.Option(command, word)}";
             if (command.Subcommands.Count > 0) return $"unknown command '{word}'{Suggestion.Command(command, word)}";
-            if (command.Options.FirstOrDefault(option => option.Arity.MaximumNumberOfValues > 1) is { } repeated) return $"unknown argument '{word}'; did you mean '{repeated.Name} {word}'?";
+            if (command.Options.FirstOrDefault(option => option.Arity.MaximumNumberOfValues > 1) is { } repeated)
+                return $"unknown argument '{word}'; did you mean '{repeated.Name} {word}'?";
         }
 
-        if (parse.Errors.Count > 0 && command.Arguments.FirstOrDefault(argument => (parse.GetResult(argument)?.Tokens.Count ?? 0) < argument.Arity.MinimumNumberOfValues) is { } missing)
+        if (parse.Errors.Count > 0
+            && command.Arguments.FirstOrDefault(
+                argument => (parse.GetResult(argument)?.Tokens.Count ?? 0) < argument.Arity.MinimumNumberOfValues) is { } missing)
             return $"'{command.Name}' needs {missing.HelpName ?? missing.Name}: {missing.Description}";
         return parse.Errors.Count == 0 ? null : string.Join("; ", parse.Errors.Select(e => e.Message).Distinct());
     }

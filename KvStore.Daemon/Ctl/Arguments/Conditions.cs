@@ -2,7 +2,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Arguments;
 
-/// <summary>What a record must be for a write to take effect, as people and scripts write it.</summary>
+/// <summary>Parses the condition of a compare-and-swap: a revision or a version.</summary>
 internal static class Conditions
 {
     public const string Expected = "a revision (term.index@ms.counter.nID) or a version (term.index)";

@@ -5,7 +5,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Arguments;
 
-/// <summary>The options that every verb takes, before or after its name.</summary>
+/// <summary>The options that every command takes, before or after its name.</summary>
 internal sealed class GlobalOptions
 {
     public const string EndpointsVariable = "KVCTL_ENDPOINTS";
@@ -17,20 +17,22 @@ internal sealed class GlobalOptions
     private static readonly TimeSpan s_defaultTimeout = TimeSpan.FromSeconds(5);
 
     private readonly Option<string?> _endpoints = Parameters.Text(
-        "--endpoints", "H:P[,H:P...]", $"nodes to ask, any will do; or the path of a local socket (or {EndpointsVariable}, which also takes a kvd:// line; default: the node on this host)");
+        "--endpoints", "H:P[,H:P...]",
+        $"addresses of any nodes, or the path of a Unix socket (default: the local node). {EndpointsVariable} sets it too, "
+        + "and also accepts a kvd:// connection string");
 
     private readonly Option<bool> _json = Parameters.Flag("--json", "print JSON documents, one per line (see 'kvctl schema')");
 
-    private readonly Option<TimeSpan?> _timeout = Parameters.Duration("--timeout", "deadline of each request, carried to the servers (default 5s)");
+    private readonly Option<TimeSpan?> _timeout = Parameters.Duration("--timeout", "deadline of each request, also enforced by the servers (default 5s)");
 
     private readonly Option<string?> _consistency = Parameters.Text(
         "--consistency", "fast|strong",
-        $"with fast, writes are fast; with strong, reads are quorum reads (or {ConsistencyVariable})");
+        $"fast makes writes default to --fast; strong makes reads default to --quorum (env {ConsistencyVariable})");
 
-    private readonly Option<bool> _noColor = Parameters.Flag("--no-color", $"no colours on a terminal (or {NoColorVariable})");
+    private readonly Option<bool> _noColor = Parameters.Flag("--no-color", $"disable coloured output (env {NoColorVariable})");
 
-    /// <summary>Not for every verb, but may stand in front of those that know it.</summary>
-    public Option<bool> Trace { get; } = Parameters.Flag("--trace", "show where the time of a put, get or delete went");
+    /// <summary>Only some commands support this option, but it may precede their name.</summary>
+    public Option<bool> Trace { get; } = Parameters.Flag("--trace", "show the latency breakdown of a put, get or delete");
 
     public void AddTo(Command root)
     {
@@ -48,7 +50,7 @@ internal sealed class GlobalOptions
     /// <param name="parse">The command line.</param>
     /// <param name="environment">Gives the value of a variable.</param>
     /// <param name="isForOwnNode">The environment then does not say which node to ask.</param>
-    /// <exception cref="UsageException">An option or a variable has a value that cannot be meant.</exception>
+    /// <exception cref="UsageException">An option or a variable has a value that is invalid.</exception>
     public Settings Read(ParseResult parse, Func<string, string?> environment, bool isForOwnNode)
     {
         var (endpointText, endpointSource) = Pick(parse.GetValue(_endpoints), "--endpoints", EndpointsVariable, isForOwnNode ? _ => null : environment);
@@ -101,7 +103,7 @@ internal sealed class GlobalOptions
 
         public required TimeSpan Timeout { get; init; }
 
-        /// <summary>How writes are made unless the verb's own options say otherwise.</summary>
+        /// <summary>How writes are made unless the command's own options say otherwise.</summary>
         public required WriteMode Write { get; init; }
 
         /// <summary>The same for reads.</summary>
@@ -110,7 +112,7 @@ internal sealed class GlobalOptions
         /// <summary>Whether <see cref="Timeout"/> is what the user wants, and not the default.</summary>
         public required bool IsTimeoutGiven { get; init; }
 
-        /// <summary>Whether the user wants to see where the time went.</summary>
+        /// <summary>Whether --trace was given.</summary>
         public required bool Trace { get; init; }
 
         public required bool NoColor { get; init; }

@@ -6,16 +6,16 @@ namespace KvStore.Daemon.Ctl.Arguments;
 internal sealed class LiteralOption(string name) : Option<string?>(name);
 
 /// <summary>
-/// Keeps each option and its value together. The library splits `--name=WORD` and `--name:WORD`, and then forgets that the parts were one word:
+/// Keeps each option and its value together. The library splits `--name=WORD` and `--name:WORD`, and then loses the fact that the parts were one word:
 /// behind a flag, WORD would become an argument, and an empty WORD would be replaced by the next word.
 /// </summary>
 internal static class OptionValues
 {
     /// <summary>The command line in a form that the library reads as it was meant.</summary>
-    /// <param name="complaint">Null, unless a flag has a value other than true or false.</param>
-    public static string[] Bind(Command root, string[] words, out string? complaint)
+    /// <param name="error">Null, unless a flag has a value other than true or false.</param>
+    public static string[] Bind(Command root, string[] words, out string? error)
     {
-        complaint = null;
+        error = null;
         var (command, options) = (root, root.Options.ToList());
         var bound = new List<string>(words.Length);
         for (var i = 0; i < words.Length; i++)
@@ -36,7 +36,7 @@ internal static class OptionValues
             else bound.Add(word);
 
             if (option is not null && value is not null && !TakesValue(option) && !(option is Option<bool> && bool.TryParse(value, out _)))
-                complaint ??= $"{name} takes no value, but got '{CommandLine.Shortened(value)}': write {name} alone, or leave it out";
+                error ??= $"{name} takes no value, but got '{CommandLine.Shortened(value)}': write {name} alone, or leave it out";
         }
 
         return [.. bound];

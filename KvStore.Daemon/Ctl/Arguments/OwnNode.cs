@@ -1,11 +1,11 @@
 namespace KvStore.Daemon.Ctl.Arguments;
 
-/// <summary>The node on this host, which is asked when no other is named.</summary>
+/// <summary>The local node, which is the default endpoint.</summary>
 internal static class OwnNode
 {
     /// <summary>
-    /// Where the service listens for root and the group kvd. What only this host's node may learn, such as an invitation, goes nowhere else: while
-    /// the service is down, any user can listen at its usual address.
+    /// The socket on which the service listens for root and the group kvd. Secrets such as an invitation are sent only there, because any user can bind the
+    /// node's TCP address while the service is down.
     /// </summary>
     public const string SocketPath = "/run/kvd/kvd.sock";
 

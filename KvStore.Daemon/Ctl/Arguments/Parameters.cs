@@ -52,7 +52,8 @@ internal static class Parameters
         Arity = ArgumentArity.OneOrMore,
         CustomParser = result =>
         {
-            foreach (var token in result.Tokens.Where(token => RawArguments.LooksLikeOption(token.Value))) result.AddError($"{name} needs {helpName}, but '{token.Value}' is an option");
+            foreach (var token in result.Tokens.Where(token => RawArguments.LooksLikeOption(token.Value)))
+                result.AddError($"{name} needs {helpName}, but '{token.Value}' is an option");
             return [.. result.Tokens.Select(TextOf)];
         },
         DefaultValueFactory = _ => [],

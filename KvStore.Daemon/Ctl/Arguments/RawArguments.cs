@@ -6,7 +6,7 @@ namespace KvStore.Daemon.Ctl.Arguments;
 
 /// <summary>
 /// Command-line arguments as the bytes the shell passed. The runtime decodes argv as UTF-8 and turns every other byte into
-/// U+FFFD, which would silently name another key; so arguments it damaged are read again from /proc/self/cmdline. Inside,
+/// U+FFFD, which would silently name another key; so arguments it mangled are read again from /proc/self/cmdline. Inside,
 /// an argument is a string in which a byte that is not part of valid UTF-8 stands as the lone surrogate U+DC00 + byte
 /// (the mapping of Python's PEP 383): every byte sequence has exactly one such string, and back.
 /// </summary>
@@ -21,7 +21,9 @@ internal static class RawArguments
     /// <summary>Begins other arguments that the library must take as they are.</summary>
     private const char LiteralMark = (char)(EscapeBase + 1);
 
-    /// <summary>The arguments with their bytes restored from the process's own command line. <paramref name="readCommandLine"/> is called only if an argument was damaged.</summary>
+    /// <summary>
+    /// Restores the bytes of the arguments from the process's command line. <paramref name="readCommandLine"/> is called only if one was mangled.
+    /// </summary>
     public static string[] Restore(string[] arguments, Func<byte[]> readCommandLine)
     {
         if (!Array.Exists(arguments, a => a.Contains(Replacement))) return arguments;
@@ -31,9 +33,9 @@ internal static class RawArguments
         for (var i = 0; i < arguments.Length; i++)
         {
             // Another tail than ours: the caller is not the process's entry point. How many U+FFFD stand for
-            // a damaged stretch differs between the runtime's decoders, so a damaged argument is not compared.
-            var corrupt = arguments[i].Contains(Replacement) && !Utf8.IsValid(raw[i]);
-            if (!corrupt && Encoding.UTF8.GetString(raw[i]) != arguments[i]) return arguments;
+            // an invalid sequence differs between the runtime's decoders, so a mangled argument is not compared.
+            var isMangled = arguments[i].Contains(Replacement) && !Utf8.IsValid(raw[i]);
+            if (!isMangled && Encoding.UTF8.GetString(raw[i]) != arguments[i]) return arguments;
         }
 
         return [.. raw.Select(bytes => Decode(bytes))];

@@ -5,7 +5,7 @@ namespace KvStore.Daemon.Ctl.Arguments;
 /// <summary>Idempotency ids as people and scripts write them.</summary>
 internal static class RequestIds
 {
-    public const string Expected = "TIME:NAME, a time in milliseconds since 1970 and a name of 1 to 56 bytes";
+    public const string Expected = "TIME:NAME, a Unix time in milliseconds and a name of 1 to 56 bytes";
 
     /// <summary>In seconds, times of this century are less than this.</summary>
     private const ulong MinMs = 100_000_000_000;

@@ -11,7 +11,7 @@ internal static class ValueSource
     public static byte[] Key(string argument, bool base64)
     {
         var bytes = Text(argument, base64);
-        return bytes.Length > 0 ? bytes : throw new UsageException("a key has at least one byte");
+        return bytes.Length > 0 ? bytes : throw new UsageException("a key cannot be empty");
     }
 
     /// <summary>As <see cref="Key"/>, but may be empty: a bound of a range.</summary>

@@ -5,26 +5,26 @@ using KvStore.Protocol.Health;
 
 namespace KvStore.Daemon.Ctl.Commands;
 
-/// <summary>One thing kvctl does: its place on the command line and what it then runs.</summary>
+/// <summary>A command of kvctl: its definition on the command line, and its action.</summary>
 internal abstract class CtlCommand(string name, string description, string example) : ToolCommand(name, description, example)
 {
-    /// <summary>Does it.</summary>
+    /// <summary>Runs the command.</summary>
     /// <returns>One of <see cref="ExitCode"/>.</returns>
     /// <exception cref="UsageException">The arguments do not go together; nothing was sent.</exception>
-    /// <exception cref="KvException">The request failed, and there is nothing more to say of it than the error.</exception>
+    /// <exception cref="KvException">The request failed, and the error needs no further context.</exception>
     public abstract Task<int> RunAsync(ParseResult parse, CtlContext context);
 
-    /// <summary>Whether only the node on this host can do it, so that the environment does not name another one.</summary>
+    /// <summary>Whether only the local node can serve the command. The endpoints of the environment are then ignored.</summary>
     public virtual bool IsForOwnNode(ParseResult parse) => false;
 
-    /// <summary>The exit status when its arguments are wrong, or when kvctl fails in a way that nobody has foreseen.</summary>
-    /// <param name="usual">That of all other commands.</param>
+    /// <summary>Returns the exit status for invalid arguments and for unexpected exceptions.</summary>
+    /// <param name="usual">The status that other commands use.</param>
     public virtual int CodeOfFailure(int usual) => usual;
 
-    /// <summary>What is said of a request that failed.</summary>
+    /// <summary>Converts a failed request into the error that is printed.</summary>
     public virtual CtlError ErrorOf(KvException failure) => CtlError.Of(failure);
 
-    /// <summary>Whether it can show where the time of its requests went.</summary>
+    /// <summary>Whether the command supports --trace.</summary>
     public virtual bool KnowsTrace => false;
 
     /// <summary>

@@ -4,8 +4,8 @@ using KvStore.Protocol.Client;
 namespace KvStore.Daemon.Ctl.Commands;
 
 /// <summary>
-/// The nodes' names, asked for beside the request itself on the same connection, so that they cost no round trip of their own.
-/// Names are an adornment: without an answer in time the nodes go by their numbers.
+/// Fetches the node names on the same connection as the main request and in parallel, so that they cost no extra round trip. The names are optional: without a
+/// timely reply, the output uses node IDs.
 /// </summary>
 internal sealed class NamesRequest : IDisposable
 {

@@ -41,7 +41,9 @@ internal static class BashScript
             """);
         foreach (var option in commands.SelectMany(c => c.Options).Where(o => o.TakesWord).DistinctBy(o => o.Name))
         {
-            var offer = option.Words.Length > 0 ? $"COMPREPLY=($(compgen -W {Quote(string.Join(" ", option.Words))} -- \"$cur\")); " : option.Asks.Length > 0 ? $"_kvctl_offer {option.Asks}; " : "";
+            var offer = option.Words.Length > 0
+                ? $"COMPREPLY=($(compgen -W {Quote(string.Join(" ", option.Words))} -- \"$cur\")); "
+                : option.Asks.Length > 0 ? $"_kvctl_offer {option.Asks}; " : "";
             text.Append($"        {option.Name}) {offer}return ;;\n");
         }
 
@@ -49,7 +51,8 @@ internal static class BashScript
         foreach (var command in commands)
         {
             var words = command.Children.Select(c => c.Name).Concat(command.Operands).Concat(command.Options.Select(o => o.Name));
-            text.Append($"        {Quote(command.Path)}) {(command.Asks.Length > 0 ? $"asks={command.Asks} " : "")}words={Quote(string.Join(" ", words))} ;;\n");
+            text.Append(
+                $"        {Quote(command.Path)}) {(command.Asks.Length > 0 ? $"asks={command.Asks} " : "")}words={Quote(string.Join(" ", words))} ;;\n");
         }
 
         return text.Append("""

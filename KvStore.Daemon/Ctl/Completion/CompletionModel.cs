@@ -7,7 +7,9 @@ namespace KvStore.Daemon.Ctl.Completion;
 /// <summary>One command as a shell completes it.</summary>
 /// <param name="Path">Its words behind `kvctl`, separated by blanks; empty for kvctl itself.</param>
 /// <param name="Operands">The words that may stand as its argument, where they are known.</param>
-/// <param name="Asks">What the cluster is asked for, because its argument is one of that: <see cref="CompletionModel.Nodes"/>, <see cref="CompletionModel.Keys"/> or nothing.</param>
+/// <param name="Asks">
+/// What to fetch from the cluster to complete the argument: <see cref="CompletionModel.Nodes"/>, <see cref="CompletionModel.Keys"/> or nothing.
+/// </param>
 internal sealed record CompletionEntry(
     string Path, string Name, string Description, CompletionEntry[] Children, CompletionOption[] Options, string[] Operands, string Asks)
 {
@@ -29,8 +31,8 @@ internal static class CompletionModel
     public const string Keys = "keys";
 
     /// <summary>
-    /// A shell function that prints what the cluster knows: `_kvctl_ask nodes`, `_kvctl_ask keys BEGINNING`. Only keys that no shell could take for anything else:
-    /// their names may come from strangers, and shells expand what they complete.
+    /// A shell function that queries the cluster: `_kvctl_ask nodes`, `_kvctl_ask keys BEGINNING`. It prints only keys without shell metacharacters, because
+    /// any client can choose a key, and shells expand what they complete.
     /// </summary>
     public const string AskFunction = """
         _kvctl_ask() {
@@ -58,7 +60,8 @@ internal static class CompletionModel
     private static CompletionOption Of(Option option)
     {
         var takesWord = OptionValues.TakesValue(option);
-        return new CompletionOption(option.Name, option.Description ?? "", takesWord, takesWord ? WordsOf(option) : [], Asked(option.HelpName), option.Recursive);
+        return new CompletionOption(
+            option.Name, option.Description ?? "", takesWord, takesWord ? WordsOf(option) : [], Asked(option.HelpName), option.Recursive);
     }
 
     private static string Asked(string? operand) => operand?.TrimEnd('.') switch { "NODE" => Nodes, "KEY" or "PREFIX" => Keys, _ => "" };

@@ -49,7 +49,9 @@ internal static class FishScript
 
     private static string Words(CompletionOption option)
     {
-        var following = option.Words.Length > 0 ? $" -x -a {Quote(string.Join(" ", option.Words))}" : option.Asks.Length > 0 ? $" -x -a '(__kvctl_ask {option.Asks})'" : option.TakesWord ? " -x" : "";
+        var following = option.Words.Length > 0
+            ? $" -x -a {Quote(string.Join(" ", option.Words))}"
+            : option.Asks.Length > 0 ? $" -x -a '(__kvctl_ask {option.Asks})'" : option.TakesWord ? " -x" : "";
         return $" -l {option.Name[2..]}{following} -d {Quote(option.Description)}";
     }
 

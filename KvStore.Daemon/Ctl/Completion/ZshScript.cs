@@ -33,7 +33,9 @@ internal static class ZshScript
             """);
         foreach (var option in commands.SelectMany(c => c.Options).Where(o => o.TakesWord).DistinctBy(o => o.Name))
         {
-            var offer = option.Words.Length > 0 ? $"compadd -- {string.Join(" ", option.Words)}; " : option.Asks.Length > 0 ? $"compadd -- ${{(f)\"$(_kvctl_ask {option.Asks} \"$PREFIX\")\"}}; " : "";
+            var offer = option.Words.Length > 0
+                ? $"compadd -- {string.Join(" ", option.Words)}; "
+                : option.Asks.Length > 0 ? $"compadd -- ${{(f)\"$(_kvctl_ask {option.Asks} \"$PREFIX\")\"}}; " : "";
             text.Append($"        {option.Name}) {offer}return ;;\n");
         }
 

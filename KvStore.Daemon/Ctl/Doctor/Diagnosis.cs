@@ -6,14 +6,14 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Doctor;
 
-/// <summary>Something that will do harm, although it need not have done any yet.</summary>
+/// <summary>A risk that `kvctl doctor` reports. It need not have caused a failure yet.</summary>
 /// <param name="What">A sentence without the full stop.</param>
 /// <param name="Advice">What to do, as sentences.</param>
 internal sealed record DoctorFinding(string What, string Advice);
 
 /// <summary>
-/// Finds what will do harm to a cluster, or to this host as the home of a node. What is wrong with the cluster already is the business of
-/// <see cref="ClusterHealth"/>, and is not repeated.
+/// Finds risks to a cluster, and to this host as a place to run a node. Failures that have already happened are reported by <see cref="ClusterHealth"/>, and
+/// are not repeated.
 /// </summary>
 internal static class Diagnosis
 {
@@ -23,52 +23,70 @@ internal static class Diagnosis
     private const long MinFiles = 65_536;
     private const long MuchSwapBytes = 16 << 20;
 
-    /// <summary>Times the space below which a node takes no writes.</summary>
-    private const ulong RoomToAct = 4;
+    /// <summary>Free disk space below this multiple of a node's reserve is reported.</summary>
+    private const ulong LowSpaceFactor = 4;
 
     private static readonly TimeSpan s_latestSnapshot = TimeSpan.FromDays(2);
     private static readonly string[] s_remoteFileSystems = ["nfs", "nfs4", "cifs", "smb3", "9p", "ceph", "fuse.sshfs", "fuse.glusterfs"];
 
     public static IEnumerable<DoctorFinding> Of(ClusterHealth cluster, DateTimeOffset now)
     {
-        if (cluster.Level != HealthLevel.Healthy) yield return new($"The cluster is {cluster.Word}: {cluster.Sentence}", "'kvctl cluster status' says what to do.");
+        if (cluster.Level != HealthLevel.Healthy)
+            yield return new($"The cluster is {cluster.Word}: {cluster.Sentence}", "'kvctl cluster status' says what to do.");
         if (SnapshotAge.Of(cluster, now) is var age && (age is null || age > s_latestSnapshot))
             yield return new(
                 Capital(SnapshotAge.Describe(age)),
                 age is not null ? "On its host, 'sudo journalctl -u kvd-snapshot' says why there is no newer one."
-                : cluster.Members.All(member => member.Status is not null) ? "Three copies do not help against a mistaken delete. On one host, type 'sudo systemctl enable --now kvd-snapshot.timer'."
-                : "Ask again when all nodes are back: the others may have some.");
-        foreach (var complaint in SharedHosts(cluster.Topology)) yield return complaint;
+                : cluster.Members.All(member => member.Status is not null)
+                    ? "Replication does not protect against accidental deletes. On one host, run 'sudo systemctl enable --now kvd-snapshot.timer'."
+                    : "Check again when all nodes are back: the unreachable ones may have snapshots.");
+        foreach (var finding in SharedHosts(cluster.Topology)) yield return finding;
         foreach (var member in cluster.Members)
             if (member.Status is { } status)
-                foreach (var complaint in Of(member, status)) yield return complaint;
+                foreach (var finding in Of(member, status)) yield return finding;
     }
 
     public static IEnumerable<DoctorFinding> Of(TokensReply access)
     {
         if (access.Tokens.FirstOrDefault(token => token.Name == AccessToken.Anybody) is { Role: AccessRole.Write })
-            yield return new("Whoever reaches a node may write without a token", $"Give each client a token, and then type 'sudo kvctl token revoke {AccessToken.Anybody}'.");
-        if (access.IsChangingKey) yield return new("The old key of the cluster still counts", "When all clients have new lines, type 'sudo kvctl cluster rotate-key --finish'.");
+            yield return new(
+                "Any client that reaches a node can write without a token",
+                $"Give each client a token, and then run 'sudo kvctl token revoke {AccessToken.Anybody}'.");
+        if (access.IsChangingKey)
+        {
+            yield return new(
+                "The old cluster key is still valid", "When all clients have new connection strings, run 'sudo kvctl cluster rotate-key --finish'.");
+        }
         else
         {
             foreach (var token in access.Tokens.Where(token => token.IsBeingReplaced))
-                yield return new($"The old line of the token {token.Name} still works", $"When its clients have the new one, type 'sudo kvctl token rotate {token.Name} --finish'.");
+                yield return new(
+                    $"The old connection string of the token {token.Name} still works",
+                    $"When its clients have the new one, run 'sudo kvctl token rotate {token.Name} --finish'.");
         }
     }
 
     public static IEnumerable<DoctorFinding> Of(HostFacts host)
     {
         if (!host.HasService) yield break;
-        if (!host.IsConfigurationValid) yield return new("kvd will not start again on this host, because its configuration is wrong", "'sudo kvd check-config' says where.");
-        if (!host.StartsAtBoot) yield return new("kvd does not start when this host boots", "Type 'sudo systemctl enable kvd'.");
-        if (!host.IsClockSet) yield return new("Nothing sets the clock of this host", "Type 'sudo timedatectl set-ntp true'. If that is not supported, install chrony.");
+        if (!host.IsConfigurationValid)
+            yield return new("kvd will not start again on this host, because its configuration is invalid", "'sudo kvd check-config' shows the error.");
+        if (!host.StartsAtBoot) yield return new("kvd does not start when this host boots", "Run 'sudo systemctl enable kvd'.");
+        if (!host.IsClockSet)
+            yield return new("The clock of this host is not synchronized", "Run 'sudo timedatectl set-ntp true'. If that is not supported, install chrony.");
         if (host.MemoryBytes < MinMemoryBytes) yield return new($"This host has {HumanText.Bytes((ulong)host.MemoryBytes)} of memory", "A node needs 2 GB.");
-        if (host.FileSystem == "tmpfs") yield return new($"{host.DataDirectory} is in memory (tmpfs)", "A restart of the host deletes this copy of the data. Mount a disk there.");
-        if (s_remoteFileSystems.Contains(host.FileSystem)) yield return new($"{host.DataDirectory} is on another host ({host.FileSystem})", "When that one fails, so does this node. Use a local disk.");
-        if (CopyOnWrite.ComplaintOf(host) is { } copyOnWrite) yield return copyOnWrite;
+        if (host.FileSystem == "tmpfs")
+            yield return new($"{host.DataDirectory} is in memory (tmpfs)", "A restart of the host erases this node's data. Mount a disk there.");
+        if (s_remoteFileSystems.Contains(host.FileSystem))
+        {
+            yield return new(
+                $"{host.DataDirectory} is on a network file system ({host.FileSystem})", "If the file server fails, so does this node. Use a local disk.");
+        }
+
+        if (CopyOnWrite.FindingOf(host) is { } copyOnWrite) yield return copyOnWrite;
         if (host.Node is not { } node)
         {
-            yield return new("kvd does not run on this host", "Type 'sudo systemctl start kvd'. If it ends again, 'sudo journalctl -u kvd' says why.");
+            yield return new("kvd is not running on this host", "Run 'sudo systemctl start kvd'. If it exits again, 'sudo journalctl -u kvd' says why.");
             yield break;
         }
 
@@ -80,31 +98,43 @@ internal static class Diagnosis
         }
 
         if (node.SwappedBytes > MuchSwapBytes)
-            yield return new($"{HumanText.Bytes((ulong)node.SwappedBytes)} of kvd's memory are in swap, and requests wait for the disk", "Type 'sudo systemctl edit kvd', add MemorySwapMax=0 below [Service], and restart kvd.");
+            yield return new(
+                $"{HumanText.Bytes((ulong)node.SwappedBytes)} of kvd's memory are in swap, and requests wait for the disk",
+                "Run 'sudo systemctl edit kvd', add MemorySwapMax=0 below [Service], and restart kvd.");
         if (node.MaxFiles < MinFiles)
-            yield return new($"kvd may open only {HumanText.Count(node.MaxFiles)} files, and so takes fewer clients", $"Type 'sudo systemctl edit kvd', add LimitNOFILE={MinFiles} below [Service], and restart kvd.");
+            yield return new(
+                $"kvd may open only {HumanText.Count(node.MaxFiles)} files, and so accepts fewer clients",
+                $"Run 'sudo systemctl edit kvd', add LimitNOFILE={MinFiles} below [Service], and restart kvd.");
     }
 
     /// <summary>Replicas are spread over nodes and zones, not over hosts. All loopback addresses are one host.</summary>
     private static IEnumerable<DoctorFinding> SharedHosts(TopologyReply topology) => topology.Members
         .Where(member => member.State == MemberState.Active)
-        .GroupBy(member => !HostPort.TryParse(member.Address, out var at) ? member.Address : at.IsLoopback ? "localhost" : at.Host, StringComparer.OrdinalIgnoreCase)
+        .GroupBy(
+            member => !HostPort.TryParse(member.Address, out var at) ? member.Address : at.IsLoopback ? "localhost" : at.Host, StringComparer.OrdinalIgnoreCase)
         .Where(host => Enumerable.Range(0, topology.PartitionCount).Any(
             partition => host.Count(member => topology.ReplicasOf(partition).Contains(member.Node)) * 2 > Limits.Replicas))
         .Select(host => new DoctorFinding(
             $"{string.Join(", ", host.Select(member => member.Name))} run on one host ({host.Key})",
-            "If that host fails, partitions lose most of their copies at once. Give each node a host of its own: see 'Replace a node' in docs/operations.md."));
+            "If that host fails, partitions lose their quorum. Give each node a host of its own: see 'Replace a node' in docs/operations.md."));
 
     private static IEnumerable<DoctorFinding> Of(MemberHealth member, StatusReply status)
     {
         var name = member.Member.Name;
         var known = member.Findings.Select(finding => finding.State).ToHashSet();
-        if (status.ReserveBytes > 0 && status.FreeBytes < RoomToAct * status.ReserveBytes && !known.Contains(HealthState.Full))
-            yield return new($"{name} has only {HumanText.Bytes(status.FreeBytes)} of free disk space", $"With less than {HumanText.Bytes(status.ReserveBytes)}, it takes no writes. Make room on its disk, or give it a larger one.");
+        if (status.ReserveBytes > 0 && status.FreeBytes < LowSpaceFactor * status.ReserveBytes && !known.Contains(HealthState.Full))
+            yield return new(
+                $"{name} has only {HumanText.Bytes(status.FreeBytes)} of free disk space",
+                $"With less than {HumanText.Bytes(status.ReserveBytes)}, it refuses writes. Free some disk space, or give it a larger disk.");
         if (status.FsyncP95Us > SlowSyncUs && !known.Contains(HealthState.Slow))
-            yield return new($"The disk of {name} needs {SpokenDuration.Of(TimeSpan.FromMicroseconds(status.FsyncP95Us))} to sync", "Writes wait for that. An SSD with protection against power cuts needs less than 1 ms.");
+            yield return new(
+                $"The disk of {name} needs {SpokenDuration.Of(TimeSpan.FromMicroseconds(status.FsyncP95Us))} to sync",
+                "Every write waits for fsync. An SSD with power-loss protection needs less than 1 ms.");
         if (Math.Abs((long)status.SkewMs) > LargeSkewMs && !known.Contains(HealthState.WrongClock))
-            yield return new($"The clock of {name} is {SpokenDuration.Of(TimeSpan.FromMilliseconds(Math.Abs((long)status.SkewMs)))} {(status.SkewMs > 0 ? "ahead of" : "behind")} most others", "Let the same time servers set the clocks of all hosts.");
+            yield return new(
+                $"The clock of {name} is {SpokenDuration.Of(TimeSpan.FromMilliseconds(Math.Abs((long)status.SkewMs)))} "
+                + $"{(status.SkewMs > 0 ? "ahead of" : "behind")} most others",
+                "Synchronize all hosts with the same NTP servers.");
     }
 
     private static string Capital(string clause) => char.ToUpperInvariant(clause[0]) + clause[1..];

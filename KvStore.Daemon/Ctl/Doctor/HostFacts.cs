@@ -4,7 +4,7 @@ using KvStore.Daemon.Config;
 
 namespace KvStore.Daemon.Ctl.Doctor;
 
-/// <summary>How kvd lives on this host. What this user may not see is as it should be.</summary>
+/// <summary>How kvd is set up on this host. Whatever this user may not read is assumed to be correct.</summary>
 internal sealed partial record HostFacts
 {
     /// <summary>Where the package has the unit, and where an operator puts it.</summary>
@@ -12,7 +12,7 @@ internal sealed partial record HostFacts
 
     private const int ClockStateBytes = 256;
 
-    /// <summary>The place of `maxerror` in the kernel's struct timex, and the value from which on nobody sets the clock, in microseconds.</summary>
+    /// <summary>The offset of `maxerror` in the kernel's struct timex, and the value in microseconds from which the clock counts as unsynchronized.</summary>
     private const int ClockErrorOffset = 24;
     private const long UnknownClockErrorUs = 16_000_000;
 
@@ -53,7 +53,9 @@ internal sealed partial record HostFacts
         };
     }
 
-    /// <summary>The type of the file system that holds a directory, by the lines of /proc/mounts. The last one that fits counts, because it covers the others.</summary>
+    /// <summary>
+    /// The type of the file system that holds a directory, by the lines of /proc/mounts. The last one that fits counts, because it covers the others.
+    /// </summary>
     public static string FileSystemOf(string directory, IEnumerable<string> mounts) => mounts
         .Select(line => line.Split(' '))
         .Where(mount => mount.Length > 2 && $"{directory}/".StartsWith(mount[1].EndsWith('/') ? mount[1] : $"{mount[1]}/", StringComparison.Ordinal))
@@ -69,7 +71,8 @@ internal sealed partial record HostFacts
     {
         try
         {
-            return KvdConfig.Load(new ConfigSources { DefaultFile = Path.Combine(root, "etc/kvd/kvd.conf"), EnvironmentFile = Path.Combine(root, "etc/default/kvd") });
+            return KvdConfig.Load(
+                new ConfigSources { DefaultFile = Path.Combine(root, "etc/kvd/kvd.conf"), EnvironmentFile = Path.Combine(root, "etc/default/kvd") });
         }
         catch (Exception e) when (e is ConfigException or AddressException)
         {

@@ -6,7 +6,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Ctl.Doctor;
 
 /// <summary>The exit status and the line that Nagios, Icinga and their relatives take from a plugin.</summary>
-internal sealed record MonitoringState(int Code, string Sentence, string Figures = "")
+internal sealed record MonitoringState(int Code, string Sentence, string PerformanceData = "")
 {
     public const int Ok = 0;
     public const int Warning = 1;
@@ -15,8 +15,8 @@ internal sealed record MonitoringState(int Code, string Sentence, string Figures
 
     private static readonly string[] s_words = ["OK", "WARNING", "CRITICAL", "UNKNOWN"];
 
-    /// <summary>What the plugin prints. A bar would end the sentence and begin the figures.</summary>
-    public string Line => $"KVD {s_words[Code]}: {Sentence.Replace('|', '/')}{(Figures.Length > 0 ? " | " : "")}{Figures}\n";
+    /// <summary>What the plugin prints. A bar would end the sentence and begin the performance data.</summary>
+    public string Line => $"KVD {s_words[Code]}: {Sentence.Replace('|', '/')}{(PerformanceData.Length > 0 ? " | " : "")}{PerformanceData}\n";
 
     /// <param name="snapshotAge">The newest nightly snapshot must not be older. Null: there need not be any.</param>
     public static MonitoringState Of(ClusterHealth cluster, TimeSpan? snapshotAge, DateTimeOffset now)
@@ -25,25 +25,27 @@ internal sealed record MonitoringState(int Code, string Sentence, string Figures
         var age = SnapshotAge.Of(cluster, now);
         var isLate = snapshotAge is { } most && (age is null || age > most);
         var sentence = isLate ? $"{cluster.Sentence}; {SnapshotAge.Describe(age)}" : cluster.Sentence;
-        return new MonitoringState(isLate || cluster.ExpiresLate ? Math.Max(code, Warning) : code, sentence, FiguresOf(cluster, age, snapshotAge));
+        return new MonitoringState(isLate || cluster.ExpiresLate ? Math.Max(code, Warning) : code, sentence, PerformanceDataOf(cluster, age, snapshotAge));
     }
 
-    /// <summary>When no node says how the cluster is.</summary>
+    /// <summary>Returns the state for a cluster whose status could not be fetched.</summary>
     public static MonitoringState Of(CtlError failure) =>
         new(failure.Code is KvError.Unauthorized or KvError.NotInitialized ? Unknown : Critical, failure.Message);
 
     /// <summary>label=value[unit];warning;critical;least;most. A limit `N:` alerts below N.</summary>
-    private static string FiguresOf(ClusterHealth cluster, TimeSpan? age, TimeSpan? most)
+    private static string PerformanceDataOf(ClusterHealth cluster, TimeSpan? age, TimeSpan? most)
     {
         var text = new StringBuilder();
         text.Append(HumanText.Invariant($"nodes_up={cluster.Members.Count(member => member.Status is not null)};;;0;{cluster.Members.Count}"));
         text.Append(HumanText.Invariant($" without_primary={cluster.WithoutPrimary};;;0;{cluster.Topology.PartitionCount}"));
         text.Append(HumanText.Invariant($" lag={cluster.Members.Max(member => member.LagMs) / 1000.0}s"));
-        if (age is { } known) text.Append(HumanText.Invariant($" snapshot_age={(long)known.TotalSeconds}s;{(most is { } limit ? (long)limit.TotalSeconds : "")}"));
+        if (age is { } known)
+            text.Append(HumanText.Invariant($" snapshot_age={(long)known.TotalSeconds}s;{(most is { } limit ? (long)limit.TotalSeconds : "")}"));
         foreach (var member in cluster.Members)
         {
             if (member.Status is not { } status) continue;
-            text.Append(HumanText.Invariant($" fsync_{member.Member.Name}={status.FsyncP95Us}us free_{member.Member.Name}={status.FreeBytes}B;;{status.ReserveBytes}:"));
+            text.Append(HumanText.Invariant($" fsync_{member.Member.Name}={status.FsyncP95Us}us"));
+            text.Append(HumanText.Invariant($" free_{member.Member.Name}={status.FreeBytes}B;;{status.ReserveBytes}:"));
         }
 
         return text.ToString();

@@ -11,7 +11,8 @@ internal sealed record NodeProcess(long SwappedBytes, long MaxFiles, long Memory
 {
     /// <param name="root">`/` but for tests.</param>
     public static NodeProcess? Find(string root) => Directory.EnumerateDirectories(Path.Combine(root, "proc"))
-        .Where(path => char.IsAsciiDigit(Path.GetFileName(path)[0]) && Lines(path, "cmdline") is [var words, ..] && words.Split('\0') is [var program, "run", ..] && Path.GetFileName(program) == "kvd")
+        .Where(path => char.IsAsciiDigit(Path.GetFileName(path)[0]) && Lines(path, "cmdline") is [var words, ..]
+            && words.Split('\0') is [var program, "run", ..] && Path.GetFileName(program) == "kvd")
         .Select(path => new NodeProcess(
             HostFacts.Kilobytes(Lines(path, "status"), "VmSwap:") ?? 0,
             MostOf(Lines(path, "limits")),
@@ -37,10 +38,11 @@ internal sealed record NodeProcess(long SwappedBytes, long MaxFiles, long Memory
     }
 
     private static long MostOf(string[] limits) =>
-        limits.FirstOrDefault(line => line.StartsWith("Max open files", StringComparison.Ordinal))?.Split(' ', StringSplitOptions.RemoveEmptyEntries) is [_, _, _, _, var hard, ..]
+        limits.FirstOrDefault(line => line.StartsWith("Max open files", StringComparison.Ordinal))
+            ?.Split(' ', StringSplitOptions.RemoveEmptyEntries) is [_, _, _, _, var hard, ..]
         && long.TryParse(hard, CultureInfo.InvariantCulture, out var count) ? count : long.MaxValue;
 
-    /// <summary>None if the process has ended, or belongs to somebody else.</summary>
+    /// <summary>None if the process has ended, or belongs to another user.</summary>
     private static string[] Lines(string path, string name)
     {
         try

@@ -5,7 +5,7 @@ namespace KvStore.Daemon.Ctl.Doctor;
 /// <summary>How old the newest nightly snapshot is, on whichever host it lies.</summary>
 internal static class SnapshotAge
 {
-    /// <summary>Null if no node that answers has one.</summary>
+    /// <summary>Null if no reachable node has one.</summary>
     public static TimeSpan? Of(ClusterHealth cluster, DateTimeOffset now)
     {
         var newest = cluster.Members.Max(member => member.Status?.NewestSnapshotMs) ?? 0;
@@ -14,5 +14,5 @@ internal static class SnapshotAge
 
     /// <summary>A clause.</summary>
     public static string Describe(TimeSpan? age) =>
-        age is { } known ? $"the newest nightly snapshot is {SpokenDuration.Of(known)} old" : "no node that answers has a nightly snapshot";
+        age is { } known ? $"the newest nightly snapshot is {SpokenDuration.Of(known)} old" : "no reachable node has a nightly snapshot";
 }

@@ -13,13 +13,13 @@ internal static class AcceptDocument
 
     public static string Text(AcceptedRisk risk, AcceptReply reply) => (risk, reply.Nodes.Count) switch
     {
-        (AcceptedRisk.Clone, 0) => "This node does not wait to be admitted, so nothing has changed.\n",
+        (AcceptedRisk.Clone, 0) => "This node is not waiting to be admitted; nothing was changed.\n",
         (AcceptedRisk.Clone, _) => $"{Spoken.And(reply.Nodes)} is admitted, and connects to the other nodes.\n",
-        (_, 0) => "This node knows of no start on an old copy, so nothing has changed.\n",
-        _ => $"The cluster no longer reports that {Spoken.And(reply.Nodes)} ran on an old copy.\n",
+        (_, 0) => "This node knows of no rollback; nothing was changed.\n",
+        _ => $"The cluster no longer reports that {Spoken.And(reply.Nodes)} ran on an outdated copy of its data.\n",
     };
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "A cloned directory that was admitted, or starts on old copies that were acknowledged.",
-        [new("accepted", Shape.List(Shape.Text), "the names of the nodes concerned; empty if there was nothing to do")]);
+        Schema, ok: true, "A cloned directory that was admitted, or rollbacks that were acknowledged.",
+        [new("accepted", Shape.List(Shape.Text), "names of the affected nodes; empty if there was nothing to do")]);
 }

@@ -35,33 +35,34 @@ internal static class BenchDocument
     public static string Text(BenchResult result)
     {
         var text = new StringBuilder();
-        text.Append(HumanText.Invariant($"{HumanText.Count(result.Ops)} operations in {result.Elapsed.TotalSeconds:F1} s: {HumanText.Count((long)result.OpsPerSecond)} per second\n"));
+        var rate = HumanText.Count((long)result.OpsPerSecond);
+        text.Append(HumanText.Invariant($"{HumanText.Count(result.Ops)} operations in {result.Elapsed.TotalSeconds:F1} s: {rate} per second\n"));
         var latencies = s_quantiles.Select(q => $"{q.Label} {Spoken(result.Latencies.QuantileNs(q.Quantile))}");
         text.Append($"latency: {string.Join(", ", latencies)}, max {Spoken(result.Latencies.MaxNs)}\n");
         text.Append($"load: {Load(result.Plan)}\n");
         text.Append(result.Errors.Count == 0 ? "errors: none\n" : "errors:\n");
         foreach (var (code, count) in result.Errors.OrderBy(e => e.Key, StringComparer.Ordinal)) text.Append($"  {code} {HumanText.Count(count)}\n");
-        text.Append($"this client used {HumanText.Percent(result.ClientCpu)} of the processors\n");
+        text.Append($"this client used {HumanText.Percent(result.ClientCpu)} of the host's CPU\n");
         return text.ToString();
     }
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "What a load measured.",
+        Schema, ok: true, "The result of a benchmark.",
         [
             new("ops", Shape.Wide, "operations that succeeded"),
-            new("seconds", Shape.Number, "how long it took"),
-            new("ops_per_second", Shape.Number, "their rate"),
-            new("errors", Shape.Map(Shape.Wide), "operations that failed, by the name of the error"),
+            new("seconds", Shape.Number, "duration of the run"),
+            new("ops_per_second", Shape.Number, "successful operations per second"),
+            new("errors", Shape.Map(Shape.Wide), "failed operations, by error name"),
             new("latency_us", Shape.Object(
                 new Field("p50", Shape.Number, "median"),
-                new Field("p95", Shape.Number, "95 of 100 took no longer"),
-                new Field("p99", Shape.Number, "99 of 100 took no longer"),
-                new Field("p999", Shape.Number, "999 of 1000 took no longer"),
-                new Field("max", Shape.Number, "the longest")), "of the operations that succeeded, microseconds"),
-            new("client_cpu", Shape.Number, "the load generator's share of the machine's processors, 0 to 1"),
-            new("at_a_time", Shape.Integer, "requests under way at a time, at most"),
-            new("connections", Shape.Integer, "connections to each node, which all requests shared"),
-            new("rate", Shape.Integer.OrNull(), "operations that were due in a second, whose latency counts from that moment; null without --rate"),
+                new Field("p95", Shape.Number, "95th percentile"),
+                new Field("p99", Shape.Number, "99th percentile"),
+                new Field("p999", Shape.Number, "99.9th percentile"),
+                new Field("max", Shape.Number, "maximum")), "latency of successful operations, in microseconds"),
+            new("client_cpu", Shape.Number, "the load generator's share of the host's CPU, 0 to 1"),
+            new("at_a_time", Shape.Integer, "maximum number of requests in flight"),
+            new("connections", Shape.Integer, "connections per node, shared by all requests"),
+            new("rate", Shape.Integer.OrNull(), "operations scheduled per second; latency counts from the scheduled start; null without --rate"),
         ]);
 
     private static string Load(LoadPlan plan)

@@ -6,7 +6,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Documents;
 
-/// <summary>What a change of the cluster leads to, or would lead to.</summary>
+/// <summary>The effect of a cluster change, or of its dry run.</summary>
 internal static class ChangeDocument
 {
     public const string Schema = "kvd.change/1";
@@ -27,14 +27,18 @@ internal static class ChangeDocument
     {
         var text = new StringBuilder();
         if (reply.Operation is not { } operation) text.Append("Nothing to change.\n");
-        else if (operation.Result == OperationResult.Done) text.Append($"{operation.Title}: done already\n");
+        else if (operation.Result == OperationResult.Done) text.Append($"{operation.Title}: already done\n");
         else if (operation.IsOpen && reply.Replicas == 0 && operation.Replicas > 0)
-            text.Append($"{operation.Title}: under way already, {HumanText.Count(operation.Replicas)} replicas, {HumanText.Bytes(operation.Bytes)} (op {operation.Id})\n");
+            text.Append(
+                $"{operation.Title}: already in progress, {HumanText.Count(operation.Replicas)} replicas, "
+                + $"{HumanText.Bytes(operation.Bytes)} (op {operation.Id})\n");
         else
         {
             var size = $"{HumanText.Count(reply.Replicas)} of {HumanText.Count(reply.AllReplicas)} replicas, {HumanText.Bytes(reply.Bytes)}";
-            text.Append(isPlan ? $"{operation.Title}: would copy {size}, which takes {SpokenDuration.Of(TimeSpan.FromSeconds(Math.Max(1, reply.Seconds)))} or more\n"
-                : operation.IsOpen ? $"{operation.Title}: {size} (op {operation.Id})\n" : $"{operation.Title}: {operation.Result.ToString().ToLowerInvariant()}\n");
+            var duration = SpokenDuration.Of(TimeSpan.FromSeconds(Math.Max(1, reply.Seconds)));
+            text.Append(isPlan ? $"{operation.Title}: would copy {size}, which takes {duration} or more\n"
+                : operation.IsOpen ? $"{operation.Title}: {size} (op {operation.Id})\n"
+                : $"{operation.Title}: {operation.Result.ToString().ToLowerInvariant()}\n");
         }
 
         foreach (var ended in reply.Ended) text.Append($"This {(isPlan ? "would end" : "ends")} op {ended.Id} ({ended.Title}).\n");
@@ -47,17 +51,17 @@ internal static class ChangeDocument
         $"{operation.Title}: {HumanText.Count(operation.Replicas)} replicas, {HumanText.Bytes(operation.Bytes)} (op {operation.Id})\n";
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "What a change of the cluster leads to, or would lead to.",
+        Schema, ok: true, "The effect of a cluster change, or of its dry run.",
         [
-            new("plan", Shape.Flag, "whether nothing was changed"),
-            new("operation", Shape.Wide.OrNull(), "to wait for with 'kvctl op wait'; null if there is nothing to wait for"),
-            new("title", Shape.Text.OrNull(), "the operation for people"),
-            new("ends", Shape.List(Shape.Wide), "older operations about the same nodes"),
-            new("replicas", Shape.Integer, "how many replicas are copied to other nodes"),
-            new("all_replicas", Shape.Integer, "how many there are"),
-            new("bytes", Shape.Wide, "about how large the copied ones are"),
-            new("seconds", Shape.Integer, "how long the copying takes at least, with the 'move_rate' of the nodes"),
-            new("given_up", Shape.Text.OrNull(), "what is missing without a node that cannot be reached; null if nothing is"),
-            new("topology_version", Shape.Wide, "of the topology document"),
+            new("plan", Shape.Flag, "whether this was a dry run"),
+            new("operation", Shape.Wide.OrNull(), "operation ID for 'kvctl op wait'; null if there is nothing to wait for"),
+            new("title", Shape.Text.OrNull(), "human-readable title of the operation"),
+            new("ends", Shape.List(Shape.Wide), "IDs of earlier operations on the same nodes, which this one ends"),
+            new("replicas", Shape.Integer, "number of replicas to move"),
+            new("all_replicas", Shape.Integer, "total number of replicas"),
+            new("bytes", Shape.Wide, "estimated size of the replicas to move"),
+            new("seconds", Shape.Integer, "minimum duration of the moves, given the nodes' 'move_rate'"),
+            new("given_up", Shape.Text.OrNull(), "what is lost by proceeding without an unreachable node; null if nothing is"),
+            new("topology_version", Shape.Wide, "version of the topology"),
         ]);
 }

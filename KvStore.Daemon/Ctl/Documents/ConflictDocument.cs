@@ -5,12 +5,12 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Documents;
 
-/// <summary>A write that lost against another one of its key.</summary>
+/// <summary>A fast write that was discarded in a conflict with another write to its key.</summary>
 internal static class ConflictDocument
 {
     public const string Schema = "kvd.conflict/1";
 
-    /// <summary>Of a value that is shown to people.</summary>
+    /// <summary>The length at which the text output truncates a value.</summary>
     private const int MaxShownBytes = 200;
 
     /// <param name="now">What the key has now. Null in a list, which has no values.</param>
@@ -33,7 +33,7 @@ internal static class ConflictDocument
 
     public static string Table(IReadOnlyCollection<KeptConflict> all, NodeNames names)
     {
-        if (all.Count == 0) return "No write has lost against another one in the last 30 days.\n";
+        if (all.Count == 0) return "No conflicts in the last 30 days.\n";
         var text = new StringBuilder();
         var table = new TextTable("ID", "KEY", "REASON", "NODE", "WRITTEN");
         foreach (var (id, conflict) in all)
@@ -47,9 +47,9 @@ internal static class ConflictDocument
         var conflict = kept.Conflict;
         var why = conflict.Reason switch
         {
-            ConflictReason.Superseded => "a primary took a write that the node had not seen",
-            ConflictReason.LaterWrite => "another write without a primary is newer",
-            _ => "the node was away for so long that the key may have been deleted meanwhile",
+            ConflictReason.Superseded => "a primary accepted a write that the node had not seen",
+            ConflictReason.LaterWrite => "another detached write is newer",
+            _ => "the node was disconnected for so long that the key may have been deleted meanwhile",
         };
         return $"{KeyText.Display(conflict.Key.Span)}: {why}\n"
             + $"  lost  {(conflict.IsDeletion ? "a deletion" : ValueText(conflict.Value.Span))}\n        {names[conflict.Node]}, {WrittenAt(conflict)}\n"
@@ -58,21 +58,23 @@ internal static class ConflictDocument
     }
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "A write that lost against another one of its key.",
+        Schema, ok: true, "A fast write that was discarded in a conflict with another write to its key.",
         [
-            new("conflict", Shape.Text, "its id, for 'kvctl conflicts'"),
+            new("conflict", Shape.Text, "conflict ID, for 'kvctl conflicts'"),
             RecordFields.Key,
-            new("reason", Shape.OneOf([.. Enum.GetValues<ConflictReason>().Where(reason => reason != ConflictReason.None).Select(WordOf)]), "why it lost"),
-            new("node", Shape.Text.OrNull(), "the node that had taken the write"),
-            new("written_at", Shape.Moment, "when it had"),
-            new("deletion", Shape.Flag, "whether the write had deleted the key"),
-            new("expires_at", Shape.Moment.OrNull(), "when its value expires; null: never"),
+            new(
+                "reason", Shape.OneOf([.. Enum.GetValues<ConflictReason>().Where(reason => reason != ConflictReason.None).Select(WordOf)]),
+                "why the write was discarded"),
+            new("node", Shape.Text.OrNull(), "the node that accepted the write"),
+            new("written_at", Shape.Moment, "when the node accepted the write"),
+            new("deletion", Shape.Flag, "whether the write was a delete"),
+            new("expires_at", Shape.Moment.OrNull(), "when the discarded value expires; null: never"),
             .. RecordFields.RevisionFields("the write that won"),
         ],
         optional:
         [
-            new("value", Shape.Bytes.OrNull(), "show only: the value that lost; null for a deletion"),
-            new("present", Shape.Bytes.OrNull(), "show only: the value that the key has now; null if there is no record"),
+            new("value", Shape.Bytes.OrNull(), "show only: the discarded value; null for a deletion"),
+            new("present", Shape.Bytes.OrNull(), "show only: the current value; null if the key does not exist"),
         ]);
 
     private static string WordOf(ConflictReason reason) => reason switch

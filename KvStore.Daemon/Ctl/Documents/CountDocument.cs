@@ -17,11 +17,11 @@ internal static class CountDocument
         .Text("cursor", ScanDocument.CursorText(last));
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "How many records a scan found.",
+        Schema, ok: true, "The number of records that a scan found.",
         [
-            new("records", Shape.Wide, "how many there are"),
-            new("requested", Shape.OneOf("local", "quorum", "nearest"), "the consistency asked for"),
+            new("records", Shape.Wide, "number of records"),
+            new("requested", Shape.OneOf("local", "quorum", "nearest"), "the requested consistency"),
             new("achieved", Shape.OneOf("local", "quorum", "nearest"), "the weakest consistency of any page"),
-            new("cursor", Shape.Text.OrNull(), "when --limit ended the scan and more may follow: what --cursor takes to go on"),
+            new("cursor", Shape.Text.OrNull(), "value for --cursor if --limit ended the scan and more records may follow"),
         ]);
 }

@@ -13,9 +13,9 @@ internal static class DeleteDocument
     public static string Text(long deleted) => $"Records deleted: {HumanText.Count(deleted)}.\n";
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "A deletion by prefix that is complete.",
+        Schema, ok: true, "A completed delete by prefix.",
         [
-            new("prefix", Shape.Bytes, "bytes with which the keys began"),
+            new("prefix", Shape.Bytes, "the key prefix"),
             new("deleted", Shape.Wide, "records that were found and deleted"),
         ]);
 }

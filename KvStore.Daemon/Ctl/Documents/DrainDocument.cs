@@ -2,7 +2,7 @@ using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Ctl.Documents;
 
-/// <summary>A node that lets others lead until it restarts, or may lead again.</summary>
+/// <summary>The result of `node drain`.</summary>
 internal static class DrainDocument
 {
     public const string Schema = "kvd.drain/1";
@@ -10,6 +10,6 @@ internal static class DrainDocument
     public static DocumentWriter Json(string node, bool isUndone) => new DocumentWriter(Schema, ok: true).Text("node", node).Flag("drained", !isUndone);
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "A node that lets others lead until it restarts, or may lead again.",
-        [new("node", Shape.Text, "its name"), new("drained", Shape.Flag, "whether it leads only what no other node can")]);
+        Schema, ok: true, "A node that was drained until its next restart, or whose drain was undone.",
+        [new("node", Shape.Text, "node name"), new("drained", Shape.Flag, "whether the node avoids leading partitions")]);
 }

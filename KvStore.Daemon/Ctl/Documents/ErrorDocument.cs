@@ -48,17 +48,17 @@ internal static class ErrorDocument
         Schema, ok: false, "A request, or its part for one key, that failed.",
         [
             new("key", Shape.Bytes.OrNull(), "the key; null if the request was not about one"),
-            new("error", Shape.Text, "what went wrong, a name that never changes"),
-            new("message", Shape.Text, "what went wrong, for people"),
-            new("outcome", Shape.OneOf("not_applied", "unknown").OrNull(), "of a write: whether it may have an effect; null otherwise"),
-            new("requested", Shape.OneOf("fast", "strong", "local", "quorum", "nearest").OrNull(), "the consistency asked for"),
-            new("retryable", Shape.Flag, "the same request may succeed later"),
+            new("error", Shape.Text, "stable error name"),
+            new("message", Shape.Text, "human-readable message"),
+            new("outcome", Shape.OneOf("not_applied", "unknown").OrNull(), "for a write, whether it may have taken effect; otherwise null"),
+            new("requested", Shape.OneOf("fast", "strong", "local", "quorum", "nearest").OrNull(), "the requested consistency"),
+            new("retryable", Shape.Flag, "whether a retry may succeed"),
             new("missing", Shape.List(Shape.Object(
-                new Field("node", Shape.Text.OrNull(), "its name"),
-                new Field("reason", Shape.Text, "why it did not take part, in a word: down, no_answer, disk_full ..."))), "replicas that were needed and did not take part"),
+                new Field("node", Shape.Text.OrNull(), "node name"),
+                new Field("reason", Shape.Text, "why it was unavailable: down, no_answer, disk_full ..."))), "replicas that were needed but unavailable"),
             new("advice", Shape.Text.OrNull(), "what to do"),
         ],
-        optional: [new("current_revision", Shape.Revision.OrNull(), "condition_failed, if it is known: the record's revision; null if there is no record")]);
+        optional: [new("current_revision", Shape.Revision.OrNull(), "with condition_failed, if known: the current revision; null if the key does not exist")]);
 
     private static string? OutcomeText(CtlError error) => error.Outcome == Outcome.None ? null : error.Outcome.Name();
 }

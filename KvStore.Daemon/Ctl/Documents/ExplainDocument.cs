@@ -37,7 +37,9 @@ internal static class ExplainDocument
     {
         var text = new StringBuilder();
         text.Append($"{KeyText.Display(key)}\n");
-        text.Append($"partition {reply.Partition} of {reply.PartitionCount}, hash {Hex(reply.Hash)}, {(Primary(reply) is { } primary ? $"primary {primary}" : "no primary known")}\n\n");
+        text.Append(
+            $"partition {reply.Partition} of {reply.PartitionCount}, hash {Hex(reply.Hash)}, "
+            + $"{(Primary(reply) is { } primary ? $"primary {primary}" : "no primary known")}\n\n");
         var table = new TextTable("REPLICA", "ROLE", "APPLIED", "STALE", "RECORD", "VERSION", "WRITTEN").Right("APPLIED", "STALE");
         foreach (var replica in reply.Replicas) table.Add(Row(replica));
         table.AppendTo(text);
@@ -57,40 +59,42 @@ internal static class ExplainDocument
             new Field("possible", Shape.Flag, "whether it would succeed now"),
             new Field("why", Shape.Text, "the reason"));
         return Shape.Document(
-            Schema, ok: true, "Which nodes hold a key, and what each of them has.",
+            Schema, ok: true, "A key's partition, and the state of its replicas.",
             [
                 RecordFields.Key,
                 new("hash", Shape.Pattern("^[0-9a-f]{16}$"), "XXH3-64 of the key's hash tag"),
                 new("partition", Shape.Integer, "the partition that holds the key"),
-                new("partitions", Shape.Integer, "how many there are"),
+                new("partitions", Shape.Integer, "total number of partitions"),
                 new("ring_position", Shape.Pattern("^[0-9a-f]{16}$"), "the partition's own position on the ring"),
                 new("primary", Shape.Text.OrNull(), "the node that leads it; null: not known"),
                 new("nodes", Shape.List(Shape.Object(ReplicaFields())), "the nodes that hold it, in preference order"),
-                new("local_read", verdict, "what a local read would meet now"),
-                new("quorum_read", verdict, "what a quorum read would meet now"),
-                new("strong_write", verdict, "what a strong write would meet now"),
-                new("fast_write", verdict.OrNull(), "what a fast write would meet now; null if the node runs an older release"),
+                new("local_read", verdict, "whether a local read would succeed now"),
+                new("quorum_read", verdict, "whether a quorum read would succeed now"),
+                new("strong_write", verdict, "whether a strong write would succeed now"),
+                new("fast_write", verdict.OrNull(), "whether a fast write would succeed now; null if the node runs an older release"),
                 OldFields.ExplainReplicas,
             ]);
     }
 
     private static Field[] ReplicaFields() =>
     [
-        new("name", Shape.Text, "its name"),
+        new("name", Shape.Text, "node name"),
         RecordFields.Zone,
-        new("reachable", Shape.Flag, "whether it answered"),
-        new("what", Shape.Text.OrNull(), "what is wrong with it, for people: a clause that follows its name"),
-        new("role", Shape.OneOf("primary", "replica", "candidate", "learner").OrNull(), "what it is in its group; null, as all that follows, if it cannot say what it has"),
+        new("reachable", Shape.Flag, "whether it responded"),
+        new("what", Shape.Text.OrNull(), "human-readable problem: a clause that follows the node's name"),
+        new(
+            "role", Shape.OneOf("primary", "replica", "candidate", "learner").OrNull(),
+            "its Raft role; this and the following fields are null if the replica cannot report its state"),
         new("term", Shape.Wide.OrNull(), "its current term"),
-        new("applied_index", Shape.Wide.OrNull(), "the last log entry in its state"),
-        new("last_index", Shape.Wide.OrNull(), "the last entry of its log"),
-        new("commit_index", Shape.Wide.OrNull(), "the last entry it knows to be committed"),
+        new("applied_index", Shape.Wide.OrNull(), "index of its last applied log entry"),
+        new("last_index", Shape.Wide.OrNull(), "index of its last log entry"),
+        new("commit_index", Shape.Wide.OrNull(), "its commit index"),
         new("found", Shape.Flag.OrNull(), "whether it has a live record"),
         .. RecordFields.RevisionFields("its record or tombstone"),
-        new("tombstone", Shape.Flag.OrNull(), "whether it remembers a deletion"),
+        new("tombstone", Shape.Flag.OrNull(), "whether it has a tombstone for the key"),
         new("expires_at", Shape.Moment.OrNull(), "when the record expires; null: never"),
-        new("staleness_ms", Shape.Integer.OrNull(), "how old its state may be at most; null: there is no bound"),
-        new("detached_writes", Shape.Integer.OrNull(), "writes it took without a primary and has still to hand over"),
+        new("staleness_ms", Shape.Integer.OrNull(), "upper bound on its staleness; null if there is none"),
+        new("detached_writes", Shape.Integer.OrNull(), "fast writes that it accepted without a primary and has not merged yet"),
     ];
 
     private static void WriteReplica(DocumentWriter document, ExplainReplica replica)

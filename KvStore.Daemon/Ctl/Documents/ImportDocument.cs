@@ -15,18 +15,18 @@ internal sealed record ImportDocument(long Written, long Kept, long Expired = 0,
         .Wide("flags_dropped", (ulong)Flagged);
 
     public string Text() =>
-        $"Records written: {HumanText.Count(Written)}{(Kept == 0 ? "" : $"; kept as they were: {HumanText.Count(Kept)}")}.\n"
-        + Line("Records left out because they have expired", Expired)
-        + Line("Keys left out because they have a lease in etcd", Leased)
+        $"Records written: {HumanText.Count(Written)}{(Kept == 0 ? "" : $"; existing keys skipped: {HumanText.Count(Kept)}")}.\n"
+        + Line("Records skipped because they have expired", Expired)
+        + Line("Keys skipped because they have a lease in etcd", Leased)
         + Line("Records that lost their Consul flags", Flagged);
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "An import that is complete.",
+        Schema, ok: true, "A completed import.",
         [
             new("written", Shape.Wide, "records that were written"),
-            new("kept", Shape.Wide, "with --if-absent: records that were not written, because their keys had one"),
-            new("expired", Shape.Wide, "records that were left out, because they have expired"),
-            new("leased", Shape.Wide, "keys that were left out, because they have a lease in etcd"),
+            new("kept", Shape.Wide, "with --if-absent: records skipped because their keys exist"),
+            new("expired", Shape.Wide, "records skipped because they have expired"),
+            new("leased", Shape.Wide, "keys skipped because they have a lease in etcd"),
             new("flags_dropped", Shape.Wide, "records of Consul whose flags were not 0; kvd stores no flags"),
         ]);
 

@@ -6,7 +6,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Documents;
 
-/// <summary>How far a node is on its way into a cluster.</summary>
+/// <summary>The progress of a bootstrap or a join.</summary>
 internal static class InitDocument
 {
     public const string Schema = "kvd.init/1";
@@ -21,28 +21,34 @@ internal static class InitDocument
     public static string Text(InitReply reply)
     {
         var nodes = string.Join(", ", reply.Nodes.Select(node => $"{node.Name} {node.Address}"));
-        if (reply.IsMember) return reply.Invitation.Length > 0 ? $"On the new host, {HowToJoin(reply)}" : $"The cluster has {reply.Size} nodes: {nodes}\n{(reply.Operation is { } operation ? ChangeDocument.Begun(operation) : "")}";
+        if (reply.IsMember && reply.Invitation.Length > 0) return $"On the new host, {HowToJoin(reply)}";
+        if (reply.IsMember) return $"The cluster has {reply.Size} nodes: {nodes}\n{(reply.Operation is { } operation ? ChangeDocument.Begun(operation) : "")}";
         var missing = reply.Size - reply.Nodes.Count;
         var others = missing == 1 ? "one more node" : $"{missing} more nodes";
-        if (reply.Invitation.Length == 0) return $"These have come: {nodes}. The cluster waits for {others}.\n";
+        if (reply.Invitation.Length == 0) return $"Joined so far: {nodes}. The cluster is waiting for {others}.\n";
         var isLocal = reply.Nodes.Any(node => HostPort.TryParse(node.Address, out var address) && address.IsLoopback);
-        return $"The cluster waits for {others}. On each, {HowToJoin(reply)}"
-            + (isLocal ? HumanText.Wrap("Only nodes on this host can join, because this node has a loopback address. To change that, set network.listen, restart kvd, and repeat this command.") : "");
+        var text = $"The cluster is waiting for {others}. On each, {HowToJoin(reply)}";
+        if (!isLocal) return text;
+        return text + HumanText.Wrap("Only nodes on this host can join, because this node has a loopback address. "
+            + "To change that, set network.listen, restart kvd, and repeat this command.");
     }
 
-    private static string HowToJoin(InitReply reply) => $"run 'sudo kvctl cluster join' within 24 hours, and paste this line:\n\n  {reply.Invitation}\n\n";
+    private static string HowToJoin(InitReply reply) =>
+        $"run 'sudo kvctl cluster join' within 24 hours, and paste this invitation:\n\n  {reply.Invitation}\n\n";
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "How far a node is on its way into a cluster.",
+        Schema, ok: true, "The progress of a bootstrap or a join.",
         [
-            new("state", Shape.OneOf(["waiting", "member", .. InitWithNodes.States]), "whether the cluster has begun; the last two only with --nodes"),
-            new("size", Shape.Integer, "with how many nodes it begins, or how many it has"),
-            new("invitation", Shape.Text.OrNull(), "for 'cluster join' on the other hosts; from a founder that waits, or from a member that was asked for one"),
+            new(
+                "state", Shape.OneOf(["waiting", "member", .. InitWithNodes.States]),
+                "whether the cluster is bootstrapped; the last two values occur only with --nodes"),
+            new("size", Shape.Integer, "initial or current number of nodes"),
+            new("invitation", Shape.Text.OrNull(), "the invitation for 'cluster join' on other hosts; set by a bootstrapping node, or by a member on request"),
             new("nodes", Shape.List(Shape.Object(
-                new Field("id", Shape.Wide.OrNull(), "its number; null until the cluster has begun"),
-                new Field("name", Shape.Text, "its name"),
-                new Field("address", Shape.Text, "host:port of the data protocol"))), "who has come"),
-            new("operation", Shape.Wide.OrNull(), "brings a node that joined later its share of the data: for 'kvctl op'"),
+                new Field("id", Shape.Wide.OrNull(), "node ID; null until the cluster is bootstrapped"),
+                new Field("name", Shape.Text, "node name"),
+                new Field("address", Shape.Text, "advertised host:port"))), "the nodes that have joined"),
+            new("operation", Shape.Wide.OrNull(), "ID of the operation that moves data to a node that joined later, for 'kvctl op'"),
         ],
         InitWithNodes.Fields);
 }

@@ -2,7 +2,7 @@ using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Ctl.Documents;
 
-/// <summary>What became of the key of the cluster.</summary>
+/// <summary>The state of a cluster key rotation.</summary>
 internal static class KeyDocument
 {
     public const string Schema = "kvd.key/1";
@@ -10,6 +10,6 @@ internal static class KeyDocument
     public static DocumentWriter Json(bool isChanging) => new DocumentWriter(Schema, ok: true).Flag("old_key_counts", isChanging);
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "What became of the key of the cluster.",
-        [new("old_key_counts", Shape.Flag, "whether clients with old lines still get in, until 'kvctl cluster rotate-key --finish'")]);
+        Schema, ok: true, "The state of a cluster key rotation.",
+        [new("old_key_counts", Shape.Flag, "whether old connection strings are still valid, until 'kvctl cluster rotate-key --finish'")]);
 }

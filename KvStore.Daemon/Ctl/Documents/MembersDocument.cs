@@ -35,18 +35,20 @@ internal static class MembersDocument
     }
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "The members of the cluster, as the node that was asked knows them.",
+        Schema, ok: true, "The members of the cluster, as the queried node sees them.",
         [
-            new("cluster_id", Shape.Pattern(ClusterIdText.Pattern), "the cluster's identity"),
-            new("topology_version", Shape.Wide, "of the topology document"),
+            new("cluster_id", Shape.Pattern(ClusterIdText.Pattern), "the cluster ID"),
+            new("topology_version", Shape.Wide, "version of the topology"),
             new("nodes", Shape.List(Shape.Object(
-                new Field("id", Shape.Wide, "its number, never used again"),
-                new Field("name", Shape.Text, "its name"),
-                new Field("address", Shape.Text, "host:port of the data protocol"),
+                new Field("id", Shape.Wide, "node ID, never reused"),
+                new Field("name", Shape.Text, "node name"),
+                new Field("address", Shape.Text, "advertised host:port"),
                 RecordFields.Zone,
                 new Field("weight", Shape.Integer, "its share of the key space relative to the others"),
-                new Field("membership", Shape.OneOf([.. Enum.GetNames<MemberState>().Select(name => name.ToLowerInvariant())]), "whether it stays or goes, or is the place of a lost node"),
-                new Field("reachable", Shape.Flag.OrNull(), "whether the node that was asked hears it"),
+                new Field(
+                    "membership", Shape.OneOf([.. Enum.GetNames<MemberState>().Select(name => name.ToLowerInvariant())]),
+                    "whether the node is active, is leaving, or was lost and awaits a replacement (vacant)"),
+                new Field("reachable", Shape.Flag.OrNull(), "whether the queried node receives its heartbeats"),
                 OldFields.MemberState)), "the members"),
         ]);
 

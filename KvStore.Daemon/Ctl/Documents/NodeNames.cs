@@ -2,7 +2,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Documents;
 
-/// <summary>What to call the nodes: by the names of the topology, also those that have left. Else n1, n2 ... by their numbers.</summary>
+/// <summary>Maps node IDs to the names in the topology, including those of removed nodes. An unknown ID becomes n1, n2 and so on.</summary>
 internal sealed class NodeNames
 {
     public static readonly NodeNames Numbers = new();

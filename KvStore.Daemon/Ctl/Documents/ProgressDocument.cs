@@ -16,12 +16,12 @@ internal static class ProgressDocument
         .Fraction("seconds_left", pace.Remaining?.TotalSeconds, digits: 1);
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "How far a long command is; printed once a second while it runs.",
+        Schema, ok: true, "The progress of a long-running command; printed once a second.",
         [
-            new("doing", Shape.Text, "what it does: saving, verifying, restoring, comparing, exporting or importing"),
-            new("done", Shape.Number.OrNull(), "how much of the whole, 0 to 1; null if the end is not known"),
-            new("bytes", Shape.Wide, "how many it has read or written"),
-            new("bytes_per_second", Shape.Number, "over the last ten seconds"),
-            new("seconds_left", Shape.Number.OrNull(), "until the end, at this pace; null if it cannot be told"),
+            new("doing", Shape.Text, "current phase: saving, verifying, restoring, comparing, exporting or importing"),
+            new("done", Shape.Number.OrNull(), "fraction done, 0 to 1; null if the total is unknown"),
+            new("bytes", Shape.Wide, "bytes read or written"),
+            new("bytes_per_second", Shape.Number, "throughput over the last ten seconds"),
+            new("seconds_left", Shape.Number.OrNull(), "estimated time remaining; null if unknown"),
         ]);
 }

@@ -27,20 +27,20 @@ internal static class ReadDocument
     }
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "What a get found for one key.",
+        Schema, ok: true, "The result of a get for one key.",
         [
             RecordFields.Key,
-            new("found", Shape.Flag, "whether there is a record"),
+            new("found", Shape.Flag, "whether the key exists"),
             new("value", Shape.Bytes.OrNull(), "the record's value; null if there is none"),
-            .. RecordFields.RevisionFields("the record, or of the deletion that is remembered"),
-            new("requested", Shape.OneOf("local", "quorum", "nearest"), "the consistency asked for"),
-            new("achieved", Shape.OneOf("local", "quorum", "nearest"), "the consistency reached"),
+            .. RecordFields.RevisionFields("the record, or of its tombstone"),
+            new("requested", Shape.OneOf("local", "quorum", "nearest"), "the requested consistency"),
+            new("achieved", Shape.OneOf("local", "quorum", "nearest"), "the achieved consistency"),
             new("served_by", Shape.Text.OrNull(), "the node whose replica answered"),
-            new("role", Shape.OneOf("primary", "replica"), "what that replica was"),
-            new("staleness_ms", Shape.Integer.OrNull(), "how old the answer may be at most; null: there is no bound"),
-            new("detached", Shape.Flag, "the replica was cut off from its primary"),
+            new("role", Shape.OneOf("primary", "replica"), "role of that replica"),
+            new("staleness_ms", Shape.Integer.OrNull(), "upper bound on staleness; null if there is none"),
+            new("detached", Shape.Flag, "whether the replica was cut off from its primary"),
             new("expires_at", Shape.Moment.OrNull(), "when the record expires; null: never"),
-            new("elapsed_us", Shape.Integer, "microseconds until the answer"),
+            new("elapsed_us", Shape.Integer, "request latency in microseconds"),
         ],
         optional: [TraceDocument.Field]);
 }

@@ -5,7 +5,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Documents;
 
-/// <summary>How far the comparison of all copies is, and what came of it.</summary>
+/// <summary>The progress and the result of a scrub.</summary>
 internal static class RepairDocument
 {
     public const string Schema = "kvd.repair/1";
@@ -25,11 +25,12 @@ internal static class RepairDocument
             .Number("partition", found.Partition)
             .Text("cause", found.Kind == RepairEventKind.ReplacedCorrupt ? "corruption" : "divergence"));
 
-    /// <summary>One line while it goes on.</summary>
+    /// <summary>Returns the progress line.</summary>
     public static string Line(RepairProgress progress) =>
-        $"compared {progress.Equal} of {progress.Partitions} partitions{(progress.Replacing > 0 ? $"; copies of {progress.Replacing} are being replaced" : "")}";
+        $"compared {progress.Equal} of {progress.Partitions} partitions"
+        + $"{(progress.Replacing > 0 ? $"; replicas of {progress.Replacing} are being replaced" : "")}";
 
-    /// <summary>At the end.</summary>
+    /// <summary>Returns the final report.</summary>
     public static string Text(RepairProgress progress) =>
         string.Concat(Sorted(progress).GroupBy(found => (found.Node, found.Kind)).Select(group => Describe(group.Key.Node, group.Key.Kind, [.. group])))
         + Verdict(progress);
@@ -54,24 +55,26 @@ internal static class RepairDocument
     }
 
     private static string Verdict(RepairProgress progress) => HumanText.Wrap(progress.WithoutMajority.Count == 0
-        ? $"All copies of {progress.Partitions} partitions are {(progress.Findings.Count > 0 ? "now " : "")}equal and undamaged."
-        : $"In {progress.WithoutMajority.Count} of {progress.Partitions} partitions the copies differ, and no majority of them agrees ({string.Join(", ", progress.WithoutMajority)}), so nobody knows which one is right. Nothing was changed there. This is a bug in kvd: please report it with the logs of all nodes, and keep the data directories.");
+        ? $"All replicas of {progress.Partitions} partitions are {(progress.Findings.Count > 0 ? "now " : "")}identical and intact."
+        : $"In {progress.WithoutMajority.Count} of {progress.Partitions} partitions the replicas differ, "
+            + $"and no majority of them agrees ({string.Join(", ", progress.WithoutMajority)}), so kvd cannot tell which one is right. "
+            + "Nothing was changed there. This is a bug in kvd: please report it with the logs of all nodes, and keep the data directories.");
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "How far the comparison of all copies is; printed whenever that changes.",
+        Schema, ok: true, "The progress of a scrub of all replicas; printed whenever it changes.",
         [
-            new("done", Shape.Number, "how much of the work is done, 0 to 1; 1 in the last document"),
-            new("partitions", Shape.Integer, "how many are compared"),
-            new("matching", Shape.Integer, "partitions whose copies are equal and undamaged"),
-            new("replacing", Shape.Integer, "partitions in which a copy is damaged or wrong, and is being replaced"),
-            new("incomplete", Shape.Integer, "partitions that wait, because a copy is away or moving"),
-            new("undecided", Shape.List(Shape.Integer), "partitions whose copies differ, and no majority of them agrees"),
+            new("done", Shape.Number, "fraction done, 0 to 1; 1 in the last document"),
+            new("partitions", Shape.Integer, "number of partitions to scrub"),
+            new("matching", Shape.Integer, "partitions whose replicas are identical and intact"),
+            new("replacing", Shape.Integer, "partitions in which a replica is corrupt or has diverged, and is being replaced"),
+            new("incomplete", Shape.Integer, "partitions that wait, because a replica is unreachable or moving"),
+            new("undecided", Shape.List(Shape.Integer), "partitions whose replicas differ, and no majority of them agrees"),
             new("corrupt_files", Shape.List(Shape.Object(
-                new("node", Shape.Text, "its name"),
+                new("node", Shape.Text, "node name"),
                 new("file", Shape.Text, "the path on that node"))), "the tables in which corruption was found since the command began; the node rewrites them"),
             new("replaced_replicas", Shape.List(Shape.Object(
-                new("node", Shape.Text, "its name"),
-                new("partition", Shape.Integer, "its number"),
+                new("node", Shape.Text, "node name"),
+                new("partition", Shape.Integer, "partition number"),
                 new("cause", Shape.OneOf(["corruption", "divergence"]), "corruption: records could not be read; divergence: it differed from the majority"))),
                 "the replicas that were replaced since the command began"),
         ]);

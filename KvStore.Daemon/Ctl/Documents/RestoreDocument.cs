@@ -6,7 +6,7 @@ namespace KvStore.Daemon.Ctl.Documents;
 /// <summary>What a restore did.</summary>
 /// <param name="Written">Records.</param>
 /// <param name="Kept">Records of the cluster whose keys are in the snapshot, too. They stayed as they were.</param>
-/// <param name="Expired">Records that were left out, because they have expired since the snapshot.</param>
+/// <param name="Expired">Records skipped because they have expired since the snapshot.</param>
 /// <param name="Snapshot">What the snapshot holds.</param>
 /// <param name="Cluster">What the cluster held afterwards.</param>
 internal sealed record RestoreDocument(long Written, long Kept, long Expired, SnapshotTally Snapshot, SnapshotTally Cluster)
@@ -37,17 +37,17 @@ internal sealed record RestoreDocument(long Written, long Kept, long Expired, Sn
         var difference = Cluster.Lasting == Snapshot.Lasting
             ? $"it has as many records that do not expire as the snapshot ({there}), but some keys or values differ."
             : $"it differs from the snapshot. It has {here} records that do not expire, and the snapshot {there}.";
-        return Kept == 0 ? difference : $"{difference}\nA restore changes no record that exists, so the records that were kept may have other values.";
+        return Kept == 0 ? difference : $"{difference}\nA restore never overwrites a key, so the skipped keys may have other values.";
     }
 
     public static string JsonSchema() => Shape.Document(
         Schema, ok: true, "A snapshot that was restored.",
         [
             new("written", Shape.Wide, "records that were written"),
-            new("kept", Shape.Wide, "records that stayed as they were: their keys are in the snapshot, too"),
-            new("expired", Shape.Wide, "records that were left out, because they have expired since the snapshot"),
-            new("records", Shape.Wide, "that the cluster held afterwards"),
-            new("digest", Shape.Pattern("^[0-9a-f]{16}$"), "of those that do not expire, as in kvd.snapshot/1"),
-            new("equal", Shape.Flag, "whether these are the records of the snapshot, and no others"),
+            new("kept", Shape.Wide, "records of the snapshot that were skipped because their keys exist"),
+            new("expired", Shape.Wide, "records skipped because they have expired since the snapshot"),
+            new("records", Shape.Wide, "records in the cluster after the restore"),
+            new("digest", Shape.Pattern("^[0-9a-f]{16}$"), "digest of the records without a TTL, as in kvd.snapshot/1"),
+            new("equal", Shape.Flag, "whether those records match the snapshot exactly"),
         ]);
 }

@@ -7,7 +7,7 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Documents;
 
-/// <summary>Who holds and who leads which partitions, as one node knows it.</summary>
+/// <summary>The placement of replicas and primaries, as one node sees it.</summary>
 internal static class RingDocument
 {
     public const string Schema = "kvd.ring/1";
@@ -38,34 +38,38 @@ internal static class RingDocument
     public static string Text(TopologyReply topology)
     {
         var text = new StringBuilder();
-        text.Append($"{topology.PartitionCount} partitions with {Limits.Replicas} replicas each on {topology.Members.Count} nodes, topology version {topology.Version}.\n");
+        text.Append(
+            $"{topology.PartitionCount} partitions with {Limits.Replicas} replicas each on {topology.Members.Count} nodes, "
+            + $"topology version {topology.Version}.\n");
         var without = topology.Leaders.Count(leader => leader == 0);
         if (without > 0) text.Append($"{without} partitions have no known primary.\n");
         var table = new TextTable("NODE", "ZONE", "WEIGHT", "OWNS", "REPLICAS", "PREFERRED", "PRIMARIES")
             .Right("WEIGHT", "OWNS", "REPLICAS", "PREFERRED", "PRIMARIES");
         foreach (var share in RingShare.Of(topology))
-            table.Add(share.Member.Name, share.Member.Zone, Number(share.Member.Weight), HumanText.Percent(share.Owns), Number(share.Replicas), Number(share.Preferred), Number(share.Primaries));
+            table.Add(
+                share.Member.Name, share.Member.Zone, Number(share.Member.Weight), HumanText.Percent(share.Owns), Number(share.Replicas),
+                Number(share.Preferred), Number(share.Primaries));
         table.AppendTo(text);
         return text.ToString();
     }
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "Who holds and who leads which partitions, as the node that was asked knows it.",
+        Schema, ok: true, "The placement of replicas and primaries, as the queried node sees it.",
         [
-            new("cluster_id", Shape.Pattern(ClusterIdText.Pattern), "the cluster's identity"),
-            new("topology_version", Shape.Wide, "of the topology document"),
-            new("partitions", Shape.Integer, "how many there are"),
+            new("cluster_id", Shape.Pattern(ClusterIdText.Pattern), "the cluster ID"),
+            new("topology_version", Shape.Wide, "version of the topology"),
+            new("partitions", Shape.Integer, "total number of partitions"),
             new("nodes", Shape.List(Shape.Object(
-                new Field("id", Shape.Wide, "its number, never used again"),
-                new Field("name", Shape.Text, "its name"),
+                new Field("id", Shape.Wide, "node ID, never reused"),
+                new Field("name", Shape.Text, "node name"),
                 RecordFields.Zone,
                 new Field("weight", Shape.Integer, "its share of the key space relative to the others"),
                 new Field("owns", Shape.Number, "the share of all replicas that it holds, 0 to 1"),
                 new Field("replicas", Shape.Integer, "partitions it holds"),
-                new Field("preferred", Shape.Integer, "partitions it leads when all is well"),
+                new Field("preferred", Shape.Integer, "partitions it leads in a healthy cluster"),
                 new Field("primaries", Shape.Integer, "partitions it leads now"))), "the members"),
             new("ring", Shape.List(Shape.Object(
-                new Field("partition", Shape.Integer, "its number"),
+                new Field("partition", Shape.Integer, "partition number"),
                 new Field("held_by", Shape.List(Shape.Text), "the nodes that hold it, in preference order"),
                 new Field("primary", Shape.Text.OrNull(), "the node that leads it; null: not known"),
                 OldFields.RingReplicas)), "every partition"),

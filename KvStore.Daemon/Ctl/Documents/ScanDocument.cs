@@ -27,7 +27,7 @@ internal static class ScanDocument
             .Text("cursor", isLast ? CursorText(page) : null);
     }
 
-    /// <summary>What `--cursor` takes to go on behind the page; null when nothing is left.</summary>
+    /// <summary>What `--cursor` takes to continue after the page; null when nothing is left.</summary>
     public static string? CursorText(ScanPage page) => page.More ? Base64Url.EncodeToString(page.Cursor.Span) : null;
 
     /// <summary>Reads what <see cref="CursorText"/> wrote; false for anything else.</summary>
@@ -46,10 +46,10 @@ internal static class ScanDocument
             new("value", Shape.Bytes.OrNull(), "the record's value; null with --keys-only"),
             .. RecordFields.RevisionFields("the record"),
             new("expires_at", Shape.Moment.OrNull(), "when the record expires; null: never"),
-            new("requested", Shape.OneOf("local", "quorum", "nearest"), "the consistency asked for"),
+            new("requested", Shape.OneOf("local", "quorum", "nearest"), "the requested consistency"),
             new("achieved", Shape.OneOf("local", "quorum", "nearest"), "the consistency of the record's page"),
-            new("staleness_ms", Shape.Integer.OrNull(), "how old any record of the page may be at most; null: there is no bound"),
-            new("detached", Shape.Flag, "a replica that answered for the page was cut off from its primary"),
-            new("cursor", Shape.Text.OrNull(), "in the last record, when --limit ended the scan and more may follow: what --cursor takes to go on"),
+            new("staleness_ms", Shape.Integer.OrNull(), "upper bound on the staleness of the page; null if there is none"),
+            new("detached", Shape.Flag, "whether a replica that served the page was cut off from its primary"),
+            new("cursor", Shape.Text.OrNull(), "in the last record: value for --cursor if --limit ended the scan and more records may follow"),
         ]);
 }

@@ -34,7 +34,7 @@ internal static class SnapshotDocument
         var tally = end.Tally;
         var expiring = tally.Expiring > 0 ? $" ({HumanText.Count((long)tally.Expiring)} of them expire)" : "";
         return $"""
-            {RawArguments.Printable(file)}: {(verified ? "complete and undamaged" : "complete")}
+            {RawArguments.Printable(file)}: {(verified ? "complete and intact" : "complete")}
               taken     {DocumentWriter.MomentText((long)head.BeganAtMs)} to {DocumentWriter.MomentText((long)end.EndedAtMs)}
               cluster   {ClusterIdText.Write(head.ClusterId)}, {head.Partitions} partitions, kvd {RawArguments.Printable(head.Release)}
               records   {HumanText.Count((long)tally.Records)}{expiring}
@@ -47,16 +47,16 @@ internal static class SnapshotDocument
         Schema, ok: true, "A snapshot file.",
         [
             new("file", Shape.Text, "its path"),
-            new("snapshot_id", Shape.Pattern(ClusterIdText.Pattern), "names the snapshot"),
-            new("cluster_id", Shape.Pattern(ClusterIdText.Pattern), "the cluster that it is of"),
-            new("started_at", Shape.Moment, "when it was begun; it has every strong write that was acknowledged before"),
-            new("ended_at", Shape.Moment, "when it was complete; it has nothing that was written later"),
-            new("partitions", Shape.Integer, "of that cluster; each is as of one moment in between"),
-            new("records", Shape.Wide, "how many there are"),
-            new("expiring", Shape.Wide, "those among them that have a time to live"),
-            new("data_bytes", Shape.Wide, "of keys and values"),
+            new("snapshot_id", Shape.Pattern(ClusterIdText.Pattern), "unique ID of the snapshot"),
+            new("cluster_id", Shape.Pattern(ClusterIdText.Pattern), "ID of the source cluster"),
+            new("started_at", Shape.Moment, "start time; the snapshot has every strong write acknowledged before it"),
+            new("ended_at", Shape.Moment, "end time; the snapshot has no later write"),
+            new("partitions", Shape.Integer, "number of partitions; each is captured at one point between start and end"),
+            new("records", Shape.Wide, "number of records"),
+            new("expiring", Shape.Wide, "number of records with a TTL"),
+            new("data_bytes", Shape.Wide, "total size of keys and values"),
             new("file_bytes", Shape.Wide, "size of the file"),
-            new("digest", Shape.Pattern("^[0-9a-f]{16}$"), "of the records that do not expire; equal for equal data, whatever the cluster"),
+            new("digest", Shape.Pattern("^[0-9a-f]{16}$"), "digest of the records without a TTL; equal data has an equal digest on any cluster"),
             new("release", Shape.Text, "the version of the kvctl that wrote it"),
             new("verified", Shape.Flag, "whether every byte was checked"),
         ]);

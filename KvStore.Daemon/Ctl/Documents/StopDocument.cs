@@ -17,21 +17,29 @@ internal static class StopDocument
 
     public static string Text(StopSafety safety)
     {
-        if (safety.IsSafe) return HumanText.Wrap($"Safe: {(safety.Unsaved is null ? "" : "the others have all data, and ")}every partition goes on taking strong writes.");
+        if (safety.IsSafe)
+        {
+            return HumanText.Wrap(
+                $"Safe: {(safety.Unsaved is null ? "" : "the other nodes have all data, and ")}every partition keeps accepting strong writes.");
+        }
+
         var sentences = new List<string>(safety.Unsaved ?? []);
         if (safety.WithoutReplica > 0) sentences.Insert(0, $"{safety.WithoutReplica} of them could not be read at all");
         var reason = safety.Reasons.Count > 0 ? $", because {Spoken.And(safety.Reasons)}" : "";
-        if (safety.WithoutMajority > 0) sentences.Insert(0, $"{safety.WithoutMajority} of {safety.PartitionCount} partitions would refuse strong writes{reason}");
+        if (safety.WithoutMajority > 0)
+            sentences.Insert(0, $"{safety.WithoutMajority} of {safety.PartitionCount} partitions would refuse strong writes{reason}");
         return HumanText.Wrap($"Not safe: {string.Join(". ", sentences)}.");
     }
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "Whether nodes may stop now.",
+        Schema, ok: true, "Whether nodes can be stopped safely now.",
         [
-            new("safe", Shape.Flag, "whether every partition goes on taking strong writes"),
-            new("partitions", Shape.Integer, "how many there are"),
+            new("safe", Shape.Flag, "whether every partition keeps accepting strong writes"),
+            new("partitions", Shape.Integer, "total number of partitions"),
             new("without_majority", Shape.Integer, "partitions that would refuse strong writes"),
             new("without_replica", Shape.Integer, "those of them that could not be read at all"),
-            new("reasons", Shape.List(Shape.Text), "what is against it, for people: other nodes and primaries that are missing already, and writes that no other node has"),
+            new(
+                "reasons", Shape.List(Shape.Text),
+                "human-readable reasons against it: nodes and primaries that are already missing, and writes that no other node has"),
         ]);
 }

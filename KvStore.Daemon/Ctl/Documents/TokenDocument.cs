@@ -4,13 +4,13 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Documents;
 
-/// <summary>Who may read and write.</summary>
+/// <summary>An access token and its use.</summary>
 internal static class TokenDocument
 {
     public const string Schema = "kvd.token/1";
 
-    /// <param name="use">Null if nobody has asked.</param>
-    /// <param name="line">All that a client needs. Null if it was shown before.</param>
+    /// <param name="use">Null if the connections were not counted.</param>
+    /// <param name="line">The connection string, or null if it was issued earlier.</param>
     public static DocumentWriter Json(AccessToken token, TokenUse? use, string? line) => new DocumentWriter(Schema, ok: true)
         .Text("name", token.Name)
         .Text("role", WordOf(token.Role))
@@ -20,27 +20,35 @@ internal static class TokenDocument
         .Number("outdated_connections", use?.Outdated)
         .Text("connect", line);
 
-    /// <param name="isComplete">Whether all nodes have said who is connected.</param>
+    /// <param name="isComplete">Whether all nodes have reported their connections.</param>
     public static string Text(AccessToken token, TokenUse use, bool isComplete)
     {
         var ends = token.EndsMs == 0 ? "" : $", until {DocumentWriter.MomentText((long)token.EndsMs)}";
-        var old = use.Outdated > 0 ? $", {use.Outdated} with an old line" : isComplete && token.IsBeingReplaced ? ", none with an old line" : "";
-        return $"{token.Name}: {WordOf(token.Role)}{KeysOf(token)}{ends}; {(isComplete ? "" : "at least ")}{use.Connections} {(use.Connections == 1 ? "connection" : "connections")}{old}\n";
+        var old = use.Outdated > 0
+            ? $", {use.Outdated} with an old connection string"
+            : isComplete && token.IsBeingReplaced ? ", none with an old connection string" : "";
+        return $"{token.Name}: {WordOf(token.Role)}{KeysOf(token)}{ends}; {(isComplete ? "" : "at least ")}{use.Connections} "
+            + $"{(use.Connections == 1 ? "connection" : "connections")}{old}\n";
     }
 
     /// <summary>The keys that it allows. Empty: all.</summary>
-    public static string KeysOf(AccessToken token) => token.Prefixes.Count == 0 ? "" : $" {string.Join(", ", token.Prefixes.Select(prefix => KeyText.Display(prefix.ToArray())))}";
+    public static string KeysOf(AccessToken token) =>
+        token.Prefixes.Count == 0 ? "" : $" {string.Join(", ", token.Prefixes.Select(prefix => KeyText.Display(prefix.ToArray())))}";
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "A token that lets clients in.",
+        Schema, ok: true, "A client access token.",
         [
-            new("name", Shape.Text, "its name"),
-            new("role", Shape.OneOf([.. Enum.GetValues<AccessRole>().Select(WordOf)]), "what it allows: each allows what those before it allow, too"),
-            new("prefixes", Shape.List(Shape.Object(new Field("prefix", Shape.Bytes, "bytes with which keys begin"))), "it allows these keys; empty: all"),
-            new("expires_at", Shape.Moment.OrNull(), "when it ends; null: never"),
-            new("connections", Shape.Integer.OrNull(), "how many clients are connected with it; null if nobody was asked"),
-            new("outdated_connections", Shape.Integer.OrNull(), "those of them that use a secret or a key that is being replaced; null as above"),
-            new("connect", Shape.Text.OrNull(), "a kvd:// string, all that a client needs, with the secret; null if it was shown before"),
+            new("name", Shape.Text, "token name"),
+            new("role", Shape.OneOf([.. Enum.GetValues<AccessRole>().Select(WordOf)]), "its role; each role includes those before it"),
+            new(
+                "prefixes", Shape.List(Shape.Object(new Field("prefix", Shape.Bytes, "a key prefix"))),
+                "the prefixes that the token is restricted to; empty: all keys"),
+            new("expires_at", Shape.Moment.OrNull(), "when it expires; null: never"),
+            new("connections", Shape.Integer.OrNull(), "number of connections that use it; null if they were not counted"),
+            new(
+                "outdated_connections", Shape.Integer.OrNull(),
+                "those of them that use a secret or key that is being rotated out; null if they were not counted"),
+            new("connect", Shape.Text.OrNull(), "the kvd:// connection string, with the secret; set only when it is issued"),
         ]);
 
     public static string WordOf(AccessRole role) => role.ToString().ToLowerInvariant();

@@ -50,27 +50,27 @@ internal static class TopDocument
     }
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "What the cluster does at the moment; null for what is not known, because a node does not answer or was restarted.",
+        Schema, ok: true, "The cluster's current activity; values are null if a node did not respond or has restarted.",
         [
             new("health", Shape.OneOf("healthy", "degraded", "critical"), "as in kvd.status/1"),
-            new("sentence", Shape.Text, "the same for people"),
+            new("sentence", Shape.Text, "human-readable summary"),
             .. RateFields(),
             new("nodes", Shape.List(Shape.Object(
             [
-                new("name", Shape.Text, "its name"),
-                new("state", Shape.OneOf([.. Enum.GetValues<HealthState>().Select(state => state.Name())]), "how it is, as in kvd.status/1"),
+                new("name", Shape.Text, "node name"),
+                new("state", Shape.OneOf([.. Enum.GetValues<HealthState>().Select(state => state.Name())]), "node state, as in kvd.status/1"),
                 .. RateFields(),
-                new("latency_p50_us", Shape.Integer.OrNull(), "median of its answers in the last ten seconds, microseconds; 0 if there were none"),
-                new("latency_p99_us", Shape.Integer.OrNull(), "the 99th percentile"),
-                new("fsync_p95_us", Shape.Integer.OrNull(), "95th percentile of its syncs, microseconds"),
-                new("lag_seconds", Shape.Number, "for how long its replicas have lacked something; 0 if for less than a second"),
+                new("latency_p50_us", Shape.Integer.OrNull(), "median latency over the last ten seconds, microseconds; 0 if there were none"),
+                new("latency_p99_us", Shape.Integer.OrNull(), "99th percentile latency, likewise"),
+                new("fsync_p95_us", Shape.Integer.OrNull(), "95th percentile fsync latency, microseconds"),
+                new("lag_seconds", Shape.Number, "replication lag of its replicas; 0 if below one second"),
             ])), "the members"),
             new("operations", Shape.List(Shape.Wide), "ids of operations in progress"),
         ]);
 
     private static Field[] RateFields() =>
     [
-        new("reads_per_second", Shape.Number.OrNull(), "gets and scans that it answered"),
+        new("reads_per_second", Shape.Number.OrNull(), "gets and scans served"),
         new("writes_per_second", Shape.Number.OrNull(), "puts, deletes and batches"),
         new("failures_per_second", Shape.Number.OrNull(), "requests that it refused, or whose outcome is unknown"),
     ];
@@ -81,7 +81,8 @@ internal static class TopDocument
         .Fraction("failures_per_second", rates?.Failures, digits: 1);
 
     private static List<(MemberHealth Member, TrafficRates? Rates)> Rates(ClusterHealth before, ClusterHealth now) =>
-        [.. now.Members.Select(member => (member, TrafficRates.Between(before.Members.FirstOrDefault(old => old.Member.Node == member.Member.Node)?.Status, member.Status)))];
+        [.. now.Members.Select(member =>
+            (member, TrafficRates.Between(before.Members.FirstOrDefault(old => old.Member.Node == member.Member.Node)?.Status, member.Status)))];
 
     /// <summary>Null if no node is known.</summary>
     private static TrafficRates? Sum(List<(MemberHealth Member, TrafficRates? Rates)> nodes) =>

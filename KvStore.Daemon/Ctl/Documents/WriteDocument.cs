@@ -11,7 +11,8 @@ internal static class WriteDocument
 
     /// <param name="elapsedUs">From handing the request over to its answer, in microseconds.</param>
     /// <param name="id">That the caller gave it.</param>
-    public static DocumentWriter Json(ReadOnlySpan<byte> key, WriteKind kind, in WriteResult result, NodeNames names, long elapsedUs, IdempotencyId id = default)
+    public static DocumentWriter Json(
+        ReadOnlySpan<byte> key, WriteKind kind, in WriteResult result, NodeNames names, long elapsedUs, IdempotencyId id = default)
     {
         var document = new DocumentWriter(Schema, ok: true)
             .Bytes("key", key)
@@ -42,16 +43,16 @@ internal static class WriteDocument
         Schema, ok: true, "A put or a delete that was applied.",
         [
             RecordFields.Key,
-            new("outcome", Shape.OneOf("applied"), "what became of the write"),
-            new("requested", Shape.OneOf("fast", "strong"), "the consistency asked for"),
-            new("achieved", Shape.OneOf("fast", "strong"), "the consistency reached"),
+            new("outcome", Shape.OneOf("applied"), "outcome of the write"),
+            new("requested", Shape.OneOf("fast", "strong"), "the requested consistency"),
+            new("achieved", Shape.OneOf("fast", "strong"), "the achieved consistency"),
             .. RecordFields.RevisionFields("the write"),
             new("partition", Shape.Integer, "the partition that holds the key"),
             new("primary", Shape.Text.OrNull(), "the node that sequenced the write; null if it was detached"),
             new("acked_by", Shape.List(Shape.Text), "the nodes that held it durably when it was acknowledged"),
             new("detached", Shape.Flag, "accepted without a reachable primary; reconciled later"),
             new("request_id", Shape.Text.OrNull(), "the idempotency id sent with it"),
-            new("elapsed_us", Shape.Integer, "microseconds until the answer"),
+            new("elapsed_us", Shape.Integer, "request latency in microseconds"),
         ],
-        optional: [new("existed", Shape.Flag, "deletes only: whether there was a record"), TraceDocument.Field]);
+        optional: [new("existed", Shape.Flag, "deletes only: whether the key existed"), TraceDocument.Field]);
 }

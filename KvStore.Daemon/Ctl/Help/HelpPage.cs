@@ -2,16 +2,16 @@ using System.CommandLine;
 
 namespace KvStore.Daemon.Ctl.Help;
 
-/// <summary>A thing and what it means, as <see cref="HelpPage"/> lists them.</summary>
+/// <summary>A term and its explanation.</summary>
 internal sealed record HelpRow(string Term, string Meaning);
 
 internal sealed record HelpSection(string Title, IReadOnlyList<HelpRow> Rows);
 
 /// <summary>The help of one command, read from the command tree. How it looks is up to <see cref="HelpText"/> and <see cref="ManualPage"/>.</summary>
-internal sealed record HelpPage(string Path, string Usage, string Description, IReadOnlyList<HelpSection> Sections, string Example)
+internal sealed record HelpPage(string Path, string Usage, string Description, string Details, IReadOnlyList<HelpSection> Sections, string Example)
 {
     public const string OwnOptions = "Options";
-    public const string CommonOptions = "Options of every command";
+    public const string CommonOptions = "Global options";
 
     public static HelpPage Of(ToolCommand command)
     {
@@ -26,10 +26,11 @@ internal sealed record HelpPage(string Path, string Usage, string Description, I
         var path = string.Join(" ", above.Reverse().Select(c => c.Name));
         var words = command.Subcommands.Count > 0 ? $"{command.Name} COMMAND" : Operands(command);
         return new HelpPage(
-            $"{path} {command.Name}".Trim(), $"{path} {words} [options]".Trim(), command.Description!, [.. sections.Where(s => s.Rows.Count > 0)], command.Example);
+            $"{path} {command.Name}".Trim(), $"{path} {words} [options]".Trim(), command.Description!, command.Details,
+            [.. sections.Where(s => s.Rows.Count > 0)], command.Example);
     }
 
-    /// <summary>A group of commands is shown by those in it: its own name tells nobody what it can do.</summary>
+    /// <summary>Lists the subcommands of a group, because the group's name alone does not show what it can do.</summary>
     private static IEnumerable<HelpRow> Rows(Command command, string path) => command.Subcommands.Count == 0
         ? [new HelpRow(path + Operands(command), command.Description!)]
         : command.Subcommands.SelectMany(c => Rows(c, $"{path}{command.Name} "));

@@ -3,7 +3,7 @@ namespace KvStore.Daemon.Ctl.Help;
 /// <summary>What `kvctl help` and `kvd help` print.</summary>
 internal static class HelpRequest
 {
-    public const string CommandMeaning = "what to explain; without it, an overview";
+    public const string CommandMeaning = "the command to show help for (default: list all commands)";
 
     /// <param name="words">The command asked for; none is the tool itself.</param>
     /// <param name="manual">All of the tool, as its manual page.</param>

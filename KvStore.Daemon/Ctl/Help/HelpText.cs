@@ -12,6 +12,7 @@ internal static class HelpText
     {
         var page = HelpPage.Of(command);
         var text = new StringBuilder($"{page.Path}: {page.Description}\n\n  {page.Usage}\n");
+        if (page.Details.Length > 0) text.Append('\n').Append(HumanText.Wrap(page.Details));
         var termColumns = Math.Min(MaxTermColumns, page.Sections.SelectMany(s => s.Rows).Max(r => r.Term.Length));
         foreach (var section in page.Sections)
         {

@@ -28,6 +28,7 @@ internal static class ManualPage
     private static void AppendCommand(StringBuilder text, HelpPage page)
     {
         text.Append($".SS \"{Escape(page.Usage)}\"\n{Escape(Sentence(page.Description))}\n");
+        if (page.Details.Length > 0) text.Append($".PP\n{Escape(page.Details)}\n");
         foreach (var section in page.Sections.Where(s => s.Title != HelpPage.CommonOptions)) AppendRows(text, section);
         text.Append($".PP\nExample:\n.PP\n.nf\n.RS\n{Escape(page.Example)}\n.RE\n.fi\n");
     }

@@ -10,6 +10,9 @@ internal class ToolCommand(string name, string description, string example) : Co
 {
     public string Example => example;
 
+    /// <summary>A paragraph that the command's own help shows below its usage. Empty if the description is enough.</summary>
+    public virtual string Details => "";
+
     /// <summary>Under which heading its parent's help lists it.</summary>
     public string Heading { get; set; } = "Commands";
 

@@ -13,7 +13,7 @@ internal static class BatchOperations
     private const int MaxBytes = (6 * Limits.BatchBytes) + (Limits.BatchOperations * 1_000);
 
     /// <summary>Reads them all. Null as soon as the input is longer than any batch.</summary>
-    /// <exception cref="UsageException">One of them cannot be meant: names its line.</exception>
+    /// <exception cref="UsageException">One of them is invalid. The message names its line.</exception>
     public static async Task<List<WriteOperation>?> ReadAsync(Stream input, CancellationToken cancellation)
     {
         var reader = new JsonRecordReader(input, MaxBytes, "{\"op\":\"put\",\"key\":\"k\",\"value\":\"v\"}");
@@ -48,7 +48,7 @@ internal static class BatchOperations
                     {
                         "put" => WriteKind.Put,
                         "delete" => WriteKind.Delete,
-                        var other => throw new FormatException($"\"op\" is \"put\" or \"delete\", not \"{JsonFields.Shown(other)}\""),
+                        var other => throw new FormatException($"\"op\" must be \"put\" or \"delete\", not \"{JsonFields.Shown(other)}\""),
                     };
                     break;
                 case "key":
@@ -59,14 +59,15 @@ internal static class BatchOperations
                     break;
                 case "ttl":
                     if (!DurationText.TryParse(JsonFields.Text(field), out ttlMs) || ttlMs == 0)
-                        throw new FormatException("\"ttl\" is a duration such as \"30s\" or \"7d\"");
+                        throw new FormatException("\"ttl\" must be a duration such as \"30s\" or \"7d\"");
                     break;
                 case "if_absent" when condition == WriteCondition.None:
-                    if (field.Value.ValueKind is not (JsonValueKind.True or JsonValueKind.False)) throw new FormatException("\"if_absent\" is true or false");
+                    if (field.Value.ValueKind is not (JsonValueKind.True or JsonValueKind.False))
+                        throw new FormatException("\"if_absent\" must be true or false");
                     if (field.Value.GetBoolean()) condition = WriteCondition.IfAbsent;
                     break;
                 case "if_version" when condition == WriteCondition.None:
-                    if (!Conditions.TryParse(JsonFields.Text(field), out condition)) throw new FormatException($"\"if_version\" is {Conditions.Expected}");
+                    if (!Conditions.TryParse(JsonFields.Text(field), out condition)) throw new FormatException($"\"if_version\" must be {Conditions.Expected}");
                     break;
                 case "if_absent" or "if_version":
                     throw new FormatException("\"if_absent\" and \"if_version\" cannot be used together");

@@ -176,7 +176,7 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
         if (time.ValueKind == JsonValueKind.Null) return 0;
         if (time.ValueKind == JsonValueKind.String && MomentText.TryParse(time.GetString()!, out var unixMs) && unixMs > 0) return (ulong)unixMs;
         throw new FormatException(
-            $"\"expires_at\" is a time in ISO 8601 after 1970, such as \"2031-12-24T18:00:00Z\", or null; not {JsonFields.Shown(time.GetRawText())}");
+            $"\"expires_at\" must be a time in ISO 8601 after 1970, such as \"2031-12-24T18:00:00Z\", or null; not {JsonFields.Shown(time.GetRawText())}");
     }
 
     /// <summary>jq prints null for a field that was left out.</summary>
@@ -187,6 +187,6 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
     {
         JsonValueKind.Null => false,
         JsonValueKind.Number or JsonValueKind.String when double.TryParse(field.Value.ToString(), CultureInfo.InvariantCulture, out var number) => number != 0,
-        _ => throw new FormatException($"\"{field.Name}\" is a number"),
+        _ => throw new FormatException($"\"{field.Name}\" must be a number"),
     };
 }

@@ -12,7 +12,7 @@ namespace KvStore.Daemon.Ctl.Input;
 internal static class JsonFields
 {
     public static string Text(JsonProperty field) =>
-        field.Value.ValueKind == JsonValueKind.String ? field.Value.GetString()! : throw new FormatException($"\"{field.Name}\" is a string");
+        field.Value.ValueKind == JsonValueKind.String ? field.Value.GetString()! : throw new FormatException($"\"{field.Name}\" must be a string");
 
     /// <summary>A key or a value: a string, or what documents print for one.</summary>
     public static byte[] Bytes(JsonProperty field)
@@ -25,7 +25,7 @@ internal static class JsonFields
         }
 
         var found = Shown(field.Value.GetRawText());
-        throw new FormatException($"\"{field.Name}\" is a string, {{\"utf8\":\"...\"}} or {{\"base64\":\"...\"}}, not {found}");
+        throw new FormatException($"\"{field.Name}\" must be a string, {{\"utf8\":\"...\"}} or {{\"base64\":\"...\"}}, not {found}");
     }
 
     public static byte[] Base64(JsonProperty field) =>
@@ -44,7 +44,7 @@ internal static class JsonFields
             : throw new FormatException(value is null ? "\"value\" is missing" : $"a value has at most {Limits.ValueBytes} bytes");
 
     /// <param name="known">The fields that there are.</param>
-    public static FormatException Unknown(JsonProperty field, string known) => new($"there is no field \"{Shown(field.Name)}\": {known}");
+    public static FormatException Unknown(JsonProperty field, string known) => new($"unknown field \"{Shown(field.Name)}\": {known}");
 
     /// <summary>A text of the input, as a message repeats it.</summary>
     public static string Shown(string text) => RawArguments.Printable(CommandLine.Shortened(text));

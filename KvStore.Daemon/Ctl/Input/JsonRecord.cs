@@ -10,7 +10,7 @@ internal readonly record struct JsonRecord(ReadOnlyMemory<byte> Text, long Line,
 {
     private static readonly JsonDocumentOptions s_options = new() { AllowDuplicateProperties = false };
 
-    /// <param name="interpret">Throws a <see cref="FormatException"/> for what cannot be meant.</param>
+    /// <param name="interpret">Throws a <see cref="FormatException"/> for an invalid record.</param>
     /// <exception cref="FormatException">It names the line and the cause.</exception>
     public T As<T>(Func<JsonElement, T> interpret)
     {

@@ -112,7 +112,7 @@ internal sealed class InitWithNodes
 
     private static string Text(BootstrapReply reply) => reply.IsFormed
         ? $"Cluster {ClusterIdText.Write(reply.ClusterId)} is formed: {reply.Partitions} partitions on {reply.Members.Count} nodes.\n"
-        : "The nodes do not wait for a cluster any more.\n";
+        : "The bootstrap is aborted.\n";
 
     private static bool TryParseId(string word, out UInt128? value)
     {

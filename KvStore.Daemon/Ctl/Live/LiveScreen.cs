@@ -55,7 +55,7 @@ internal sealed class LiveScreen : IDisposable
         return picture.Append(ClearRestOfScreen).ToString();
     }
 
-    /// <summary>The beginning of a line. Colours take no room.</summary>
+    /// <summary>The beginning of a line. Colours take no columns.</summary>
     private static string Cut(string line, int columns)
     {
         var end = 0;

@@ -4,13 +4,13 @@ using KvStore.Protocol.Health;
 
 namespace KvStore.Daemon.Ctl.Live;
 
-/// <summary>Asks every member how it is, again and again. Any member will do to begin with, so that watching goes on when the first node dies.</summary>
+/// <summary>Polls the status of every member. Any member can serve as the entry point, so the view survives the failure of the first node.</summary>
 internal sealed class LiveSurvey(CtlContext context) : IAsyncDisposable
 {
     private string[] _endpoints = context.Settings.Endpoints;
     private KvClient? _client;
 
-    /// <exception cref="KvException">Nobody answers.</exception>
+    /// <exception cref="KvException">No node responds.</exception>
     public async Task<ClusterHealth> AskAsync(CancellationToken cancellation)
     {
         _client ??= await context.ConnectAsync(context.ClientOptions with { CoordinatorOnly = true, Endpoints = _endpoints });

@@ -6,7 +6,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Live;
 
-/// <summary>Shows the cluster every second: on a terminal in place, until somebody types q; elsewhere one text or document after the other.</summary>
+/// <summary>Shows the cluster every second: on a terminal in place, until the user types q; elsewhere one text or document after the other.</summary>
 /// <param name="json">The document of a moment.</param>
 /// <param name="text">The same for people; true = with colours.</param>
 internal sealed class LiveView(CtlContext context, Func<ClusterHealth, DocumentWriter> json, Func<ClusterHealth, bool, string> text)

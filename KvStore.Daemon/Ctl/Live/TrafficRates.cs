@@ -15,5 +15,6 @@ internal readonly record struct TrafficRates(double Reads, double Writes, double
             : new TrafficRates((to.Reads - from.Reads) / seconds, (to.Writes - from.Writes) / seconds, (to.Failures - from.Failures) / seconds);
     }
 
-    public static TrafficRates operator +(TrafficRates one, TrafficRates other) => new(one.Reads + other.Reads, one.Writes + other.Writes, one.Failures + other.Failures);
+    public static TrafficRates operator +(TrafficRates one, TrafficRates other) =>
+        new(one.Reads + other.Reads, one.Writes + other.Writes, one.Failures + other.Failures);
 }

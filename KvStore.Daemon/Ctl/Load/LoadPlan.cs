@@ -5,7 +5,7 @@ namespace KvStore.Daemon.Ctl.Load;
 /// <summary>What a load run does.</summary>
 internal sealed record LoadPlan
 {
-    /// <summary>Requests under way at a time, at most.</summary>
+    /// <summary>Requests in flight at a time, at most.</summary>
     public required int Loops { get; init; }
 
     /// <summary>To each node; the loops share them.</summary>

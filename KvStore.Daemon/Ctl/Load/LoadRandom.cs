@@ -1,6 +1,8 @@
 namespace KvStore.Daemon.Ctl.Load;
 
-/// <summary>The load generator's own random numbers: SplitMix64 (Steele, Lea and Flood, 2014), one per loop, so that a seed fixes what each loop asks for.</summary>
+/// <summary>
+/// The load generator's own random numbers: SplitMix64 (Steele, Lea and Flood, 2014), one per loop, so that a seed fixes what each loop asks for.
+/// </summary>
 internal struct LoadRandom(ulong seed)
 {
     private ulong _state = seed;

@@ -5,13 +5,15 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Operations;
 
-/// <summary>Asks every member how it is.</summary>
+/// <summary>Queries the status of every member.</summary>
 internal static class ClusterSurvey
 {
     /// <summary>A member that is silent for so long is shown as not reachable; the others are not held up by it.</summary>
     private static readonly TimeSpan s_maxTimeout = TimeSpan.FromSeconds(1);
 
-    /// <summary>A member that is alive gets at least so long in all. It may be far away, its name server may be slow, or this process had no time to listen.</summary>
+    /// <summary>
+    /// A member that is alive gets at least so long in all. It may be far away, its name server may be slow, or this process had no time to listen.
+    /// </summary>
     private static readonly TimeSpan s_minTotal = TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan s_mergePause = TimeSpan.FromMilliseconds(500);
@@ -40,8 +42,8 @@ internal static class ClusterSurvey
     }
 
     /// <summary>
-    /// Fast writes that only one node has are in no copy of the data. They are merged within seconds, if that node reaches the others. So this waits for them, and
-    /// says so if they do not come.
+    /// Waits until unmerged fast writes are merged, because an export would miss them. That takes seconds if their node reaches the others. Prints a warning if
+    /// they stay unmerged.
     /// </summary>
     public static async Task AwaitMergesAsync(KvClient client, CtlContext context)
     {
@@ -49,11 +51,13 @@ internal static class ClusterSurvey
         {
             for (var left = MergePauses; ; left--)
             {
-                var alone = (await AskAsync(client, context)).Members.Where(member => member.Status is { DetachedWrites: > 0 } or { State: NodeState.Starting }).ToList();
+                var alone = (await AskAsync(client, context)).Members.Where(member => member.Status is { DetachedWrites: > 0 } or { State: NodeState.Starting })
+                    .ToList();
                 if (alone.Count == 0) return;
                 if (left == 0)
                 {
-                    foreach (var member in alone) context.Say($"kvctl: fast writes that only {member.Member.Name} has are not merged yet, so this lacks them");
+                    foreach (var member in alone)
+                        context.Say($"kvctl: fast writes that only {member.Member.Name} has are not merged yet, so the output lacks them");
                     return;
                 }
 
@@ -62,19 +66,21 @@ internal static class ClusterSurvey
         }
         catch (KvException e) when (e.Code != KvError.Cancelled)
         {
-            // Whoever reads the data will say what is wrong.
+            // The export that follows will report the error.
         }
     }
 
     /// <exception cref="KvException">No member has this name.</exception>
     public static TopologyMember Find(TopologyReply topology, string name) => topology.Members.FirstOrDefault(member => member.Name == name)
-        ?? throw new KvException(KvError.NotFound, $"no member is called {name}. There are {string.Join(", ", topology.Members.Select(member => member.Name))}");
+        ?? throw new KvException(
+            KvError.NotFound, $"no member is named {name}. The members are {string.Join(", ", topology.Members.Select(member => member.Name))}");
 
     /// <summary>One node has just said who the members are, so at least one is alive even if none answers.</summary>
     private static bool MayBeAlive(TopologyMember member, MemberAnswer[] answers) => Array.TrueForAll(answers, answer => answer.Status is null)
         || Array.Exists(answers, answer => answer.Status?.Peers.Any(view => view.Node == member.Node && view.IsHeard) == true);
 
-    private static async Task<(MemberAnswer Answer, bool HasTimedOut)> AskAsync(KvClient client, TopologyMember member, TimeSpan timeout, CancellationToken interrupted)
+    private static async Task<(MemberAnswer Answer, bool HasTimedOut)> AskAsync(
+        KvClient client, TopologyMember member, TimeSpan timeout, CancellationToken interrupted)
     {
         var start = Stopwatch.GetTimestamp();
         try

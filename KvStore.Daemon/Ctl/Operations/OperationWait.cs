@@ -6,7 +6,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Operations;
 
-/// <summary>Waits for the end of an operation, and shows how far it is.</summary>
+/// <summary>Waits for the end of an operation, and shows its progress.</summary>
 internal static class OperationWait
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
@@ -14,11 +14,11 @@ internal static class OperationWait
     /// <summary>The node that is asked may leave, and the others may elect a primary meanwhile.</summary>
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(30);
 
-    /// <param name="context">If it is interrupted, the operation goes on.</param>
+    /// <param name="context">If it is interrupted, the operation continues.</param>
     /// <param name="id">Of the operation.</param>
     /// <param name="members">The addresses of nodes that are asked if the endpoints do not answer.</param>
     /// <param name="isBegun">Whether there is one, even if the members that answer do not know of it yet.</param>
-    /// <exception cref="KvException">Nobody answers any more, or there is no such operation.</exception>
+    /// <exception cref="KvException">No node responds any more, or there is no such operation.</exception>
     public static async Task<int> RunAsync(CtlContext context, ulong id, IEnumerable<string> members, bool isBegun = false)
     {
         using var line = new ProgressLine(context);
@@ -48,13 +48,13 @@ internal static class OperationWait
         catch (Exception e) when (context.Interrupted.IsCancellationRequested && e is OperationCanceledException or KvException { Code: KvError.Cancelled })
         {
             line.Dispose();
-            context.Say($"operation {id} goes on. To wait for it again: 'sudo kvctl op wait {id}'");
+            context.Say($"operation {id} continues in the background. To wait for it, run 'sudo kvctl op wait {id}'");
             return ExitCode.Interrupted;
         }
     }
 
     /// <summary>The same for an operation that this command has begun. Whatever ends the waiting, the operation is there.</summary>
-    /// <exception cref="KvException">Nobody answers any more. The outcome is unknown.</exception>
+    /// <exception cref="KvException">No node responds any more. The outcome is unknown.</exception>
     public static async Task<int> FollowAsync(CtlContext context, ulong id, IEnumerable<string> members)
     {
         try
@@ -63,7 +63,10 @@ internal static class OperationWait
         }
         catch (KvException e)
         {
-            throw new KvException(e.Code, e.Message, Outcome.Unknown) { Advice = $"operation {id} goes on. To wait for it again: 'sudo kvctl op wait {id}'" };
+            throw new KvException(e.Code, e.Message, Outcome.Unknown)
+            {
+                Advice = $"operation {id} continues in the background. To wait for it, run 'sudo kvctl op wait {id}'",
+            };
         }
     }
 
@@ -71,9 +74,11 @@ internal static class OperationWait
     /// <exception cref="KvException">There is none.</exception>
     public static ClusterOperation? Find(TopologyReply topology, ulong id) =>
         topology.Operations.FirstOrDefault(operation => operation.Id == id)
-        ?? (topology.Version < id ? null : throw new KvException(KvError.NotFound, $"there is no operation {id}") { Advice = "'sudo kvctl op list' shows all" });
+        ?? (topology.Version < id ? null : throw NotFound($"there is no operation {id}"));
 
-    public static KvException NotBegun(ulong id) => new(KvError.NotFound, $"there is no operation {id} yet") { Advice = "'sudo kvctl op list' shows all" };
+    public static KvException NotBegun(ulong id) => NotFound($"there is no operation {id} yet");
+
+    private static KvException NotFound(string message) => new(KvError.NotFound, message) { Advice = "'sudo kvctl op list' lists the operations" };
 
     private static int End(CtlContext context, ProgressLine line, ClusterOperation operation)
     {

@@ -36,7 +36,7 @@ internal sealed class ProgressLine(CtlContext context) : IDisposable
         _isShown = false;
     }
 
-    /// <summary>Most reasons pass within a second. Documents have them all.</summary>
+    /// <summary>Prints a reason only when it is seen twice, because most clear within a second. JSON documents contain all of them.</summary>
     private void Tell(OperationProgress progress, string text)
     {
         var blockedReason = progress.WaitsFor.FirstOrDefault("");
@@ -45,16 +45,16 @@ internal sealed class ProgressLine(CtlContext context) : IDisposable
     }
 
     /// <param name="progress">Now.</param>
-    /// <param name="doneAtStart">What was done when somebody began to watch.</param>
-    /// <param name="pace">Since then. It learns of the progress.</param>
-    /// <param name="watched">For how long somebody has watched.</param>
-    public static string Text(OperationProgress progress, double doneAtStart, Throughput pace, TimeSpan watched)
+    /// <param name="doneAtStart">The fraction that was done when this command started waiting.</param>
+    /// <param name="pace">The throughput since then. This call updates it.</param>
+    /// <param name="elapsed">How long this command has waited.</param>
+    public static string Text(OperationProgress progress, double doneAtStart, Throughput pace, TimeSpan elapsed)
     {
         var (title, done, bytes) = (progress.Operation.Title, progress.Done, progress.Operation.Bytes);
         var since = Math.Max(0, done - doneAtStart);
-        pace.Note(watched, (long)(since * bytes), doneAtStart < 1 ? since / (1 - doneAtStart) : 1);
+        pace.Note(elapsed, (long)(since * bytes), doneAtStart < 1 ? since / (1 - doneAtStart) : 1);
         return progress.WaitsFor.Count > 0
-            ? $"{title} {HumanText.Percent(done)}, waits: {progress.WaitsFor[0]}"
+            ? $"{title} {HumanText.Percent(done)}, waiting: {progress.WaitsFor[0]}"
             : Progress.Line(title, (long)(done * bytes), done, pace);
     }
 }

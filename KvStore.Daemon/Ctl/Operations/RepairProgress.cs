@@ -2,12 +2,12 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Operations;
 
-/// <summary>How far the comparison of all copies is, as the primaries say.</summary>
+/// <summary>The progress of a scrub, as the primaries report it.</summary>
 /// <param name="Partitions">How many are compared.</param>
-/// <param name="Equal">Whose copies are equal and undamaged.</param>
-/// <param name="Replacing">In which a copy is damaged or wrong, and is being replaced.</param>
-/// <param name="Incomplete">That wait, because a copy is away or moving, or because they have no primary.</param>
-/// <param name="WithoutMajority">Whose copies differ, and no majority of them agrees.</param>
+/// <param name="Equal">Partitions whose replicas are identical and intact.</param>
+/// <param name="Replacing">Partitions in which a corrupt or diverged replica is being replaced.</param>
+/// <param name="Incomplete">Partitions that wait, because a replica is unreachable or moving, or because they have no primary.</param>
+/// <param name="WithoutMajority">Partitions whose replicas differ, with no majority that agrees.</param>
 internal sealed record RepairProgress(int Partitions, int Equal, int Replacing, int Incomplete, IReadOnlyList<int> WithoutMajority)
 {
     /// <summary>What the nodes have found and replaced so far.</summary>

@@ -6,10 +6,10 @@ using KvStore.Protocol.Tracing;
 
 namespace KvStore.Daemon.Ctl.Operations;
 
-/// <summary>Asks the nodes where the time of a request went.</summary>
+/// <summary>Fetches the latency breakdown of a request from the nodes.</summary>
 internal static class RequestTrace
 {
-    /// <summary>Null without --trace. The request is done, whatever becomes of the question.</summary>
+    /// <summary>Returns null without --trace. A failure to fetch the trace does not fail the request.</summary>
     /// <param name="start">When the request was sent, by <see cref="Stopwatch.GetTimestamp"/>.</param>
     public static async Task<IReadOnlyList<TimelineStep>?> AskAsync(KvClient client, TimesRequest request, long start, CtlContext context)
     {

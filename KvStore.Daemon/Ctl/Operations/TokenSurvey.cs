@@ -4,13 +4,13 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Operations;
 
-/// <summary>Who may read and write, and who is connected at the moment. Each node knows only its own clients, so all are asked.</summary>
+/// <summary>The tokens and their current connections. Each node knows only its own clients, so all nodes are queried.</summary>
 /// <param name="Known">As one node says.</param>
 /// <param name="Uses">Of all nodes that answered.</param>
 /// <param name="Silent">The names of the others.</param>
 internal sealed record TokenSurvey(TokensReply Known, IReadOnlyDictionary<string, TokenUse> Uses, IReadOnlyList<string> Silent)
 {
-    private const int SpreadLooks = 50;
+    private const int SpreadPolls = 50;
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan s_spreadPause = TimeSpan.FromMilliseconds(50);
 
@@ -26,8 +26,7 @@ internal sealed record TokenSurvey(TokensReply Known, IReadOnlyDictionary<string
     }
 
     /// <summary>
-    /// Returns when all nodes that answer know of a change, or after a while. Otherwise one that has not heard of it yet could refuse a client with a new secret, or
-    /// let one in with an old secret.
+    /// Waits, for a limited time, until all reachable nodes know of a change. A node that does not know it yet could refuse a new secret, or accept an old one.
     /// </summary>
     /// <param name="knows">Whether this is the answer of a node that knows.</param>
     public static async Task SpreadAsync(KvClient client, Func<TokensReply, bool> knows, CancellationToken interrupted)
@@ -35,7 +34,7 @@ internal sealed record TokenSurvey(TokensReply Known, IReadOnlyDictionary<string
         try
         {
             var topology = await client.TopologyAsync(cancellation: interrupted);
-            for (var left = SpreadLooks; left > 0; left--)
+            for (var left = SpreadPolls; left > 0; left--)
             {
                 var answers = await Task.WhenAll(topology.Members.Select(member => AskAsync(client, member.Address, interrupted)));
                 if (answers.OfType<TokensReply>().All(knows)) return;
@@ -53,17 +52,20 @@ internal sealed record TokenSurvey(TokensReply Known, IReadOnlyDictionary<string
 
     /// <exception cref="KvException">There is none.</exception>
     public AccessToken Find(string name) => Known.Tokens.FirstOrDefault(token => token.Name == name)
-        ?? throw new KvException(KvError.NotFound, $"no token is called {name}", Outcome.NotApplied) { Advice = "'sudo kvctl token list' shows all" };
+        ?? throw new KvException(KvError.NotFound, $"no token is named {name}", Outcome.NotApplied) { Advice = "'sudo kvctl token list' lists the tokens" };
 
     /// <summary>Before an old secret or key ends, its clients should have the new one.</summary>
-    /// <exception cref="KvException">Some have not, or nobody knows.</exception>
+    /// <exception cref="KvException">Some clients still use the old one, or a node did not respond.</exception>
     public void RequireNoOutdated(IEnumerable<AccessToken> tokens)
     {
-        if (Silent.Count > 0) throw Early($"{Spoken.And(Silent)} did not say which clients are connected there");
+        if (Silent.Count > 0) throw Early($"{Spoken.And(Silent)} did not respond, so clients may still use an old connection string there");
         var late = tokens.Select(UseOf).Where(use => use.Outdated > 0).Select(use => $"{use.Name} ({use.Outdated})").ToList();
-        if (late.Count > 0) throw Early($"clients are still connected with an old line: {string.Join(", ", late)}");
+        if (late.Count > 0) throw Early($"clients are still connected with an old connection string: {string.Join(", ", late)}");
 
-        static KvException Early(string why) => new(KvError.ConditionFailed, why, Outcome.NotApplied) { Advice = "give them the new line first. To cut them off instead, add --force" };
+        static KvException Early(string why) => new(KvError.ConditionFailed, why, Outcome.NotApplied)
+        {
+            Advice = "give the clients the new connection string first. To disconnect them instead, add --force",
+        };
     }
 
     private static async Task<TokensReply?> AskAsync(KvClient client, string address, CancellationToken interrupted)

@@ -26,7 +26,7 @@ internal sealed partial class CompleteFile : IDisposable
 
     /// <param name="path">Its name.</param>
     /// <param name="spaceForOthersBytes">See <see cref="CheckSpace"/>.</param>
-    /// <exception cref="IOException">It cannot be created, or somebody writes it at present, or the name is taken.</exception>
+    /// <exception cref="IOException">It cannot be created, or another process is writing it, or the name is taken.</exception>
     /// <exception cref="UnauthorizedAccessException">This process may not.</exception>
     public CompleteFile(string path, long spaceForOthersBytes = UsualSpaceBytes)
     {
@@ -35,7 +35,7 @@ internal sealed partial class CompleteFile : IDisposable
         SpaceForOthersBytes = spaceForOthersBytes;
         if (Path.Exists(_path)) throw new IOException($"'{path}' exists already: name another file");
         DeleteAbandoned(_part);
-        if (Path.Exists(_part)) throw new IOException($"another command writes '{path}' at present: wait for it, or name another file");
+        if (Path.Exists(_part)) throw new IOException($"another command is writing '{path}': wait for it, or name another file");
         Stream = new FileStream(_part, new FileStreamOptions
         {
             Mode = FileMode.CreateNew,
@@ -59,19 +59,19 @@ internal sealed partial class CompleteFile : IDisposable
         return isPart;
     }
 
-    /// <summary>Deletes a file that was not completed, unless somebody writes it.</summary>
+    /// <summary>Deletes a file that was not completed, unless another process is writing it.</summary>
     /// <exception cref="UnauthorizedAccessException">This process may not.</exception>
     public static void DeleteAbandoned(string part)
     {
         try
         {
-            // Nobody here makes links: whoever has put one in this place must not choose which file is opened.
+            // kvctl never creates a link here, and a user who planted one must not get to choose which file is opened.
             using var file = new FileInfo(part).LinkTarget is null ? new FileStream(part, FileMode.Open, FileAccess.Write, FileShare.None) : null;
             File.Delete(part);
         }
         catch (IOException)
         {
-            // There is none, or somebody writes it, or it has just been completed.
+            // The file does not exist, another process is writing it, or it has just been completed.
         }
     }
 
@@ -85,7 +85,9 @@ internal sealed partial class CompleteFile : IDisposable
         if (Stream.Position < _nextCheck) return;
         _nextCheck = Stream.Position + BytesPerCheck;
         if (new DriveInfo(Path.GetDirectoryName(_path)!).AvailableFreeSpace >= SpaceForOthersBytes) return;
-        throw new IOException($"the disk of '{_path}' has less than {HumanText.Bytes((ulong)SpaceForOthersBytes)} left, which a node may need: free some space, or choose another disk");
+        throw new IOException(
+            $"the disk of '{_path}' has less than {HumanText.Bytes((ulong)SpaceForOthersBytes)} left, which a node may need: free some space, "
+            + "or choose another disk");
     }
 
     /// <summary>Waits until everything is on the disk, and gives the file its name.</summary>

@@ -3,7 +3,10 @@ using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Ctl.Output;
 
-/// <summary>The outside world as one invocation of kvctl sees it. Results are bytes on <see cref="Out"/> and nothing else goes there; words go to <see cref="Error"/>.</summary>
+/// <summary>
+/// The outside world as one invocation of kvctl sees it. Results are bytes on <see cref="Out"/> and nothing else goes there; messages go to
+/// <see cref="Error"/>.
+/// </summary>
 internal sealed class CtlStreams
 {
     /// <summary>Standard output, buffered; flushed by the caller at the end and whenever a reader may be waiting.</summary>
@@ -41,7 +44,7 @@ internal sealed class CtlStreams
             ? throw new UsageException("standard input is closed, and this command reads it: give it a file or a pipe")
             : Console.OpenStandardInput(),
         Environment = System.Environment.GetEnvironmentVariable,
-        // A terminal that nobody has told its size says 0.
+        // A terminal whose size was never set reports 0.
         ScreenSize = () => Console.WindowWidth > 0 && Console.WindowHeight > 0 ? (Console.WindowWidth, Console.WindowHeight) : (HumanText.Columns, 24),
         ReadKey = () => Console.ReadKey(intercept: true).KeyChar,
         InIsTerminal = !Console.IsInputRedirected,

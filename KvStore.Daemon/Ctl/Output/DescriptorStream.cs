@@ -7,7 +7,7 @@ namespace KvStore.Daemon.Ctl.Output;
 /// that two commands which share one redirected output would overwrite each other; the console's stream hides EPIPE, so that
 /// a long scan into `head` would run to its end.
 /// </summary>
-/// <param name="dispensable">What cannot be written is dropped: nobody is left to be told.</param>
+/// <param name="dispensable">Output that cannot be written is dropped, because there is no other stream to report the failure on.</param>
 internal sealed partial class DescriptorStream(int descriptor, bool dispensable = false) : Stream
 {
     private const int InterruptedError = 4;
@@ -79,7 +79,7 @@ internal sealed partial class DescriptorStream(int descriptor, bool dispensable 
             case InterruptedError:
                 return true;
             case TryAgainError:
-                // Somebody else set the descriptor to non-blocking; it is theirs, so wait here.
+                // Another process made the shared descriptor non-blocking. Its flags are not ours to change, so this waits.
                 var wait = new PollDescriptor { Descriptor = descriptor, Events = WritableEvent };
                 _ = Poll(ref wait, 1, -1);
                 return true;

@@ -26,7 +26,7 @@ internal sealed class EverySecond : IDisposable
     {
         lock (_gate)
         {
-            // A tick can be under way when the timer is disposed.
+            // A tick can be in flight when the timer is disposed.
             if (!_ended) _tick();
         }
     }

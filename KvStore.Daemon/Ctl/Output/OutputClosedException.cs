@@ -1,4 +1,4 @@
 namespace KvStore.Daemon.Ctl.Output;
 
-/// <summary>Whoever read standard output has gone (EPIPE): there is nobody left to tell.</summary>
+/// <summary>The reader of standard output has closed it (EPIPE).</summary>
 internal sealed class OutputClosedException() : Exception("standard output is closed");

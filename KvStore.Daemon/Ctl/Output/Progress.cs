@@ -6,8 +6,8 @@ using KvStore.Protocol.Health;
 namespace KvStore.Daemon.Ctl.Output;
 
 /// <summary>
-/// Shows how far a long command is, once a second: on a terminal as a bar, with --json as a document, elsewhere not at all. Until it is disposed, nothing else may be
-/// printed but by <see cref="CtlContext.Say"/>.
+/// Shows the progress of a long command once a second: as a bar on a terminal, as a document with --json, and otherwise not at all. Until it is disposed, only
+/// <see cref="CtlContext.Say"/> may print.
 /// </summary>
 internal sealed class Progress : IDisposable
 {
@@ -33,7 +33,7 @@ internal sealed class Progress : IDisposable
         if (context.Settings.Json || context.Streams.ErrorIsTerminal) _ticks = new EverySecond(Show);
     }
 
-    /// <summary>The bar and its figures, in less than 80 columns.</summary>
+    /// <summary>The bar and its numbers, in less than 80 columns.</summary>
     public static string Line(string doing, long bytes, double? share, Throughput pace)
     {
         var cells = (int)(Math.Clamp(share ?? 0, 0, 1) * BarCells);

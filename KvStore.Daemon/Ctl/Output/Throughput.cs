@@ -1,6 +1,6 @@
 namespace KvStore.Daemon.Ctl.Output;
 
-/// <summary>How fast a long command works, over the last ten seconds. A shorter time would make the figures jump, and a longer one would hide changes.</summary>
+/// <summary>How fast a long command works, over the last ten seconds. A shorter time would make the rate jitter, and a longer one would hide changes.</summary>
 internal sealed class Throughput
 {
     private const int Seconds = 10;

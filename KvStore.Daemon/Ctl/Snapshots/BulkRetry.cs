@@ -12,7 +12,7 @@ internal sealed class BulkRetry(CtlContext context, TimeSpan limit)
     private static readonly TimeSpan s_shortestPause = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(30);
 
-    /// <summary>Most failures pass sooner. Then nobody has to hear of them.</summary>
+    /// <summary>Failures that clear within this time are not reported.</summary>
     private static readonly TimeSpan s_silence = TimeSpan.FromSeconds(3);
 
     private readonly HashSet<KvError> _told = [];
@@ -57,7 +57,7 @@ internal sealed class BulkRetry(CtlContext context, TimeSpan limit)
     {
         lock (_told)
         {
-            if (_told.Add(failure.Code)) context.Say($"kvctl: {failure.Message}; trying again for {SpokenDuration.Of(left)}");
+            if (_told.Add(failure.Code)) context.Say($"kvctl: {failure.Message}; retrying for {SpokenDuration.Of(left)}");
         }
     }
 }

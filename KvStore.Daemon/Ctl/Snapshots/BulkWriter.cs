@@ -5,8 +5,8 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Daemon.Ctl.Snapshots;
 
 /// <summary>
-/// Writes many records in batches, several at the same time. Those of one partition take effect in order, unless existing records are kept: then the order makes no
-/// difference.
+/// Writes many records in concurrent batches. The batches of one partition are applied in order, unless existing records are kept, in which case the order does
+/// not matter.
 /// </summary>
 /// <param name="partitions">Of the cluster.</param>
 /// <param name="mode">Of the writes.</param>
@@ -25,7 +25,7 @@ internal sealed class BulkWriter(
     /// <summary>What may wait until its batch is full, over all partitions.</summary>
     private const long MaxWaitingBytes = 32L << 20;
 
-    private readonly SemaphoreSlim _places = new(MaxInFlight);
+    private readonly SemaphoreSlim _slots = new(MaxInFlight);
     private readonly Batch?[] _filling = new Batch?[partitions];
     private readonly Task[] _last = [.. Enumerable.Repeat(Task.CompletedTask, partitions)];
     private readonly HashSet<Batch> _unwritten = [];
@@ -59,7 +59,7 @@ internal sealed class BulkWriter(
     /// <summary>The time by which a record has expired. It is the cluster's if that is known, because the clock of this host may be wrong.</summary>
     public static ulong NowMs(KvClient client) => client.ClusterTimeMs is > 0 and var ms ? ms : (ulong)DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
 
-    /// <summary>Takes a copy of a record. Waits while too much is under way.</summary>
+    /// <summary>Takes a copy of a record. Waits while too much is in flight.</summary>
     /// <param name="put">The record.</param>
     /// <param name="position">Where it is in the source. Never less than that of the record before.</param>
     /// <exception cref="KvException">Some earlier record cannot be written.</exception>
@@ -92,19 +92,19 @@ internal sealed class BulkWriter(
         ThrowIfFailed();
     }
 
-    /// <summary>Waits until nothing is under way any more, after a failure too. Every record before the result is written.</summary>
+    /// <summary>Waits until nothing is in flight any more, after a failure too. Every record before the result is written.</summary>
     /// <param name="end">The position behind the last record that was added.</param>
     public async Task<long> SettleAsync(long end = long.MaxValue)
     {
-        for (var i = 0; i < MaxInFlight; i++) await _places.WaitAsync(CancellationToken.None);
-        _places.Release(MaxInFlight);
+        for (var i = 0; i < MaxInFlight; i++) await _slots.WaitAsync(CancellationToken.None);
+        _slots.Release(MaxInFlight);
         lock (_unwritten) return _unwritten.Select(batch => batch.Position).Append(end).Min();
     }
 
     public async ValueTask DisposeAsync()
     {
         await SettleAsync();
-        _places.Dispose();
+        _slots.Dispose();
     }
 
     private Batch Begin(long position)
@@ -125,7 +125,7 @@ internal sealed class BulkWriter(
     /// <summary>Encoding and compressing a batch takes about as long as reading its records, so another thread does it.</summary>
     private async Task SendAsync(ushort partition, Batch batch)
     {
-        await _places.WaitAsync(interrupted);
+        await _slots.WaitAsync(interrupted);
         var before = _last[partition];
         _last[partition] = Task.Run(() => WriteInTurnAsync(before, batch));
         ThrowIfFailed();
@@ -153,7 +153,7 @@ internal sealed class BulkWriter(
         finally
         {
             batch.Operations.Dispose();
-            _places.Release();
+            _slots.Release();
         }
     }
 
@@ -197,7 +197,8 @@ internal sealed class BulkWriter(
         foreach (var some in keys.Chunk(ReadAtOnce))
         {
             foreach (var record in await client.GetManyAsync(some, ReadOptions.Quorum, interrupted))
-                exists.Add(record.Error == KvError.None ? record.Found : throw new KvException(record.Error, record.ErrorMessage) { Retryable = record.Retryable });
+                exists.Add(
+                    record.Error == KvError.None ? record.Found : throw new KvException(record.Error, record.ErrorMessage) { Retryable = record.Retryable });
         }
 
         var absent = new WriteBatch();

@@ -27,18 +27,18 @@ internal sealed class ClusterExport(KvClient client, int partitions, BulkRetry r
         var options = new ParallelOptions { MaxDegreeOfParallelism = AtOnce, CancellationToken = cancellation };
         await Parallel.ForAsync(0, partitions, options, async (partition, token) =>
         {
-            // When the node that has the copy is gone, the copy begins anew: parts of two copies would not fit together.
-            copied[partition] = await retry.RunAsync(attempt => CopyAsync((ushort)partition, attempt, token), token);
+            // If the serving node fails, the export of the partition restarts, because parts of two exports would be inconsistent.
+            copied[partition] = await retry.RunAsync(attempt => ExportAsync((ushort)partition, attempt, token), token);
             Interlocked.Increment(ref _copied);
         });
         return copied;
     }
 
-    private async Task<SnapshotPartition> CopyAsync(ushort partition, ushort attempt, CancellationToken cancellation)
+    private async Task<SnapshotPartition> ExportAsync(ushort partition, ushort attempt, CancellationToken cancellation)
     {
         try
         {
-            return await TryCopyAsync(partition, attempt, cancellation);
+            return await TryExportAsync(partition, attempt, cancellation);
         }
         catch (KvException lost) when (lost.Code == KvError.NotFound)
         {
@@ -47,8 +47,8 @@ internal sealed class ClusterExport(KvClient client, int partitions, BulkRetry r
         }
     }
 
-    /// <summary>The next part is on its way while one is taken.</summary>
-    private async Task<SnapshotPartition> TryCopyAsync(ushort partition, ushort attempt, CancellationToken cancellation)
+    /// <summary>The next part is prefetched while one is processed.</summary>
+    private async Task<SnapshotPartition> TryExportAsync(ushort partition, ushort attempt, CancellationToken cancellation)
     {
         var tally = default(SnapshotTally);
         var parts = 0u;

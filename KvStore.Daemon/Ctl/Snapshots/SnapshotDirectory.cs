@@ -34,8 +34,10 @@ internal static class SnapshotDirectory
     /// <param name="warn">Gets what cannot be deleted, and why.</param>
     public static void DeleteLeftovers(string directory, Action<string> warn)
     {
-        foreach (var path in Directory.GetFiles(directory).Where(path => CompleteFile.IsPart(Path.GetFileName(path), out var whole) && TimeOf(whole) is not null))
-            Delete(path, CompleteFile.DeleteAbandoned, warn);
+        foreach (var path in Directory.GetFiles(directory))
+        {
+            if (CompleteFile.IsPart(Path.GetFileName(path), out var whole) && TimeOf(whole) is not null) Delete(path, CompleteFile.DeleteAbandoned, warn);
+        }
     }
 
     /// <summary>
@@ -63,11 +65,11 @@ internal static class SnapshotDirectory
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            warn($"kvctl: an old file stays: {e.Message}");
+            warn($"kvctl: cannot delete an old file: {e.Message}");
         }
     }
 
-    /// <summary>The cluster that a snapshot is of. Null if this process cannot tell: then the file stays for ever, and somebody must know.</summary>
+    /// <summary>Returns the cluster of a snapshot, or null if the file is unreadable. Such a file is never deleted, so the operator gets a warning.</summary>
     private static UInt128? ClusterOf(string path, Action<string> warn)
     {
         try
@@ -77,7 +79,7 @@ internal static class SnapshotDirectory
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            if (e is not FileNotFoundException) warn($"kvctl: {path} stays, because it cannot be read: {e.Message}");
+            if (e is not FileNotFoundException) warn($"kvctl: {path} is kept, because it cannot be read: {e.Message}");
             return null;
         }
     }
@@ -86,6 +88,7 @@ internal static class SnapshotDirectory
     private static DateTime? TimeOf(string name) =>
         name.Length == NameAt(default).Length && name.StartsWith(Prefix, StringComparison.Ordinal) && name.EndsWith(Suffix, StringComparison.Ordinal)
         && DateTime.TryParseExact(
-            name[Prefix.Length..^Suffix.Length], TimeFormat, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal | DateTimeStyles.AdjustToUniversal, out var time)
+            name[Prefix.Length..^Suffix.Length], TimeFormat, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal | DateTimeStyles.AdjustToUniversal,
+            out var time)
             ? time : null;
 }

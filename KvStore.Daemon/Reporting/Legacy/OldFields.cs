@@ -16,21 +16,21 @@ internal static class OldFields
 
     public static readonly Field ExplainReplicas = new("replicas", Shape.List(Shape.Object(
     [
-        new("node", Shape.Text, "its name"),
+        new("node", Shape.Text, "node name"),
         new("zone", Shape.Text, "its failure zone; may be empty"),
-        new("up", Shape.Flag, "whether it answered"),
-        new("reason", Shape.Text.OrNull(), "why it did not"),
-        new("role", Shape.OneOf("primary", "replica", "candidate", "learner", "unknown"), "what it is in its group"),
+        new("up", Shape.Flag, "whether it responded"),
+        new("reason", Shape.Text.OrNull(), "why it did not respond"),
+        new("role", Shape.OneOf("primary", "replica", "candidate", "learner", "unknown"), "its Raft role"),
         new("term", Shape.Wide.OrNull(), "its current term"),
-        new("applied_index", Shape.Wide.OrNull(), "the last log entry in its state"),
-        new("last_index", Shape.Wide.OrNull(), "the last entry of its log"),
-        new("commit_index", Shape.Wide.OrNull(), "the last entry it knows to be committed"),
+        new("applied_index", Shape.Wide.OrNull(), "index of its last applied log entry"),
+        new("last_index", Shape.Wide.OrNull(), "index of its last log entry"),
+        new("commit_index", Shape.Wide.OrNull(), "its commit index"),
         new("found", Shape.Flag, "whether it has a live record"),
         .. RecordFields.RevisionFields("its record or tombstone"),
-        new("tombstone", Shape.Flag, "whether it remembers a deletion"),
+        new("tombstone", Shape.Flag, "whether it has a tombstone for the key"),
         new("expires_at", Shape.Moment.OrNull(), "when the record expires; null: never"),
-        new("staleness_ms", Shape.Integer.OrNull(), "how old its state may be at most; null: there is no bound"),
-        new("detached_writes", Shape.Integer, "writes it took without a primary and has still to hand over"),
+        new("staleness_ms", Shape.Integer.OrNull(), "upper bound on its staleness; null if there is none"),
+        new("detached_writes", Shape.Integer, "fast writes that it accepted without a primary and has not merged yet"),
     ])), "deprecated: use nodes");
 
     public static DocumentWriter OldVersion(this DocumentWriter document, string? release) => document.Text(Version.Name, release);

@@ -39,9 +39,9 @@ public sealed class RunCommandTests
     [TestCase("mkdir", 13, "/home/kvd", "", "install -d -o kvd /home/kvd")]
     [TestCase("open", 30, "/data", "/var/lib/kvd", "RequiresMountsFor=/data and [Service] ReadWritePaths=/data")]
     [TestCase("open", 30, "/var/lib/kvd2", "/var/lib/kvd", "ReadWritePaths=/var/lib/kvd2")]
-    [TestCase("open", 30, "/data", "", "mounted read-only, often because the disk fails: see 'dmesg'")]
-    [TestCase("open", 30, "/var/lib/kvd", "/var/lib/kvd", "mounted read-only, often because the disk fails: see 'dmesg'")]
-    [TestCase("open", 30, "/var/lib/kvd/n1", "/var/lib/kvd", "mounted read-only, often because the disk fails: see 'dmesg'")]
+    [TestCase("open", 30, "/data", "", "mounted read-only, often because the disk is failing: see 'dmesg'")]
+    [TestCase("open", 30, "/var/lib/kvd", "/var/lib/kvd", "mounted read-only, often because the disk is failing: see 'dmesg'")]
+    [TestCase("open", 30, "/var/lib/kvd/n1", "/var/lib/kvd", "mounted read-only, often because the disk is failing: see 'dmesg'")]
     public void A_data_directory_that_may_not_be_used_names_the_remedy(string call, int errno, string directory, string state, string remedy)
     {
         var explained = DirectoryAccess.Explain(new DiskException(call, $"{directory}/LOCK", errno, "refused"), directory, "kvd", state);

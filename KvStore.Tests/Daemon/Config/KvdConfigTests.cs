@@ -129,7 +129,7 @@ public sealed class KvdConfigTests
 
     [Test]
     public void A_name_without_an_address_may_get_one_later() =>
-        Should.Throw<AddressException>(() => LoadResolving("[network]\nlisten = nowhere:7400")).Message.ShouldContain("nowhere has no address");
+        Should.Throw<AddressException>(() => LoadResolving("[network]\nlisten = nowhere:7400")).Message.ShouldContain("nowhere does not resolve");
 
     [Test]
     public void Prometheus_may_come_from_another_host_to_a_secured_node() => Load("[network]\nhttp = [::]:7401").MayBeOpen.ShouldBeFalse();

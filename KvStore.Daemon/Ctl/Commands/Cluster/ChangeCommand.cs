@@ -7,11 +7,11 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Cluster;
 
-/// <summary>A verb that changes the cluster: it shows what that means, and waits until the data is where it should be.</summary>
+/// <summary>A command that changes the cluster. It prints the effect of the change, and waits until the data has moved.</summary>
 internal abstract class ChangeCommand : CtlCommand
 {
     private readonly Option<bool> _plan = PlanOption();
-    private readonly Option<bool> _detach = Parameters.Flag("--detach", "do not wait for the end");
+    private readonly Option<bool> _detach = Parameters.Flag("--detach", "return at once, without waiting for the operation to finish");
 
     protected ChangeCommand(string name, string description, string example) : base(name, description, example)
     {
@@ -38,9 +38,9 @@ internal abstract class ChangeCommand : CtlCommand
         }
     }
 
-    public static Option<bool> PlanOption() => Parameters.Flag("--plan", "only show what would be copied; change nothing");
+    public static Option<bool> PlanOption() => Parameters.Flag("--plan", "dry run: show how much data would move, and change nothing");
 
-    /// <summary>Shows what a change would lead to.</summary>
+    /// <summary>Prints the effect of a change without making it.</summary>
     public static async Task<int> PlanAsync(CtlContext context, ChangeRequest request)
     {
         try
@@ -57,7 +57,7 @@ internal abstract class ChangeCommand : CtlCommand
     /// <exception cref="UsageException">The arguments do not go together.</exception>
     protected abstract ChangeRequest RequestOf(ParseResult parse);
 
-    /// <summary>Prints the answer.</summary>
+    /// <summary>Sends the request and prints the reply.</summary>
     private static async Task<(ChangeReply Reply, string[] Members)> AskAsync(CtlContext context, ChangeRequest request)
     {
         await using var client = await context.ConnectAsync();

@@ -4,14 +4,18 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Cluster;
 
-/// <summary>`cluster finalize-upgrade`: the cluster uses what the new release can do, and the old one cannot run in it any more.</summary>
-internal sealed class ClusterFinalizeCommand() : OrderCommand("finalize-upgrade", "keep the new release, and use all that is new", "kvctl cluster finalize-upgrade")
+/// <summary>`cluster finalize-upgrade`: raises the feature level, after which the old release can no longer run in the cluster.</summary>
+internal sealed class ClusterFinalizeCommand() : OrderCommand("finalize-upgrade", "enable the features of the new release", "kvctl cluster finalize-upgrade")
 {
+    public override string Details =>
+        "Raises the cluster's feature level after all nodes are upgraded. Afterwards the nodes cannot be downgraded. "
+        + "The cluster also does this automatically when all members have run the new release for a week.";
+
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         await using var client = await context.ConnectAsync();
         var reply = await client.ChangeAsync(new ChangeRequest.FinalizeUpgrade(), cancellation: context.Interrupted);
-        context.Print(ChangeDocument.Json(reply, isPlan: false), "The cluster uses all that its release can do.\n");
+        context.Print(ChangeDocument.Json(reply, isPlan: false), "Upgrade finalized: all features of this release are enabled.\n");
         return ExitCode.Done;
     }
 }

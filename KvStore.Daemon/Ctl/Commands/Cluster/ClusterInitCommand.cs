@@ -7,26 +7,31 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Commands.Cluster;
 
-/// <summary>`cluster init`: the node on this host founds a cluster, and the invitation for the others is printed.</summary>
+/// <summary>`cluster init`: the local node bootstraps a cluster, and the command prints the invitation for the other nodes.</summary>
 internal sealed class ClusterInitCommand : CtlCommand
 {
-    private readonly Option<long?> _size = Parameters.Number("--size", "N", "with how many nodes the cluster begins (default 3)", Limits.MinNodes, Limits.MaxNodes);
+    private readonly Option<long?> _size =
+        Parameters.Number("--size", "N", "number of nodes in the initial cluster (default 3)", Limits.MinNodes, Limits.MaxNodes);
 
     private readonly Option<long?> _partitions = Parameters.Word<long?>(
-        "--partitions", "P", "number of partitions, which can never change: a power of two (default 20 per node, rounded up)",
+        "--partitions", "P", "number of partitions: a power of two, fixed for the cluster's lifetime (default 20 per node, rounded up)",
         $"a power of two from {Limits.MinPartitions} to {Limits.MaxPartitions}", TryParsePartitions, otherwise: null);
 
     private readonly Option<string?> _address = MembershipCall.AddressOption();
 
-    private readonly Option<bool> _secured = Parameters.Flag("--secured", "encrypt, and ask clients for tokens, although only this host reaches the nodes");
+    private readonly Option<bool> _secured = Parameters.Flag("--secured", "require TLS and client tokens even though the node listens only on loopback");
 
     private readonly InitWithNodes _legacy;
 
-    public ClusterInitCommand() : base("init", "found a cluster: prints the line with which other nodes join", "sudo kvctl cluster init")
+    public ClusterInitCommand() : base("init", "bootstrap a new cluster and print an invitation", "sudo kvctl cluster init")
     {
         foreach (Option option in (Option[])[_size, _partitions, _address, _secured]) Options.Add(option);
         _legacy = new InitWithNodes(this, _size, _address, _secured);
     }
+
+    public override string Details =>
+        "Run this on the first host. Then run 'kvctl cluster join' with the invitation (a join token) on each of the others. "
+        + "The cluster starts when --size nodes have joined.";
 
     public override bool IsForOwnNode(ParseResult parse) => true;
 

@@ -11,13 +11,14 @@ internal sealed class ClusterJoinCommand : CtlCommand
     private const int MaxInvitationBytes = 1000;
 
     private readonly Argument<string?> _invitation = Parameters.OptionalOperand(
-        "INVITATION", "the line that 'cluster init' or 'cluster invite' printed; if left out, it is read from standard input, where other users of this host cannot see it");
+        "INVITATION",
+        "the join token from 'cluster init' or 'cluster invite'; if omitted, it is read from standard input, which hides it from other users of this host");
 
     private readonly Option<string?> _address = MembershipCall.AddressOption();
 
-    private readonly Option<bool> _detach = Parameters.Flag("--detach", "do not wait until the node has its share of the data");
+    private readonly Option<bool> _detach = Parameters.Flag("--detach", "return without waiting for data to be rebalanced to this node");
 
-    public ClusterJoinCommand() : base("join", "join a cluster with an invitation", "sudo kvctl cluster join")
+    public ClusterJoinCommand() : base("join", "join the local node to a cluster", "sudo kvctl cluster join")
     {
         Arguments.Add(_invitation);
         Options.Add(_address);
@@ -29,18 +30,21 @@ internal sealed class ClusterJoinCommand : CtlCommand
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var request = new JoinRequest { Invitation = parse.GetValue(_invitation) ?? await ReadAsync(context), Address = parse.GetValue(_address) ?? "" };
-        return await MembershipCall.RunAsync(context, client => client.JoinAsync(request, cancellation: context.Interrupted), awaitsData: !parse.GetValue(_detach));
+        return await MembershipCall.RunAsync(
+            context, client => client.JoinAsync(request, cancellation: context.Interrupted), awaitsData: !parse.GetValue(_detach));
     }
 
     private static async Task<string> ReadAsync(CtlContext context)
     {
-        if (context.Streams.InIsTerminal) context.Say("Paste the line that 'kvctl cluster init' or 'kvctl cluster invite' printed:");
-        using var input = new ShortInput(context, "the line that 'kvctl cluster invite' prints");
+        if (context.Streams.InIsTerminal) context.Say("Paste the invitation from 'kvctl cluster init' or 'kvctl cluster invite':");
+        using var input = new ShortInput(context, "an invitation from 'kvctl cluster invite'");
         var line = await input.NextLineAsync();
 
         // All that 'cluster invite' printed may come through a pipe.
         while (!context.Streams.InIsTerminal && line?.Contains(JoinRequest.InvitationScheme, StringComparison.Ordinal) == false
             && await input.NextLineAsync() is { } next) line = next;
-        return string.IsNullOrWhiteSpace(line) ? throw new UsageException("there is no invitation, neither as an argument nor on standard input") : line[..Math.Min(line.Length, MaxInvitationBytes)];
+        return string.IsNullOrWhiteSpace(line)
+            ? throw new UsageException("no invitation given: pass it as an argument or on standard input")
+            : line[..Math.Min(line.Length, MaxInvitationBytes)];
     }
 }

@@ -3,8 +3,8 @@ using KvStore.Daemon.Ctl.Documents;
 
 namespace KvStore.Daemon.Ctl.Commands.Cluster;
 
-/// <summary>`cluster members`: who belongs to the cluster.</summary>
-internal sealed class ClusterMembersCommand() : CtlCommand("members", "list the members of the cluster", "kvctl cluster members")
+/// <summary>`cluster members`: lists the members.</summary>
+internal sealed class ClusterMembersCommand() : CtlCommand("members", "list the cluster's members", "kvctl cluster members")
 {
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

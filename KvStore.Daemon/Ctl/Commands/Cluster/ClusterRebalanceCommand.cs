@@ -7,9 +7,10 @@ namespace KvStore.Daemon.Ctl.Commands.Cluster;
 /// <summary>`cluster rebalance`: spreads the data again.</summary>
 internal sealed class ClusterRebalanceCommand : ChangeCommand
 {
-    private readonly Option<string[]> _weights = Parameters.Repeated("--weight", "NODE=W", "give a node another share of the data, compared with the others (default 1)");
+    private readonly Option<string[]> _weights = Parameters.Repeated("--weight", "NODE=W", "set a node's relative share of the data, from 1 to 64 (default 1)");
 
-    public ClusterRebalanceCommand() : base("rebalance", "spread the data over the nodes again", "kvctl cluster rebalance --weight n4=2") => Options.Add(_weights);
+    public ClusterRebalanceCommand()
+        : base("rebalance", "redistribute replicas across the nodes", "kvctl cluster rebalance --weight n4=2") => Options.Add(_weights);
 
     protected override ChangeRequest RequestOf(ParseResult parse) => new ChangeRequest.Rebalance([.. parse.GetValue(_weights)!.Select(Read)]);
 

@@ -11,21 +11,26 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Cluster;
 
-/// <summary>`cluster recover`: the cluster goes on with what is left of it.</summary>
+/// <summary>`cluster recover`: forces a recovery from the surviving replicas.</summary>
 internal sealed class ClusterRecoverCommand : CtlCommand
 {
-    /// <summary>Nodes that stand still read their logs for it.</summary>
+    /// <summary>The timeout is long because quarantined nodes have to read their WALs.</summary>
     private static readonly TimeSpan s_timeout = TimeSpan.FromMinutes(10);
 
-    private readonly Option<string[]> _lost = Parameters.Repeated("--lost", "NODE", "a member whose data is lost for good; it must be off");
-    private readonly Option<bool> _plan = Parameters.Flag("--plan", "only show what would go on from where; change nothing");
-    private readonly Option<bool> _yes = Parameters.Flag("--yes", "do not ask: for scripts, because without a terminal nobody can be asked");
+    private readonly Option<string[]> _lost = Parameters.Repeated("--lost", "NODE", "a member whose data is permanently lost; it must be shut down");
+    private readonly Option<bool> _plan = Parameters.Flag("--plan", "dry run: show which replica each partition would recover from, and change nothing");
+    private readonly Option<bool> _yes = Parameters.Flag("--yes", "skip the confirmation prompt; required when standard input is not a terminal");
 
-    public ClusterRecoverCommand() : base("recover", "go on with what is left when most copies are lost", "sudo kvctl cluster recover --lost host2 --lost host3 --plan")
+    public ClusterRecoverCommand()
+        : base("recover", "force recovery after a permanent loss of quorum", "sudo kvctl cluster recover --lost host2 --lost host3 --plan")
     {
         foreach (Option option in (Option[])[_lost, _plan, _yes]) Options.Add(option);
         Exclusive(_plan, _yes);
     }
+
+    public override string Details =>
+        "Each partition that has lost its quorum restarts from its most recent surviving replica. Writes that only the lost replicas had are lost, "
+        + "even if they were acknowledged. Run it with --plan first.";
 
     public override bool IsForOwnNode(ParseResult parse) => true;
 
@@ -59,29 +64,40 @@ internal sealed class ClusterRecoverCommand : CtlCommand
         }
         catch (KvException e) when (e.Code != KvError.Cancelled)
         {
-            // The rescue itself will say what is wrong.
+            // The recovery request will report the same error.
             return false;
         }
     }
 
-    /// <summary>Whatever the copies that are left lack is gone then. So a person says that it is meant, also if a program reads the result.</summary>
-    /// <exception cref="UsageException">The person has typed something else, or there is none.</exception>
+    /// <summary>Asks the operator to confirm, also with --json, because the writes that the surviving replicas lack will be lost.</summary>
+    /// <exception cref="UsageException">The operator typed something else, or there is no terminal.</exception>
     private static async Task AskAsync(CtlContext context, IReadOnlyList<string> lost)
     {
-        if (!context.Streams.InIsTerminal) throw new UsageException("this gives up data, and without a terminal nobody can be asked. Look at it first, with --plan. If you want it, add --yes");
+        if (!context.Streams.InIsTerminal)
+        {
+            throw new UsageException(
+                "forced recovery can lose data and needs confirmation, but standard input is not a terminal. Review it with --plan, then add --yes");
+        }
+
         context.Say(RecoverDocument.Warning(lost).TrimEnd());
         context.Say($"\n{RecoverDocument.Question(lost)}");
         using var input = new ShortInput(context, "an answer");
         var typed = await input.NextLineAsync() ?? "";
         string[] wanted = lost.Count > 0 ? [.. lost] : [RecoverDocument.Yes];
-        if (!typed.Split([' ', ','], StringSplitOptions.RemoveEmptyEntries).ToHashSet().SetEquals(wanted)) throw new UsageException($"that is not '{string.Join(' ', wanted)}', so nothing has changed");
+        if (!typed.Split([' ', ','], StringSplitOptions.RemoveEmptyEntries).ToHashSet().SetEquals(wanted))
+            throw new UsageException($"the answer is not '{string.Join(' ', wanted)}'; nothing was changed");
     }
 
-    /// <summary>A script may run on a host that is only cut off. Then it must at least not run where nobody can be reached.</summary>
+    /// <summary>A script may run on a host that is merely partitioned. This refuses at least the case in which the host has no network at all.</summary>
     /// <exception cref="UsageException">This host has no network.</exception>
     private static void RequireNetwork(IReadOnlyList<string> lost)
     {
-        if (lost.Count > 0 && HasNoNetwork()) throw new UsageException($"all network interfaces of this host are down, so {Spoken.And(lost)} may still run. Mend the network first, or type the command on a terminal, without --yes");
+        if (lost.Count > 0 && HasNoNetwork())
+        {
+            throw new UsageException(
+                $"all network interfaces of this host are down, so {Spoken.And(lost)} may still run. Fix the network first, "
+                + "or run the command in a terminal without --yes");
+        }
     }
 
     /// <summary>Whether there are interfaces with addresses that lead to other hosts, and none of them is up.</summary>
@@ -89,12 +105,13 @@ internal sealed class ClusterRecoverCommand : CtlCommand
     {
         try
         {
-            var outward = NetworkInterface.GetAllNetworkInterfaces().Where(port => port.NetworkInterfaceType != NetworkInterfaceType.Loopback && port.GetIPProperties().UnicastAddresses.Count > 0).ToList();
+            var outward = NetworkInterface.GetAllNetworkInterfaces()
+                .Where(port => port.NetworkInterfaceType != NetworkInterfaceType.Loopback && port.GetIPProperties().UnicastAddresses.Count > 0).ToList();
             return outward.Count > 0 && outward.TrueForAll(port => port.OperationalStatus is OperationalStatus.Down or OperationalStatus.LowerLayerDown);
         }
         catch (NetworkInformationException)
         {
-            // Nobody knows, so the names alone count.
+            // The state of the interfaces is unknown, so the operator's list of lost nodes is trusted.
             return false;
         }
     }

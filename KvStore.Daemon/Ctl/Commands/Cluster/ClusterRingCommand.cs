@@ -3,8 +3,8 @@ using KvStore.Daemon.Ctl.Documents;
 
 namespace KvStore.Daemon.Ctl.Commands.Cluster;
 
-/// <summary>`cluster ring`: who holds and who leads which partitions.</summary>
-internal sealed class ClusterRingCommand() : CtlCommand("ring", "show what each node holds and leads", "kvctl cluster ring")
+/// <summary>`cluster ring`: shows which nodes hold and lead which partitions.</summary>
+internal sealed class ClusterRingCommand() : CtlCommand("ring", "show replicas and primaries per node", "kvctl cluster ring")
 {
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

@@ -7,16 +7,21 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Cluster;
 
-/// <summary>`cluster rotate-key`: somebody may know the key of the cluster who should not, such as whoever has the disk of a former member.</summary>
+/// <summary>`cluster rotate-key`: replaces a cluster key that may have leaked, for example with the disk of a former member.</summary>
 internal sealed class ClusterRotateKeyCommand : OrderCommand
 {
-    private readonly Option<bool> _finish = Parameters.Flag("--finish", "end the key before: all clients have new lines");
-    private readonly Option<bool> _force = Parameters.Flag("--force", "also if clients are still connected with old lines; tokens without a new one are revoked");
+    private readonly Option<bool> _finish = Parameters.Flag("--finish", "retire the old key, once all clients have new connection strings");
+    private readonly Option<bool> _force =
+        Parameters.Flag("--force", "with --finish: proceed even if clients still use old connection strings; tokens that were not rotated are revoked");
 
-    public ClusterRotateKeyCommand() : base("rotate-key", "give the cluster another key, and end the old one", "sudo kvctl cluster rotate-key")
+    public ClusterRotateKeyCommand() : base("rotate-key", "rotate the cluster's TLS key", "sudo kvctl cluster rotate-key")
     {
         foreach (Option option in (Option[])[_finish, _force]) Options.Add(option);
     }
+
+    public override string Details =>
+        "Rotation has three steps. This command creates a new key, and the old one stays valid. "
+        + "Then 'kvctl token rotate' issues a new connection string for each token. Finally, --finish retires the old key.";
 
     public override bool IsForOwnNode(ParseResult parse) => true;
 
@@ -25,25 +30,31 @@ internal sealed class ClusterRotateKeyCommand : OrderCommand
         var request = new ChangeKeyRequest(parse.GetValue(_finish));
         await using var client = await context.ConnectAsync();
         var survey = await TokenSurvey.AskAsync(client, context.Interrupted);
-        if (request.EndsOlder && !parse.GetValue(_force)) RequireNewLines(survey);
+        if (request.EndsOlder && !parse.GetValue(_force)) RequireRotatedTokens(survey);
         await client.ChangeKeyAsync(request, cancellation: context.Interrupted);
         await TokenSurvey.SpreadAsync(client, known => known.IsChangingKey != request.EndsOlder, context.Interrupted);
-        context.Print(KeyDocument.Json(isChanging: !request.EndsOlder), request.EndsOlder ? "Only the new key counts. Invitations and lines from before are dead.\n" : Next(survey.Known));
+        context.Print(
+            KeyDocument.Json(isChanging: !request.EndsOlder),
+            request.EndsOlder ? "The old key is retired. Earlier invitations and connection strings are no longer valid.\n" : Next(survey.Known));
         return ExitCode.Done;
     }
 
-    /// <summary>Tokens without one end together with the key.</summary>
-    private static void RequireNewLines(TokenSurvey survey)
+    /// <summary>Checks that every token was rotated, because the others become invalid with the old key.</summary>
+    private static void RequireRotatedTokens(TokenSurvey survey)
     {
         survey.RequireNoOutdated(survey.Known.Tokens);
         var without = survey.Known.Tokens.Where(token => token.Name != AccessToken.Anybody && !token.IsBeingReplaced).Select(token => token.Name).ToList();
         if (survey.Known.IsChangingKey && without.Count > 0)
-            throw new KvException(KvError.ConditionFailed, $"no new line was made for {string.Join(", ", without)}", Outcome.NotApplied) { Advice = $"'sudo kvctl token rotate {without[0]}' makes one. To revoke these tokens instead, add --force" };
+            throw new KvException(KvError.ConditionFailed, $"no new connection string was issued for {string.Join(", ", without)}", Outcome.NotApplied)
+            {
+                Advice = $"'sudo kvctl token rotate {without[0]}' issues one. To revoke these tokens instead, add --force",
+            };
     }
 
     private static string Next(TokensReply known)
     {
         var clients = known.Tokens.Where(token => token.Name != AccessToken.Anybody).Select(token => $"  sudo kvctl token rotate {token.Name}\n").ToList();
-        return $"The cluster has a new key, and the old one still counts.\n{(clients.Count > 0 ? $"Give each client a new line:\n{string.Concat(clients)}" : "")}Then end the old key:\n  sudo kvctl cluster rotate-key --finish\n";
+        var rotation = clients.Count > 0 ? $"Give each client a new connection string:\n{string.Concat(clients)}" : "";
+        return $"The cluster has a new key, and the old one is still valid.\n{rotation}Then retire the old key:\n  sudo kvctl cluster rotate-key --finish\n";
     }
 }

@@ -7,12 +7,12 @@ using KvStore.Protocol.Health;
 
 namespace KvStore.Daemon.Ctl.Commands.Cluster;
 
-/// <summary>`cluster status`: asks every member and judges the whole.</summary>
+/// <summary>`cluster status`: queries every member and reports the health of the cluster.</summary>
 internal sealed class ClusterStatusCommand : CtlCommand
 {
-    private readonly Option<bool> _watch = Parameters.Flag("--watch", "repeat every second, until you type q");
+    private readonly Option<bool> _watch = Parameters.Flag("--watch", "refresh every second; press q to quit");
 
-    public ClusterStatusCommand() : base("status", "show the health of the cluster", "kvctl cluster status --watch") => Options.Add(_watch);
+    public ClusterStatusCommand() : base("status", "show the health of the cluster and its nodes", "kvctl cluster status --watch") => Options.Add(_watch);
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

@@ -8,29 +8,30 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Cluster;
 
-/// <summary>What `cluster init`, `join`, `invite` and `replace` have in common: an order to the node on this host, and the same answer.</summary>
+/// <summary>The part that `cluster init`, `join`, `invite` and `replace` share: a request to the local node, and its reply.</summary>
 internal static class MembershipCall
 {
-    /// <summary>When all nodes have come, they reach each other within a second, unless a firewall or a wrong address prevents it.</summary>
+    /// <summary>Once all nodes have joined, they connect within a second, unless a firewall or a wrong address prevents it.</summary>
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(15);
 
-    private static readonly TimeSpan s_askAgain = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan s_pollInterval = TimeSpan.FromMilliseconds(50);
 
     /// <summary>Elections take a second.</summary>
-    private static readonly TimeSpan s_settling = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_electionWait = TimeSpan.FromSeconds(5);
 
     public static Option<string?> AddressOption() => Parameters.Text(
-        "--address", "HOST[:PORT]", "where the other nodes and the clients reach this node, if the host has several addresses or a better name");
+        "--address", "HOST[:PORT]", "address to advertise to peers and clients; use it if the host has several addresses or a preferred DNS name");
 
-    /// <summary>Repeats the order until the node is a member, or until only other nodes are missing. Prints the last answer.</summary>
+    /// <summary>Repeats the request until the node is a member, or until only other nodes are missing. Prints the last reply.</summary>
     /// <param name="awaitsData">The command ends when the node has its share of the data.</param>
-    /// <param name="text">Puts the answer into words for people.</param>
-    public static async Task<int> RunAsync(CtlContext context, Func<KvClient, ValueTask<InitReply>> order, bool awaitsData = false, Func<InitReply, string>? text = null)
+    /// <param name="text">Formats the reply as text.</param>
+    public static async Task<int> RunAsync(
+        CtlContext context, Func<KvClient, ValueTask<InitReply>> send, bool awaitsData = false, Func<InitReply, string>? text = null)
     {
         context = context.ToTheEnd();
         try
         {
-            var reply = await GiveAsync(context, order);
+            var reply = await PollAsync(context, send);
             context.Print(InitDocument.Json(reply), (text ?? InitDocument.Text)(reply));
             if (!awaitsData || reply.Operation is not { } operation) return ExitCode.Done;
             context.Flush();
@@ -42,7 +43,7 @@ internal static class MembershipCall
         }
     }
 
-    private static async Task<InitReply> GiveAsync(CtlContext context, Func<KvClient, ValueTask<InitReply>> order)
+    private static async Task<InitReply> PollAsync(CtlContext context, Func<KvClient, ValueTask<InitReply>> send)
     {
         // The first answer may wait for DNS lookups and for a distant node.
         var timeout = context.Settings.IsTimeoutGiven ? context.Settings.Timeout : s_timeout;
@@ -50,26 +51,30 @@ internal static class MembershipCall
         var start = Stopwatch.GetTimestamp();
         while (true)
         {
-            var reply = await order(client);
+            var reply = await send(client);
             if (reply.IsMember && reply.Invitation.Length == 0) await AwaitPrimariesAsync(client, context);
             if (reply.IsMember || reply.Nodes.Count < reply.Size) return reply;
             if (Stopwatch.GetElapsedTime(start) >= timeout)
             {
-                throw new KvException(KvError.Unavailable, reply.Obstacle.Length > 0 ? reply.Obstacle : "the nodes have not reached each other yet", Outcome.Unknown)
+                throw new KvException(
+                    KvError.Unavailable, reply.Obstacle.Length > 0 ? reply.Obstacle : "the nodes have not reached each other yet", Outcome.Unknown)
                 {
-                    Advice = "the nodes go on trying. If a way is blocked, open the port of the data protocol between them, or name another address with --address",
+                    Advice = "the nodes keep retrying. If a firewall blocks them, open the port of network.listen between them, "
+                        + "or advertise another address with --address",
                 };
             }
 
-            await Task.Delay(s_askAgain, context.Interrupted);
+            await Task.Delay(s_pollInterval, context.Interrupted);
         }
     }
 
-    /// <summary>Waits until every partition has a primary, so that the next command works. The cluster has begun already, so errors do not matter here.</summary>
+    /// <summary>
+    /// Waits until every partition has a primary, so that the next command works. The cluster is already bootstrapped, so errors do not matter here.
+    /// </summary>
     private static async Task AwaitPrimariesAsync(KvClient client, CtlContext context)
     {
         var start = Stopwatch.GetTimestamp();
-        while (Stopwatch.GetElapsedTime(start) < s_settling)
+        while (Stopwatch.GetElapsedTime(start) < s_electionWait)
         {
             try
             {
@@ -78,14 +83,14 @@ internal static class MembershipCall
             }
             catch (KvException e) when (e.Code is KvError.Starting or KvError.NotInitialized or KvError.Unavailable)
             {
-                // The node still opens its store.
+                // The node is still opening its store.
             }
             catch (KvException)
             {
                 return;
             }
 
-            await Task.Delay(s_askAgain, context.Interrupted);
+            await Task.Delay(s_pollInterval, context.Interrupted);
         }
     }
 }

@@ -8,22 +8,25 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Cluster;
 
-/// <summary>`node drain`: a node hands over what it leads and the fast writes that only it may have, and lets others lead until it restarts.</summary>
+/// <summary>`node drain`: a node transfers its leadership and replicates its fast writes. It avoids leading until it restarts.</summary>
 internal sealed class NodeDrainCommand : OrderCommand
 {
-    private static readonly TimeSpan s_askAgain = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan s_pollInterval = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Others need a moment to take over, and seconds if they are behind.</summary>
+    /// <summary>A leader transfer is quick, but takes seconds if the followers lag.</summary>
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(30);
 
-    private readonly Argument<string> _node = Parameters.Operand("NODE", "its name");
-    private readonly Option<bool> _undo = Parameters.Flag("--undo", "let it lead again");
+    private readonly Argument<string> _node = Parameters.Operand("NODE", "name of the node");
+    private readonly Option<bool> _undo = Parameters.Flag("--undo", "end the drain, so that the node can be a primary again");
 
-    public NodeDrainCommand() : base("drain", "let other nodes take over what a node leads", "kvctl node drain n3")
+    public NodeDrainCommand() : base("drain", "transfer a node's leadership to other nodes", "kvctl node drain n3")
     {
         Arguments.Add(_node);
         Options.Add(_undo);
     }
+
+    public override string Details =>
+        "Also waits until the node's fast writes are replicated. The node keeps its replicas, and stays drained until it restarts.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
@@ -38,16 +41,21 @@ internal sealed class NodeDrainCommand : OrderCommand
             if (Stopwatch.GetElapsedTime(start) >= timeout)
                 throw new KvException(KvError.Unavailable, $"{member.Name} {Describe(left)}", Outcome.Unknown)
                 {
-                    Advice = $"{member.Name} still hands over. Keep its data until that is done. To wait for it, repeat the command. To lead again: 'sudo kvctl node drain {member.Name} --undo'",
+                    Advice = $"{member.Name} is still draining. Keep its data until it has finished. Repeat the command to wait, "
+                        + $"or cancel with 'sudo kvctl node drain {member.Name} --undo'",
                 };
-            await Task.Delay(s_askAgain, context.Interrupted);
+            await Task.Delay(s_pollInterval, context.Interrupted);
         }
 
-        context.Print(DrainDocument.Json(member.Name, request.IsUndo), request.IsUndo ? $"{member.Name} may lead again.\n" : $"{member.Name} is drained. Until it restarts, it leads only what no other node can. To undo that: 'sudo kvctl node drain {member.Name} --undo'.\n");
+        var text = request.IsUndo
+            ? $"{member.Name} is no longer drained.\n"
+            : $"{member.Name} is drained. Until it restarts, it leads a partition only if no other node can. "
+                + $"To undo, run 'sudo kvctl node drain {member.Name} --undo'.\n";
+        context.Print(DrainDocument.Json(member.Name, request.IsUndo), text);
         return ExitCode.Done;
     }
 
     private static string Describe(DrainReply left) => left.Led > 0
         ? $"still leads {left.Led} partitions, because no other node can take them yet"
-        : $"has {left.AtRiskWrites} fast writes that no majority has yet";
+        : $"has {left.AtRiskWrites} fast writes that are not yet replicated to a quorum";
 }

@@ -6,27 +6,30 @@ using KvStore.Protocol.Health;
 
 namespace KvStore.Daemon.Ctl.Commands.Cluster;
 
-/// <summary>`node safe-to-stop` and `node safe-to-wipe`: whether the cluster works on without some nodes, and whether it has all of their data.</summary>
+/// <summary>`node safe-to-stop` and `node safe-to-wipe`: checks whether quorum survives without some nodes, and whether other nodes have their data.</summary>
 internal sealed class NodeSafetyCommand : CtlCommand
 {
-    private readonly Argument<string[]> _nodes = Parameters.Operands("NODE", "their names");
-    private readonly Func<ClusterHealth, IReadOnlyCollection<ushort>, StopSafety> _judge;
+    private readonly Argument<string[]> _nodes = Parameters.Operands("NODE", "names of the nodes");
+    private readonly Func<ClusterHealth, IReadOnlyCollection<ushort>, StopSafety> _check;
 
-    private NodeSafetyCommand(string name, string description, Func<ClusterHealth, IReadOnlyCollection<ushort>, StopSafety> judge) : base(name, description, $"kvctl node {name} n3")
+    private NodeSafetyCommand(string name, string description, Func<ClusterHealth, IReadOnlyCollection<ushort>, StopSafety> check)
+        : base(name, description, $"kvctl node {name} n3")
     {
-        _judge = judge;
+        _check = check;
         Arguments.Add(_nodes);
     }
 
-    public static NodeSafetyCommand Stop() => new("safe-to-stop", "check whether nodes may stop now; status 0 or 5", StopSafety.ByHand);
+    public static NodeSafetyCommand Stop() => new("safe-to-stop", "check whether quorum survives stopping the nodes", StopSafety.ByHand);
 
-    public static NodeSafetyCommand Wipe() => new("safe-to-wipe", "check whether their data may be deleted; status 0 or 5", StopSafety.WithoutData);
+    public static NodeSafetyCommand Wipe() => new("safe-to-wipe", "check whether the nodes' data is safe to delete", StopSafety.WithoutData);
+
+    public override string Details => "Exits with status 0 if it is safe, and with 5 if it is not.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         await using var client = await context.ConnectAsync();
         var cluster = await ClusterSurvey.AskAsync(client, context);
-        var safety = _judge(cluster, [.. parse.GetRequiredValue(_nodes).Select(name => ClusterSurvey.Find(cluster.Topology, name).Node)]);
+        var safety = _check(cluster, [.. parse.GetRequiredValue(_nodes).Select(name => ClusterSurvey.Find(cluster.Topology, name).Node)]);
         context.Print(StopDocument.Json(safety), StopDocument.Text(safety));
         return safety.IsSafe ? ExitCode.Done : ExitCode.Refused;
     }

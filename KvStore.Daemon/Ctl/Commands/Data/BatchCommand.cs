@@ -9,24 +9,28 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Commands.Data;
 
-/// <summary>`batch -|@FILE`: puts and deletes that take effect together. Speaks JSON lines on both sides.</summary>
+/// <summary>`batch -|@FILE`: puts and deletes that take effect together. Input and output are JSON lines.</summary>
 internal sealed class BatchCommand : CtlCommand
 {
-    private readonly Argument<string> _source = Parameters.Operand("-|@FILE", "standard input or a file, with JSON operations: lines or an array");
+    private readonly Argument<string> _source = Parameters.Operand("-|@FILE", "operations as JSON lines or a JSON array, from standard input (-) or a file");
     private readonly WriteModeOptions _mode = new();
-    private readonly Option<bool> _perPartition = Parameters.Flag("--per-partition", "allow keys of several partitions; each partition is atomic and has its own outcome");
+    private readonly Option<bool> _perPartition =
+        Parameters.Flag("--per-partition", "allow keys from several partitions; the batch is then atomic per partition, each with its own outcome");
 
-    public BatchCommand() : base("batch", "put and delete several keys at once, all or nothing", "kvctl batch @operations.jsonl")
+    public BatchCommand() : base("batch", "apply several puts and deletes atomically", "kvctl batch @operations.jsonl")
     {
         Arguments.Add(_source);
         foreach (Option option in (Option[])[_mode.Strong, _mode.Fast, _mode.RequestId, _perPartition]) Options.Add(option);
         Exclusive(_mode.Strong, _mode.Fast);
     }
 
+    public override string Details =>
+        "An operation looks like {\"op\":\"put\",\"key\":\"k\",\"value\":\"v\"}. All keys must be in one partition; keys with the same {hash tag} always are.";
+
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var source = parse.GetRequiredValue(_source);
-        if (!ValueSource.IsStream(source)) throw new UsageException($"'{source}': the operations come from - or @FILE");
+        if (!ValueSource.IsStream(source)) throw new UsageException($"'{source}': expected - (standard input) or @FILE");
         await using var input = ValueSource.OpenStream(source, context.Streams.OpenInput);
         var operations = (await BatchOperations.ReadAsync(input, context.Interrupted))?.ToArray();
         context = context.WithJson().ToTheEnd();
@@ -62,11 +66,11 @@ internal sealed class BatchCommand : CtlCommand
         }
     }
 
-    /// <summary>One error for all. Only the operation at which the batch failed has a record to tell of.</summary>
+    /// <summary>Reports one error for every operation. Only the operation at which the batch failed has a current revision.</summary>
     private static int FailAll(WriteOperation[] operations, KvException e, WriteMode mode, NodeNames names, CtlContext context)
     {
         var error = CtlError.Of(e);
-        if (error.Outcome == Outcome.None) error = error with { Outcome = Outcome.NotApplied }; // it was refused before anything was sent
+        if (error.Outcome == Outcome.None) error = error with { Outcome = Outcome.NotApplied }; // Nothing was sent.
         for (var i = 0; i < operations.Length; i++)
             context.Fail(i == (e.Operation ?? 0) ? error : error with { Current = null }, operations[i].Key.ToArray(), mode.Name(), names);
         return error.ExitCode;
@@ -79,7 +83,8 @@ internal sealed class BatchCommand : CtlCommand
         {
             var key = operations[i].Key.ToArray();
             if (results[i].Error == KvError.None) context.Print(WriteDocument.Json(key, operations[i].Kind, results[i], names, elapsedUs, options.RequestId));
-            code = ExitCode.Combine(code, results[i].Error == KvError.None ? ExitCode.Done : context.Fail(CtlError.Of(results[i]), key, options.Mode.Name(), names));
+            code = ExitCode.Combine(
+                code, results[i].Error == KvError.None ? ExitCode.Done : context.Fail(CtlError.Of(results[i]), key, options.Mode.Name(), names));
         }
 
         return code!.Value;

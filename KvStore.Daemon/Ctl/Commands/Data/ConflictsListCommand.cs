@@ -7,20 +7,24 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Commands.Data;
 
-/// <summary>`conflicts list`: writes that lost against others, the oldest of each partition first.</summary>
+/// <summary>`conflicts list`: lists the discarded writes, the oldest of each partition first.</summary>
 internal sealed class ConflictsListCommand : CtlCommand
 {
     /// <summary>How many partitions are asked at once.</summary>
     private const int AtOnce = 16;
 
-    private readonly Option<string?> _key = Parameters.Text("--key", "KEY", "only those of this key");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is in base64");
+    private readonly Option<string?> _key = Parameters.Text("--key", "KEY", "list only the conflicts of this key");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
 
-    public ConflictsListCommand() : base("list", "list writes that lost against others", "kvctl conflicts list")
+    public ConflictsListCommand() : base("list", "list fast writes discarded in conflicts", "kvctl conflicts list")
     {
         Options.Add(_key);
         Options.Add(_keyBase64);
     }
+
+    public override string Details =>
+        "A node that is cut off from a partition's primary still accepts fast writes, and merges them later. If another write to the same key wins, "
+        + "the discarded write is kept here for 30 days.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
@@ -46,7 +50,7 @@ internal sealed class ConflictsListCommand : CtlCommand
         }
     }
 
-    /// <summary>Without their values, which can be large.</summary>
+    /// <summary>Reads the conflicts of a partition, and drops their values, which can be large.</summary>
     private static async Task<List<KeptConflict>> ReadAsync(KvClient client, ushort partition, byte[]? key, CancellationToken cancellation)
     {
         var found = new List<KeptConflict>();

@@ -5,21 +5,23 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Data;
 
-/// <summary>`conflicts restore`: writes what lost again, unless the key has changed since.</summary>
-internal sealed class ConflictsRestoreCommand() : ConflictCommand("restore", "write what lost again, unless the key has changed since", "kvctl conflicts restore 17.318.0")
+/// <summary>`conflicts restore`: reapplies a discarded write, unless the key has changed since.</summary>
+internal sealed class ConflictsRestoreCommand() : ConflictCommand("restore", "reapply a discarded write", "kvctl conflicts restore 17.318.0")
 {
+    public override string Details => "Fails with status 4 if the key has changed since the conflict.";
+
     protected override async Task<int> RunAsync(KvClient client, KeptConflict kept, ReadResult now, NodeNames names, CtlContext context)
     {
         var conflict = kept.Conflict;
         var key = conflict.Key.ToArray();
         var restMs = (long)conflict.ExpiresAtMs - DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
-        if (conflict.ExpiresAtMs != 0 && restMs <= 0) return Missing(context, "the value that lost has expired since");
+        if (conflict.ExpiresAtMs != 0 && restMs <= 0) return Missing(context, "the discarded value has expired");
         if (!conflict.IsWinner(now))
         {
-            var changed = new CtlError(KvError.ConditionFailed, "the key has changed since", Outcome.NotApplied)
+            var changed = new CtlError(KvError.ConditionFailed, "the key has changed since the conflict", Outcome.NotApplied)
             {
                 Current = now.Revision,
-                Advice = $"look at both values with 'kvctl conflicts show {kept.Id}'",
+                Advice = $"compare both values with 'kvctl conflicts show {kept.Id}'",
             };
             return context.Fail(changed, key, WriteMode.Strong.Name(), names);
         }
@@ -32,14 +34,16 @@ internal sealed class ConflictsRestoreCommand() : ConflictCommand("restore", "wr
         var result = conflict.IsDeletion
             ? await client.DeleteAsync(key, options, context.Interrupted)
             : await client.PutAsync(key, conflict.Value, options, context.Interrupted);
-        context.Print(WriteDocument.Json(key, kind, result, names, (long)Stopwatch.GetElapsedTime(start).TotalMicroseconds), WriteDocument.Text(key, kind, result, names, namesKey: true));
+        context.Print(
+            WriteDocument.Json(key, kind, result, names, (long)Stopwatch.GetElapsedTime(start).TotalMicroseconds),
+            WriteDocument.Text(key, kind, result, names, namesKey: true));
         try
         {
             await client.EndConflictAsync(kept.Id);
         }
         catch (KvException e)
         {
-            context.Say($"kvctl: the conflict is still in the journal: {e.Message}");
+            context.Say($"kvctl: the write was restored, but the conflict is still listed: {e.Message}");
         }
 
         return ExitCode.Done;

@@ -5,7 +5,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Ctl.Commands.Data;
 
 /// <summary>`conflicts show`: one conflict with both values.</summary>
-internal sealed class ConflictsShowCommand() : ConflictCommand("show", "show what lost, and what the key has now", "kvctl conflicts show 17.318.0")
+internal sealed class ConflictsShowCommand() : ConflictCommand("show", "show the discarded and the current value", "kvctl conflicts show 17.318.0")
 {
     protected override Task<int> RunAsync(KvClient client, KeptConflict kept, ReadResult now, NodeNames names, CtlContext context)
     {

@@ -5,15 +5,15 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Data;
 
-/// <summary>`delete KEY...` and `delete --prefix PREFIX`: deletes keys. That one is absent is not an error.</summary>
+/// <summary>`delete KEY...` and `delete --prefix PREFIX`: deletes keys. A missing key is not an error.</summary>
 internal sealed class DeleteCommand : CtlCommand
 {
-    private readonly Argument<string[]> _keys = Parameters.OptionalOperands("KEY", "the keys");
-    private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "instead of KEY: all keys that begin with this; prints how many there were");
+    private readonly Argument<string[]> _keys = Parameters.OptionalOperands("KEY", "keys to delete");
+    private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "delete all keys with this prefix, instead of KEY, and print the count");
     private readonly WriteModeOptions _mode = new();
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "every KEY, or PREFIX, is in base64");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY and PREFIX are base64-encoded");
 
-    public DeleteCommand() : base("delete", "delete keys; deleting an absent key succeeds", "kvctl delete user/42 user/43")
+    public DeleteCommand() : base("delete", "delete keys; a missing key is not an error", "kvctl delete user/42 user/43")
     {
         Arguments.Add(_keys);
         foreach (Option option in (Option[])[_prefix, _mode.Strong, _mode.Fast, _mode.IfVersion, _mode.RequestId, _keyBase64]) Options.Add(option);

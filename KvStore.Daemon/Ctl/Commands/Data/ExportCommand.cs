@@ -14,11 +14,12 @@ internal sealed class ExportCommand : CtlCommand
 {
     private const uint PageBytes = 4 << 20;
 
-    private readonly Argument<string?> _prefix = Parameters.OptionalOperand("PREFIX", "only keys with this prefix");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "PREFIX is in base64");
-    private readonly Option<bool> _local = Parameters.Flag("--local", "needs no majority: where there is no primary, any replica answers, and may be old");
+    private readonly Argument<string?> _prefix = Parameters.OptionalOperand("PREFIX", "export only keys with this prefix");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "PREFIX is base64-encoded");
+    private readonly Option<bool> _local =
+        Parameters.Flag("--local", "do not require a quorum: partitions without a primary are read from any replica, and may be stale");
 
-    public ExportCommand() : base("export", "print records as JSON lines", "kvctl export user/")
+    public ExportCommand() : base("export", "export records as JSON lines", "kvctl export user/")
     {
         Arguments.Add(_prefix);
         Options.Add(_keyBase64);
@@ -37,14 +38,16 @@ internal sealed class ExportCommand : CtlCommand
         return ExitCode.Done;
     }
 
-    /// <summary>The next page is on its way while one is printed.</summary>
-    /// <returns>The least that a page has achieved.</returns>
+    /// <summary>Prints all pages. The next page is prefetched while one is printed.</summary>
+    /// <returns>The weakest consistency of any page.</returns>
     private static async Task<ReadConsistency> PrintAsync(KvClient client, ScanRequest request, CtlContext context)
     {
         var achieved = request.Consistency;
         var bytes = 0L;
-        // On a terminal the records themselves are there to be seen.
-        using var progress = context.Streams.OutIsTerminal || context.Settings.Json ? null : new Progress(context, "exporting", () => (Interlocked.Read(ref bytes), null));
+        // On a terminal, the printed records already show the progress.
+        using var progress = context.Streams.OutIsTerminal || context.Settings.Json
+            ? null
+            : new Progress(context, "exporting", () => (Interlocked.Read(ref bytes), null));
         for (var pending = ReadAsync(request); ;)
         {
             var page = await pending;
@@ -60,6 +63,7 @@ internal sealed class ExportCommand : CtlCommand
             if (!page.More) return achieved;
         }
 
-        Task<ScanPage> ReadAsync(ScanRequest page) => context.Retry.RunAsync(async _ => await client.ScanPageAsync(page, cancellation: context.Interrupted), context.Interrupted);
+        Task<ScanPage> ReadAsync(ScanRequest page) =>
+            context.Retry.RunAsync(async _ => await client.ScanPageAsync(page, cancellation: context.Interrupted), context.Interrupted);
     }
 }

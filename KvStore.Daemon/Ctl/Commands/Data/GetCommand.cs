@@ -16,13 +16,13 @@ internal sealed class GetCommand : CtlCommand
     /// <summary>How many keys are read at once. Each value may have 16 MiB.</summary>
     private const int AtOnce = 32;
 
-    private readonly Argument<string[]> _keys = Parameters.Operands("KEY", "the keys");
+    private readonly Argument<string[]> _keys = Parameters.Operands("KEY", "keys to read");
     private readonly ReadModeOptions _mode = new();
-    private readonly Option<bool> _raw = Parameters.Flag("--raw", "print exactly the bytes of the values, without line feeds, also on a terminal");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "every KEY is in base64");
+    private readonly Option<bool> _raw = Parameters.Flag("--raw", "print the exact bytes of the values, with no escaping and no trailing newline");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
 
     private readonly Option<WireRevision?> _atLeast = Parameters.Word<WireRevision?>(
-        "--at-least", "REVISION", "see at least the write that returned this revision",
+        "--at-least", "REVISION", "read your write: return data no older than this revision",
         "a revision (term.index@ms.counter.nID)",
         (string word, out WireRevision? value) =>
         {
@@ -32,7 +32,7 @@ internal sealed class GetCommand : CtlCommand
         },
         otherwise: null);
 
-    public GetCommand() : base("get", "read values", "kvctl get user/42 --quorum")
+    public GetCommand() : base("get", "get the values of keys", "kvctl get user/42 --quorum")
     {
         Arguments.Add(_keys);
         foreach (Option option in (Option[])[.. _mode.All, _atLeast, _raw, _keyBase64]) Options.Add(option);
@@ -74,7 +74,7 @@ internal sealed class GetCommand : CtlCommand
         }
     }
 
-    /// <summary>Each key has a request of its own, because the answer to many has no room for all that an error says.</summary>
+    /// <summary>Sends one request per key, because the reply to a multi-key read does not carry the details of an error.</summary>
     private static async Task<Answer> ReadAsync(KvClient client, byte[] key, ReadOptions options, CtlContext context)
     {
         var start = Stopwatch.GetTimestamp();
@@ -104,7 +104,8 @@ internal sealed class GetCommand : CtlCommand
                 return result.Found ? ExitCode.Done : ExitCode.NotFound;
             }
 
-            if (ReadModeOptions.Warning(requested, result.Achieved, result.StalenessMs) is { } warning) context.Say($"kvctl: {KeyText.Display(key)}: {warning}");
+            if (ReadModeOptions.Warning(requested, result.Achieved, result.StalenessMs) is { } warning)
+                context.Say($"kvctl: {KeyText.Display(key)}: {warning}");
             if (result.Found)
             {
                 if (context.Streams.OutIsTerminal && !raw) context.Print(KeyText.DisplayLines(result.Value.Span));

@@ -13,14 +13,14 @@ namespace KvStore.Daemon.Ctl.Commands.Data;
 internal sealed class ImportCommand : CtlCommand
 {
     private readonly Argument<string> _source = Parameters.Operand(
-        "FILE|-", "a file with JSON records, as lines or an array, also gzipped; or - for standard input");
+        "FILE|-", "records as JSON lines or a JSON array, optionally gzipped; - reads standard input");
     private readonly WriteModeOptions _mode = new();
-    private readonly Option<bool> _ifAbsent = Parameters.Flag("--if-absent", "only keys that have no record; implies --strong");
-    private readonly Option<long?> _offset = Parameters.Number("--offset", "BYTES", "begin there: continues an import that stopped", 0, long.MaxValue);
-    private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "put this before every key");
+    private readonly Option<bool> _ifAbsent = Parameters.Flag("--if-absent", "skip keys that already exist; implies --strong");
+    private readonly Option<long?> _offset = Parameters.Number("--offset", "BYTES", "resume an interrupted import at this byte offset", 0, long.MaxValue);
+    private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "prepend this to every key");
 
     private readonly Option<ImportFormat?> _format = Parameters.Word<ImportFormat?>(
-        "--format", "kvd|etcd|consul", "who wrote the input (default: recognise it by its fields)", "kvd, etcd or consul",
+        "--format", "kvd|etcd|consul", "input format (default: detected from the fields)", "kvd, etcd or consul",
         (string word, out ImportFormat? format) =>
         {
             format = Enum.GetValues<ImportFormat>().Cast<ImportFormat?>().FirstOrDefault(known => ImportRecords.NameOf(known!.Value) == word);
@@ -28,7 +28,7 @@ internal sealed class ImportCommand : CtlCommand
         },
         otherwise: null);
 
-    public ImportCommand() : base("import", "write records from JSON, also that of etcd and Consul", "kvctl import users.jsonl")
+    public ImportCommand() : base("import", "import JSON records from kvd, etcd or Consul", "kvctl import users.jsonl")
     {
         Arguments.Add(_source);
         _format.CompletionSources.Clear();

@@ -7,24 +7,29 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Data;
 
-/// <summary>`outcome ID --key KEY`: what became of a write that was sent with --request-id. It ends as the write would have ended.</summary>
+/// <summary>`outcome ID --key KEY`: resolves a write that was sent with --request-id, and exits with the status that the write would have had.</summary>
 internal sealed class OutcomeCommand : CtlCommand
 {
-    private readonly Argument<IdempotencyId> _id = Parameters.Operand<IdempotencyId>("ID", "the --request-id of the write", RequestIds.Expected, RequestIds.TryParse);
-    private readonly Option<string?> _key = Parameters.Text("--key", "KEY", "a key that the write was about");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is in base64");
+    private readonly Argument<IdempotencyId> _id =
+        Parameters.Operand<IdempotencyId>("ID", "the --request-id of the write", RequestIds.Expected, RequestIds.TryParse);
+    private readonly Option<string?> _key = Parameters.Text("--key", "KEY", "a key of the write (required)");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
 
-    public OutcomeCommand() : base("outcome", "see what became of a write, and end it if it has not taken effect", "kvctl outcome 1795360600000:order-7 --key order/7")
+    public OutcomeCommand() : base("outcome", "resolve the outcome of a write by its request ID", "kvctl outcome 1795360600000:order-7 --key order/7")
     {
         Arguments.Add(_id);
         Options.Add(_key);
         Options.Add(_keyBase64);
     }
 
+    public override string Details =>
+        "Use it after a write with --request-id has ended with status 6 (outcome unknown). It reports whether the write was applied. If it was not, "
+        + "it is aborted, so that it cannot be applied later.";
+
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var id = parse.GetValue(_id);
-        var word = parse.GetValue(_key) ?? throw new UsageException("--key is missing: the nodes that hold a key of the write know what became of it");
+        var word = parse.GetValue(_key) ?? throw new UsageException("--key is missing: it selects the partition that knows the write's outcome");
         var key = ValueSource.Key(word, parse.GetValue(_keyBase64));
         try
         {
@@ -34,12 +39,14 @@ internal sealed class OutcomeCommand : CtlCommand
             var result = await client.OutcomeAsync(id, key, context.Interrupted);
             var elapsedUs = (long)Stopwatch.GetElapsedTime(start).TotalMicroseconds;
             var nodes = await names.GetAsync();
-            context.Print(WriteDocument.Json(key, WriteKind.Check, result, nodes, elapsedUs, id), WriteDocument.Text(key, WriteKind.Check, result, nodes, namesKey: false));
+            context.Print(
+                WriteDocument.Json(key, WriteKind.Check, result, nodes, elapsedUs, id),
+                WriteDocument.Text(key, WriteKind.Check, result, nodes, namesKey: false));
             return ExitCode.Done;
         }
         catch (KvException e)
         {
-            // That no write was found is an answer here. If there was no answer, the write is as unknown as before.
+            // NotFound is a definite answer here. Without a reply, the outcome of the write stays unknown.
             var error = CtlError.Of(e);
             if (error.Outcome == Outcome.None) error = error with { Outcome = Outcome.Unknown };
             var code = context.Fail(error, key, WriteMode.Strong.Name());

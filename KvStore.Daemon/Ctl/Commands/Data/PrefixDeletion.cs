@@ -20,7 +20,7 @@ internal static class PrefixDeletion
             await using (writer = new BulkWriter(client, partitions, mode, keepsExisting: false, context.Retry, context.Interrupted))
                 await DeleteAsync(client, prefix, mode == WriteMode.Strong ? ReadConsistency.Quorum : ReadConsistency.Local, writer, context);
             context.Print(DeleteDocument.Json(prefix, writer.Written), DeleteDocument.Text(writer.Written));
-            if (writer.Written == 0 && prefix[^1] == '*') context.Say("kvctl: a prefix is no pattern: leave out the *");
+            if (writer.Written == 0 && prefix[^1] == '*') context.Say("kvctl: --prefix takes no wildcards: leave out the *");
             return ExitCode.Done;
         }
         catch (Exception stopped) when (stopped is KvException or OperationCanceledException)

@@ -11,15 +11,16 @@ internal sealed class PutCommand : CtlCommand
 {
     private readonly Argument<string> _key = Parameters.Operand("KEY", "the key, 1 to 4096 bytes");
     private readonly Argument<string?> _value = Parameters.OptionalOperand(
-        "VALUE", "the value; - is standard input, @FILE a file, unless -- stands between KEY and VALUE");
-    private readonly Option<string?> _literal = Parameters.Literal("--value", "TEXT", "instead of VALUE: exactly this text, whatever it begins with");
+        "VALUE", "the value; - reads standard input and @FILE reads a file, unless -- comes between KEY and VALUE");
+    private readonly Option<string?> _literal = Parameters.Literal("--value", "TEXT", "use this text literally as the value, instead of VALUE");
     private readonly WriteModeOptions _mode = new();
-    private readonly Option<TimeSpan?> _ttl = Parameters.Duration("--ttl", "the record expires after this time");
-    private readonly Option<bool> _ifAbsent = Parameters.Flag("--if-absent", "only if there is no record; implies --strong");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is in base64");
-    private readonly Option<bool> _valueBase64 = Parameters.Flag("--value-base64", "VALUE, or what is read, is in base64");
+    private readonly Option<TimeSpan?> _ttl = Parameters.Duration("--ttl", "time to live: the key expires after this duration");
+    private readonly Option<bool> _ifAbsent = Parameters.Flag("--if-absent", "write only if the key does not exist; implies --strong");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
+    private readonly Option<bool> _valueBase64 =
+        Parameters.Flag("--value-base64", "the value is base64-encoded, also if it is read from a file or standard input");
 
-    public PutCommand() : base("put", "store a value", "kvctl put user/42 Ada --ttl 30m")
+    public PutCommand() : base("put", "set the value of a key", "kvctl put user/42 Ada --ttl 30m")
     {
         Arguments.Add(_key);
         Arguments.Add(_value);

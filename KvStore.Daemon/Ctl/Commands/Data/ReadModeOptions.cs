@@ -4,22 +4,22 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Data;
 
-/// <summary>--quorum, --local and --nearest, which all reading verbs share.</summary>
+/// <summary>--quorum, --local and --nearest, which all reading commands share.</summary>
 internal sealed class ReadModeOptions
 {
-    public Option<bool> Quorum { get; } = Parameters.Flag("--quorum", "reflect every acknowledged strong write; linearizable");
+    public Option<bool> Quorum { get; } = Parameters.Flag("--quorum", "linearizable read: sees every acknowledged strong write");
 
-    public Option<bool> Local { get; } = Parameters.Flag("--local", "ask the primary, or another replica if the primary cannot be reached (the default)");
+    public Option<bool> Local { get; } = Parameters.Flag("--local", "read from the primary, or from another replica if the primary is unreachable (default)");
 
-    public Option<bool> Nearest { get; } = Parameters.Flag("--nearest", "ask any replica: the cheapest read; may be old");
+    public Option<bool> Nearest { get; } = Parameters.Flag("--nearest", "read from any replica: cheapest, but may be stale");
 
     public Option[] All => [Quorum, Local, Nearest];
 
-    /// <summary>What a person must know of an answer that is less than was asked for; null if it is not.</summary>
+    /// <summary>Returns the warning for a read that got a weaker consistency than requested, or null.</summary>
     public static string? Warning(ReadConsistency requested, ReadConsistency achieved, ulong? stalenessMs) =>
         requested != ReadConsistency.Local || achieved != ReadConsistency.Nearest ? null
         : stalenessMs is { } ms ? $"the primary cannot be reached, so another replica answered: writes of the last {ms} ms may be missing"
-        : "the primary cannot be reached, so another replica answered: its data may be old";
+        : "the primary cannot be reached, so another replica answered: its data may be stale";
 
     public ReadConsistency Consistency(ParseResult parse, ReadConsistency otherwise)
     {

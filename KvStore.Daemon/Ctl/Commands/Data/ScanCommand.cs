@@ -12,15 +12,15 @@ namespace KvStore.Daemon.Ctl.Commands.Data;
 /// <summary>`scan [PREFIX]`: records in key order, across partitions.</summary>
 internal sealed class ScanCommand : CtlCommand
 {
-    private readonly Argument<string?> _prefix = Parameters.OptionalOperand("PREFIX", "only keys with this prefix");
-    private readonly Option<string?> _start = Parameters.Text("--start", "KEY", "begin with this key");
-    private readonly Option<string?> _end = Parameters.Text("--end", "KEY", "end before this key");
+    private readonly Argument<string?> _prefix = Parameters.OptionalOperand("PREFIX", "list only keys with this prefix");
+    private readonly Option<string?> _start = Parameters.Text("--start", "KEY", "start of the key range (inclusive)");
+    private readonly Option<string?> _end = Parameters.Text("--end", "KEY", "end of the key range (exclusive)");
     private readonly Option<long?> _limit = Parameters.Number("--limit", "N", "stop after N records (default: print all)", 1, long.MaxValue);
-    private readonly Option<bool> _keysOnly = Parameters.Flag("--keys-only", "print no values");
-    private readonly Option<bool> _null = Parameters.Flag("--null", "print only keys, each ended by the byte NUL, for xargs -0");
-    private readonly Option<bool> _count = Parameters.Flag("--count", "print only how many records there are");
+    private readonly Option<bool> _keysOnly = Parameters.Flag("--keys-only", "print keys without values");
+    private readonly Option<bool> _null = Parameters.Flag("--null", "print only keys, NUL-terminated, for xargs -0");
+    private readonly Option<bool> _count = Parameters.Flag("--count", "print only the number of records");
     private readonly ReadModeOptions _mode = new();
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "PREFIX, --start and --end are in base64");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "PREFIX, --start and --end are base64-encoded");
 
     private readonly Option<ReadOnlyMemory<byte>?> _cursor = Parameters.Word<ReadOnlyMemory<byte>?>(
         "--cursor", "C", "continue a scan that stopped at its --limit; repeat its other options",
@@ -33,7 +33,7 @@ internal sealed class ScanCommand : CtlCommand
         },
         otherwise: null);
 
-    public ScanCommand() : base("scan", "print records in key order", "kvctl scan user/ --limit 10")
+    public ScanCommand() : base("scan", "list keys and values in key order", "kvctl scan user/ --limit 10")
     {
         Arguments.Add(_prefix);
         _null.Aliases.Add("-0");
@@ -75,7 +75,7 @@ internal sealed class ScanCommand : CtlCommand
         }
     }
 
-    /// <summary>Page after page; the next one is on its way while one is printed.</summary>
+    /// <summary>Prints all pages. The next page is prefetched while one is printed.</summary>
     private static async Task PrintAsync(KvClient client, ScanRequest request, long limit, Form form, CtlContext context)
     {
         var left = limit;
@@ -100,9 +100,10 @@ internal sealed class ScanCommand : CtlCommand
         }
     }
 
-    /// <summary>All that is printed may be as old as the oldest page that no primary answered.</summary>
+    /// <summary>Returns the staler page: the output is as stale as the stalest page that a follower served.</summary>
     private static ScanPage Older(ScanPage? before, ScanPage next) =>
-        before?.Achieved == ReadConsistency.Nearest && (next.Achieved != ReadConsistency.Nearest || before.StalenessMs is null || before.StalenessMs >= next.StalenessMs) ? before : next;
+        before?.Achieved == ReadConsistency.Nearest
+            && (next.Achieved != ReadConsistency.Nearest || before.StalenessMs is null || before.StalenessMs >= next.StalenessMs) ? before : next;
 
     private static Task<ScanPage> PageAsync(KvClient client, ScanRequest request, long left, CtlContext context)
     {
@@ -122,7 +123,7 @@ internal sealed class ScanCommand : CtlCommand
                 continue;
             }
 
-            // The reader would take its parts for other keys, and perhaps delete those.
+            // The consumer would split such a key into other keys, and perhaps delete those.
             if (form == Form.NulTerminatedKeys && record.Key.Span.Contains((byte)0))
             {
                 context.Flush();
@@ -141,7 +142,7 @@ internal sealed class ScanCommand : CtlCommand
         }
     }
 
-    /// <summary>Any client may have written them, and a terminal would obey their escape sequences.</summary>
+    /// <summary>Escapes the bytes on a terminal, which would otherwise execute escape sequences that any client can store.</summary>
     private static void PrintBytes(ReadOnlySpan<byte> bytes, CtlContext context)
     {
         if (context.Streams.OutIsTerminal) context.Print(KeyText.Display(bytes));

@@ -4,11 +4,11 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Data;
 
-/// <summary>--strong, --fast, --if-version and --request-id, which the writing verbs share.</summary>
+/// <summary>--strong, --fast, --if-version and --request-id, which the writing commands share.</summary>
 internal sealed class WriteModeOptions
 {
     private readonly Option<WriteCondition?> _ifVersion = Parameters.Word<WriteCondition?>(
-        "--if-version", "REVISION", "only if the record has this revision or version; implies --strong",
+        "--if-version", "REVISION", "compare-and-swap: write only if the key has this revision or version; implies --strong",
         Conditions.Expected,
         (string word, out WriteCondition? value) =>
         {
@@ -19,12 +19,15 @@ internal sealed class WriteModeOptions
         otherwise: null);
 
     private readonly Option<IdempotencyId> _requestId = Parameters.Word<IdempotencyId>(
-        "--request-id", "ID", "an id TIME:NAME; until TIME (ms since 1970, at most an hour ahead), a repeated write is not done twice, but says what became of the first; implies --strong",
+        "--request-id", "ID",
+        "idempotency ID of the form TIME:NAME. Until TIME (Unix time in ms, at most 1h ahead), "
+        + "a retry returns the first write's outcome instead of writing again; implies --strong",
         RequestIds.Expected, RequestIds.TryParse, otherwise: default);
 
-    public Option<bool> Strong { get; } = Parameters.Flag("--strong", "answer when two of three replicas have it on disk; linearizable (the default)");
+    public Option<bool> Strong { get; } =
+        Parameters.Flag("--strong", "acknowledge when a quorum (two of three replicas) has the write on disk; linearizable (default)");
 
-    public Option<bool> Fast { get; } = Parameters.Flag("--fast", "answer when the primary has it on disk");
+    public Option<bool> Fast { get; } = Parameters.Flag("--fast", "acknowledge when the primary has the write on disk; it is replicated asynchronously");
 
     public Option IfVersion => _ifVersion;
 
@@ -35,7 +38,7 @@ internal sealed class WriteModeOptions
     /// <summary>None if it was not given.</summary>
     public IdempotencyId IdOf(ParseResult parse) => parse.GetValue(_requestId);
 
-    /// <summary>The mode that was asked for. A majority decides about conditions and remembers ids, so they ask for strong.</summary>
+    /// <summary>Returns the requested mode. Conditions and idempotency IDs need a quorum, so they imply strong.</summary>
     /// <exception cref="UsageException">--fast together with one of these.</exception>
     public WriteMode Mode(ParseResult parse, WriteMode otherwise, bool conditional)
     {

@@ -8,11 +8,11 @@ using KvStore.Protocol.Tracing;
 
 namespace KvStore.Daemon.Ctl.Commands.Data;
 
-/// <summary>Sends one write for each key and prints how each ended: what put and delete have in common.</summary>
+/// <summary>The part that put and delete share: it sends one write per key and prints each outcome.</summary>
 /// <param name="context">From <see cref="CtlContext.ToTheEnd"/>, because all of the writes were asked for.</param>
 internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions options)
 {
-    /// <summary>How many deletes are under way at once.</summary>
+    /// <summary>How many deletes are in flight at once.</summary>
     private const int AtOnce = 128;
 
     /// <param name="value">What to put; empty for deletes.</param>
@@ -25,7 +25,7 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
         }
         catch (KvException e)
         {
-            // Nothing was sent, so the write is as certain not to happen as can be.
+            // Nothing was sent, so the write is definitely not applied.
             return FailAll(keys, CtlError.Of(e) with { Outcome = Outcome.NotApplied });
         }
 
@@ -53,7 +53,8 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
                 ? await client.PutAsync(key, value, options, context.Interrupted)
                 : await client.DeleteAsync(key, options, context.Interrupted);
             var elapsedUs = ElapsedUs(start);
-            return new Answer(result, null, elapsedUs, await RequestTrace.AskAsync(client, TimesRequest.OfWrite(result.Partition, result.Revision.Index), start, context));
+            return new Answer(
+                result, null, elapsedUs, await RequestTrace.AskAsync(client, TimesRequest.OfWrite(result.Partition, result.Revision.Index), start, context));
         }
         catch (KvException e)
         {
@@ -66,14 +67,17 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
         if (write.Error is { } error)
         {
             if (error.Outcome == Outcome.Unknown && error.Code != KvError.IdExpired && !options.RequestId.IsNone)
-                error = error with { Advice = $"repeat the command, or ask what became of the write: kvctl outcome {options.RequestId} --key {KeyText.Display(key)}" };
+                error =
+                    error with { Advice = $"repeat the command, or query the write's outcome: kvctl outcome {options.RequestId} --key {KeyText.Display(key)}" };
             return context.Fail(error, key, options.Mode.Name(), names);
         }
 
-        context.Print(WriteDocument.Json(key, kind, write.Result, names, write.ElapsedUs, options.RequestId).Trace(write.Steps, names), WriteDocument.Text(key, kind, write.Result, names, namesKey));
+        context.Print(
+            WriteDocument.Json(key, kind, write.Result, names, write.ElapsedUs, options.RequestId).Trace(write.Steps, names),
+            WriteDocument.Text(key, kind, write.Result, names, namesKey));
         if (!context.Settings.Json) RequestTrace.Say(write.Steps, names, write.ElapsedUs, context);
         if (kind == WriteKind.Delete && !write.Result.Existed && key[^1] == '*' && !context.Settings.Json)
-            context.Say("kvctl: a key is no pattern; to delete all keys with the same beginning, use --prefix");
+            context.Say("kvctl: keys take no wildcards; to delete all keys with a prefix, use --prefix");
         return ExitCode.Done;
     }
 

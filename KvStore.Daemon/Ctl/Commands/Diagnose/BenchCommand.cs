@@ -13,7 +13,7 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Commands.Diagnose;
 
-/// <summary>`bench`: a load and what it measured.</summary>
+/// <summary>`bench`: generates load, and reports throughput and latency.</summary>
 internal sealed class BenchCommand : CtlCommand
 {
     private const int MaxKeys = 10_000_000;
@@ -24,21 +24,22 @@ internal sealed class BenchCommand : CtlCommand
     private readonly Option<long?> _clients = Parameters.Number("--clients", "N", "number of clients (default 16)", 1, MaxLoops);
     private readonly Option<long?> _depth = Parameters.Number("--depth", "D", "requests in flight per client (default 1)", 1, 1000);
     private readonly Option<long?> _connections = Parameters.Number(
-        "--connections", "N", "connections to each node, which the clients share (default 1)", 1, MaxConnections);
+        "--connections", "N", "connections per node, shared by the clients (default 1)", 1, MaxConnections);
 
     private readonly Option<long?> _rate = Parameters.Number(
-        "--rate", "N", "begin N operations per second, however long they take, and count the latency from when each was due", 1, 10_000_000);
+        "--rate", "N", "open-loop load: start N operations per second, and measure latency from each scheduled start", 1, 10_000_000);
 
     private readonly Option<long?> _ops = Parameters.Number("--ops", "N", "stop after N operations", 1, long.MaxValue);
     private readonly Option<TimeSpan?> _duration = Parameters.Duration("--duration", "stop after this time (default 10s)");
 
     private readonly Option<OperationMix> _mix = Parameters.Word<OperationMix>(
-        "--mix", "get=W,put=W", "which operations, by weight (default get=95,put=5)", "weights such as get=95,put=5", OperationMix.TryParse, new OperationMix(95, 5));
+        "--mix", "get=W,put=W", "relative weights of the operations (default get=95,put=5)", "weights such as get=95,put=5", OperationMix.TryParse,
+        new OperationMix(95, 5));
 
-    private readonly Option<long?> _keys = Parameters.Number("--keys", "N", "how many different keys (default 100000)", 1, MaxKeys);
+    private readonly Option<long?> _keys = Parameters.Number("--keys", "N", "number of distinct keys (default 100000)", 1, MaxKeys);
 
     private readonly Option<int?> _valueSize = Parameters.Word<int?>(
-        "--value-size", "B", "bytes of each value (default 256)", $"a size from 0 to {Limits.ValueBytes} such as 256 or 4KiB",
+        "--value-size", "B", "value size in bytes (default 256)", $"a size from 0 to {Limits.ValueBytes} such as 256 or 4KiB",
         (string word, out int? value) =>
         {
             var ok = SizeText.TryParse(word, out var size) && size <= Limits.ValueBytes;
@@ -48,16 +49,16 @@ internal sealed class BenchCommand : CtlCommand
         otherwise: null);
 
     private readonly Option<double> _zipf = Parameters.Word<double>(
-        "--zipf", "S", "skew of the keys, as the exponent of a Zipf distribution; 0 is uniform (default 0)", "a number from 0 to 5",
+        "--zipf", "S", "Zipf exponent of the key distribution; 0 is uniform (default 0)", "a number from 0 to 5",
         (string word, out double value) =>
             double.TryParse(word, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out value) && value <= 5,
         otherwise: 0);
 
-    private readonly Option<bool> _noFill = Parameters.Flag("--no-fill", "do not store the keys first; gets may then find nothing");
+    private readonly Option<bool> _noFill = Parameters.Flag("--no-fill", "do not preload the keys; gets may then miss");
     private readonly WriteModeOptions _write = new();
     private readonly ReadModeOptions _read = new();
 
-    public BenchCommand() : base("bench", "generate load and measure it", "kvctl bench --clients 64 --mix put=1 --duration 10s")
+    public BenchCommand() : base("bench", "benchmark throughput and latency", "kvctl bench --clients 64 --mix put=1 --duration 10s")
     {
         foreach (Option option in (Option[])[
             _clients, _depth, _connections, _rate, _ops, _duration, _mix, _keys, _valueSize, _write.Strong, _write.Fast, .. _read.All, _zipf, _noFill])
@@ -71,14 +72,14 @@ internal sealed class BenchCommand : CtlCommand
     {
         var plan = Plan(parse, context);
         if (plan.Loops > MaxLoops) throw new UsageException($"--clients times --depth is at most {MaxLoops}");
-        if (plan.Connections > plan.Loops) throw new UsageException("--connections is at most --clients times --depth: the others would carry nothing");
+        if (plan.Connections > plan.Loops) throw new UsageException("--connections is at most --clients times --depth: more connections would be idle");
         await using var clients = new Clients();
         await clients.ConnectAsync(plan.Connections, context);
         var run = new LoadRun(clients.All, plan, context.Interrupted);
         using var progress = new LoadProgress(run, context.Streams);
         if (plan.Mix.Gets > 0 && !parse.GetValue(_noFill))
         {
-            context.Say($"storing {HumanText.Count(plan.Keys)} keys of {plan.ValueSize} bytes first (--no-fill leaves this out)");
+            context.Say($"preloading {HumanText.Count(plan.Keys)} keys of {plan.ValueSize} bytes (--no-fill skips this)");
             await run.FillAsync();
         }
 
@@ -109,7 +110,7 @@ internal sealed class BenchCommand : CtlCommand
         };
     }
 
-    /// <summary>All end together, also when one cannot connect.</summary>
+    /// <summary>The clients of a run. They are disposed together, also when one fails to connect.</summary>
     private sealed class Clients : IAsyncDisposable
     {
         private readonly List<KvClient> _all = [];

@@ -11,16 +11,18 @@ namespace KvStore.Daemon.Ctl.Commands.Diagnose;
 /// <summary>`check`: the health of the cluster as a monitoring plugin.</summary>
 internal sealed class CheckCommand : CtlCommand
 {
-    private readonly Option<TimeSpan?> _snapshotAge = Parameters.Duration("--snapshot-age", "warn when the newest nightly snapshot is older, or when there is none");
+    private readonly Option<TimeSpan?> _snapshotAge =
+        Parameters.Duration("--snapshot-age", "warn if the newest nightly snapshot is older than this, or missing");
 
-    public CheckCommand() : base("check", "a plugin for Nagios, Icinga and the like", "kvctl check --snapshot-age 36h")
+    public CheckCommand() : base("check", "run a Nagios-compatible health check", "kvctl check --snapshot-age 36h")
     {
         Options.Add(_snapshotAge);
         More =
         [
             new HelpSection("Exit status of this command", [
-                new("0", "OK: the cluster is healthy"), new("1", "WARNING: it is degraded, or the snapshot is too old"),
-                new("2", "CRITICAL: something is refused, or no node answers"), new("3", "UNKNOWN: the command line is wrong, the token is not valid, or there is no cluster yet")]),
+                new("0", "OK: the cluster is healthy"), new("1", "WARNING: the cluster is degraded, or the snapshot is too old"),
+                new("2", "CRITICAL: the cluster refuses some requests, or no node responds"),
+                new("3", "UNKNOWN: invalid command line, invalid token, or the cluster is not bootstrapped")]),
         ];
     }
 

@@ -7,31 +7,35 @@ using KvStore.Protocol.Links;
 
 namespace KvStore.Daemon.Ctl.Commands.Diagnose;
 
-/// <summary>`doctor`: what will do harm to the cluster and to the node on this host.</summary>
-internal sealed class DoctorCommand() : CtlCommand("doctor", "look for what will do harm: on this host, and in the cluster", "kvctl doctor")
+/// <summary>`doctor`: reports risks to the cluster and to the local node.</summary>
+internal sealed class DoctorCommand() : CtlCommand("doctor", "check this host and the cluster for risks", "kvctl doctor")
 {
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var host = HostFacts.Read();
-        var complaints = Diagnosis.Of(host).ToList();
+        var findings = Diagnosis.Of(host).ToList();
         var seen = "";
         try
         {
             await using var client = await context.ConnectAsync();
             var cluster = await ClusterSurvey.AskAsync(client, context);
-            complaints.InsertRange(0, Diagnosis.Of(cluster, context.Streams.Time.GetUtcNow()));
+            findings.InsertRange(0, Diagnosis.Of(cluster, context.Streams.Time.GetUtcNow()));
 
             // Only operators may see the tokens.
-            if (context.Settings.Endpoints.All(NodeAddress.IsPath)) complaints.AddRange(Diagnosis.Of(await client.TokensAsync(cancellation: context.Interrupted)));
+            if (context.Settings.Endpoints.All(NodeAddress.IsPath))
+                findings.AddRange(Diagnosis.Of(await client.TokensAsync(cancellation: context.Interrupted)));
             seen = $"{cluster.Members.Count} nodes";
         }
-        catch (KvException e) when (complaints.Count > 0 && !context.Interrupted.IsCancellationRequested)
+        catch (KvException e) when (findings.Count > 0 && !context.Interrupted.IsCancellationRequested)
         {
-            // What is wrong with this host may be the reason.
-            complaints.Add(new DoctorFinding($"No node says how the cluster is: {e.Message}", e.Advice));
+            // A problem of this host may be the cause.
+            findings.Add(new DoctorFinding($"Cannot get the cluster's status: {e.Message}", e.Advice));
         }
 
-        context.Print(DoctorDocument.Json(complaints), DoctorDocument.Text(complaints, host.HasService ? $"{seen} and this host are well" : $"{seen} are well. This host was not looked at, because kvd is not installed here"));
-        return complaints.Count == 0 ? ExitCode.Done : ExitCode.Partial;
+        var summary = host.HasService
+            ? $"{seen} and this host are healthy"
+            : $"{seen} are healthy. This host was not checked, because kvd is not installed here";
+        context.Print(DoctorDocument.Json(findings), DoctorDocument.Text(findings, summary));
+        return findings.Count == 0 ? ExitCode.Done : ExitCode.Partial;
     }
 }

@@ -5,13 +5,13 @@ using KvStore.Protocol.Client;
 
 namespace KvStore.Daemon.Ctl.Commands.Diagnose;
 
-/// <summary>`explain KEY`: where a key lives, what its replicas know, and what requests for it would meet now.</summary>
+/// <summary>`explain KEY`: shows the key's partition, the state of its replicas, and which requests would succeed now.</summary>
 internal sealed class ExplainCommand : CtlCommand
 {
     private readonly Argument<string> _key = Parameters.Operand("KEY", "the key; it need not exist");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is in base64");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
 
-    public ExplainCommand() : base("explain", "show which nodes hold a key, and what each of them has", "kvctl explain user/42")
+    public ExplainCommand() : base("explain", "show a key's partition and its replicas' state", "kvctl explain user/42")
     {
         Arguments.Add(_key);
         Options.Add(_keyBase64);

@@ -8,14 +8,14 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Commands.Diagnose;
 
-/// <summary>`gc why`: what keeps the space of deleted records.</summary>
+/// <summary>`gc why`: shows what holds back the GC horizon.</summary>
 internal sealed class GcWhyCommand : CtlCommand
 {
-    private readonly Argument<string?> _key = Parameters.OptionalOperand("KEY", "only the partition of this key");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is in base64");
-    private readonly Option<long?> _partition = Parameters.Number("--partition", "N", "only this partition", 0, ushort.MaxValue);
+    private readonly Argument<string?> _key = Parameters.OptionalOperand("KEY", "check only the partition of this key");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
+    private readonly Option<long?> _partition = Parameters.Number("--partition", "N", "check only this partition", 0, ushort.MaxValue);
 
-    public GcWhyCommand() : base("why", "show what keeps the space of deleted records", "kvctl gc why")
+    public GcWhyCommand() : base("why", "show what blocks garbage collection of tombstones", "kvctl gc why")
     {
         Arguments.Add(_key);
         Options.Add(_keyBase64);
@@ -31,7 +31,8 @@ internal sealed class GcWhyCommand : CtlCommand
         {
             await using var client = await context.ConnectAsync();
             var topology = await client.TopologyAsync(cancellation: context.Interrupted);
-            if (partition >= topology.PartitionCount) throw new UsageException($"there is no partition {partition}: the cluster has {topology.PartitionCount}, from 0 on");
+            if (partition >= topology.PartitionCount)
+                throw new UsageException($"there is no partition {partition}: the cluster has {topology.PartitionCount}, numbered from 0");
             ushort[] partitions = key is not null ? [KeyPartition.Of(key, topology.PartitionCount)]
                 : partition is { } one ? [(ushort)one]
                 : [.. Enumerable.Range(0, topology.PartitionCount).Select(i => (ushort)i)];

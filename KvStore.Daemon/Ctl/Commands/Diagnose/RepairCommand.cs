@@ -9,7 +9,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Diagnose;
 
-/// <summary>`repair`: the nodes compare all copies of the data now, and replace what is damaged. They would do it anyway, but later.</summary>
+/// <summary>`repair`: starts the periodic scrub now. The nodes compare all replicas and replace corrupt ones.</summary>
 internal sealed class RepairCommand : CtlCommand
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
@@ -17,9 +17,9 @@ internal sealed class RepairCommand : CtlCommand
     /// <summary>A request may take longer than the one before it. The first has no slack, so that the nodes read everything again.</summary>
     private static readonly TimeSpan s_slack = TimeSpan.FromSeconds(1);
 
-    private readonly Argument<string?> _node = Parameters.OptionalOperand("NODE", "compare only what this node holds");
+    private readonly Argument<string?> _node = Parameters.OptionalOperand("NODE", "scrub only the partitions of this node");
 
-    public RepairCommand() : base("repair", "compare all copies of the data now, and replace damaged ones", "kvctl repair") => Arguments.Add(_node);
+    public RepairCommand() : base("repair", "scrub all replicas now, and replace corrupt ones", "kvctl repair") => Arguments.Add(_node);
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
@@ -33,7 +33,7 @@ internal sealed class RepairCommand : CtlCommand
     private static async Task<RepairProgress> FollowAsync(CtlContext context, KvClient client, string? name)
     {
         var start = Stopwatch.GetTimestamp();
-        var (isTold, last, slack) = (false, "", TimeSpan.Zero);
+        var (isReported, last, slack) = (false, "", TimeSpan.Zero);
         var findings = new HashSet<RepairFinding>();
         while (true)
         {
@@ -45,18 +45,21 @@ internal sealed class RepairCommand : CtlCommand
             slack = s_slack;
             var answers = await Task.WhenAll(topology.Members.Select(member => AskAsync(client, member.Address, request, context.Interrupted)));
 
-            // A node that restarts forgets its events, so they are collected here.
+            // A node that restarts loses its events, so they are collected here.
             var (names, elapsed) = (new NodeNames(topology), Stopwatch.GetElapsedTime(start));
             foreach (var (member, answer) in topology.Members.Zip(answers)) findings.UnionWith(RepairFinding.Of(names[member.Node]!, answer, elapsed));
             var progress = RepairProgress.Of(partitions, answers.OfType<RepairReply>()) with { Findings = [.. findings] };
             if ($"{progress} {findings.Count}" is var now && now != last) Show(context, progress);
             last = now;
             if (progress.IsDone) return progress;
-            if (progress.IsStuck && !isTold) context.Say($"{(progress.Incomplete == 1 ? "1 partition waits" : $"{progress.Incomplete} partitions wait")}, because a node is away or data is moving: see 'kvctl cluster status'");
-            isTold |= progress.IsStuck;
+            if (progress.IsStuck && !isReported)
+                context.Say($"{Waiting(progress.Incomplete)}, because a node is down or data is moving: see 'kvctl cluster status'");
+            isReported |= progress.IsStuck;
             await Task.Delay(s_interval, context.Interrupted);
         }
     }
+
+    private static string Waiting(int partitions) => partitions == 1 ? "1 partition waits" : $"{partitions} partitions wait";
 
     private static void Show(CtlContext context, RepairProgress progress)
     {

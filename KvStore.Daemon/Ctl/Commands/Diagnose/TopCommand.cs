@@ -5,10 +5,10 @@ using KvStore.Protocol.Health;
 
 namespace KvStore.Daemon.Ctl.Commands.Diagnose;
 
-/// <summary>`top`: what the nodes do, second by second.</summary>
-internal sealed class TopCommand() : CtlCommand("top", "watch what the nodes do", "kvctl top")
+/// <summary>`top`: shows the activity of the nodes, refreshed every second.</summary>
+internal sealed class TopCommand() : CtlCommand("top", "show live request rates and latencies per node", "kvctl top")
 {
-    /// <summary>The first figures need some time between two answers.</summary>
+    /// <summary>The first rates need some time between two samples.</summary>
     private static readonly TimeSpan s_firstInterval = TimeSpan.FromMilliseconds(300);
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
@@ -16,7 +16,8 @@ internal sealed class TopCommand() : CtlCommand("top", "watch what the nodes do"
         await using var survey = new LiveSurvey(context);
         var last = await survey.AskAsync(context.Interrupted);
         await Task.Delay(s_firstInterval, context.Streams.Time, context.Interrupted);
-        return await new LiveView(context, now => TopDocument.Json(Before(now), now), (now, color) => TopDocument.Text(Before(now), now, color)).RunAsync(survey);
+        return await new LiveView(context, now => TopDocument.Json(Before(now), now), (now, color) => TopDocument.Text(Before(now), now, color))
+            .RunAsync(survey);
 
         ClusterHealth Before(ClusterHealth now)
         {

@@ -10,7 +10,7 @@ internal sealed class OpShowCommand : CtlCommand
 {
     private readonly Argument<ulong> _id = OpWaitCommand.Id();
 
-    public OpShowCommand() : base("show", "show how far an operation is, and what it waits for", "kvctl op show 12") => Arguments.Add(_id);
+    public OpShowCommand() : base("show", "show an operation's progress and what blocks it", "kvctl op show 12") => Arguments.Add(_id);
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

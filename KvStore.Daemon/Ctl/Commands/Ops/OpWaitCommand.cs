@@ -9,10 +9,10 @@ internal sealed class OpWaitCommand : CtlCommand
 {
     private readonly Argument<ulong> _id = Id();
 
-    public OpWaitCommand() : base("wait", "wait for the end of an operation", "kvctl op wait 12") => Arguments.Add(_id);
+    public OpWaitCommand() : base("wait", "wait until an operation finishes", "kvctl op wait 12") => Arguments.Add(_id);
 
-    /// <summary>The argument of all verbs about one operation.</summary>
-    public static Argument<ulong> Id() => Parameters.Operand<ulong>("ID", "its number, as 'kvctl op list' shows it", "the number of an operation", ulong.TryParse);
+    /// <summary>The argument of all commands about one operation.</summary>
+    public static Argument<ulong> Id() => Parameters.Operand<ulong>("ID", "operation ID, from 'kvctl op list'", "an operation ID", ulong.TryParse);
 
     public override Task<int> RunAsync(ParseResult parse, CtlContext context) => OperationWait.RunAsync(context.ToTheEnd(), parse.GetValue(_id), []);
 }

@@ -8,10 +8,10 @@ using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Ctl.Commands.Snapshots;
 
-/// <summary>`snapshot info FILE` and `snapshot verify FILE`: what a snapshot is. Neither asks a node.</summary>
+/// <summary>`snapshot info FILE` and `snapshot verify FILE`: describes a snapshot file. Neither contacts a node.</summary>
 internal sealed class SnapshotFileCommand : CtlCommand
 {
-    private readonly Argument<string> _file = Parameters.Operand("FILE", "the snapshot");
+    private readonly Argument<string> _file = Parameters.Operand("FILE", "the snapshot file");
     private readonly bool _verifies;
 
     private SnapshotFileCommand(string name, string description, bool verifies) : base(name, description, $"kvctl snapshot {name} before-upgrade.snapshot")
@@ -20,9 +20,9 @@ internal sealed class SnapshotFileCommand : CtlCommand
         Arguments.Add(_file);
     }
 
-    public static SnapshotFileCommand Info() => new("info", "show what a snapshot holds", verifies: false);
+    public static SnapshotFileCommand Info() => new("info", "show a snapshot file's metadata", verifies: false);
 
-    public static SnapshotFileCommand Verify() => new("verify", "check every byte of a snapshot", verifies: true);
+    public static SnapshotFileCommand Verify() => new("verify", "verify all checksums of a snapshot file", verifies: true);
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
@@ -32,7 +32,8 @@ internal sealed class SnapshotFileCommand : CtlCommand
         {
             var reader = new SnapshotReader(file);
             var end = _verifies ? await VerifyAsync(reader, file.Length, context) : reader.SkipToEnd();
-            context.Print(SnapshotDocument.Json(path, file.Length, reader.Head, end, _verifies), SnapshotDocument.Text(path, file.Length, reader.Head, end, _verifies));
+            context.Print(
+                SnapshotDocument.Json(path, file.Length, reader.Head, end, _verifies), SnapshotDocument.Text(path, file.Length, reader.Head, end, _verifies));
             return ExitCode.Done;
         }
         catch (SnapshotException corruption)
@@ -41,8 +42,8 @@ internal sealed class SnapshotFileCommand : CtlCommand
         }
     }
 
-    /// <summary>Reads a file to its end, and shows how far it is.</summary>
-    /// <exception cref="SnapshotException">It is damaged or incomplete.</exception>
+    /// <summary>Reads a file to its end, and shows the progress.</summary>
+    /// <exception cref="SnapshotException">The file is corrupt or incomplete.</exception>
     internal static async Task<SnapshotEnd> VerifyAsync(SnapshotReader reader, long fileBytes, CtlContext context)
     {
         var position = 0L;

@@ -12,14 +12,16 @@ namespace KvStore.Daemon.Ctl.Commands.Snapshots;
 /// <summary>`snapshot restore FILE`: writes the records of a snapshot into a cluster of any size. No record that exists is changed.</summary>
 internal sealed class SnapshotRestoreCommand : CtlCommand
 {
-    private readonly Argument<string> _file = Parameters.Operand("FILE", "the snapshot");
-    private readonly Option<bool> _merge = Parameters.Flag("--merge", "the cluster may hold data: add what is missing, and change nothing else");
+    private readonly Argument<string> _file = Parameters.Operand("FILE", "the snapshot file");
+    private readonly Option<bool> _merge = Parameters.Flag("--merge", "restore into a cluster that has data: add the missing keys, and keep the existing ones");
 
-    public SnapshotRestoreCommand() : base("restore", "write a snapshot into a cluster of any size", "kvctl snapshot restore before-upgrade.snapshot")
+    public SnapshotRestoreCommand() : base("restore", "load a snapshot into a running cluster", "kvctl snapshot restore before-upgrade.snapshot")
     {
         Arguments.Add(_file);
         Options.Add(_merge);
     }
+
+    public override string Details => "The cluster may have any size. It must be empty, unless --merge is given.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
@@ -32,7 +34,8 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
         }
         catch (SnapshotException corruption)
         {
-            return context.Fail(new CtlError(KvError.BadFile, $"{path}: {corruption.Message}", Outcome.NotApplied) { Advice = "nothing was changed; restore another snapshot" });
+            var error = new CtlError(KvError.BadFile, $"{path}: {corruption.Message}", Outcome.NotApplied);
+            return context.Fail(error with { Advice = "nothing was changed; restore another snapshot" });
         }
 
         BulkWriter? writer = null;
@@ -43,7 +46,8 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
             if (!parse.GetValue(_merge)) await RefuseDataAsync(client, context);
             file.Position = 0;
             RestoreDocument result;
-            await using (writer = new BulkWriter(client, client.KnownTopology!.PartitionCount, WriteMode.Strong, keepsExisting: true, context.Retry, context.Interrupted))
+            await using (writer = new BulkWriter(
+                client, client.KnownTopology!.PartitionCount, WriteMode.Strong, keepsExisting: true, context.Retry, context.Interrupted))
                 result = await RestoreAsync(client, writer, new SnapshotReader(file), end, file.Length, context);
             isFinished = true;
             context.Print(result.Json(), result.Text());
@@ -55,7 +59,7 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
         }
         finally
         {
-            if (writer is not null && !isFinished) context.Say("kvctl: the restore is not finished: repeat it with --merge to go on");
+            if (writer is not null && !isFinished) context.Say("kvctl: the restore is not finished: repeat it with --merge to resume");
         }
     }
 
@@ -65,7 +69,7 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
         if (!await scan.AnyAsync(page => page.Records.Count > 0, context.Interrupted)) return;
         throw new KvException(KvError.NotEmpty, "the cluster holds data, and nothing was changed", Outcome.NotApplied)
         {
-            Advice = "to finish a restore that was interrupted, or to bring back lost keys, add --merge: it writes only keys that have no record",
+            Advice = "to finish a restore that was interrupted, or to recover lost keys, add --merge: it writes only keys that do not exist",
         };
     }
 
@@ -91,20 +95,20 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
             await writer.CompleteAsync();
         }
 
-        var copy = new ClusterExport(client, client.KnownTopology!.PartitionCount, context.Retry, (_, _, _, _) => { });
-        using var progress = new Progress(context, "comparing", () => copy.Done);
-        var cluster = new SnapshotEnd(0, await copy.RunAsync(context.Interrupted));
+        var export = new ClusterExport(client, client.KnownTopology!.PartitionCount, context.Retry, (_, _, _, _) => { });
+        using var progress = new Progress(context, "comparing", () => export.Done);
+        var cluster = new SnapshotEnd(0, await export.RunAsync(context.Interrupted));
         return new RestoreDocument(writer.Written, writer.Kept, expired, end.Tally, cluster.Tally);
     }
 
-    /// <summary>Makes a put of the record at a place, and moves on to the next one. False behind the last one.</summary>
+    /// <summary>Converts the record at an offset into a put, and advances the offset. Returns false at the end.</summary>
     private static bool TryTake(ReadOnlyMemory<byte> records, ref int at, out WriteOperation put)
     {
         put = default;
         var rest = records.Span[at..];
         if (!SnapshotRecord.TryTake(ref rest, out var record)) return false;
 
-        // Key and value stand at the end of the record.
+        // Key and value are at the end of the record.
         at = records.Length - rest.Length;
         var value = at - record.Value.Length;
         var key = value - record.Key.Length;

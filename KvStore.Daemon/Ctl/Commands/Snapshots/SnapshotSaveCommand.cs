@@ -14,14 +14,14 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Commands.Snapshots;
 
-/// <summary>`snapshot save PATH`: copies all records of the cluster into a file, while the cluster works on.</summary>
+/// <summary>`snapshot save PATH`: copies all records of the cluster into a file, while the cluster keeps running.</summary>
 internal sealed class SnapshotSaveCommand : CtlCommand
 {
     private static readonly TimeSpan s_timeoutWithNode = TimeSpan.FromSeconds(1);
-    private readonly Argument<string> _path = Parameters.Operand("PATH", "the new file; or a directory, in which the file gets the time as its name");
-    private readonly Option<long?> _keep = Parameters.Number("--keep", "N", "then delete all but the N newest snapshots of the directory", 1, 10_000);
+    private readonly Argument<string> _path = Parameters.Operand("PATH", "the file to create, or a directory in which to create a timestamped file");
+    private readonly Option<long?> _keep = Parameters.Number("--keep", "N", "after saving, delete all but the N newest snapshots in the directory", 1, 10_000);
 
-    public SnapshotSaveCommand() : base("save", "save all data of the running cluster", "kvctl snapshot save before-upgrade.snapshot")
+    public SnapshotSaveCommand() : base("save", "back up the running cluster to a snapshot file", "kvctl snapshot save before-upgrade.snapshot")
     {
         Arguments.Add(_path);
         Options.Add(_keep);
@@ -49,11 +49,13 @@ internal sealed class SnapshotSaveCommand : CtlCommand
         }
 
         if (keep is { } most) SnapshotDirectory.Thin(name, saved.Head.ClusterId, (int)most, context.Say);
-        context.Print(SnapshotDocument.Json(name, saved.Bytes, saved.Head, saved.End, verified: false), SnapshotDocument.Text(name, saved.Bytes, saved.Head, saved.End, verified: false));
+        context.Print(
+            SnapshotDocument.Json(name, saved.Bytes, saved.Head, saved.End, verified: false),
+            SnapshotDocument.Text(name, saved.Bytes, saved.Head, saved.End, verified: false));
         return ExitCode.Done;
     }
 
-    /// <summary>At night nobody repeats the command, so a node that restarts just now must not cost the snapshot.</summary>
+    /// <summary>Connects with retries, because the nightly job is unattended and must not fail when a node happens to restart.</summary>
     private static Task<KvClient> ConnectAsync(CtlContext context) => context.Retry.RunAsync(_ => context.ConnectToAllAsync(), context.Interrupted);
 
     private static async Task<(SnapshotHead Head, SnapshotEnd End, long Bytes)> SaveAsync(KvClient client, CompleteFile file, CtlContext context)
@@ -62,7 +64,7 @@ internal sealed class SnapshotSaveCommand : CtlCommand
         var head = new SnapshotHead(DrawId(), topology.ClusterId, (ushort)topology.PartitionCount, NowMs(), BuildInfo.Version);
         file.LeaveSpaceFor(await ReserveHereAsync(client, context));
         var writer = new SnapshotWriter(file.Stream, head);
-        var copy = new ClusterExport(client, head.Partitions, context.Retry, (partition, attempt, number, records) =>
+        var export = new ClusterExport(client, head.Partitions, context.Retry, (partition, attempt, number, records) =>
         {
             using var part = new FrameBuffer();
             SnapshotPart.Pack(part, partition, attempt, number, records);
@@ -72,8 +74,8 @@ internal sealed class SnapshotSaveCommand : CtlCommand
                 writer.Append(part);
             }
         });
-        using var progress = new Progress(context, "saving", () => copy.Done);
-        var partitions = await copy.RunAsync(context.Interrupted);
+        using var progress = new Progress(context, "saving", () => export.Done);
+        var partitions = await export.RunAsync(context.Interrupted);
         var end = new SnapshotEnd(NowMs(), partitions);
         writer.Complete(end);
         var bytes = file.Stream.Length;

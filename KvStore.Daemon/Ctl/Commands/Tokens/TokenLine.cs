@@ -7,28 +7,30 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Tokens;
 
-/// <summary>All that a client needs to get in, in one line. The secret is drawn here, and the cluster hears only its hash.</summary>
+/// <summary>Issues a connection string. The secret is generated here, and the cluster receives only its hash.</summary>
 internal static class TokenLine
 {
-    /// <param name="tokenWith">The token that lets in who shows a secret with this hash.</param>
+    /// <param name="tokenWith">Builds the token for a secret with this hash.</param>
     /// <param name="before">See <see cref="ChangeRequest.Admit"/>.</param>
-    /// <exception cref="KvException">The cluster did not take it.</exception>
-    public static async Task PrintAsync(CtlContext context, KvClient client, Func<ReadOnlyMemory<byte>, AccessToken> tokenWith, ReadOnlyMemory<byte> before = default)
+    /// <exception cref="KvException">The cluster refused the token.</exception>
+    public static async Task PrintAsync(
+        CtlContext context, KvClient client, Func<ReadOnlyMemory<byte>, AccessToken> tokenWith, ReadOnlyMemory<byte> before = default)
     {
         var secret = RandomNumberGenerator.GetBytes(AccessToken.SecretBytes);
         var hash = AccessToken.HashOf(secret);
         var token = tokenWith(hash);
 
-        // Once the cluster has the token, nothing may keep the line from being printed: nobody else knows the secret.
+        // The topology is fetched first: once the cluster has the token, nothing may prevent printing, because only this process knows the secret.
         var topology = await client.TopologyAsync(cancellation: context.Interrupted);
         await client.ChangeAsync(new ChangeRequest.Admit(token, before), cancellation: context.Interrupted);
         await TokenSurvey.SpreadAsync(client, known => known.Tokens.Any(other => other.Has(hash)), context.Interrupted);
-        var line = new ConnectionString(token.Name, [.. topology.Members.Select(member => member.Address)], new Credentials(client.Credentials!.Cluster, secret)).Reveal();
+        var line = new ConnectionString(
+            token.Name, [.. topology.Members.Select(member => member.Address)], new Credentials(client.Credentials!.Cluster, secret)).Reveal();
         if (context.Settings.Json) context.Print(TokenDocument.Json(token, use: null, line));
         else
         {
             context.Print(line + "\n");
-            context.Say("That is all a client needs: KvClient takes it, and kvctl in KVCTL_ENDPOINTS. It is shown only now.");
+            context.Say("Pass this connection string to KvClient, or to kvctl in KVCTL_ENDPOINTS. It contains the secret, and is shown only once.");
         }
     }
 }

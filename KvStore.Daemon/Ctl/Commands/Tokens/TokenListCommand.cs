@@ -5,8 +5,8 @@ using KvStore.Protocol.Health;
 
 namespace KvStore.Daemon.Ctl.Commands.Tokens;
 
-/// <summary>`token list`: who may read and write.</summary>
-internal sealed class TokenListCommand() : OrderCommand("list", "see who may read and write", "sudo kvctl token list")
+/// <summary>`token list`: lists the tokens and their connections.</summary>
+internal sealed class TokenListCommand() : OrderCommand("list", "list tokens with their roles and connections", "sudo kvctl token list")
 {
     public override bool IsForOwnNode(ParseResult parse) => true;
 
@@ -17,13 +17,16 @@ internal sealed class TokenListCommand() : OrderCommand("list", "see who may rea
         var known = survey.Known;
         foreach (var token in known.Tokens)
         {
-            context.Print(TokenDocument.Json(token, survey.Silent.Count == 0 ? survey.UseOf(token) : null, line: null), TokenDocument.Text(token, survey.UseOf(token), isComplete: survey.Silent.Count == 0));
+            context.Print(
+                TokenDocument.Json(token, survey.Silent.Count == 0 ? survey.UseOf(token) : null, line: null),
+                TokenDocument.Text(token, survey.UseOf(token), isComplete: survey.Silent.Count == 0));
         }
 
-        if (survey.Silent.Count > 0) context.Say($"{Spoken.And(survey.Silent)} did not say who is connected there.");
-        if (known.IsChangingKey) context.Say("The old key of the cluster still counts: 'sudo kvctl cluster rotate-key --finish' ends it.");
-        if (!known.IsSecured) context.Say("This cluster is open: everybody who reaches a node may read and write. 'Secure an open cluster' in docs/operations.md says how to change that.");
-        else if (known.Tokens.Count == 0) context.Say("There is no token yet: 'sudo kvctl token create NAME' makes one.");
+        if (survey.Silent.Count > 0) context.Say($"{Spoken.And(survey.Silent)} did not respond, so the connection counts may be too low.");
+        if (known.IsChangingKey) context.Say("The old cluster key is still valid: 'sudo kvctl cluster rotate-key --finish' retires it.");
+        if (!known.IsSecured)
+            context.Say("This cluster is open: any client that reaches a node can read and write. See 'Secure an open cluster' in docs/operations.md.");
+        else if (known.Tokens.Count == 0) context.Say("There are no tokens yet: 'sudo kvctl token create NAME' creates one.");
         return ExitCode.Done;
     }
 }

@@ -7,12 +7,12 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Tokens;
 
-/// <summary>`token revoke`: within a second, nobody gets in with it any more.</summary>
+/// <summary>`token revoke`: revokes a token. The nodes refuse it within a second.</summary>
 internal sealed class TokenRevokeCommand : OrderCommand
 {
-    private readonly Argument<string> _name = Parameters.Operand("NAME", "as 'kvctl token list' shows it");
+    private readonly Argument<string> _name = Parameters.Operand("NAME", "name of the token, from 'kvctl token list'");
 
-    public TokenRevokeCommand() : base("revoke", "let a client in no more", "sudo kvctl token revoke shop") => Arguments.Add(_name);
+    public TokenRevokeCommand() : base("revoke", "revoke a token and close its connections", "sudo kvctl token revoke shop") => Arguments.Add(_name);
 
     public override bool IsForOwnNode(ParseResult parse) => true;
 
@@ -22,8 +22,13 @@ internal sealed class TokenRevokeCommand : OrderCommand
         await using var client = await context.ConnectAsync();
         var reply = await client.ChangeAsync(new ChangeRequest.Revoke(name), cancellation: context.Interrupted);
         var silent = (await TokenSurvey.AskAsync(client, context.Interrupted)).Silent;
-        if (silent.Count > 0) context.Say($"{Spoken.And(silent)} may not have heard of it. Until then, {(silent.Count == 1 ? "it serves" : "they serve")} this client, and what it writes there is merged later.");
-        context.Print(ChangeDocument.Json(reply, isPlan: false), $"{name} is revoked. Its connections end within a second.\n");
+        if (silent.Count > 0)
+        {
+            context.Say($"{Spoken.And(silent)} may not know of the revocation yet. Until then, "
+                + $"{(silent.Count == 1 ? "it serves" : "they serve")} this client, and what it writes there is merged later.");
+        }
+
+        context.Print(ChangeDocument.Json(reply, isPlan: false), $"{name} is revoked. Its connections close within a second.\n");
         return ExitCode.Done;
     }
 }

@@ -7,18 +7,21 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Tokens;
 
-/// <summary>`token rotate`: gives a client another line. The one before works until somebody says that it ends.</summary>
+/// <summary>`token rotate`: issues a new secret for a token. The old one stays valid until the operator passes --finish.</summary>
 internal sealed class TokenRotateCommand : OrderCommand
 {
-    private readonly Argument<string> _name = Parameters.Operand("NAME", "as 'kvctl token list' shows it");
-    private readonly Option<bool> _finish = Parameters.Flag("--finish", "end the line before: all clients have the new one");
-    private readonly Option<bool> _force = Parameters.Flag("--force", "also if clients are still connected with it; without --finish: replace a second line that is lost");
+    private readonly Argument<string> _name = Parameters.Operand("NAME", "name of the token, from 'kvctl token list'");
+    private readonly Option<bool> _finish = Parameters.Flag("--finish", "retire the old secret, once all clients have the new connection string");
+    private readonly Option<bool> _force = Parameters.Flag(
+        "--force", "with --finish: proceed even if clients still use the old secret; without it: replace a new connection string that was lost");
 
-    public TokenRotateCommand() : base("rotate", "give a client another line, and end the old one", "sudo kvctl token rotate shop")
+    public TokenRotateCommand() : base("rotate", "issue a new secret for a token", "sudo kvctl token rotate shop")
     {
         Arguments.Add(_name);
         foreach (Option option in (Option[])[_finish, _force]) Options.Add(option);
     }
+
+    public override string Details => "Prints a new connection string. The old one stays valid until you repeat the command with --finish.";
 
     public override bool IsForOwnNode(ParseResult parse) => true;
 
@@ -29,12 +32,16 @@ internal sealed class TokenRotateCommand : OrderCommand
         var token = survey.Find(parse.GetRequiredValue(_name));
         if (token.Name == AccessToken.Anybody) throw new KvException(KvError.InvalidRequest, "the token anybody has no secret", Outcome.NotApplied);
         if (token.IsBeingReplaced && !parse.GetValue(_finish) && !parse.GetValue(_force))
-            throw new KvException(KvError.ConditionFailed, $"{token.Name} has a second line already", Outcome.NotApplied) { Advice = $"when all clients have it: 'sudo kvctl token rotate {token.Name} --finish'. If it is lost, --force makes another one in its place" };
+            throw new KvException(KvError.ConditionFailed, $"{token.Name} is already being rotated", Outcome.NotApplied)
+            {
+                Advice = $"when all clients have the new connection string, run 'sudo kvctl token rotate {token.Name} --finish'. If it is lost, "
+                    + "--force issues a replacement",
+            };
         if (parse.GetValue(_finish)) await FinishAsync(context, client, survey, token, parse.GetValue(_force));
         else
         {
             await TokenLine.PrintAsync(context, client, hash => token with { NextHash = hash }, token.Secrets);
-            if (!context.Settings.Json) context.Say($"The line before works, too, until 'sudo kvctl token rotate {token.Name} --finish'.");
+            if (!context.Settings.Json) context.Say($"The old connection string stays valid until 'sudo kvctl token rotate {token.Name} --finish'.");
         }
 
         return ExitCode.Done;
@@ -42,11 +49,18 @@ internal sealed class TokenRotateCommand : OrderCommand
 
     private static async Task FinishAsync(CtlContext context, KvClient client, TokenSurvey survey, AccessToken token, bool isForced)
     {
-        if (!token.IsBeingReplaced) throw new KvException(KvError.InvalidRequest, $"{token.Name} has only one line", Outcome.NotApplied) { Advice = $"'sudo kvctl token rotate {token.Name}' makes another one first" };
+        if (!token.IsBeingReplaced)
+        {
+            throw new KvException(KvError.InvalidRequest, $"{token.Name} is not being rotated", Outcome.NotApplied)
+            {
+                Advice = $"'sudo kvctl token rotate {token.Name}' starts a rotation",
+            };
+        }
+
         if (!isForced) survey.RequireNoOutdated([token]);
         var next = token.Replaced();
         await client.ChangeAsync(new ChangeRequest.Admit(next, token.Secrets), cancellation: context.Interrupted);
         await TokenSurvey.SpreadAsync(client, known => !known.Tokens.Any(other => other.Name == token.Name && other.IsBeingReplaced), context.Interrupted);
-        context.Print(TokenDocument.Json(next, survey.UseOf(next), line: null), $"Only the new line of {token.Name} lets clients in.\n");
+        context.Print(TokenDocument.Json(next, survey.UseOf(next), line: null), $"Only the new connection string of {token.Name} is valid now.\n");
     }
 }

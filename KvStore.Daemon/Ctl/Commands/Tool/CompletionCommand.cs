@@ -4,13 +4,13 @@ using KvStore.Daemon.Ctl.Completion;
 
 namespace KvStore.Daemon.Ctl.Commands.Tool;
 
-/// <summary>`completion SHELL`: a script that teaches a shell kvctl's words.</summary>
+/// <summary>`completion SHELL`: prints a completion script.</summary>
 internal sealed class CompletionCommand : CtlCommand
 {
     private readonly Command _root;
     private readonly Argument<string> _shell = Parameters.Operand("SHELL", "bash, zsh or fish");
 
-    public CompletionCommand(Command root) : base("completion", "print a completion script for a shell", "kvctl completion bash")
+    public CompletionCommand(Command root) : base("completion", "print a shell completion script", "kvctl completion bash")
     {
         _root = root;
         _shell.CompletionSources.Add("bash", "zsh", "fish");

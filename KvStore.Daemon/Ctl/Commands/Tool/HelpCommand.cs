@@ -10,9 +10,9 @@ internal sealed class HelpCommand : CtlCommand
 {
     private readonly ToolCommand _root;
     private readonly Argument<string[]> _command = Parameters.OptionalOperands("COMMAND", HelpRequest.CommandMeaning);
-    private readonly Option<bool> _manual = Parameters.Flag("--man", "everything, as a manual page: kvctl help --man | man -l -");
+    private readonly Option<bool> _manual = Parameters.Flag("--man", "print the whole help as a man page: kvctl help --man | man -l -");
 
-    public HelpCommand(ToolCommand root) : base("help", "explain a command", "kvctl help cluster init")
+    public HelpCommand(ToolCommand root) : base("help", "show help for a command", "kvctl help cluster init")
     {
         _root = root;
         _command.CompletionSources.Add(_ => root.Subcommands.Select(c => new CompletionItem(c.Name)));

@@ -9,7 +9,7 @@ internal sealed class SchemaCommand : CtlCommand
 {
     private readonly Argument<string> _name = Parameters.Operand("NAME", $"one of: {string.Join(", ", Schemas.Names)}");
 
-    public SchemaCommand() : base("schema", "show the JSON Schema of a document that --json prints", "kvctl schema write")
+    public SchemaCommand() : base("schema", "print the JSON Schema of a --json document", "kvctl schema write")
     {
         _name.CompletionSources.Add([.. Schemas.Names]);
         Arguments.Add(_name);
@@ -19,7 +19,7 @@ internal sealed class SchemaCommand : CtlCommand
     {
         var name = parse.GetRequiredValue(_name);
         var schema = Schemas.Find(name)
-            ?? throw new UsageException($"unknown schema '{name}'; there are {string.Join(", ", Schemas.Names)}");
+            ?? throw new UsageException($"unknown schema '{name}'; the schemas are {string.Join(", ", Schemas.Names)}");
         context.Print(schema);
         return Task.FromResult(ExitCode.Done);
     }

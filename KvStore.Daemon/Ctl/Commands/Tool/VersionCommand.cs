@@ -3,8 +3,8 @@ using KvStore.Daemon.Ctl.Documents;
 
 namespace KvStore.Daemon.Ctl.Commands.Tool;
 
-/// <summary>`version`: what this build is. Asks no node.</summary>
-internal sealed class VersionCommand() : CtlCommand("version", "show the version of this build", "kvctl version")
+/// <summary>`version`: prints the version without contacting a node.</summary>
+internal sealed class VersionCommand() : CtlCommand("version", "print the version of kvctl", "kvctl version")
 {
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

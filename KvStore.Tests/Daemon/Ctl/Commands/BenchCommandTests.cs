@@ -17,7 +17,7 @@ public sealed class BenchCommandTests
         await using var node = ScriptedNode.Whole();
         var run = await BenchAsync(node, "--ops", "500", "--keys", "50", "--clients", "4", "--depth", "2", "--mix", "get=1,put=1", "--value-size", "10");
         run.Code.ShouldBe(ExitCode.Done, run.Error);
-        run.Error.ShouldContain("storing 50 keys of 10 bytes first");
+        run.Error.ShouldContain("preloading 50 keys of 10 bytes");
         run.Document.GetProperty("ops").GetString().ShouldBe("500");
         run.Document.GetProperty("errors").GetPropertyCount().ShouldBe(0);
         var latency = run.Document.GetProperty("latency_us");

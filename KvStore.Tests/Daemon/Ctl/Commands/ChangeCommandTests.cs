@@ -78,7 +78,7 @@ public sealed class ChangeCommandTests
         });
         var run = await CtlRun.OfAsync(["cluster", "leave", "n4", "--endpoints", node.Address], [], interrupted: interrupt.Token);
         run.Code.ShouldBe(ExitCode.Interrupted);
-        run.Error.ShouldBe("operation 13 goes on. To wait for it again: 'sudo kvctl op wait 13'\n");
+        run.Error.ShouldBe("operation 13 continues in the background. To wait for it, run 'sudo kvctl op wait 13'\n");
     }
 
     [Test]
@@ -119,12 +119,12 @@ public sealed class ChangeCommandTests
         await using var node = Changing(OperationResult.Open).On(FrameType.Recover, _ => ScriptedReply.Of(FrameType.RecoverReply, new RecoverReply { PartitionCount = 16 }.Encode));
         var run = await CtlRun.OfAsync(["--endpoints", node.Address, "cluster", "recover", .. options], [], Encoding.UTF8.GetBytes($"{typed}\n"), isTerminal: true);
         run.Code.ShouldBe(status, run.Error);
-        run.Error.ReplaceLineEndings(" ").ShouldContain(options.Contains("--lost") ? "whether n2 and n3 still run" : "Writes that it lacks are lost for good");
+        run.Error.ReplaceLineEndings(" ").ShouldContain(options.Contains("--lost") ? "whether n2 and n3 still run" : "Writes that it lacks are permanently lost");
         node.Received.Any(request => request.Type == FrameType.Recover).ShouldBe(status == ExitCode.Done);
     }
 
     [TestCase(3u, 8ul, "n1 still leads 3 partitions")]
-    [TestCase(0u, 8ul, "n1 has 8 fast writes that no majority has yet")]
+    [TestCase(0u, 8ul, "n1 has 8 fast writes that are not yet replicated to a quorum")]
     public async Task A_node_that_others_still_need_stays_drained(uint led, ulong atRisk, string what)
     {
         await using var node = Changing(OperationResult.Open).On(FrameType.Drain, _ => ScriptedReply.Of(FrameType.DrainReply, new DrainReply(led, atRisk).Encode));

@@ -25,7 +25,7 @@ public sealed class ConflictsCommandTests
         var run = await CtlRun.AtAsync(node, "conflicts", "list");
         run.Code.ShouldBe(ExitCode.Done, run.Error);
         run.Out.Split('\n').Count(line => line.Contains("user/42")).ShouldBe(2);
-        (await CtlRun.AtAsync(node, "conflicts", "list", "--key", "other")).Out.ShouldStartWith("No write has lost");
+        (await CtlRun.AtAsync(node, "conflicts", "list", "--key", "other")).Out.ShouldStartWith("No conflicts");
     }
 
     [Test]

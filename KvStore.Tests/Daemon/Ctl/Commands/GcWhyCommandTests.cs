@@ -34,8 +34,8 @@ public sealed class GcWhyCommandTests
         var run = await CtlRun.AtAsync(node, "gc", "why");
         run.Code.ShouldBe(ExitCode.Done, run.Error);
         run.Out.ReplaceLineEndings(" ").ShouldSatisfyAllConditions(
-            said => said.ShouldStartWith("host5 (node 5) was removed from the cluster. It has been away since "), said => said.ShouldContain("not longer than until "),
-            said => said.ShouldEndWith("If that data was deleted, or is lost for good: 'sudo kvctl gc forget 5'. "));
+            said => said.ShouldStartWith("host5 (node 5) was removed from the cluster. It has been unreachable since "), said => said.ShouldContain("at most until "),
+            said => said.ShouldEndWith("If that data was deleted, or is permanently lost, run 'sudo kvctl gc forget 5'. "));
     }
 
     /// <summary>host5 had begun anew, and another node is called 5.</summary>
@@ -45,15 +45,15 @@ public sealed class GcWhyCommandTests
         await using var node = ScriptedNode.Whole();
         node.On(FrameType.Topology, _ => ScriptedReply.Of(FrameType.TopologyReply, WithFormer(node, new FormerMember(5, "host5", 1), new FormerMember(7, "host5", Day), new FormerMember(9, "5", 1)).Encode));
         node.On(FrameType.ChangeTopology, _ => ScriptedReply.Of(FrameType.ChangeTopologyReply, new ChangeReply { Version = 13 }.Encode));
-        (await CtlRun.AtAsync(node, "gc", "forget", "7")).ShouldSatisfyAllConditions(run => run.Code.ShouldBe(ExitCode.Done), run => run.Out.ShouldBe("Deleted records do not wait for host5 (node 7) any more.\n"));
+        (await CtlRun.AtAsync(node, "gc", "forget", "7")).ShouldSatisfyAllConditions(run => run.Code.ShouldBe(ExitCode.Done), run => run.Out.ShouldBe("Tombstones are no longer kept for host5 (node 7).\n"));
         (await CtlRun.AtAsync(node, "gc", "forget", "5")).Code.ShouldBe(ExitCode.Done);
         node.Received.Where(request => request.Type == FrameType.ChangeTopology).Select(request => ChangeRequest.Decode(request.Body))
             .ShouldBe([new ChangeRequest.Forget(7), new ChangeRequest.Forget(5)]);
     }
 
     /// <summary>A name does not say which node is meant: host5 has begun anew, and the successor of node 8 is called n2 as well.</summary>
-    [TestCase("host5", "no removed node has the number host5")]
-    [TestCase("9", "no removed node has the number 9")]
+    [TestCase("host5", "no removed node has the ID host5")]
+    [TestCase("9", "no removed node has the ID 9")]
     [TestCase("n2", "n2 (node 2) is a member")]
     [TestCase("2", "n2 (node 2) is a member")]
     public async Task It_says_which_removed_nodes_can_be_forgotten(string word, string said)
@@ -68,8 +68,8 @@ public sealed class GcWhyCommandTests
         node.Received.ShouldNotContain(request => request.Type == FrameType.ChangeTopology);
     }
 
-    [TestCase("3", 0, "n3 has been away")]
-    [TestCase("5", 0, "Nothing is in the way")]
+    [TestCase("3", 0, "n3 has been unreachable")]
+    [TestCase("5", 0, "Nothing blocks garbage collection")]
     [TestCase("15", 10, "1 partition did not answer")]
     [TestCase("16", 2, "there is no partition 16")]
     public async Task It_can_be_asked_about_one_partition(string partition, int code, string said)

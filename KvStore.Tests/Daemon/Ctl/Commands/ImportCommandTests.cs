@@ -54,9 +54,9 @@ internal sealed class ImportCommandTests
 
     [TestCase("[7]", "expected an object such as")]
     [TestCase("{", "not JSON")]
-    [TestCase("{\"key\":\"k\",\"value\":\"v\",\"expires_at\":\"03/04/2031\"}", "line 1: \"expires_at\" is a time in ISO 8601")]
-    [TestCase("{\"key\":\"k\",\"value\":\"v\",\"expires\":null}", "there is no field \"expires\"")]
-    [TestCase("{\"key\":\"k\",\"value\":\"v\",\"expires_at\":\"soon\"}", "\"expires_at\" is a time")]
+    [TestCase("{\"key\":\"k\",\"value\":\"v\",\"expires_at\":\"03/04/2031\"}", "line 1: \"expires_at\" must be a time in ISO 8601")]
+    [TestCase("{\"key\":\"k\",\"value\":\"v\",\"expires\":null}", "unknown field \"expires\"")]
+    [TestCase("{\"key\":\"k\",\"value\":\"v\",\"expires_at\":\"soon\"}", "\"expires_at\" must be a time")]
     [TestCase("{\"schema\":\"kvd.write/1\",\"key\":\"k\",\"value\":\"v\"}", "a document of another kind")]
     public async Task What_cannot_be_meant_is_refused(string line, string message)
     {

@@ -18,9 +18,9 @@ internal sealed class ImportFormatTests
         + "{'key':'L2w=','create_revision':4,'mod_revision':4,'version':1,'value':'eA==','lease':7587848875122224907}],'count':3}";
 
     [TestCase(Consul, "", "app/\t\napp/greeting\thello\n", "Records written: 2.\nRecords that lost their Consul flags: 1.\n")]
-    [TestCase(Etcd, "", "/e\t\n/g\thello\n", "Records written: 2.\nKeys left out because they have a lease in etcd: 1.\n")]
+    [TestCase(Etcd, "", "/e\t\n/g\thello\n", "Records written: 2.\nKeys skipped because they have a lease in etcd: 1.\n")]
     [TestCase(Etcd, "--format etcd --prefix {etcd}", "{etcd}/e\t\n{etcd}/g\thello\n",
-        "Records written: 2.\nKeys left out because they have a lease in etcd: 1.\n")]
+        "Records written: 2.\nKeys skipped because they have a lease in etcd: 1.\n")]
     [TestCase("{'key':'L2c=','mod_revision':'3','value':'eA==','lease':'0'}", "", "/g\tx\n", "Records written: 1.\n")]
     [TestCase("{'key':'a','value':'eA=='}", "--format consul", "a\tx\n", "Records written: 1.\n")]
     [TestCase("{'key':'YQ==','value':null}", "--format etcd", "a\t\n", "Records written: 1.\n")]
@@ -34,12 +34,12 @@ internal sealed class ImportFormatTests
         (await CtlRun.AtAsync(node, "scan")).Out.ShouldBe(stored);
     }
 
-    [TestCase(Consul, "--format kvd", "line 2: there is no field \"flags\"")]
-    [TestCase(Etcd, "--format consul", "line 1: there is no field \"header\"")]
+    [TestCase(Consul, "--format kvd", "line 2: unknown field \"flags\"")]
+    [TestCase(Etcd, "--format consul", "line 1: unknown field \"header\"")]
     [TestCase("{'key':'a','flags':0,'value':'hello!'}", "", "line 1: \"value\" is not a string in base64")]
     [TestCase("{'key':'a','flags':0,'value':''}\n{'key':'b','value':'abcd'}", "", "line 2: this record has the format kvd, but those before it have consul")]
     [TestCase("{'schema':'kvd.scan/1','key':'a','value':null}", "", "line 1: \"value\" is null: repeat the scan without --keys-only")]
-    [TestCase("{'key':'a','value':'1','version':'7.3'}", "", "line 1: there is no field \"version\"")]
+    [TestCase("{'key':'a','value':'1','version':'7.3'}", "", "line 1: unknown field \"version\"")]
     public async Task What_does_not_fit_its_format_is_refused(string input, string options, string message)
     {
         await using var node = ScriptedNode.Whole();
@@ -70,7 +70,7 @@ internal sealed class ImportFormatTests
     {
         await using var node = ScriptedNode.Whole();
         const string expired = "{'key':'session/7','value':'old','expires_at':'2020-01-01T00:00:00Z'}";
-        (await ImportAsync(node, expired)).Out.ShouldBe("Records written: 0.\nRecords left out because they have expired: 1.\n");
+        (await ImportAsync(node, expired)).Out.ShouldBe("Records written: 0.\nRecords skipped because they have expired: 1.\n");
         (await ImportAsync(node, expired, "--json")).Documents[^1].GetProperty("expired").GetString().ShouldBe("1");
         node.Received.ShouldNotContain(request => request.Type == FrameType.Write);
     }

@@ -34,7 +34,7 @@ public sealed class RepairCommandTests
         run.Out.ShouldContain("n3 found corruption, and rewrites this file. Check its disk.\n  /data/7.sst\n");
         run.Out.ShouldContain("n3 replaced its corrupt replicas of partitions 4 and 9.\n");
         run.Out.ShouldContain("n3 replaced its replica of partition 2, which differed");
-        run.Out.ShouldEndWith("All copies of 16 partitions are now equal and undamaged.\n");
+        run.Out.ShouldEndWith("All replicas of 16 partitions are now identical and intact.\n");
 
         var last = (await CtlRun.AtAsync(node, "repair", "--json")).Documents.Last();
         last.GetProperty("corrupt_files")[0].GetRawText().ShouldBe("""{"node":"n1","file":"/data/7.sst"}""");
@@ -46,7 +46,7 @@ public sealed class RepairCommandTests
     public async Task It_leaves_out_what_an_earlier_run_replaced_and_what_it_does_not_know()
     {
         await using var node = Reporting(new(RepairEventKind.ReplacedCorrupt, 4, "", AgeMs: 600_000), new((RepairEventKind)99, 4, "", 0));
-        (await CtlRun.AtAsync(node, "repair")).Out.ShouldBe("All copies of 16 partitions are equal and undamaged.\n");
+        (await CtlRun.AtAsync(node, "repair")).Out.ShouldBe("All replicas of 16 partitions are identical and intact.\n");
     }
 
     [Test]
@@ -63,7 +63,7 @@ public sealed class RepairCommandTests
         await using var node = Comparing(RepairState.NoMajority);
         var run = await CtlRun.AtAsync(node, "repair", "n2");
         run.Code.ShouldBe(ExitCode.Partial, run.Error);
-        run.Out.ShouldContain("the copies differ");
+        run.Out.ShouldContain("the replicas differ");
         RepairRequest.Decode(node.Received.First(r => r.Type == FrameType.Repair).Body).Node.ShouldBe((ushort)2);
     }
 
@@ -75,8 +75,8 @@ public sealed class RepairCommandTests
         await using var node = Comparing(state, RepairState.Equal);
         var run = await CtlRun.AtAsync(node, "repair");
         run.Code.ShouldBe(ExitCode.Done, run.Error);
-        run.Error.ShouldContain("1 partition waits, because a node is away");
-        run.Out.ShouldBe("All copies of 16 partitions are equal and undamaged.\n");
+        run.Error.ShouldContain("1 partition waits, because a node is down");
+        run.Out.ShouldBe("All replicas of 16 partitions are identical and intact.\n");
     }
 
     /// <summary>`kvctl repair --json | head -1`: 0 would say that all copies are equal.</summary>

@@ -150,7 +150,7 @@ internal sealed class SnapshotCommandTests
         await using var node = ScriptedNode.Whole().Refuse(FrameType.Export, ErrorReply.Refusal(KvError.NoQuorum, "1 of 3 answered", isWrite: false) with { Retryable = false });
         var run = await CtlRun.AtAsync(node, "snapshot", "save", File);
         run.Code.ShouldBe(ExitCode.Refused, run.Error);
-        run.Error.ShouldContain("trying again for 27 s");
+        run.Error.ShouldContain("retrying for 27 s");
     }
 
     [Test]
@@ -159,7 +159,7 @@ internal sealed class SnapshotCommandTests
         await using var node = ScriptedNode.Whole().Refuse(FrameType.Scan, ErrorReply.Refusal(KvError.NoQuorum, "1 of 3 answered", isWrite: false) with { Retryable = false });
         var run = await CtlRun.AtAsync(node, "export");
         run.Code.ShouldBe(ExitCode.Refused, run.Error);
-        run.Error.ShouldMatch(@"^kvctl: 1 of 3 answered; trying again for 2\d s\n.*no_quorum");
+        run.Error.ShouldMatch(@"^kvctl: 1 of 3 answered; retrying for 2\d s\n.*no_quorum");
         run.Error.Split("trying again").Length.ShouldBe(2, "each reason once");
     }
 

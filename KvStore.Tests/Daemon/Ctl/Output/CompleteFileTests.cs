@@ -53,7 +53,7 @@ public sealed class CompleteFileTests
     {
         using (var file = new CompleteFile(FilePath))
         {
-            Should.Throw<IOException>(() => new CompleteFile(FilePath)).Message.ShouldContain("another command writes");
+            Should.Throw<IOException>(() => new CompleteFile(FilePath)).Message.ShouldContain("another command is writing");
             File.WriteAllText(FilePath, "other");
             Should.Throw<IOException>(file.Complete);
         }

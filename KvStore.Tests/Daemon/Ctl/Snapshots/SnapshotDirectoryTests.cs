@@ -34,7 +34,7 @@ public sealed class SnapshotDirectoryTests
         foreach (var path in (string[])[old, saved]) File.WriteAllText(path, "");
         var warnings = new List<string>();
         SnapshotDirectory.Thin(saved, clusterId: 1, keep: 1, warnings.Add);
-        warnings.ShouldHaveSingleItem().ShouldStartWith($"kvctl: {old} stays, because it cannot be read: ");
+        warnings.ShouldHaveSingleItem().ShouldStartWith($"kvctl: {old} is kept, because it cannot be read: ");
     }
 
     [Test]
