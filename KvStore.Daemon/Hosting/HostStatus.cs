@@ -1,5 +1,5 @@
+using KvStore.Daemon.Backup;
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Daemon.Hosting.Legacy;
 using KvStore.Protocol.Messages;
 

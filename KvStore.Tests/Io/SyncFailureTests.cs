@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 using KvStore.Core.Io;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage.Wal;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Backup;
 using KvStore.Tests.Storage.Wal;
 using NUnit.Framework;
 using Shouldly;

@@ -54,7 +54,7 @@ internal sealed class ClonedDirectoryTests
         AwaitStatus(cluster["n3"], "n1 runs on a cloned directory");
         Kvctl.Run(moved.Endpoint, "node", "admit").Error.ShouldContain("local socket");
         Kvctl.Run(moved.LocalSocket, "node", "admit").Out.ShouldStartWith("n1 is admitted");
-        Kvctl.Run(moved.LocalSocket, "node", "admit").Out.ShouldContain("nothing has changed");
+        Kvctl.Run(moved.LocalSocket, "node", "admit").Out.ShouldContain("nothing was changed");
         Put(moved, "admitted");
 
         moved.Kill();

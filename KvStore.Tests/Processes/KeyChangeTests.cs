@@ -26,7 +26,7 @@ internal sealed class KeyChangeTests
         await rotated.PutAsync("a"u8.ToArray(), "b"u8.ToArray());
         var early = cluster.Operate("token", "rotate", "shop", "--finish");
         early.ExitCode.ShouldBe(ConditionFailed, early.ToString());
-        early.Error.ShouldContain("clients are still connected with an old line: shop (");
+        early.Error.ShouldContain("clients are still connected with an old connection string: shop (");
         cluster.Operate("token", "rotate", "shop").ExitCode.ShouldBe(ConditionFailed, "a third secret would cut off the clients that have the second");
         await load.StopAsync();
         load.Failures.ShouldBeEmpty();
@@ -123,7 +123,7 @@ internal sealed class KeyChangeTests
         var line = Kvctl.Run(asked.LocalSocket, "token", "create", "shop").Out.Trim();
         Kvctl.Run(line, "get", "shop/1").Out.ShouldBe("book\n");
         Kvctl.Run(asked.LocalSocket, "token", "list").Out.ShouldContain("anybody: write; ");
-        Kvctl.Run(asked.LocalSocket, "doctor").Out.ShouldContain("may write without a token");
+        Kvctl.Run(asked.LocalSocket, "doctor").Out.ShouldContain("can write without a token");
         await load.StopAsync();
         load.Failures.ShouldBeEmpty();
 

@@ -117,7 +117,7 @@ public sealed class SecuredClusterTests
     {
         Create("twice", "--role", "monitor");
         _cluster.LineOf("token", "rotate", "twice");
-        _cluster.Operate("doctor").Out.ShouldContain("The old line of the token twice still works");
+        _cluster.Operate("doctor").Out.ShouldContain("The old connection string of the token twice still works");
         _cluster.Operate("token", "rotate", "twice", "--finish", "--force").ExitCode.ShouldBe(0);
         _cluster.Operate("token", "revoke", "twice").ExitCode.ShouldBe(0);
         Create("twice", "--prefix", "a/");

@@ -93,7 +93,7 @@ internal sealed class InitWithNodesTests : IDisposable
 
     [TestCase("--abort", "--abort needs --nodes")]
     [TestCase("--nodes 127.0.0.1:1,127.0.0.1:2", "not 2")]
-    [TestCase("--nodes 127.0.0.1:1,127.0.0.1:2,127.0.0.1:1", "named twice")]
+    [TestCase("--nodes 127.0.0.1:1,127.0.0.1:2,127.0.0.1:1", "listed twice")]
     [TestCase("--nodes 127.0.0.1:1,127.0.0.1:2,127.0.0.1:3 --secured", "cannot be used together")]
     [TestCase("--nodes 127.0.0.1:1,127.0.0.1:2,127.0.0.1:3 --cluster-id 12", "32 hexadecimal digits")]
     public void Wrong_options_are_refused(string options, string reason)

@@ -34,7 +34,7 @@ internal sealed class RollingUpgradeTests
                         .EnumerateArray().ShouldAllBe(member => member.GetProperty("reachable").GetBoolean());
 
                     // Both builds compute the digests of their replicas.
-                    if (node == cluster["n2"]) Kvctl.Run(cluster.Endpoints, "repair").Out.ShouldBe("All copies of 16 partitions are equal and undamaged.\n");
+                    if (node == cluster["n2"]) Kvctl.Run(cluster.Endpoints, "repair").Out.ShouldBe("All replicas of 16 partitions are identical and intact.\n");
                 }
             }
 

@@ -43,8 +43,9 @@ public sealed partial class LayeringTests
         ("Daemon.Notation", []),
         ("Daemon.Config", ["Protocol", "Daemon.Notation"]),
         ("Daemon.Reporting", ["Protocol"]),
-        ("Daemon.Ctl", ["Protocol", "Daemon.Notation", "Daemon.Config", "Daemon.Reporting"]),
-        ("Daemon", ServerLayers("Reporting", "Ctl")),
+        ("Daemon.Backup", ["Protocol", "Daemon.Config", "Daemon.Reporting"]),
+        ("Daemon.Ctl", ["Protocol", "Daemon.Notation", "Daemon.Config", "Daemon.Reporting", "Daemon.Backup"]),
+        ("Daemon", ServerLayers("Reporting", "Backup", "Ctl")),
     ];
 
     /// <summary>The node's context holds the transport, and the transport uses the context's fair queues. So the two folders are one layer.</summary>

@@ -3,11 +3,11 @@ using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using KvStore.Core.Io;
 using KvStore.Core.Legacy;
+using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Help;
-using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Protocol.Snapshots;
 

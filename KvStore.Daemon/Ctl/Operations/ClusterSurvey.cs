@@ -73,7 +73,7 @@ internal static class ClusterSurvey
     /// <exception cref="KvException">No member has this name.</exception>
     public static TopologyMember Find(TopologyReply topology, string name) => topology.Members.FirstOrDefault(member => member.Name == name)
         ?? throw new KvException(
-            KvError.NotFound, $"no member is named {name}. The members are {string.Join(", ", topology.Members.Select(member => member.Name))}");
+            KvError.NotFound, $"no member is called {name}. There are {string.Join(", ", topology.Members.Select(member => member.Name))}");
 
     /// <summary>One node has just said who the members are, so at least one is alive even if none answers.</summary>
     private static bool MayBeAlive(TopologyMember member, MemberAnswer[] answers) => Array.TrueForAll(answers, answer => answer.Status is null)

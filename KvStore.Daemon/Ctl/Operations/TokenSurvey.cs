@@ -52,7 +52,7 @@ internal sealed record TokenSurvey(TokensReply Known, IReadOnlyDictionary<string
 
     /// <exception cref="KvException">There is none.</exception>
     public AccessToken Find(string name) => Known.Tokens.FirstOrDefault(token => token.Name == name)
-        ?? throw new KvException(KvError.NotFound, $"no token is named {name}", Outcome.NotApplied) { Advice = "'sudo kvctl token list' lists the tokens" };
+        ?? throw new KvException(KvError.NotFound, $"no token is called {name}", Outcome.NotApplied) { Advice = "'sudo kvctl token list' lists the tokens" };
 
     /// <summary>Before an old secret or key ends, its clients should have the new one.</summary>
     /// <exception cref="KvException">Some clients still use the old one, or a node did not respond.</exception>

@@ -20,7 +20,7 @@ public sealed class ParameterTests
     [TestCase("host:65536", "'host:65536' is not HOST:PORT")]
     [TestCase("::1:7400", "'::1:7400' is not HOST:PORT")]
     [TestCase("a:1,,b:2", "'' is not HOST:PORT")]
-    [TestCase("a:1,a:1", "'a:1' is named twice")]
+    [TestCase("a:1,a:1", "'a:1' is listed twice")]
     public void No_endpoints(string text, string why)
     {
         EndpointText.Parse(text, out var error).ShouldBeNull();

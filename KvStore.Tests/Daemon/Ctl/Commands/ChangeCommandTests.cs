@@ -150,7 +150,7 @@ public sealed class ChangeCommandTests
         var progress = new OperationProgress(Samples.Joining with { Bytes = 1 << 30 }, 0.25, []);
         ProgressLine.Text(progress, 0.25, pace, TimeSpan.Zero).ShouldStartWith("n4 joins [######..................] 25.0%  256.0 MiB");
         ProgressLine.Text(progress with { Done = 0.5 }, 0.25, pace, TimeSpan.FromSeconds(8)).ShouldBe("n4 joins [############............] 50.0%  512.0 MiB, 32.0 MiB/s, 16 s left");
-        ProgressLine.Text(progress with { WaitsFor = ["n2 is down"] }, 0.25, pace, TimeSpan.FromSeconds(9)).ShouldBe("n4 joins 25.0%, waits: n2 is down");
+        ProgressLine.Text(progress with { WaitsFor = ["n2 is down"] }, 0.25, pace, TimeSpan.FromSeconds(9)).ShouldBe("n4 joins 25.0%, waiting: n2 is down");
     }
 
     /// <summary>A node at which the operation 13 is open when it is asked first, and ends before the next question.</summary>

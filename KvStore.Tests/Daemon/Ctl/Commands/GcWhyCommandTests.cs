@@ -64,7 +64,7 @@ public sealed class GcWhyCommandTests
         run.Code.ShouldNotBe(ExitCode.Done);
         run.Error.ReplaceLineEndings(" ").ShouldSatisfyAllConditions(
             error => error.ShouldContain(said),
-            error => error.ShouldContain("5 (host5, away since 1970-01-01T00:00:00.001Z), 8 (n2, away since 1970-01-02T00:00:00.000Z)"));
+            error => error.ShouldContain("5 (host5, unreachable since 1970-01-01T00:00:00.001Z), 8 (n2, unreachable since 1970-01-02T00:00:00.000Z)"));
         node.Received.ShouldNotContain(request => request.Type == FrameType.ChangeTopology);
     }
 

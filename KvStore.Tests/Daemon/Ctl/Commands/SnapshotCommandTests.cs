@@ -128,7 +128,7 @@ internal sealed class SnapshotCommandTests
             : ScriptedReply.Of(FrameType.HelloAck, new HelloAck { Node = 1, ClusterId = Samples.ClusterId, TopologyVersion = 12 }.Encode));
         var run = await CtlRun.OfAsync("snapshot", "save", File, "--endpoints", node.Address);
         run.Code.ShouldBe(ExitCode.Done, run.Error);
-        run.Error.ShouldContain("trying again");
+        run.Error.ShouldContain("retrying");
     }
 
     /// <summary>This is refused at once, so a mere number of attempts would be used up within seconds.</summary>
@@ -160,7 +160,7 @@ internal sealed class SnapshotCommandTests
         var run = await CtlRun.AtAsync(node, "export");
         run.Code.ShouldBe(ExitCode.Refused, run.Error);
         run.Error.ShouldMatch(@"^kvctl: 1 of 3 answered; retrying for 2\d s\n.*no_quorum");
-        run.Error.Split("trying again").Length.ShouldBe(2, "each reason once");
+        run.Error.Split("retrying").Length.ShouldBe(2, "each reason once");
     }
 
     [Test]

@@ -1,9 +1,8 @@
 using System.Globalization;
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Ctl.Output;
 using KvStore.Protocol.Snapshots;
 
-namespace KvStore.Daemon.Ctl.Snapshots;
+namespace KvStore.Daemon.Backup;
 
 /// <summary>A directory of snapshots whose names tell when they were begun: `kvd-20261218T030000Z.snapshot`.</summary>
 internal static class SnapshotDirectory

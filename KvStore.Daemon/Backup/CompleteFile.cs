@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 using KvStore.Daemon.Reporting;
 using Microsoft.Win32.SafeHandles;
 
-namespace KvStore.Daemon.Ctl.Output;
+namespace KvStore.Daemon.Backup;
 
 /// <summary>
 /// A new file that appears under its name only when it is complete and on the disk. Until then it is beside it, as NAME.part, and goes away if it is given up.

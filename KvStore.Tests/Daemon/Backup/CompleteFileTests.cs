@@ -1,8 +1,8 @@
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Backup;
 using NUnit.Framework;
 using Shouldly;
 
-namespace KvStore.Tests.Daemon.Ctl.Output;
+namespace KvStore.Tests.Daemon.Backup;
 
 public sealed class CompleteFileTests
 {

@@ -1,8 +1,8 @@
-using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Backup;
 using NUnit.Framework;
 using Shouldly;
 
-namespace KvStore.Tests.Daemon.Ctl.Snapshots;
+namespace KvStore.Tests.Daemon.Backup;
 
 public sealed class SnapshotDirectoryTests
 {
