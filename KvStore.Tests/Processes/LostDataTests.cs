@@ -26,8 +26,8 @@ internal sealed class LostDataTests
 
         // The node's old disk might turn up again.
         KvdCluster.Within(30, () => Kvctl.Run(node.Endpoint, "gc", "why"), why => why.Out.Contains("'sudo kvctl gc forget 3'", StringComparison.Ordinal));
-        Told(Kvctl.Run(node.Endpoint, "gc", "forget", "3")).ShouldContain("do not wait for n3 (node 3) any more");
-        KvdCluster.Within(30, () => Kvctl.Run(node.Endpoint, "gc", "why"), why => why.Out.StartsWith("Nothing is in the way", StringComparison.Ordinal));
+        Told(Kvctl.Run(node.Endpoint, "gc", "forget", "3")).ShouldContain("no longer kept for n3 (node 3)");
+        KvdCluster.Within(30, () => Kvctl.Run(node.Endpoint, "gc", "why"), why => why.Out.StartsWith("Nothing blocks garbage collection", StringComparison.Ordinal));
     }
 
     [Test]
@@ -52,13 +52,13 @@ internal sealed class LostDataTests
         Kvctl.Run(left.LocalSocket, "cluster", "recover", "--lost", "n1", "--lost", "n2", "--lost", "n3", "--yes")
             .Error.ShouldContain("n1 is this node itself");
         Told(Kvctl.Run(left.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--plan")).ShouldSatisfyAllConditions(
-            said => said.ShouldContain("n1            16  2"), said => said.ShouldContain("Nothing has changed"));
+            said => said.ShouldContain("n1            16  2"), said => said.ShouldContain("Nothing was changed"));
         KvdCluster.Within(20, () => Kvctl.Run(left.Endpoint, "put", "alone", "v", "--fast"), put => put.ExitCode == 0);
-        Told(Kvctl.Run(left.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes")).ShouldContain("16 of 16 partitions go on");
+        Told(Kvctl.Run(left.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes")).ShouldContain("16 of 16 partitions recover from");
         Kvctl.Run(left.Endpoint, "get", "alone").Out.ShouldBe("v\n");
         KvdCluster.Within(20, () => Kvctl.Run(left.Endpoint, "get", "key", "--quorum"), read => read.Out == "v\n");
         AwaitStatus(left, "n2 is lost, n3 is lost", "take no strong writes");
-        Told(Kvctl.Run(left.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes")).ShouldContain("Done already");
+        Told(Kvctl.Run(left.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes")).ShouldContain("Already done");
 
         foreach (var node in cluster.Nodes.Skip(1))
         {
@@ -98,7 +98,7 @@ internal sealed class LostDataTests
 
         AwaitStatus(cluster["n1"], "n1 stands still", "'sudo kvctl cluster recover --plan'");
         foreach (var node in cluster.Nodes) TestContext.Out.WriteLine($"--- {node.Name}\n{node.Log}");
-        Told(Kvctl.Run(cluster["n1"].LocalSocket, "cluster", "recover", "--plan")).ShouldContain("16 of 16 partitions would go on");
+        Told(Kvctl.Run(cluster["n1"].LocalSocket, "cluster", "recover", "--plan")).ShouldContain("16 of 16 partitions would recover from");
         var recovery = Task.Run(() => Kvctl.Run(cluster["n1"].LocalSocket, "cluster", "recover", "--yes"));
         if (isKilled)
         {
@@ -107,7 +107,7 @@ internal sealed class LostDataTests
             cluster["n3"].Start(cluster.Options);
         }
 
-        Told(recovery.GetAwaiter().GetResult()).ShouldContain("16 of 16 partitions go on");
+        Told(recovery.GetAwaiter().GetResult()).ShouldContain("16 of 16 partitions recover from");
         cluster.WaitUntilWritable();
         for (var i = 0; i < 20; i++) Kvctl.Run(cluster.Endpoints, "get", $"k{i}", "--quorum").Out.ShouldBe("before n3\n");
         Put(cluster.Endpoints, "k0", "again");
@@ -153,7 +153,7 @@ internal sealed class LostDataTests
             node.Start(cluster.Options);
             var export = KvdCluster.Within(30, () => Kvctl.Run(node.LocalSocket, "export", "--local"), result => result.ExitCode == 0);
             node.Stop();
-            export.Error.ShouldContain("may be old");
+            export.Error.ShouldContain("may be stale");
             return export.Out;
         }
     }

@@ -60,7 +60,7 @@ internal sealed class UpgradeTests
         last.Program = _newer.Program;
         last.Start(cluster.Options);
         cluster.WaitUntilWritable();
-        Kvctl.Run(cluster.Endpoints, "repair").Out.ShouldBe("All copies of 16 partitions are equal and undamaged.\n");
+        Kvctl.Run(cluster.Endpoints, "repair").Out.ShouldBe("All replicas of 16 partitions are identical and intact.\n");
         await ReplicaContents.EqualOnAll(cluster, Timeout);
     }
 
