@@ -25,19 +25,19 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node;
 
-/// <summary>Everything that a node gets from outside, so that one or many whole nodes can run in a simulation.</summary>
+/// <summary>A node's dependencies on the outside world. A simulation replaces them to run many whole nodes in one process.</summary>
 public sealed record NodeSeams(
     IFileSystem FileSystem, IClock Clock, IScheduler Scheduler, IPeerTransport Transport, INodeLog Log, INodeObserver Observer, Prng Random,
     Action<Exception> Fatal);
 
 /// <summary>
-/// One whole node of a cluster: storage engine, WAL, partitions, heartbeats, catch-up, and the coordinator for requests. It opens with a data
-/// directory and a topology, and uses only its seams to reach the world.
+/// One node of a cluster: storage engine, WAL, replicas, heartbeats, background services, and the coordinator for requests. It opens with a data directory and
+/// a topology, and reaches the outside world only through its <see cref="NodeSeams"/>.
 /// </summary>
 public sealed class KvNode : IPeerListener, IDisposable
 {
-    /// <summary>Gets that wait for the disk at the same time. A disk serves many at once faster than one after the other.</summary>
-    private const int ReadsAtOnce = 8;
+    /// <summary>The number of gets that may wait for the disk at once. A disk serves parallel reads faster than sequential ones.</summary>
+    private const int ClientReadThreads = 8;
 
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(5);
 
@@ -48,10 +48,10 @@ public sealed class KvNode : IPeerListener, IDisposable
     private readonly ReplicaLifecycle _replicas;
     private readonly Heartbeats _heartbeats;
     private readonly HealthReporter _health;
-    private readonly PeerWatermarks _marks;
+    private readonly PeerWatermarks _watermarks;
     private readonly GroupConfigSync _groupConfigs;
     private readonly ReplicaMover _mover;
-    private readonly TopologyGossip _documents;
+    private readonly TopologyGossip _topologyGossip;
     private readonly SnapshotTransfer _snapshotTransfer;
     private readonly Scrubber _scrubber;
     private readonly GcHorizonAdvancer _gcHorizons;
@@ -71,55 +71,56 @@ public sealed class KvNode : IPeerListener, IDisposable
         _context = ContextOf(seams, options, identity, self, topology);
         _shards = [.. Enumerable.Range(0, options.Shards).Select(number => new Shard(_context, number))];
         _replicaMap = new ReplicaMap(_shards, topology.PartitionCount);
-        var notices = new StorageEvents(_context, _replicaMap, seams.Fatal);
-        var data = NodeData.Open(seams, options, new WalIdentity(topology.ClusterId, self, identity.Incarnation), topology, directory, notices);
+        var events = new StorageEvents(_context, _replicaMap, seams.Fatal);
+        var data = NodeData.Open(seams, options, new WalIdentity(topology.ClusterId, self, identity.Incarnation), topology, directory, events);
         (_storage, _wal, WalReport) = (data.Storage, data.Log, data.Report);
-        notices.Wal = _wal;
+        events.Wal = _wal;
         _snapshotTransfer = new SnapshotTransfer(_context, identity.Starts << 32, _replicaMap, _wal.SetWanted, IsAlive);
         _replicas = new ReplicaLifecycle(_context, _replicaMap, _storage, _wal, _snapshotTransfer, seams.Random);
-        notices.Replicas = _replicas;
+        events.Replicas = _replicas;
         foreach (var (partition, writes) in data.Detached.Lists) _replicaMap.ShardOf(partition).Adopt(partition, writes);
         foreach (var (id, replica) in data.Replicas) _replicas.Resume(id, replica, data.Detached);
         foreach (var shard in _shards) shard.Log.Attach(_wal);
-        _marks = PeerWatermarks.Open(seams.FileSystem, directory, seams.Log);
-        _heartbeats = new Heartbeats(_context, identity.Boot, _replicaMap, _wal, _marks, seams.Random.Fork());
-        _health = new HealthReporter(_context, identity, _replicaMap, _wal, _heartbeats, _marks, () => DescribeTopology.Now(_context, _heartbeats), () => _mover!.Report);
+        _watermarks = PeerWatermarks.Open(seams.FileSystem, directory, seams.Log);
+        _heartbeats = new Heartbeats(_context, identity.Boot, _replicaMap, _wal, _watermarks, seams.Random.Fork());
+        _health = new HealthReporter(
+            _context, identity, _replicaMap, _wal, _heartbeats, _watermarks, () => DescribeTopology.Now(_context, _heartbeats), () => _mover!.Report);
         _gcHorizons = new GcHorizonAdvancer(_context, _replicaMap, _heartbeats);
         _scrubber = new Scrubber(_context, _replicaMap, IsAlive, seams.Random.Fork());
         Coordinator = new Coordinator(_context, identity.Starts, _replicaMap, _heartbeats, _health, _scrubber, _gcHorizons);
         _groupConfigs = new GroupConfigSync(_context, identity.Incarnation, _replicaMap, _replicas, _heartbeats, seams.Fatal);
         _mover = new ReplicaMover(_context, _replicaMap, _heartbeats, _groupConfigs, _snapshotTransfer);
-        _documents = new TopologyGossip(_context, _heartbeats, _replicaMap, _snapshotTransfer.Run, seams.Fatal);
+        _topologyGossip = new TopologyGossip(_context, _heartbeats, _replicaMap, _snapshotTransfer.Run, seams.Fatal);
         _controller = new TopologyController(Coordinator, _health);
         _fragments = new FragmentReceiver(seams.Transport, OnLargeFrame);
         _raftInbox = new RaftInbox(_shards);
         _context.LeaderChanged = OnLeaderChanged;
         _context.Forked = OnForked;
         _context.LeaderOf = _heartbeats.LeaderHint;
-        _context.SystemChanged = _documents.LookAtRecord;
+        _context.SystemChanged = _topologyGossip.CheckRecord;
         _context.Fragments.Lost = OnLargeFrameLost;
         _services = new NodeServices(seams.Clock);
         RegisterServices();
         _heartbeats.Ticked = _services.Tick;
-        foreach (var stranger in data.Strangers) _replicas.GiveUpLog(stranger, data.Detached);
-        notices.OnOpened(); // From here on the log wakes the shards.
+        foreach (var partition in data.Strangers) _replicas.GiveUpLog(partition, data.Detached);
+        events.OnOpened(); // From here on, the WAL wakes the shards.
         foreach (var held in _replicaMap.All) _wal.SetApplied(held.Id, held.Store.Durable.Index);
     }
 
     public NodeCounters Counters { get; } = new();
 
-    /// <summary>The newest document that this node acts on.</summary>
+    /// <summary>The newest topology that this node has adopted.</summary>
     public Topology Topology => _context.Topology;
 
     /// <summary>
-    /// Told of a newer document that another member has: whoever keeps the cluster file writes it, then calls <see cref="Adopt"/>. It may not name this
-    /// node any more. On a thread that may wait for the disk. Set before <see cref="Start"/>.
+    /// The callback for a newer topology, which may no longer name this node. It must write the cluster file and then call <see cref="Adopt"/>. It runs on a
+    /// thread that may block on the disk. Set it before <see cref="Start"/>.
     /// </summary>
-    public Action<Topology> Learned { set => _documents.Learned = value; }
+    public Action<Topology> Learned { set => _topologyGossip.Learned = value; }
 
     public NodeIdentity Identity { get; }
 
-    /// <summary>The cluster's time, as clients need it for idempotency ids. 0 until most clocks are known, because this node's own may be wrong.</summary>
+    /// <summary>The cluster time, for clients' idempotency ids. It is 0 until most clocks are known, because the local clock may be wrong.</summary>
     public ulong TimeMs => _context.Clock.IsAgreed ? Coordinator.TimeMs : 0;
 
     public NodeId Self => _context.Self;
@@ -135,10 +136,13 @@ public sealed class KvNode : IPeerListener, IDisposable
 
     public WriteAheadLog Wal => _wal;
 
-    /// <summary>Opens the data directory and every replica in it. An empty one gets the replicas that the first topology gives to this node. Nothing is sent before <see cref="Start"/>.</summary>
+    /// <summary>
+    /// Opens the data directory and every replica in it. An empty directory gets the replicas that the first topology assigns to this node. The node sends
+    /// nothing before <see cref="Start"/>.
+    /// </summary>
     /// <exception cref="DiskException">The directory cannot be read or written.</exception>
-    /// <exception cref="DurableStateLostException">It has forgotten promises before, or the log is damaged, or the log or the store is gone.</exception>
-    /// <exception cref="CorruptionException">The store is damaged, which means the same.</exception>
+    /// <exception cref="DurableStateLostException">The node has lost acknowledged state, its WAL is corrupt, or its WAL or store is missing.</exception>
+    /// <exception cref="CorruptionException">The store is corrupt, so the node has lost acknowledged state.</exception>
     public static KvNode Open(NodeSeams seams, NodeOptions options, NodeIdentity identity, NodeId self, Topology topology, string directory)
     {
         if (identity.HasForgotten) throw new DurableStateLostException("another node knows of writes or votes that this one has lost");
@@ -153,14 +157,14 @@ public sealed class KvNode : IPeerListener, IDisposable
     public void Start()
     {
         _heartbeats.Start();
-        _documents.LookAtRecord();
+        _topologyGossip.CheckRecord();
     }
 
     /// <summary>
-    /// Uses a newer document from now on. The caller has already made it durable. An older document has no effect. If the document wants partitions on
-    /// other nodes, their primaries move them. Any thread.
+    /// Switches to a newer topology, which the caller has already made durable. An older one has no effect. If the topology places replicas on other nodes, the
+    /// partitions' leaders move them. Any thread.
     /// </summary>
-    /// <exception cref="TopologyException">It cannot have come from the present one, or does not name this node.</exception>
+    /// <exception cref="TopologyException">The topology does not descend from the current one, or does not name this node.</exception>
     public void Adopt(Topology newer)
     {
         lock (_adopting)
@@ -169,34 +173,35 @@ public sealed class KvNode : IPeerListener, IDisposable
             if (!newer.Replaces(older)) return;
             if (newer.Find(Self) is null) throw new TopologyException($"{older.NameOf(Self)} was removed from the cluster");
             _heartbeats.Adopt(newer);
-            if (newer.Level.Number > older.Level.Number) _seams.Log.Info($"the upgrade is final: releases before {newer.Level.Release} cannot run in this cluster any more");
+            if (newer.Level.Number > older.Level.Number)
+                _seams.Log.Info($"the upgrade is final: releases before {newer.Level.Release} can no longer run in this cluster");
             foreach (var member in newer.Members.Where(member => older.Find(member.Id) is null)) _seams.Log.Info($"{member.Name} has joined the cluster");
             foreach (var member in older.Members.Where(member => newer.Find(member.Id) is null))
             {
                 _seams.Log.Info($"{member.Name} was removed from the cluster");
-                _documents.Tell(member.Id);
+                _topologyGossip.SendTo(member.Id);
             }
         }
     }
 
-    public string? RefusalOf(NodeId peer, ulong boot, Lsn recovered) => _marks.RefusalOf(peer, _context.NameOf(peer), boot, recovered);
+    public string? RefusalOf(NodeId peer, ulong boot, Lsn recovered) => _watermarks.RefusalOf(peer, _context.NameOf(peer), boot, recovered);
 
-    public bool HasMet(NodeId peer, ulong boot) => _marks.HasAdmitted(peer, boot);
+    public bool HasMet(NodeId peer, ulong boot) => _watermarks.HasAdmitted(peer, boot);
 
-    /// <summary>Whether it has ever let this member in.</summary>
-    public bool HasMet(NodeId peer) => _marks.Knows(peer);
+    /// <summary>Whether this node has ever admitted the peer.</summary>
+    public bool HasMet(NodeId peer) => _watermarks.Knows(peer);
 
     public void OnRefused(KvError reason, string message) => _seams.Fatal(RefusedStart.CauseOf(reason, message, _context.NameOf(Self)));
 
     public void OnPeerFrame(NodeId from, PeerFrame type, ulong requestId, ReadOnlySpan<byte> body)
     {
-        _heartbeats.Heard(from);
+        _heartbeats.OnContact(from);
         _services.Dispatch(from, type, requestId, body);
     }
 
     public void OnPeerLane(NodeId peer, PeerLane lane, bool up)
     {
-        if (up) _context.Clock.Meet();
+        if (up) _context.Clock.OnPeerConnected();
         if (lane == PeerLane.Bulk && !up)
         {
             _snapshotTransfer.OnPeerLost(peer);
@@ -204,7 +209,7 @@ public sealed class KvNode : IPeerListener, IDisposable
             _context.Fragments.OnPeerLost(peer);
         }
 
-        // Until the new lane came, the peer may have sent answers to the old one.
+        // Until the new connection was up, the peer may have sent replies to the old one.
         if (lane == PeerLane.Bulk) Coordinator.OnBulkChanged(peer);
         if (lane != PeerLane.Log) return;
         if (!up) Coordinator.OnPeerLost(peer);
@@ -219,7 +224,7 @@ public sealed class KvNode : IPeerListener, IDisposable
 
     public bool IsAlive(NodeId node) => _heartbeats.IsAlive(node);
 
-    /// <summary>The condition of a node, according to itself. It may also be this node. Any thread.</summary>
+    /// <summary>The condition that a node reports about itself. The node may be this one. Any thread.</summary>
     public NodeCondition ConditionOf(NodeId node) => _heartbeats.ConditionOf(node);
 
     public NodeId LeaderOf(PartitionId partition) => _heartbeats.LeaderHint(partition);
@@ -232,10 +237,10 @@ public sealed class KvNode : IPeerListener, IDisposable
 
     public PartitionStore? StoreOf(PartitionId partition) => _replicaMap.Find(partition)?.Store;
 
-    /// <summary>How many partitions this node is primary of now.</summary>
+    /// <summary>The number of partitions that this node leads.</summary>
     public int PrimaryCount => _replicaMap.All.Count(held => held.Status.Read().Role == RaftRole.Leader);
 
-    /// <summary>How many replicas here stand still: at a damaged record, or because they need a newer release.</summary>
+    /// <summary>The number of local replicas that are halted at a corrupt record or need a newer release.</summary>
     public int HaltedCount => _replicaMap.All.Count(held => held.Status.Halt is not null);
 
     /// <summary>When the oldest acknowledged fast write without a majority was acknowledged (ns since boot). 0 = there is none.</summary>
@@ -250,46 +255,48 @@ public sealed class KvNode : IPeerListener, IDisposable
         }
     }
 
-    /// <summary>What this node has, for an operator who rescues the cluster.</summary>
+    /// <summary>Describes this node's replicas for a forced recovery.</summary>
     public Survivor WhatIsLeft() => Survivor.Of(Identity.Incarnation, Topology, _replicaMap, _storage) with
     {
         Hears = [.. _heartbeats.Peers.Where(peer => peer.Alive).Select(peer => peer.Id.Value)],
     };
 
     /// <summary>Whether the order changes replicas of this node, so that it has to stop for it.</summary>
-    public bool IsConcernedBy(ForcedRecoveryOrder order) => order.Partitions.Any(partition => partition.Node == order.Self || _replicaMap.Find(partition.Partition) is not null);
+    public bool IsConcernedBy(ForcedRecoveryOrder order) =>
+        order.Partitions.Any(partition => partition.Node == order.Self || _replicaMap.Find(partition.Partition) is not null);
 
-    /// <summary>This node's report about itself and the others.</summary>
+    /// <summary>Returns this node's status report, which includes its view of its peers.</summary>
     public StatusReply Report() => _health.Report();
 
-    /// <summary>Why the others do not take this node's new address. Empty if it has none. The host knows.</summary>
+    /// <summary>Publishes why the peers refuse this node's new address. The reason is empty if the address has not changed.</summary>
     public void ReportAddressBlockedReason(string reason) => _context.AddressBlockedReason = reason;
 
-    /// <summary>Tells the others whether this node waits for its turn to restart.</summary>
+    /// <summary>Publishes whether this node waits for its step in a rolling restart.</summary>
     public void AwaitRestart(bool isWaiting) => _context.AwaitsRestart = isWaiting;
 
     /// <summary>By how much this node's wall clock is ahead of the cluster's time, in ms.</summary>
     public int SkewMs => _heartbeats.SkewMs;
 
-    /// <summary>The health of the cluster, according to this node and those that it hears. Null within the first second.</summary>
+    /// <summary>The cluster's health according to this node and its live peers. Null before the first evaluation.</summary>
     public ClusterHealth? Health => _health.Health;
 
-    /// <summary>Whether members can come and go, as far as this node knows: the partition that has the topology must have a majority.</summary>
+    /// <summary>Whether membership changes are possible as far as this node knows: the partition that stores the topology needs a majority.</summary>
     public bool CanChangeMembers => Health is not { } health
-        || health.KeepsMajority(TopologyRecord.Partition.Value, health.Members.Where(member => member.IsMissing).Select(member => member.Member.Node).ToHashSet());
+        || health.KeepsMajority(
+            TopologyRecord.Partition.Value, health.Members.Where(member => member.IsMissing).Select(member => member.Member.Node).ToHashSet());
 
-    /// <summary>Whether this node has had everything that it should hold, at least once since its start.</summary>
+    /// <summary>Whether all local replicas have been up to date at least once since the start.</summary>
     public bool HasCaughtUp => _health.HasCaughtUp;
 
-    /// <summary>It hears so many members that they and it are a majority.</summary>
+    /// <summary>Whether this node and its live peers form a majority of the members.</summary>
     public bool ReachesMajority => Topology.Members is var members && members.Count(member => IsAlive(member.Id)) * 2 > members.Length;
 
     /// <summary>How far each peer is behind the partitions that this node leads, according to the shards.</summary>
     public IEnumerable<(NodeId Peer, ReplicationLag Lag)> ReplicationLag() => _heartbeats.Peers.Select(peer => (peer.Id, _replicaMap.LagOf(peer.Id)));
 
     /// <summary>
-    /// Hands over everything that this node leads to live replicas without a lag, and tells the others not to give anything back. Returns whether
-    /// this node still leads something that another node could take.
+    /// Transfers leadership of all partitions to live replicas that do not lag, and tells the peers not to transfer any back. Returns whether this node still
+    /// leads a partition that another node could take.
     /// </summary>
     public bool HandOver()
     {
@@ -297,16 +304,16 @@ public sealed class KvNode : IPeerListener, IDisposable
         return new LeaderDrain(_context, _replicaMap, _heartbeats).HandOver();
     }
 
-    /// <summary>Ends a replica, although its group has not removed it. For simulations.</summary>
+    /// <summary>Closes a replica although its group has not removed it. Only simulations use this.</summary>
     internal void CloseReplica(PartitionId partition) => _replicas.Close(partition);
 
     /// <summary>
-    /// Whether every event loop has run in the last moments. If one has not, only a restart helps. A disk that hangs does not count: a restart would not mend it, and
-    /// until it answers, this node still serves what it has in memory.
+    /// Whether every event loop has run within the given time. If one has not, only a restart helps. A hanging disk does not count, because a restart would not
+    /// fix it, and the node still serves what it has in memory.
     /// </summary>
     public bool IsLive(long withinNs) => _shards.All(shard => _seams.Clock.BootTimeNs - shard.LastTurnNs < withinNs);
 
-    /// <summary>For how long the log has now waited for the disk. 0 = it does not wait.</summary>
+    /// <summary>How long the WAL's oldest pending batch has waited for its sync, or 0 if nothing is pending.</summary>
     public long PendingSyncNs => _wal.PendingSyncNs(_context.NowNs);
 
     /// <summary>Refuses all new requests. Earlier ones still get their answers.</summary>
@@ -331,15 +338,13 @@ public sealed class KvNode : IPeerListener, IDisposable
         Coordinator.Stop();
     }
 
-    /// <summary>
-    /// Stops, and then frees what the shards used. Everything that is applied goes to tables, so that the next start has little to replay.
-    /// </summary>
+    /// <summary>Stops the node and frees its resources. The memtables are flushed first, so that the next start has little to replay.</summary>
     public void Dispose()
     {
         Stop();
         _services.Dispose();
         FlushAll();
-        _marks.Save();
+        _watermarks.Save();
         _wal.Dispose();
         _storage.Dispose();
         foreach (var shard in _shards)
@@ -357,7 +362,7 @@ public sealed class KvNode : IPeerListener, IDisposable
             Hlc = new HybridClock(time, self),
             Scheduler = seams.Scheduler,
             ColdReads = new WorkerPool(seams.Scheduler, "cold-reads", threads: 2),
-            ClientReads = new WorkerPool(seams.Scheduler, "client-reads", ReadsAtOnce),
+            ClientReads = new WorkerPool(seams.Scheduler, "client-reads", ClientReadThreads),
             LargeReads = new WorkerPool(seams.Scheduler, "large-reads", threads: 1),
             Scans = new WorkerPool(seams.Scheduler, "scans", options.Shards),
             LongWork = new WorkerPool(seams.Scheduler, "long-work", options.Shards),
@@ -396,9 +401,9 @@ public sealed class KvNode : IPeerListener, IDisposable
         _gcHorizons.Register(_services);
         _health.Register(_services);
         _groupConfigs.Register(_services);
-        _documents.Register(_services);
-        _services.EveryHeartbeat(_controller.Tick);
-        _services.EveryHeartbeat(() => _marks.Tick(_context.NowNs, _snapshotTransfer.Run));
+        _topologyGossip.Register(_services);
+        _controller.Register(_services);
+        _services.EveryHeartbeat(() => _watermarks.Tick(_context.NowNs, _snapshotTransfer.Run));
 
         _services.Own(_context.ColdReads, _context.ClientReads, _context.LargeReads, _context.Scans, _context.LongWork, _context.Changes);
         _services.Own(Coordinator.Exports, _context.LogReads);
@@ -412,7 +417,7 @@ public sealed class KvNode : IPeerListener, IDisposable
         }
         catch (DiskException full) when (full.IsDiskFull)
         {
-            _seams.Log.Warn($"writes in memory could not be written to tables; the next start replays them from the log: {full.Message}");
+            _seams.Log.Warn($"cannot flush the memtables at shutdown; the next start replays them from the WAL: {full.Message}");
         }
     }
 
@@ -435,11 +440,12 @@ public sealed class KvNode : IPeerListener, IDisposable
     }
 
     private void OnForked(PartitionId partition, NodeId other) => _seams.Fatal(new DivergedLogException(
-        $"this node and {_context.NameOf(other)} have committed different writes in partition {partition.Value}, because a member ran on an old copy of its data. Read 'Diverged logs' in docs/operations.md"));
+        $"this node and {_context.NameOf(other)} have committed different writes in partition {partition.Value}, "
+        + "because a member ran on an old copy of its data. Read 'Diverged logs' in docs/operations.md"));
 
     private void OnLeaderChanged(PartitionId partition)
     {
         Coordinator.OnLeaderChanged(partition);
-        if (_replicaMap.Find(partition)?.Status.Read().Role == RaftRole.Leader) _heartbeats.Hurry();
+        if (_replicaMap.Find(partition)?.Status.Read().Role == RaftRole.Leader) _heartbeats.SendSoon();
     }
 }

@@ -6,8 +6,8 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Core.Node;
 
 /// <summary>
-/// This node and another one have committed different entries. It must not take part any more. Nor may it begin anew, because it may have the only copy of
-/// acknowledged writes.
+/// This node and a peer have committed different entries. The node must no longer take part. It must not rejoin with an empty store either, because it may have
+/// the only copy of acknowledged writes.
 /// </summary>
 /// <param name="message">A sentence without the full stop, for the operator.</param>
 public sealed class DivergedLogException(string message) : Exception(message)
@@ -17,15 +17,15 @@ public sealed class DivergedLogException(string message) : Exception(message)
         + "Read 'Diverged logs' in docs/operations.md");
 }
 
-/// <summary>This process runs on a copy of a member's data directory, and another process is the member.</summary>
+/// <summary>This process runs on a cloned directory, while another process runs as the member that owns the original.</summary>
 public sealed class ClonedDirectoryException(string message) : Exception(message);
 
-/// <summary>The cluster goes on without this node.</summary>
-/// <param name="name">The node's.</param>
+/// <summary>This node was removed from the cluster.</summary>
+/// <param name="name">The node's name.</param>
 public sealed class RemovedException(string name)
     : Exception($"{name} was removed from the cluster. To use this host again, empty its data directory, start kvd, and type 'sudo kvctl cluster join'");
 
-/// <summary>Why a node must not go on when another member has refused it for good.</summary>
+/// <summary>Maps a peer's permanent refusal to the exception that stops this node.</summary>
 internal static class RefusedStart
 {
     public static Exception CauseOf(KvError reason, string message, string name) => reason switch

@@ -8,8 +8,8 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node;
 
 /// <summary>
-/// The starts that a removed member has admitted. It gets no peer connection any more, but it may be the only node that can prove a rollback, and
-/// the only one with the writes that the rollback lost (see <see cref="RollbackDetector"/>).
+/// The starts that a removed member has admitted. It gets no more peer connections, but it may be the only node that can prove a rollback, and the only one
+/// with the writes that the rollback lost (see <see cref="RollbackDetector"/>).
 /// </summary>
 public sealed class RemovedWitness
 {
@@ -19,11 +19,12 @@ public sealed class RemovedWitness
     /// <exception cref="DiskException">A file cannot be read.</exception>
     public RemovedWitness(IFileSystem files, string directory, INodeLog log)
     {
-        var marks = PeerWatermarks.Open(files, directory, log).All().Select(mark => new AdmittedStart(mark.Peer, "", mark.Boot, mark.Durable, mark.Durable));
+        var marks = PeerWatermarks.Open(files, directory, log).All()
+            .Select(mark => new AdmittedStart(mark.Peer, "", mark.Boot, mark.Durable, mark.Durable));
         _history = StartsFile.Read(files, directory, log).History.Merge(marks);
     }
 
-    /// <summary>The question for a member, which answers it with <see cref="Requests.Coordinator.CompareStarts"/>.</summary>
+    /// <summary>Encodes the request that a member answers with <see cref="Requests.Coordinator.CompareStarts"/>.</summary>
     public byte[] Encode()
     {
         var body = new ByteBuffer();
@@ -31,7 +32,7 @@ public sealed class RemovedWitness
         return body.Written.ToArray();
     }
 
-    /// <summary>Why this node has to keep its data, by a member's answer. Null if it need not.</summary>
+    /// <summary>Returns why this node must keep its data according to a member's answer, or null if it need not.</summary>
     /// <exception cref="WireException">The answer is malformed.</exception>
     public string? ReasonToKeepData(ReadOnlySpan<byte> answer)
     {

@@ -7,7 +7,9 @@ using KvStore.Core.Storage.Wal;
 
 namespace KvStore.Core.Node;
 
-/// <summary>Passes the notices of the engine and the WAL to the parts that need them. Both give some while the node still opens, before these parts are there.</summary>
+/// <summary>
+/// Passes the events of the storage engine and the WAL to the node's parts. Some events occur while the node is still opening, before those parts exist.
+/// </summary>
 internal sealed class StorageEvents(NodeContext context, ReplicaMap replicaMap, Action<Exception> fatal) : IStorageListener, IWalListener
 {
     private volatile bool _isOpen;
@@ -16,7 +18,7 @@ internal sealed class StorageEvents(NodeContext context, ReplicaMap replicaMap, 
 
     public ReplicaLifecycle? Replicas { private get; set; }
 
-    /// <summary>From now on the log drops segments, and asks the shards about everything that prevents it.</summary>
+    /// <summary>Lets the WAL ask the shards to release the segments that they pin.</summary>
     public void OnOpened() => _isOpen = true;
 
     public void OnFlushed(PartitionId p, AppliedState durable) => Wal?.SetApplied(p, durable.Index);

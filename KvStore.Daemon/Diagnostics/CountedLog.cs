@@ -4,28 +4,28 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Daemon.Diagnostics;
 
 /// <summary>
-/// A log in which a warning or an error stands once a minute, however often it occurs: the repetitions are counted and told with the next one.
-/// A damaged block that every read meets would otherwise fill the journal, and hide what else there is. So would strangers who cause other words each time.
+/// A logger that writes each warning or error at most once a minute, and reports the number of suppressed repetitions with the next one. Otherwise a corrupt
+/// block that every read hits would flood the journal and hide other messages. So would remote clients that cause a different text each time.
 /// </summary>
 internal sealed class CountedLog(ILogger log, IClock clock) : ILogger
 {
-    /// <summary>The template of lines that have nothing in common. So many more of them are written.</summary>
+    /// <summary>The template of unrelated messages, which therefore has a higher limit.</summary>
     public const string AnyMessage = "{Message}";
 
     private const long RepeatAfterNs = 60_000_000_000;
 
-    /// <summary>So many different texts of one kind are written in a minute.</summary>
+    /// <summary>The number of different texts of one template that are written per minute.</summary>
     private const int MaxOfOneKind = 20;
 
-    /// <summary>As <see cref="MaxOfOneKind"/>, for <see cref="AnyMessage"/>. Each may name another block of a disk that fails, or the trace of another request.</summary>
+    /// <summary>The same limit for <see cref="AnyMessage"/>. Each text may name another block of a failing disk, or another request's trace.</summary>
     private const int MaxOfAnyKind = 200;
 
-    /// <summary>Texts that are remembered; with more different ones than this, the oldest may be told again early.</summary>
+    /// <summary>The number of remembered texts. Beyond it, the oldest may be written again early.</summary>
     private const int MaxTexts = 256;
 
     private readonly Dictionary<string, Occurrences> _texts = [];
 
-    /// <summary>By the text as it stands in the code, without names and numbers.</summary>
+    /// <summary>The occurrences by message template.</summary>
     private readonly Dictionary<string, Occurrences> _kinds = [];
     private readonly Lock _gate = new();
 
@@ -42,13 +42,14 @@ internal sealed class CountedLog(ILogger log, IClock clock) : ILogger
             return;
         }
 
-        if (Count(formatter(state, exception), KindOf(state)) is not { } unsaid) return;
-        log.Log(logLevel, eventId, state, exception, unsaid.Length == 0 ? formatter : (s, e) => $"{formatter(s, e)} ({unsaid})");
+        if (Count(formatter(state, exception), KindOf(state)) is not { } note) return;
+        log.Log(logLevel, eventId, state, exception, note.Length == 0 ? formatter : (s, e) => $"{formatter(s, e)} ({note})");
     }
 
-    private static string KindOf<TState>(TState state) => state is IReadOnlyList<KeyValuePair<string, object?>> { Count: > 0 } parts ? parts[^1].Value as string ?? "" : "";
+    private static string KindOf<TState>(TState state) =>
+        state is IReadOnlyList<KeyValuePair<string, object?>> { Count: > 0 } parts ? parts[^1].Value as string ?? "" : "";
 
-    /// <summary>What was kept back since the last line about it; null if this is to be kept back, too.</summary>
+    /// <summary>Returns a note on what was suppressed since the last such line, or null if this message is suppressed too.</summary>
     private string? Count(string text, string kind)
     {
         var now = clock.BootTimeNs;
@@ -56,31 +57,31 @@ internal sealed class CountedLog(ILogger log, IClock clock) : ILogger
         {
             if (_texts.TryGetValue(text, out var same) && now - same.SinceNs < RepeatAfterNs)
             {
-                same.Unsaid++;
+                same.Suppressed++;
                 return null;
             }
 
             if (!_kinds.TryGetValue(kind, out var alike) || now - alike.SinceNs >= RepeatAfterNs)
             {
-                var before = alike?.Unsaid ?? 0;
+                var before = alike?.Suppressed ?? 0;
                 _kinds[kind] = alike = new Occurrences { SinceNs = now };
-                if (before > 0) return Written($"and {before} others like this since the last line about one");
+                if (before > 0) return Written($"{before} similar messages suppressed");
             }
 
             if (alike.Written >= (kind == AnyMessage ? MaxOfAnyKind : MaxOfOneKind))
             {
-                alike.Unsaid++;
+                alike.Suppressed++;
                 return null;
             }
 
-            return Written(same is { Unsaid: > 0 } ? $"and {same.Unsaid} times more since the last line about it" : "");
+            return Written(same is { Suppressed: > 0 } ? $"{same.Suppressed} repetitions suppressed" : "");
 
-            string Written(string unsaid)
+            string Written(string note)
             {
                 alike.Written++;
                 if (same is null && _texts.Count >= MaxTexts) _texts.Remove(_texts.MinBy(t => t.Value.SinceNs).Key);
                 _texts[text] = new Occurrences { SinceNs = now };
-                return unsaid;
+                return note;
             }
         }
     }
@@ -91,6 +92,6 @@ internal sealed class CountedLog(ILogger log, IClock clock) : ILogger
 
         public int Written { get; set; }
 
-        public long Unsaid { get; set; }
+        public long Suppressed { get; set; }
     }
 }

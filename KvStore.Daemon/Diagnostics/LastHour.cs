@@ -4,7 +4,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Diagnostics;
 
-/// <summary>How the cluster was in the last hour, as this node saw it: a glance every ten seconds. All together take about 30 KB.</summary>
+/// <summary>The cluster's health and traffic in the last hour as this node saw them, sampled every ten seconds. The samples take about 30 KB.</summary>
 internal sealed class LastHour(IClock clock)
 {
     public const int Glances = 3600 / Traffic.Seconds;
@@ -15,19 +15,19 @@ internal sealed class LastHour(IClock clock)
     private long _untilMs = clock.WallMs;
 
     /// <summary>Called every ten seconds.</summary>
-    /// <param name="cluster">Null if this node does not know how the cluster is.</param>
+    /// <param name="cluster">Null if this node does not know the cluster's health.</param>
     public void Note(ClusterHealth? cluster)
     {
-        var glance = cluster is null ? null : Glance.At(cluster);
+        var sample = cluster is null ? null : Glance.At(cluster);
         lock (_gate)
         {
-            _ring[_next] = glance;
+            _ring[_next] = sample;
             _next = (_next + 1) % Glances;
             _untilMs = clock.WallMs;
         }
     }
 
-    /// <summary>The oldest first, and when the newest was taken. Null: the node did not run, or did not know.</summary>
+    /// <summary>Returns the samples, oldest first, and the time of the newest. A sample is null if the node did not run or did not know the health.</summary>
     public (IReadOnlyList<Glance?> Glances, long UntilMs) Read()
     {
         lock (_gate) return ([.. _ring[_next..], .. _ring[.._next]], _untilMs);

@@ -4,9 +4,9 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Diagnostics;
 
 /// <summary>
-/// Percentiles over about the last minute, from logarithmic buckets: 32 to each doubling, so that a percentile is at most 3.2 % too high
-/// and never too low. (<see cref="LatencyHistogram"/> has the same buckets, only finer ones.) An observation is one interlocked increment; any thread may make it.
-/// The window is a ring of slices; <see cref="Advance"/>, called once per slice time, forgets the oldest.
+/// Percentiles over about the last minute. The buckets are logarithmic, 32 per doubling, so a percentile is at most 3.2 % too high and never too low.
+/// <see cref="LatencyHistogram"/> uses the same scheme with finer buckets. An observation is one interlocked increment, on any thread. The window is a ring of
+/// slices, and <see cref="Advance"/> drops the oldest.
 /// </summary>
 public sealed class LatencyWindow
 {
@@ -29,8 +29,8 @@ public sealed class LatencyWindow
         Interlocked.Increment(ref Volatile.Read(ref _current)[LatencyHistogram.IndexOf(Math.Clamp(nanoseconds, 0, LatencyHistogram.LimitNs), HalfBits)]);
 
     /// <summary>
-    /// Starts the next slice in place of the oldest. One caller at a time. An observation that is under way meanwhile may still land
-    /// in the slice before: it is not lost, only counted as a moment older.
+    /// Starts the next slice in place of the oldest. One caller at a time. A concurrent observation may still land in the previous slice, where it only counts
+    /// as slightly older.
     /// </summary>
     public void Advance()
     {
@@ -57,7 +57,8 @@ public sealed class LatencyWindow
 
         var total = counts.Sum();
         var result = new double[quantiles.Length];
-        for (var i = 0; i < quantiles.Length; i++) result[i] = total == 0 ? double.NaN : ValueAtRank(counts, Math.Max(1, (long)Math.Ceiling(quantiles[i] * total)));
+        for (var i = 0; i < quantiles.Length; i++)
+            result[i] = total == 0 ? double.NaN : ValueAtRank(counts, Math.Max(1, (long)Math.Ceiling(quantiles[i] * total)));
         return result;
     }
 

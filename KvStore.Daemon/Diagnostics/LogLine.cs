@@ -5,7 +5,9 @@ using Microsoft.Extensions.Logging.Console;
 
 namespace KvStore.Daemon.Diagnostics;
 
-/// <summary>One line for each message: for the journal with the level that it understands (sd-daemon(3)), which adds the time; for a terminal with both.</summary>
+/// <summary>
+/// Formats each message as one line. The journal gets a priority prefix (sd-daemon(3)) and adds the time itself. A terminal gets the time and the level.
+/// </summary>
 internal sealed class LogLine(bool forJournal) : ConsoleFormatter(FormatterName)
 {
     public const string FormatterName = "kvd";

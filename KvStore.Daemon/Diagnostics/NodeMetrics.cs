@@ -7,8 +7,8 @@ using Prometheus;
 namespace KvStore.Daemon.Diagnostics;
 
 /// <summary>
-/// The metrics of one node, in a registry of its own (several nodes may live in one process). What happens is observed here as it happens,
-/// from any thread, without allocation; what merely is (<see cref="NodeSample"/>) is read when somebody asks.
+/// The metrics of one node, in a registry of their own, because several nodes may share a process. Events are observed as they happen, on any thread and
+/// without allocation. The metrics of <see cref="MetricTable"/> are read at each scrape.
 /// </summary>
 public sealed class NodeMetrics : IDisposable
 {
@@ -31,7 +31,7 @@ public sealed class NodeMetrics : IDisposable
     private Traffic _traffic = Traffic.None;
 
     /// <summary>Starts a timer that calls <see cref="Advance"/>; <see cref="Dispose"/> ends it.</summary>
-    /// <param name="version">What kvd_build_info says.</param>
+    /// <param name="version">The version label of kvd_build_info.</param>
     public NodeMetrics(string version)
     {
         // Exemplars would look up the current Activity at every observation.
@@ -50,13 +50,13 @@ public sealed class NodeMetrics : IDisposable
         _advance = new Timer(_ => Advance(), null, LatencyWindow.SliceTime, LatencyWindow.SliceTime);
     }
 
-    /// <summary>What clients asked of this node before the last <see cref="Advance"/>.</summary>
+    /// <summary>The client traffic in the ten seconds before the last <see cref="Advance"/>.</summary>
     public Traffic Traffic => Volatile.Read(ref _traffic);
 
-    /// <summary>What clients have asked of this node since it started.</summary>
+    /// <summary>The client requests since the start.</summary>
     public RequestCounts Counts => _requestDurations.Outcomes();
 
-    /// <summary>From now on a scrape reads the node's figures here, on the scraper's thread.</summary>
+    /// <summary>Sets the source of samples, which a scrape calls on its own thread.</summary>
     public void ReadSamplesFrom(Func<NodeSample> read) => Volatile.Write(ref _readSample, read);
 
     /// <summary>One request was answered, <paramref name="durationNs"/> nanoseconds after it had arrived.</summary>
@@ -77,19 +77,19 @@ public sealed class NodeMetrics : IDisposable
     /// <summary>A percentile (0 to 1) of fdatasync over the last minute, in nanoseconds; NaN if there was none.</summary>
     public double WalSyncQuantileNs(double quantile) => _syncWindow.Quantiles(quantile)[0];
 
-    /// <summary>All metrics in the text format of Prometheus. Throws what reading the figures throws.</summary>
+    /// <summary>Returns all metrics in the Prometheus text format. Exceptions of the sample source pass through.</summary>
     public ReadOnlyMemory<byte> ExportText()
     {
         using var text = new MemoryStream();
         var sample = Volatile.Read(ref _readSample)();
 
-        // One scrape at a time: another one would find some series missing, because this one takes old ones away before it sets the new ones.
+        // Scrapes run one at a time, because an update removes a gauge's series before it sets them again.
         lock (_exporting)
         {
             foreach (var update in _sampled) update(sample);
             _process.Update();
 
-            // Nothing in it waits, because the stream is memory.
+            // This never blocks, because the stream is in memory.
             _registry.CollectAndExportAsTextAsync(text).GetAwaiter().GetResult();
         }
 
@@ -99,7 +99,7 @@ public sealed class NodeMetrics : IDisposable
 
     public void Dispose() => _advance.Dispose();
 
-    /// <summary>Called every ten seconds: sums them up, and ages the latency windows.</summary>
+    /// <summary>Sums up the traffic of the last ten seconds, and advances the latency windows.</summary>
     internal void Advance()
     {
         var counted = _requestDurations.Outcomes();
@@ -119,11 +119,12 @@ public sealed class NodeMetrics : IDisposable
 
     private static uint Microseconds(double nanoseconds) => double.IsNaN(nanoseconds) ? 0 : (uint)Math.Min(nanoseconds / 1000, uint.MaxValue);
 
-    /// <summary>A summary whose quantiles come from elsewhere, which the library cannot express.</summary>
+    /// <summary>Formats the latency summary by hand, because the library cannot export quantiles that it has not computed.</summary>
     private string RequestLatencies()
     {
         const string name = "kvd_request_latency_seconds";
-        var text = new StringBuilder($"# HELP {name} Time from a request to its answer; quantiles over the last minute, NaN without requests.\n# TYPE {name} summary\n");
+        var text = new StringBuilder(
+            $"# HELP {name} Time from a request to its answer; quantiles over the last minute, NaN without requests.\n# TYPE {name} summary\n");
         var latencies = _requestWindow.Quantiles(Quantiles);
         for (var i = 0; i < Quantiles.Length; i++)
             text.Append(CultureInfo.InvariantCulture, $"{name}{{quantile=\"{Quantiles[i]}\"}} {latencies[i] * SecondsPerNanosecond}\n");

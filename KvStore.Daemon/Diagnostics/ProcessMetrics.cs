@@ -5,7 +5,7 @@ using Prometheus;
 
 namespace KvStore.Daemon.Diagnostics;
 
-/// <summary>What Prometheus' own client libraries say of a process, under the names that dashboards and alerts know. One caller at a time.</summary>
+/// <summary>The standard process metrics of Prometheus client libraries, under the names that dashboards and alerts expect. One caller at a time.</summary>
 internal sealed class ProcessMetrics
 {
     private readonly Counter _cpu;
@@ -15,20 +15,21 @@ internal sealed class ProcessMetrics
 
     public ProcessMetrics(IMetricFactory factory)
     {
-        _cpu = factory.CreateCounter("process_cpu_seconds_total", "Time of processors used, user and system.");
-        _residentBytes = factory.CreateGauge("process_resident_memory_bytes", "Memory in use.");
-        _virtualBytes = factory.CreateGauge("process_virtual_memory_bytes", "Address space in use.");
+        _cpu = factory.CreateCounter("process_cpu_seconds_total", "User and system CPU time.");
+        _residentBytes = factory.CreateGauge("process_resident_memory_bytes", "Resident memory size.");
+        _virtualBytes = factory.CreateGauge("process_virtual_memory_bytes", "Virtual memory size.");
         _descriptors = factory.CreateGauge("process_open_fds", "Open file descriptors.");
-        factory.CreateGauge("process_max_fds", "Most file descriptors that may be open.").Set(MaxDescriptors());
+        factory.CreateGauge("process_max_fds", "Maximum number of open file descriptors.").Set(MaxDescriptors());
         using var self = Process.GetCurrentProcess();
-        factory.CreateGauge("process_start_time_seconds", "Start of the process since the epoch.").Set((self.StartTime.ToUniversalTime() - DateTime.UnixEpoch).TotalSeconds);
+        factory.CreateGauge("process_start_time_seconds", "Start time of the process since the Unix epoch.")
+            .Set((self.StartTime.ToUniversalTime() - DateTime.UnixEpoch).TotalSeconds);
     }
 
     public void Update()
     {
         _cpu.IncTo(Environment.CpuUsage.TotalTime.TotalSeconds);
 
-        // Pages: the whole address space, then what of it is in memory.
+        // The first two fields are the virtual and the resident size, in pages.
         var pages = InputFile.ReadLines("/proc/self/statm")[0].Split(' ');
         _virtualBytes.Set(Bytes(pages[0]));
         _residentBytes.Set(Bytes(pages[1]));
@@ -39,7 +40,8 @@ internal sealed class ProcessMetrics
 
     private static double MaxDescriptors()
     {
-        var limit = InputFile.ReadLines("/proc/self/limits").First(l => l.StartsWith("Max open files", StringComparison.Ordinal)).Split(' ', StringSplitOptions.RemoveEmptyEntries)[3];
+        var limit = InputFile.ReadLines("/proc/self/limits").First(l => l.StartsWith("Max open files", StringComparison.Ordinal))
+            .Split(' ', StringSplitOptions.RemoveEmptyEntries)[3];
         return double.TryParse(limit, CultureInfo.InvariantCulture, out var count) ? count : double.PositiveInfinity;
     }
 }

@@ -14,10 +14,10 @@ public enum RequestResult
 {
     Ok,
 
-    /// <summary>Answered: there is no such key.</summary>
+    /// <summary>The key does not exist.</summary>
     NotFound,
 
-    /// <summary>Answered: the condition of a compare-and-set does not hold.</summary>
+    /// <summary>The condition of a compare-and-set does not hold.</summary>
     ConditionFailed,
 
     /// <summary>A write that was definitely not applied, or a read that was not answered.</summary>

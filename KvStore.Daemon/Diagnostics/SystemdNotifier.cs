@@ -6,17 +6,17 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Daemon.Diagnostics;
 
 /// <summary>
-/// Tells systemd how the service is (sd_notify(3)): one datagram of KEY=VALUE lines to the socket named by NOTIFY_SOCKET.
-/// Without that variable every call does nothing. A message that cannot be sent is logged: the service runs on, systemd will draw its conclusions.
+/// Notifies systemd of the service's state (sd_notify(3)) with one datagram of KEY=VALUE lines to the socket named by NOTIFY_SOCKET. Without that variable,
+/// every call does nothing. A message that cannot be sent is logged, and the service continues.
 /// </summary>
 public sealed class SystemdNotifier : IDisposable
 {
-    /// <summary>One sign of life that is lost, or comes late, does no harm.</summary>
-    private const int SignsPerInterval = 4;
+    /// <summary>The watchdog is pinged several times per interval, so that one lost or late ping does no harm.</summary>
+    private const int PingsPerInterval = 4;
 
     private readonly UnixDomainSocketEndPoint? _address;
 
-    /// <summary>Kept, because this process may lack descriptors later, and systemd would then kill it.</summary>
+    /// <summary>The socket stays open, because the process may run out of descriptors later, and systemd would then kill it.</summary>
     private readonly Socket? _socket;
     private readonly ILogger _log;
     private Timer? _watchdog;
@@ -27,7 +27,7 @@ public sealed class SystemdNotifier : IDisposable
         if (address is not null) _socket = new Socket(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
     }
 
-    /// <summary>How long systemd waits for a sign of life before it kills the service; null if it does not (WATCHDOG_USEC, WATCHDOG_PID).</summary>
+    /// <summary>How long systemd waits for a ping before it kills the service, or null without a watchdog (WATCHDOG_USEC, WATCHDOG_PID).</summary>
     public TimeSpan? WatchdogInterval { get; }
 
     /// <summary>Whether systemd has started this process, and starts it again when it ends.</summary>
@@ -50,11 +50,11 @@ public sealed class SystemdNotifier : IDisposable
     /// <summary>The service is about to end.</summary>
     public void Stopping() => Send("STOPPING=1");
 
-    /// <summary>If systemd watches: gives signs of life as long as <paramref name="isAlive"/> says so.</summary>
+    /// <summary>Pings systemd's watchdog, if there is one, as long as <paramref name="isAlive"/> returns true.</summary>
     public void StartWatchdog(Func<bool> isAlive)
     {
         if (WatchdogInterval is { } interval)
-            _watchdog = new Timer(_ => { if (isAlive()) Send("WATCHDOG=1"); }, null, TimeSpan.Zero, interval / SignsPerInterval);
+            _watchdog = new Timer(_ => { if (isAlive()) Send("WATCHDOG=1"); }, null, TimeSpan.Zero, interval / PingsPerInterval);
     }
 
     public void Dispose()
@@ -80,11 +80,11 @@ public sealed class SystemdNotifier : IDisposable
         }
         catch (ObjectDisposedException)
         {
-            // The last sign of life comes too late.
+            // The notifier was disposed while the last ping was in flight.
         }
         catch (SocketException e)
         {
-            _log.LogWarning("systemd was not told {Message}: {Reason}", message, e.Message);
+            _log.LogWarning("cannot notify systemd of {Message}: {Reason}", message, e.Message);
         }
     }
 }

@@ -4,7 +4,7 @@ using KvStore.Core.Primitives;
 
 namespace KvStore.Tests.Node;
 
-/// <summary>The context of a node of which hardly anything is there, for tests of a single part.</summary>
+/// <summary>A node context with almost all parts missing, for tests of a single part.</summary>
 internal static class BareNode
 {
     public static NodeContext With(ClusterTime? clock = null, IScheduler? scheduler = null) => new()

@@ -24,7 +24,7 @@ public sealed class ClusterTimeTests
     [Test]
     public void A_clock_that_jumps_alone_changes_nothing([Values(Hour, -Hour)] long jump)
     {
-        Hear(0, 0);
+        PeersReport(0, 0);
         _host.AheadMs = jump;
         Later();
         ErrorMs.ShouldBe(0);
@@ -40,10 +40,10 @@ public sealed class ClusterTimeTests
     [Test]
     public void A_jump_of_most_clocks_is_followed_by_all()
     {
-        Hear(0, 0);
-        Hear(Hour, 0);
+        PeersReport(0, 0);
+        PeersReport(Hour, 0);
         ErrorMs.ShouldBe(0);
-        Hear(Hour, Hour);
+        PeersReport(Hour, Hour);
         ErrorMs.ShouldBe(Hour);
         _time.IsContradicted.ShouldBeTrue();
         _host.AheadMs = Hour;
@@ -55,7 +55,7 @@ public sealed class ClusterTimeTests
     [Test]
     public void A_clock_that_differs_within_the_limit_shows_as_skew_and_changes_nothing([Values(9_000, -9_000, 20)] long ahead)
     {
-        Hear(0, 0);
+        PeersReport(0, 0);
         _host.AheadMs = ahead;
         Later();
         ErrorMs.ShouldBe(0);
@@ -67,14 +67,14 @@ public sealed class ClusterTimeTests
     public void Of_three_different_clocks_the_median_counts()
     {
         _host.AheadMs = 5_000;
-        Hear(-3_000, 700);
+        PeersReport(-3_000, 700);
         ErrorMs.ShouldBe(700);
     }
 
     [Test]
     public void The_delay_of_a_reading_is_no_skew([Values(0, 350, 700)] long delayMs)
     {
-        foreach (var peer in (ushort[])[2, 3]) _time.Hear(new NodeId(peer), _host.RightMs - delayMs, false, maxDelayMs: 700);
+        foreach (var peer in (ushort[])[2, 3]) _time.Observe(new NodeId(peer), _host.RightMs - delayMs, false, maxDelayMs: 700);
         ErrorMs.ShouldBe(0);
         _time.SkewMs.ShouldBe(0);
     }
@@ -83,9 +83,9 @@ public sealed class ClusterTimeTests
     public void A_reading_of_unknown_age_confirms_no_clock()
     {
         _host.AheadMs = 9_000;
-        foreach (var peer in (ushort[])[2, 3]) _time.Hear(new NodeId(peer), _host.RightMs, false, maxDelayMs: null);
+        foreach (var peer in (ushort[])[2, 3]) _time.Observe(new NodeId(peer), _host.RightMs, false, maxDelayMs: null);
         _time.IsKnown.ShouldBeFalse();
-        Hear(0, 0);
+        PeersReport(0, 0);
         _time.IsKnown.ShouldBeTrue();
         ErrorMs.ShouldBe(0);
     }
@@ -93,12 +93,12 @@ public sealed class ClusterTimeTests
     [Test]
     public void Of_two_clocks_that_differ_neither_moves_the_other_once_they_have_agreed([Values(Hour, -Hour)] long jump)
     {
-        _time.Hear(new NodeId(2), _host.RightMs, false);
+        _time.Observe(new NodeId(2), _host.RightMs, false);
         _host.AheadMs = jump;
         Later();
         ErrorMs.ShouldBe(0);
         _host.AheadMs = 0;
-        _time.Hear(new NodeId(2), _host.RightMs + jump, false);
+        _time.Observe(new NodeId(2), _host.RightMs + jump, false);
         ErrorMs.ShouldBe(0);
     }
 
@@ -107,62 +107,62 @@ public sealed class ClusterTimeTests
     {
         _host.AheadMs = ahead;
         _time.IsAgreed.ShouldBeFalse();
-        Hear(0, 0);
+        PeersReport(0, 0);
         _time.IsAgreed.ShouldBeTrue();
         ErrorMs.ShouldBe(0);
         _time.IsContradicted.ShouldBeTrue();
     }
 
     [Test]
-    public void A_node_that_starts_does_not_know_the_time_before_it_had_time_to_hear_of_others()
+    public void A_node_that_starts_does_not_know_the_time_before_its_peers_had_time_to_report()
     {
         _time.IsKnown.ShouldBeFalse();
         _host.BootTimeNs += 60_000_000_000;
-        _time.Look();
+        _time.Recompute();
         _time.IsKnown.ShouldBeFalse("the log was replayed until now");
         _host.BootTimeNs += 3_000_000_000;
-        _time.IsKnown.ShouldBeTrue("after a rescue, it may lead alone");
+        _time.IsKnown.ShouldBeTrue("after a forced recovery, it may lead alone");
     }
 
-    /// <summary>With the vote of the other node, it can lead before it has heard that one's clock.</summary>
+    /// <summary>With the other node's vote, it can lead before it has received that node's clock.</summary>
     [Test]
     public void A_node_that_was_alone_waits_for_the_clock_of_the_first_other_one()
     {
         _time = new ClusterTime(_host, members: 5, maxSkewMs: 10_000);
         _host.AheadMs = Hour;
-        _time.Look();
+        _time.Recompute();
         _host.BootTimeNs += 60_000_000_000;
         _time.IsKnown.ShouldBeTrue();
-        _time.Meet();
+        _time.OnPeerConnected();
         _time.IsKnown.ShouldBeFalse();
-        _time.Hear(new NodeId(2), _host.RightMs, false);
+        _time.Observe(new NodeId(2), _host.RightMs, false);
         _host.BootTimeNs += 3_000_000_000;
-        _time.Meet();
+        _time.OnPeerConnected();
         _time.IsKnown.ShouldBeTrue("two nodes can lead partitions that have no replica on the other three");
         ErrorMs.ShouldBe(0);
     }
 
-    /// <summary>Otherwise it would lead, because it is well, and take no writes until the third node is back.</summary>
+    /// <summary>Otherwise it would lead, because it is healthy, and accept no writes until the third node is back.</summary>
     [Test]
-    public void A_node_that_hears_only_a_wrong_clock_goes_by_its_own()
+    public void A_node_that_sees_only_a_wrong_clock_uses_its_own()
     {
-        _time.Meet();
-        _time.Look();
-        _time.Hear(new NodeId(2), _host.RightMs + Hour, true);
+        _time.OnPeerConnected();
+        _time.Recompute();
+        _time.Observe(new NodeId(2), _host.RightMs + Hour, true);
         _time.IsKnown.ShouldBeFalse();
         _host.BootTimeNs += 3_000_000_000;
         _time.IsKnown.ShouldBeTrue();
         ErrorMs.ShouldBe(0);
     }
 
-    /// <summary>Otherwise the others would not listen to it, nor it to them.</summary>
+    /// <summary>Otherwise this node and its peers would ignore each other's clocks.</summary>
     [Test]
-    public void One_early_clock_contradicts_nobody()
+    public void One_early_clock_contradicts_no_other()
     {
         _time = new ClusterTime(_host, members: 5, maxSkewMs: 10_000);
-        _time.Hear(new NodeId(2), _host.RightMs - Hour, false);
+        _time.Observe(new NodeId(2), _host.RightMs - Hour, false);
         _time.IsContradicted.ShouldBeFalse();
-        _time.Hear(new NodeId(3), _host.RightMs, false);
+        _time.Observe(new NodeId(3), _host.RightMs, false);
         ErrorMs.ShouldBe(0);
     }
 
@@ -171,26 +171,27 @@ public sealed class ClusterTimeTests
     public void Of_the_first_two_clocks_the_earlier_one_counts()
     {
         _host.AheadMs = Hour;
-        _time.Hear(new NodeId(2), _host.RightMs, false);
+        _time.Observe(new NodeId(2), _host.RightMs, false);
         ErrorMs.ShouldBe(0);
     }
 
-    /// <summary>A peer that calls its own clock wrong may have heard only this node's.</summary>
+    /// <summary>A peer that calls its own clock wrong may have compared it only with this node's.</summary>
     [Test]
-    public void A_time_to_live_counts_from_the_later_of_two_clocks_until_a_third_decides([Values(Hour, -Hour, 9_000, -9_000)] long ahead, [Values] bool isContradicted)
+    public void A_time_to_live_counts_from_the_later_of_two_clocks_until_a_third_decides(
+        [Values(Hour, -Hour, 9_000, -9_000)] long ahead, [Values] bool isContradicted)
     {
         _host.AheadMs = ahead;
-        _time.Hear(new NodeId(2), _host.RightMs, isContradicted);
+        _time.Observe(new NodeId(2), _host.RightMs, isContradicted);
         Later();
         (_time.TtlBeginsMs(0) - _host.RightMs).ShouldBe(Math.Max(0, ahead));
-        Hear(0, 0);
+        PeersReport(0, 0);
         _time.TtlBeginsMs(0).ShouldBe(_host.RightMs);
     }
 
     [Test]
     public void A_node_that_starts_does_not_begin_with_a_clock_that_others_know_to_be_wrong()
     {
-        _time.Hear(new NodeId(2), _host.RightMs - Hour, isContradicted: true);
+        _time.Observe(new NodeId(2), _host.RightMs - Hour, isContradicted: true);
         _time.IsAgreed.ShouldBeFalse();
         ErrorMs.ShouldBe(0);
     }
@@ -206,13 +207,13 @@ public sealed class ClusterTimeTests
         ErrorMs.ShouldBe(0);
     }
 
-    /// <summary>A virtual machine that stood still: its monotonic clock did too, and its wall clock is set when it goes on.</summary>
+    /// <summary>A paused virtual machine's monotonic clock is paused too, and its wall clock is set when it resumes.</summary>
     [Test]
-    public void After_the_whole_host_stood_still_time_is_right_as_soon_as_the_others_are_heard()
+    public void After_the_whole_host_was_paused_the_time_is_right_as_soon_as_the_peers_report()
     {
-        Hear(0, 0);
+        PeersReport(0, 0);
         _host.StoodStillMs = _host.AheadMs = Hour;
-        Hear(0, 0);
+        PeersReport(0, 0);
         ErrorMs.ShouldBe(0);
         _time.IsContradicted.ShouldBeFalse();
     }
@@ -221,24 +222,24 @@ public sealed class ClusterTimeTests
     [TestCase(long.MaxValue)]
     public void No_reading_of_a_peer_does_harm(long wallMs)
     {
-        Hear(0, 0);
-        _time.Hear(new NodeId(3), wallMs, false);
+        PeersReport(0, 0);
+        _time.Observe(new NodeId(3), wallMs, false);
         ErrorMs.ShouldBe(0);
     }
 
     private long ErrorMs => _time.WallMs - _host.RightMs;
 
     /// <summary>Both peers say the time, each with its own error.</summary>
-    private void Hear(long secondAheadMs, long thirdAheadMs)
+    private void PeersReport(long secondAheadMs, long thirdAheadMs)
     {
-        _time.Hear(new NodeId(2), _host.RightMs + secondAheadMs, false);
-        _time.Hear(new NodeId(3), _host.RightMs + thirdAheadMs, false);
+        _time.Observe(new NodeId(2), _host.RightMs + secondAheadMs, false);
+        _time.Observe(new NodeId(3), _host.RightMs + thirdAheadMs, false);
     }
 
     private void Later()
     {
         _host.BootTimeNs += 100_000_000;
-        _time.Look();
+        _time.Recompute();
     }
 
     private sealed class HandClock : IClock

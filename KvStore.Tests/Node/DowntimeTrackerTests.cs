@@ -11,14 +11,14 @@ public sealed class DowntimeTrackerTests
     private static readonly NodeId s_n5 = new(5);
 
     [Test]
-    public void An_absence_begins_when_the_last_member_stops_to_hear_a_node()
+    public void Downtime_begins_when_the_last_member_loses_contact_with_a_node()
     {
-        var absences = new DowntimeTracker();
-        absences.Look([(s_n5, false)], 100 * Second).ShouldContainKeyAndValue(s_n5, 0UL);
-        absences.Look([(s_n5, false)], 160 * Second).ShouldContainKeyAndValue(s_n5, 60_000UL);
+        var downtimes = new DowntimeTracker();
+        downtimes.Update([(s_n5, false)], 100 * Second).ShouldContainKeyAndValue(s_n5, 0UL);
+        downtimes.Update([(s_n5, false)], 160 * Second).ShouldContainKeyAndValue(s_n5, 60_000UL);
 
-        // Only others hear it. Then it restarts.
-        absences.Look([(s_n5, true)], 2_000 * Second).ShouldBeEmpty();
-        absences.Look([(s_n5, false)], 2_001 * Second).ShouldContainKeyAndValue(s_n5, 1_000UL);
+        // Only other nodes receive its heartbeats. Then it restarts.
+        downtimes.Update([(s_n5, true)], 2_000 * Second).ShouldBeEmpty();
+        downtimes.Update([(s_n5, false)], 2_001 * Second).ShouldContainKeyAndValue(s_n5, 1_000UL);
     }
 }

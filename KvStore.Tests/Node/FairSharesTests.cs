@@ -16,7 +16,7 @@ public sealed class FairSharesTests
     }
 
     [Test]
-    public void When_nothing_is_left_a_host_still_gets_an_equal_part()
+    public void When_nothing_is_left_a_host_still_gets_an_equal_share()
     {
         var shares = new FairShares(All);
         TakeAll(shares, 1);
@@ -37,14 +37,14 @@ public sealed class FairSharesTests
     }
 
     [Test]
-    public void Many_hosts_together_get_twice_as_much_and_then_take_turns()
+    public void Many_hosts_together_get_twice_as_much_and_then_wait_for_returns()
     {
         var shares = new FairShares(All);
         for (var host = 1UL; host <= 10; host++) TakeAll(shares, host);
         shares.Taken.ShouldBe(2 * All);
         shares.TakenBy(10).ShouldBe(0);
 
-        // The first has more than an equal part.
+        // The first has more than an equal share.
         shares.Return(1, 100);
         shares.TryTake(1, 1).ShouldBeFalse();
         TakeAll(shares, 10).ShouldBe(100);

@@ -37,7 +37,7 @@ public sealed class HeartbeatTests
     }
 
     [Test]
-    public void Most_do_not_say_how_far_the_floors_may_rise()
+    public void Most_heartbeats_carry_no_GC_holds()
     {
         var most = Heartbeat.TryDecode(Bytes().AsSpan()[..^HoldsSize]).ShouldNotBeNull();
         most.Halted.Count.ShouldBe(2);
@@ -58,7 +58,8 @@ public sealed class HeartbeatTests
 
     private static byte[] Bytes()
     {
-        var heartbeat = new Heartbeat { SenderBoot = 1, EchoHeldNs = 12_345, Fitness = new LeaderFitness(NodeCondition.SlowDisk | NodeCondition.Leaving, 350_000_000, 4_000_000_000) };
+        var fitness = new LeaderFitness(NodeCondition.SlowDisk | NodeCondition.Leaving, 350_000_000, 4_000_000_000);
+        var heartbeat = new Heartbeat { SenderBoot = 1, EchoHeldNs = 12_345, Fitness = fitness };
         heartbeat.Changes.Add(new LeaderClaim(new PartitionId(3), new Term(4), new LogIndex(5), new LogIndex(6)));
         heartbeat.Exceptions.Add(new ClaimException(new PartitionId(7), new Term(8)));
         heartbeat.Halted.Add(new HaltedReplica(new PartitionId(9), new LogIndex(10)));

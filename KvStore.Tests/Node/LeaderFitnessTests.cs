@@ -5,25 +5,25 @@ using Shouldly;
 
 namespace KvStore.Tests.Node;
 
-/// <summary>Who leads, of two of which one is preferred. Times in ms: round trip, sync.</summary>
+/// <summary>Which of two nodes leads if one is preferred. The times are round trip and sync, in ms.</summary>
 public sealed class LeaderFitnessTests
 {
-    private const NodeCondition Well = NodeCondition.None;
+    private const NodeCondition Healthy = NodeCondition.None;
 
-    [TestCase(Well, 1, 1, Well, 1, 1, false, true, Description = "alike")]
-    [TestCase(Well, 0, 0, Well, 0, 0, false, true, Description = "nothing measured")]
-    [TestCase(Well, 1, 1, Well, 1, 150, false, true, Description = "a busy disk")]
-    [TestCase(Well, 1, 60, Well, 1, 1, false, false, Description = "to and fro would be no better")]
-    [TestCase(Well, 1, 1, Well, 350, 1, true, true, Description = "hears others late")]
-    [TestCase(Well, 350, 1, Well, 1, 1, false, false, Description = "hears others late, and was preferred")]
-    [TestCase(Well, 80, 5, Well, 80, 5, false, true, Description = "all far from each other")]
-    [TestCase(Well, 350, 1, Well, 350, 1, false, true, Description = "all hear each other late")]
-    [TestCase(Well, 1, 1, NodeCondition.DiskFull, 1, 1, true, true)]
-    [TestCase(Well, 1, 1, NodeCondition.SlowDisk, 1, 0, true, true)]
-    [TestCase(Well, 1, 1, NodeCondition.Starved, 1, 1, true, true)]
-    [TestCase(NodeCondition.DiskFull, 1, 1, Well, 1, 1, false, false)]
-    [TestCase(NodeCondition.DiskFull, 1, 1, NodeCondition.DiskFull, 1, 1, false, false, Description = "all sick: it stays")]
-    [TestCase(NodeCondition.SlowDisk, 1, 900, NodeCondition.DiskFull, 1, 1, true, false, Description = "all sick, and one takes writes")]
+    [TestCase(Healthy, 1, 1, Healthy, 1, 1, false, true, Description = "alike")]
+    [TestCase(Healthy, 0, 0, Healthy, 0, 0, false, true, Description = "nothing measured")]
+    [TestCase(Healthy, 1, 1, Healthy, 1, 150, false, true, Description = "a busy disk")]
+    [TestCase(Healthy, 1, 60, Healthy, 1, 1, false, false, Description = "to and fro would be no better")]
+    [TestCase(Healthy, 1, 1, Healthy, 350, 1, true, true, Description = "slow links")]
+    [TestCase(Healthy, 350, 1, Healthy, 1, 1, false, false, Description = "slow links, and was preferred")]
+    [TestCase(Healthy, 80, 5, Healthy, 80, 5, false, true, Description = "all far from each other")]
+    [TestCase(Healthy, 350, 1, Healthy, 350, 1, false, true, Description = "all links are slow")]
+    [TestCase(Healthy, 1, 1, NodeCondition.DiskFull, 1, 1, true, true)]
+    [TestCase(Healthy, 1, 1, NodeCondition.SlowDisk, 1, 0, true, true)]
+    [TestCase(Healthy, 1, 1, NodeCondition.Starved, 1, 1, true, true)]
+    [TestCase(NodeCondition.DiskFull, 1, 1, Healthy, 1, 1, false, false)]
+    [TestCase(NodeCondition.DiskFull, 1, 1, NodeCondition.DiskFull, 1, 1, false, false, Description = "all unhealthy: it stays")]
+    [TestCase(NodeCondition.SlowDisk, 1, 900, NodeCondition.DiskFull, 1, 1, true, false, Description = "all unhealthy, and one takes writes")]
     [TestCase(NodeCondition.ClockWrong, 1, 1, NodeCondition.DiskFull, 1, 1, true, false)]
     [TestCase(NodeCondition.Drained, 1, 1, NodeCondition.DiskFull, 1, 1, true, false)]
     [TestCase(NodeCondition.Leaving, 1, 1, NodeCondition.DiskFull, 1, 1, false, false)]
@@ -35,15 +35,15 @@ public sealed class LeaderFitnessTests
     {
         var other = Of(condition, roundTrip, sync);
         var leader = Of(leaderCondition, leaderRoundTrip, leaderSync);
-        other.MustRelieve(leader).ShouldBe(must);
-        other.MayRelieve(leader).ShouldBe(mayIfPreferred);
+        other.MustReplace(leader).ShouldBe(must);
+        other.MayReplace(leader).ShouldBe(mayIfPreferred);
 
-        // Whoever hands over does not get it back at once.
-        if (must) leader.MayRelieve(other).ShouldBeFalse();
+        // A node that transfers leadership does not get it back at once.
+        if (must) leader.MayReplace(other).ShouldBeFalse();
     }
 
     [Test]
-    public void Waits_twice_as_long_after_each_return_that_was_not_kept()
+    public void Waits_twice_as_long_after_each_failed_failback()
     {
         const long second = 1_000_000_000;
         var backOff = new FailbackBackoff();

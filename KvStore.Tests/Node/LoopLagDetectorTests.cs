@@ -27,7 +27,7 @@ public sealed class LoopLagDetectorTests
         isTooMuch.ShouldBe(expected);
     }
 
-    /// <summary>The caller's loop turns, another one stands.</summary>
+    /// <summary>The caller's loop runs while another one is stuck.</summary>
     [Test]
     public void Counts_the_slowest_loop()
     {

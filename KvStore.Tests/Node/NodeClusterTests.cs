@@ -12,7 +12,7 @@ namespace KvStore.Tests.Node;
 internal sealed class NodeClusterTests
 {
     [Test]
-    public void Every_partition_gets_a_primary_and_answers()
+    public void Every_partition_gets_a_leader_and_answers()
     {
         using var cluster = new SimCluster(1).Led();
         for (var node = 1; node <= 3; node++)
@@ -52,9 +52,10 @@ internal sealed class NodeClusterTests
         for (var node = 1; node <= 3; node++) cluster.Restart(node);
         cluster.World.RunUntil(cluster.EveryPartitionIsLed, 10_000_000_000).ShouldBeTrue(string.Join('\n', cluster.Timeline));
 
-        // What only its primary had comes back by a merge if another log has taken its place.
+        // A write that only its leader had comes back by a merge if another log has replaced that leader's.
         cluster.World.RunFor(2_000_000_000);
-        cluster.World.RunUntil(() => cluster.Running.All(node => node.Counters.DetachedWrites == 0), 5_000_000_000).ShouldBeTrue(string.Join('\n', cluster.Timeline));
+        cluster.World.RunUntil(() => cluster.Running.All(node => node.Counters.DetachedWrites == 0), 5_000_000_000)
+            .ShouldBeTrue(string.Join('\n', cluster.Timeline));
         for (var i = 0; i < 100; i++) cluster.Await(cluster.Get(1 + (i % 3), $"k{i}")).Value.ShouldBe($"v{i}");
     }
 
@@ -92,7 +93,7 @@ internal sealed class NodeClusterTests
     }
 
     [Test]
-    public void A_quorum_scan_waits_for_the_next_primary()
+    public void A_quorum_scan_waits_for_the_next_leader()
     {
         using var cluster = new SimCluster(24).Led();
         cluster.Crash(1);
@@ -109,13 +110,14 @@ internal sealed class NodeClusterTests
     public void A_read_that_waits_for_a_revision_in_vain_says_so([Range(1, 3)] int node)
     {
         using var cluster = new SimCluster(25).Led();
-        var refusal = cluster.Await(cluster.Send(node, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Local, [new GetKey("k"u8.ToArray(), new WireRevision(9, 1_000_000_000, 0, 0))]), timeoutMs: 500)).Error!;
+        var key = new GetKey("k"u8.ToArray(), new WireRevision(9, 1_000_000_000, 0, 0));
+        var refusal = cluster.Await(cluster.Send(node, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Local, [key]), timeoutMs: 500)).Error!;
         (refusal.Code, refusal.Message).ShouldBe((KvError.DeadlineExceeded, "no replica is known to have reached 9.1000000000 in time"));
     }
 
-    /// <summary>It has not heard that another one leads, and what it knows of the record is old.</summary>
+    /// <summary>It does not know that another node leads, and its version of the record is stale.</summary>
     [Test]
-    public void A_primary_that_is_cut_off_does_not_say_that_a_condition_does_not_hold()
+    public void A_leader_that_is_cut_off_does_not_say_that_a_condition_does_not_hold()
     {
         using var cluster = new SimCluster(27).Led();
         cluster.Await(cluster.Put(1, "lock", "v")).Type.ShouldBe(FrameType.WriteReply);
@@ -141,7 +143,8 @@ internal sealed class NodeClusterTests
         using var cluster = new SimCluster(22).Led();
         cluster.Await(cluster.Put(1, "k", "v")).Type.ShouldBe(FrameType.WriteReply);
         for (var node = 1; node <= 3; node++) cluster.ClockOf(node).WallOffsetMs -= 5_000;
-        cluster.Await(cluster.Send(1, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, WriteKind.Put, "k"u8, "w"u8, ttlMs: 2_000))).Type.ShouldBe(FrameType.WriteReply);
+        cluster.Await(cluster.Send(1, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, WriteKind.Put, "k"u8, "w"u8, ttlMs: 2_000)))
+            .Type.ShouldBe(FrameType.WriteReply);
         cluster.Await(cluster.Get(1, "k")).Value.ShouldBe("w");
         cluster.World.RunFor(8_000_000_000);
         cluster.Await(cluster.Get(1, "k")).Value.ShouldBeNull();
@@ -163,12 +166,13 @@ internal sealed class NodeClusterTests
         cluster.Await(cluster.Put(2, $"{tag}0", "later")).Type.ShouldBe(FrameType.WriteReply);
         for (var i = 0; i < 1_000; i++) cluster.Await(cluster.Put(2, $"k{i % 200}", $"{i} {value}")).Type.ShouldBe(FrameType.WriteReply);
         cluster.Network.Heal();
-        cluster.World.RunUntil(() => cluster.Await(cluster.Get(2, $"{tag}{FastWrites - 1}")).Value == "fast", 60_000_000_000).ShouldBeTrue(string.Join('\n', cluster.Timeline));
+        cluster.World.RunUntil(() => cluster.Await(cluster.Get(2, $"{tag}{FastWrites - 1}")).Value == "fast", 60_000_000_000)
+            .ShouldBeTrue(string.Join('\n', cluster.Timeline));
         cluster[1].Counters.SnapshotsInstalled.ShouldBeGreaterThan(0);
         cluster[1].Counters.Salvaged.ShouldBe(FastWrites);
         for (var i = 1; i < FastWrites; i++) cluster.Await(cluster.Get(2, $"{tag}{i}")).Value.ShouldBe("fast");
 
-        // The other primary did not know of the fast write, and nobody at the first one knew of the later one.
+        // The other leader did not know of the fast write, and no client of the first one knew of the later write.
         cluster.Await(cluster.Get(2, $"{tag}0")).Value.ShouldBe("later");
         cluster.Running.Sum(node => node.Counters.Superseded).ShouldBe(1);
     }

@@ -18,18 +18,18 @@ public sealed class PeerWatermarksTests
     public void CreateDirectory() => _disk.CreateDirectory("/data");
 
     [Test]
-    public void A_start_that_found_less_than_was_durable_has_forgotten()
+    public void A_start_that_found_less_than_was_durable_has_lost_acknowledged_state()
     {
         var marks = Open();
         marks.TryAdmit(s_peer, boot: 1, new Lsn(0), out _).ShouldBeTrue();
-        marks.Hear(s_peer, boot: 1, new Lsn(100));
-        marks.Hear(s_peer, boot: 1, new Lsn(90));
+        marks.Advance(s_peer, boot: 1, new Lsn(100));
+        marks.Advance(s_peer, boot: 1, new Lsn(90));
         marks.TryAdmit(s_peer, boot: 1, new Lsn(0), out _).ShouldBeTrue("the same start connects again");
         marks.TryAdmit(s_peer, boot: 2, new Lsn(99), out var known).ShouldBeFalse();
         known.ShouldBe(new Lsn(100));
         marks.HasForgotten(s_peer).ShouldBeTrue();
         marks.TryAdmit(s_peer, boot: 2, new Lsn(99), out _).ShouldBeFalse("it stays out");
-        marks.Hear(s_peer, boot: 2, new Lsn(200));
+        marks.Advance(s_peer, boot: 2, new Lsn(200));
         marks.TryAdmit(s_peer, boot: 3, new Lsn(100), out _).ShouldBeTrue("its newest directory");
         marks.HasForgotten(s_peer).ShouldBeFalse();
     }
@@ -39,7 +39,7 @@ public sealed class PeerWatermarksTests
     {
         var marks = Open();
         marks.TryAdmit(s_peer, boot: 1, new Lsn(0), out _);
-        marks.Hear(s_peer, boot: 1, new Lsn(100));
+        marks.Advance(s_peer, boot: 1, new Lsn(100));
         marks.Save();
         marks = Open();
         marks.TryAdmit(s_peer, boot: 1, new Lsn(0), out _).ShouldBeTrue("the peer has been running all the time");
@@ -53,7 +53,7 @@ public sealed class PeerWatermarksTests
         marks.TryAdmit(s_peer, boot: 1, new Lsn(0), out _);
         for (var ms = 0; ms < 10_000; ms += 100)
         {
-            if (ms < 5_000) marks.Hear(s_peer, boot: 1, new Lsn((ulong)ms));
+            if (ms < 5_000) marks.Advance(s_peer, boot: 1, new Lsn((ulong)ms));
             marks.Tick(ms * 1_000_000L, save => save());
         }
 
@@ -62,11 +62,11 @@ public sealed class PeerWatermarksTests
     }
 
     [Test]
-    public void A_damaged_file_is_reported_and_passed_over()
+    public void A_corrupt_file_is_reported_and_ignored()
     {
         _disk.SetContent($"/data/{PeerWatermarks.FileName}", "KVDPEERS????????"u8);
         Open().TryAdmit(s_peer, boot: 1, new Lsn(0), out _).ShouldBeTrue();
-        _notes.Warnings.ShouldHaveSingleItem().ShouldContain("/data/peers is damaged");
+        _notes.Warnings.ShouldHaveSingleItem().ShouldContain("/data/peers is corrupt");
     }
 
     [Test]
@@ -79,7 +79,7 @@ public sealed class PeerWatermarksTests
         marks.Save();
         _notes.Warnings.ShouldHaveSingleItem().ShouldContain("could not be written");
         _disk.CapacityBytes = capacity;
-        marks.Hear(s_peer, boot: 1, new Lsn(6));
+        marks.Advance(s_peer, boot: 1, new Lsn(6));
         marks.Save();
         Open().TryAdmit(s_peer, boot: 2, new Lsn(5), out _).ShouldBeFalse();
     }

@@ -60,7 +60,7 @@ public sealed class ReplicaDigestTests
     /// <summary>One replica has merged its tables since, and another one has not.</summary>
     [TestCase(false)]
     [TestCase(true)]
-    public void What_is_dead_below_the_floor_does_not_matter(bool expires)
+    public void Dead_records_below_the_GC_horizon_do_not_matter(bool expires)
     {
         using var sim = new SimEngine(1);
         var (a, b) = (Filled(sim), Filled(sim, 2));

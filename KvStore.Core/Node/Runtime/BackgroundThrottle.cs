@@ -3,16 +3,15 @@ using KvStore.Core.Storage.Compaction;
 namespace KvStore.Core.Node.Runtime;
 
 /// <summary>
-/// Limits how fast large amounts of data are copied or read, so that disk and network have time for everybody else. While syncs of the log take long,
-/// the limit is an eighth.
+/// Limits the rate of bulk reads and transfers, so that they leave disk and network bandwidth for clients. While WAL syncs are slow, the rate drops to an
+/// eighth.
 /// </summary>
-/// <param name="bytesPerSecond">The limit.</param>
 internal sealed class BackgroundThrottle(NodeContext context, long bytesPerSecond)
 {
-    private const int WhenSlow = 8;
+    private const int SlowDiskDivisor = 8;
 
     private readonly RateLimiter _limiter = new(context.Clock, bytesPerSecond, savedNs: 100_000_000);
 
-    /// <summary>Counts some bytes. Returns for how many ns the next ones must wait.</summary>
-    public long Take(long bytes) => _limiter.Charge(context.SlowSyncs.AreCommon(context.NowNs) ? bytes * WhenSlow : bytes);
+    /// <summary>Charges the bytes, and returns how many nanoseconds the caller must wait before the next ones.</summary>
+    public long Take(long bytes) => _limiter.Charge(context.SlowSyncs.AreCommon(context.NowNs) ? bytes * SlowDiskDivisor : bytes);
 }

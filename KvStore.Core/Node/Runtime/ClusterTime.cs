@@ -4,8 +4,7 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Node.Runtime;
 
 /// <summary>
-/// The cluster's time: the median of the members' wall clocks. So no single clock moves it, however far that one is off. When most clocks jump,
-/// it follows them.
+/// The cluster time: the median of the members' wall clocks. No single clock moves it, however wrong that clock is. When most clocks jump, it follows them.
 /// </summary>
 /// <remarks>
 /// A peer's reading arrives with a delay, so it only bounds that peer's clock. If this node's clock lies within the bounds, the two count as equal.
@@ -15,8 +14,8 @@ namespace KvStore.Core.Node.Runtime;
 /// that has just started takes the earlier one, because a record that expires too early is lost. For the same reason, a time to live then counts
 /// from the later one.
 /// </remarks>
-/// <param name="clock">Of the host.</param>
-/// <param name="members">See <see cref="Follow"/>.</param>
+/// <param name="clock">The host's clock.</param>
+/// <param name="members">See <see cref="SetMembers"/>.</param>
 /// <param name="maxSkewMs">See <see cref="NodeOptions.MaxClockSkewMs"/>.</param>
 /// <param name="timeoutMs">See <see cref="NodeOptions.TimeoutMs"/>.</param>
 public sealed class ClusterTime(IClock clock, int members, int maxSkewMs, int timeoutMs = 1_000) : IClock
@@ -32,17 +31,17 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs, int ti
     /// <summary>The greatest time that fits into a timestamp.</summary>
     private const long LargestMs = (1L << 47) - 1;
 
-    /// <summary>After this time, every reachable node has been heard.</summary>
+    /// <summary>After this time, every reachable node has sent a heartbeat.</summary>
     private readonly long _waitNs = 2_000_000L * Math.Max(timeoutMs, 1_000);
 
-    /// <summary>Null for a peer that is down.</summary>
+    /// <summary>The last reading of each peer, or null while the peer is down.</summary>
     private readonly Dictionary<NodeId, Reading?> _peers = [];
     private long _offsetMs = Unknown;
     private long _earliestMs = long.MaxValue;
     private long _waitsSinceNs = long.MaxValue;
     private int _members = members;
 
-    /// <summary>The latest clock that a peer has told. It counts until <see cref="_isConfirmed"/>.</summary>
+    /// <summary>The latest clock that any peer has reported. It is used until <see cref="_isConfirmed"/> is set.</summary>
     private long _latestMs = Unknown;
 
     /// <summary>Whether the known clocks were without a tie, at least once since the start. In a tie, either half may be right.</summary>
@@ -70,57 +69,56 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs, int ti
     public bool IsAgreed => Volatile.Read(ref _offsetMs) != Unknown;
 
     /// <summary>
-    /// Whether waiting for more clocks is over: most are known without a tie, or there was enough time to hear them. A node can be elected before that.
-    /// A wrong clock would then leave wrong times in the log. Any thread.
+    /// Whether the wait for peers' clocks is over: most are known without a tie, or they had enough time to arrive. A node can be elected earlier, and a wrong
+    /// clock would then leave wrong times in the log. Any thread.
     /// </summary>
     public bool IsKnown => _isConfirmed || clock.BootTimeNs - _waitNs > Volatile.Read(ref _waitsSinceNs);
 
     /// <summary>
-    /// Whether the host's clock is off by more than max_clock_skew. A few early readings prove nothing: if they did, nodes that start together
-    /// would not listen to each other. Any thread.
+    /// Whether the host's clock is off by more than max_clock_skew. A few early readings prove nothing: if they did, nodes that start together would ignore
+    /// each other's clocks. Any thread.
     /// </summary>
     public bool IsContradicted => IsAgreed && Math.Abs(SkewMs) > maxSkewMs;
 
     private long BootMs => clock.BootTimeNs / 1_000_000;
 
-    /// <summary>The time by which expiry is judged, in ms since the Unix epoch: that of a partition's log or of the clock, whichever is later. Any thread.</summary>
+    /// <summary>The time against which expiry is checked, in ms since the Unix epoch: the later of a partition's log time and the clock. Any thread.</summary>
     public long ExpiryNowMs(ulong logTime) => Math.Max((long)(logTime >> 16), WallMs);
 
-    /// <summary>From when a time to live counts: the latest time that may be right. Any thread.</summary>
+    /// <summary>The start of a time to live: the latest time that may be right. Any thread.</summary>
     public long TtlBeginsMs(ulong logTime) =>
         _isConfirmed ? ExpiryNowMs(logTime) : Math.Max(ExpiryNowMs(logTime), Math.Max(clock.WallMs, BootMs + Volatile.Read(ref _latestMs)));
 
-    /// <summary>Members came or went: from now on only the clocks of these count. On the thread of <see cref="Hear"/>.</summary>
+    /// <summary>Counts only the clocks of the current members from now on. Call it on the thread of <see cref="Observe"/>.</summary>
     /// <param name="members">How many nodes the cluster has: a majority of their clocks must be known.</param>
-    /// <param name="isMember">Whether a node is one of them.</param>
-    public void Follow(int members, Predicate<NodeId> isMember)
+    public void SetMembers(int members, Predicate<NodeId> isMember)
     {
         _members = members;
         foreach (var gone in _peers.Keys.Where(peer => !isMember(peer)).ToList()) _peers.Remove(gone);
     }
 
-    /// <summary>A peer is connected, and says in a moment what its clock reads. A node that was alone until now waits for that. Any thread.</summary>
-    public void Meet()
+    /// <summary>A peer has connected and will soon report its clock. A node that was alone until now waits for that. Any thread.</summary>
+    public void OnPeerConnected()
     {
         if (!IsAgreed && _peers.Count == 0) Volatile.Write(ref _waitsSinceNs, clock.BootTimeNs);
     }
 
-    /// <summary>A peer's clock read this, at most <paramref name="maxDelayMs"/> ago.</summary>
-    /// <param name="isContradicted">Whether that peer's own peers contradict it: a node that has just started does not begin with it.</param>
+    /// <summary>Records a reading of a peer's clock that is at most <paramref name="maxDelayMs"/> old.</summary>
+    /// <param name="isContradicted">Whether the peer knows that its clock is wrong. A node that has just started ignores such a clock.</param>
     /// <param name="maxDelayMs">Null if nothing bounds the delay. Such a reading only shows a difference above max_clock_skew.</param>
-    public void Hear(NodeId peer, long wallMs, bool isContradicted, long? maxDelayMs = 0)
+    public void Observe(NodeId peer, long wallMs, bool isContradicted, long? maxDelayMs = 0)
     {
         var reading = new Reading(Math.Clamp(wallMs, 0, LargestMs) - BootMs, Math.Clamp(maxDelayMs ?? maxSkewMs, 0, maxSkewMs));
         Volatile.Write(ref _latestMs, Math.Max(_latestMs, reading.AheadMs));
         if (isContradicted && !IsAgreed) return;
         if (maxDelayMs is not null) _peers[peer] = reading;
         else if (!reading.Allows(clock.WallMs - BootMs)) Volatile.Write(ref _earliestMs, Math.Min(_earliestMs, reading.AheadMs));
-        Look();
+        Recompute();
     }
 
     /// <summary>
-    /// A peer is down. Its clock may have been wrong, so its last reading no longer counts: until it returns, it sides with the cluster's time as that
-    /// is. On the thread of <see cref="Hear"/>.
+    /// A peer is down. Its clock may have been wrong, so its last reading no longer counts. Until it returns, it counts as agreeing with the current cluster
+    /// time. Call it on the thread of <see cref="Observe"/>.
     /// </summary>
     public void OnDown(NodeId peer)
     {
@@ -128,8 +126,8 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs, int ti
         else _peers.Remove(peer);
     }
 
-    /// <summary>Compares the host's clock with the others. On the thread of <see cref="Hear"/>.</summary>
-    public void Look()
+    /// <summary>Recomputes the median. Call it on the thread of <see cref="Observe"/>.</summary>
+    public void Recompute()
     {
         if (_waitsSinceNs == long.MaxValue) Volatile.Write(ref _waitsSinceNs, clock.BootTimeNs);
         var own = clock.WallMs - BootMs;
@@ -149,7 +147,9 @@ public sealed class ClusterTime(IClock clock, int members, int maxSkewMs, int ti
         if (upper - lower <= TieMs) _isConfirmed = true;
     }
 
-    /// <summary>A peer's clock is this far ahead of this node's monotonic clock, plus the delay of the reading. So it stays true while time passes.</summary>
+    /// <summary>
+    /// A peer's clock as an offset from this node's monotonic clock, so that it stays valid as time passes. The true offset is larger by the reading's delay.
+    /// </summary>
     private readonly record struct Reading(long AheadMs, long MaxDelayMs)
     {
         public bool Allows(long aheadMs) => aheadMs >= AheadMs - RoundingMs && aheadMs <= AheadMs + MaxDelayMs + RoundingMs;

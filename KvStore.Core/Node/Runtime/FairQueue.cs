@@ -1,68 +1,67 @@
 namespace KvStore.Core.Node.Runtime;
 
 /// <summary>
-/// Work that waits, mostly reads, as a tree: hosts take turns, and the connections of one host share its turns. So a client that asks for much delays
-/// itself, and others only by one read. One thread at a time.
+/// A hierarchical round-robin queue: it alternates between hosts, and within a host between connections. So a client that queues much work delays itself, and
+/// delays others by only one item. Only one thread may use it at a time.
 /// </summary>
 public sealed class FairQueue
 {
     private readonly Queue<(Action Run, long DeadlineNs)> _own = new();
-    private readonly Dictionary<ulong, FairQueue> _parts = [];
+    private readonly Dictionary<ulong, FairQueue> _children = [];
     private readonly Queue<ulong> _next = new();
 
     public bool IsEmpty => _own.Count + _next.Count == 0;
 
-    /// <param name="read">Waits from now on.</param>
-    /// <param name="deadlineNs">When it is late (ns since boot). <see cref="long.MaxValue"/>: never.</param>
-    /// <param name="path">Whose it is: the host, then the connection.</param>
-    public void Add(Action read, long deadlineNs, params ReadOnlySpan<ulong> path)
+    /// <param name="deadlineNs">The time (ns since boot) at which the work is late, or <see cref="long.MaxValue"/> for never.</param>
+    /// <param name="path">The owner of the work, such as a host and then a connection.</param>
+    public void Add(Action work, long deadlineNs, params ReadOnlySpan<ulong> path)
     {
         if (path.IsEmpty)
         {
-            _own.Enqueue((read, deadlineNs));
+            _own.Enqueue((work, deadlineNs));
             return;
         }
 
-        if (!_parts.TryGetValue(path[0], out var part))
+        if (!_children.TryGetValue(path[0], out var child))
         {
-            _parts.Add(path[0], part = new FairQueue());
+            _children.Add(path[0], child = new FairQueue());
             _next.Enqueue(path[0]);
         }
 
-        part.Add(read, deadlineNs, path[1..]);
+        child.Add(work, deadlineNs, path[1..]);
     }
 
-    /// <summary>Takes the next one. There must be one.</summary>
+    /// <summary>Removes the next item. The queue must not be empty.</summary>
     public Action Take()
     {
-        if (!_next.TryDequeue(out var name)) return _own.Dequeue().Run;
-        var read = _parts[name].Take();
-        PutBack(name);
-        return read;
+        if (!_next.TryDequeue(out var key)) return _own.Dequeue().Run;
+        var work = _children[key].Take();
+        Requeue(key);
+        return work;
     }
 
-    /// <summary>Takes those that are late. The others keep their order.</summary>
+    /// <summary>Removes the items whose deadline has passed. The others keep their order.</summary>
     public void TakeLate(long nowNs, List<Action> late)
     {
         for (var left = _own.Count; left > 0; left--)
         {
-            var read = _own.Dequeue();
-            if (read.DeadlineNs <= nowNs) late.Add(read.Run);
-            else _own.Enqueue(read);
+            var work = _own.Dequeue();
+            if (work.DeadlineNs <= nowNs) late.Add(work.Run);
+            else _own.Enqueue(work);
         }
 
         for (var left = _next.Count; left > 0; left--)
         {
-            var name = _next.Dequeue();
-            _parts[name].TakeLate(nowNs, late);
-            PutBack(name);
+            var key = _next.Dequeue();
+            _children[key].TakeLate(nowNs, late);
+            Requeue(key);
         }
     }
 
-    /// <summary>A part has had its turn, and waits for the next one if anything is left in it.</summary>
-    private void PutBack(ulong name)
+    /// <summary>Moves a child to the back of the round, or drops it if it is empty.</summary>
+    private void Requeue(ulong key)
     {
-        if (_parts[name].IsEmpty) _parts.Remove(name);
-        else _next.Enqueue(name);
+        if (_children[key].IsEmpty) _children.Remove(key);
+        else _next.Enqueue(key);
     }
 }

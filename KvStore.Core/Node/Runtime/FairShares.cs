@@ -1,22 +1,21 @@
 namespace KvStore.Core.Node.Runtime;
 
 /// <summary>
-/// Something that all clients share: memory, or places. While there is enough, a host gets what it asks for. When all is taken, a host still gets an
-/// equal part. So nobody can shut others out, and whoever is alone can use everything. Any thread.
+/// Divides a resource, such as memory or connection slots, among client hosts. While enough is free, a host gets what it asks for. When the capacity is used
+/// up, a host still gets an equal share. So no host can lock others out, and a lone host can use everything. Any thread.
 /// </summary>
 /// <remarks>
-/// Nobody has to give anything back for that, so there must be more than <paramref name="all"/>: twice as much. The fourth host of those that come one after
-/// the other, and want everything, gets the last of it. Others then wait until something is returned. They get it, because these four have more than an equal
-/// part.
+/// Nothing is ever revoked, so the total may reach twice <paramref name="capacity"/>. If hosts arrive one after the other and each takes all it can, the fourth
+/// reaches that limit. Later hosts wait until something is returned. They then get it, because the first four hold more than an equal share.
 /// </remarks>
-/// <param name="all">How much one host can have.</param>
-public sealed class FairShares(long all)
+/// <param name="capacity">The most that one host can take.</param>
+public sealed class FairShares(long capacity)
 {
     private readonly Lock _gate = new();
-    private readonly Dictionary<ulong, long> _parts = [];
+    private readonly Dictionary<ulong, long> _shares = [];
     private long _taken;
 
-    /// <summary>Of all hosts.</summary>
+    /// <summary>The amount that all hosts hold together.</summary>
     public long Taken
     {
         get
@@ -27,10 +26,10 @@ public sealed class FairShares(long all)
 
     public long TakenBy(ulong host)
     {
-        lock (_gate) return _parts.GetValueOrDefault(host);
+        lock (_gate) return _shares.GetValueOrDefault(host);
     }
 
-    /// <summary>False if it is too much for this host now.</summary>
+    /// <summary>Returns false if the amount exceeds what the host may take now.</summary>
     /// <param name="host">See <see cref="ClientAddress.Host"/>.</param>
     /// <param name="amount">More than 0.</param>
     public bool TryTake(ulong host, long amount)
@@ -38,7 +37,7 @@ public sealed class FairShares(long all)
         lock (_gate)
         {
             if (amount > CapacityNow(host)) return false;
-            _parts[host] = _parts.GetValueOrDefault(host) + amount;
+            _shares[host] = _shares.GetValueOrDefault(host) + amount;
             _taken += amount;
             return true;
         }
@@ -50,20 +49,19 @@ public sealed class FairShares(long all)
         lock (_gate) return CapacityNow(host);
     }
 
-    /// <summary>Gives back what was taken.</summary>
     public void Return(ulong host, long amount)
     {
         lock (_gate)
         {
             _taken -= amount;
-            if ((_parts[host] -= amount) == 0) _parts.Remove(host);
+            if ((_shares[host] -= amount) == 0) _shares.Remove(host);
         }
     }
 
     private long CapacityNow(ulong host)
     {
-        var part = _parts.GetValueOrDefault(host);
-        var hosts = part > 0 ? _parts.Count : _parts.Count + 1;
-        return Math.Max(0, Math.Max(all - _taken, Math.Min((all / hosts) - part, (2 * all) - _taken)));
+        var share = _shares.GetValueOrDefault(host);
+        var hosts = share > 0 ? _shares.Count : _shares.Count + 1;
+        return Math.Max(0, Math.Max(capacity - _taken, Math.Min((capacity / hosts) - share, (2 * capacity) - _taken)));
     }
 }

@@ -9,7 +9,7 @@ namespace KvStore.Core.Node.Runtime;
 /// timestamp observed, whatever the wall clock does. Any thread, no locks.
 /// </summary>
 /// <param name="clock">The source of the physical part. In a node this is the cluster's time.</param>
-/// <param name="node">Breaks ties between nodes. Every reading has it.</param>
+/// <param name="node">The node id, which is part of every timestamp and breaks ties.</param>
 public sealed class HybridClock(IClock clock, NodeId node)
 {
     private const int LogicalBits = 16;

@@ -1,6 +1,6 @@
 namespace KvStore.Core.Node.Runtime;
 
-/// <summary>The counters of a node, for metrics. Any thread changes them, with interlocked adds. They are read for each scrape.</summary>
+/// <summary>A node's counters and gauges. Any thread changes them, with interlocked adds. The daemon's metric table reads them at each scrape.</summary>
 public sealed class NodeCounters
 {
     /// <summary>Campaigns started here.</summary>
@@ -9,10 +9,10 @@ public sealed class NodeCounters
     /// <summary>How often a replica here learned about another leader.</summary>
     public long LeaderChanges;
 
-    /// <summary>Fast writes of this node that a log here lost, for example to that of another primary, and that became detached writes.</summary>
+    /// <summary>Fast writes of this node that became detached because they were truncated from a local log, for example by a new leader.</summary>
     public long Salvaged;
 
-    /// <summary>Fast writes that this node took without a primary.</summary>
+    /// <summary>Fast writes that this node accepted without a leader.</summary>
     public long DetachedTaken;
 
     /// <summary>Fast writes that this node keeps until they are merged.</summary>
@@ -20,16 +20,16 @@ public sealed class NodeCounters
 
     public long DetachedBytes;
 
-    /// <summary>When the oldest of those was acknowledged that a former log on this host has, in ticks of the hybrid clock. 0 = there are none.</summary>
+    /// <summary>The HLC ticks of the oldest unmerged write in a previous member's WAL on this host, or 0 if there is none.</summary>
     public ulong OldestFormer;
 
-    /// <summary>Detached writes of any node that were merged here as a primary, and have their keys.</summary>
+    /// <summary>Detached writes of any node that this node merged as leader, and that won their keys.</summary>
     public long Merged;
 
-    /// <summary>The same of those that lost, and are in the journal.</summary>
+    /// <summary>Detached writes that lost their merge and went to the conflict journal.</summary>
     public long Superseded;
 
-    /// <summary>The same of those that had been merged before.</summary>
+    /// <summary>Detached writes that arrived again after they had been merged.</summary>
     public long Repeated;
 
     /// <summary>Requests refused because a queue or a quota was full.</summary>
@@ -50,25 +50,25 @@ public sealed class NodeCounters
 
     public long SnapshotsInstalled;
 
-    /// <summary>How often a replica here halted, at a damaged record or for want of a newer release.</summary>
+    /// <summary>How often a local replica halted at a corrupt record or needed a newer release.</summary>
     public long PartitionHalts;
 
-    /// <summary>Bytes of replicas here that were read to find damage and differences.</summary>
+    /// <summary>Bytes that scrubs have read on this node.</summary>
     public long ScrubbedBytes;
 
-    /// <summary>Comparisons in which all replicas of a partition that is led here were equal.</summary>
+    /// <summary>Scrubs led by this node in which all replicas were equal.</summary>
     public long PartitionsCompared;
 
-    /// <summary>How long ago the replicas of a partition were equal for the last time, or this node began to lead it: the longest of these times.</summary>
+    /// <summary>The longest time since the last successful scrub, or since the election if that is later, over the partitions that this node leads.</summary>
     public long NotComparedForNs;
 
-    /// <summary>For how long the floor of a partition led here has not risen, although something was deleted there or may expire: the longest of these times.</summary>
+    /// <summary>The longest time that tombstones or expiring records have waited for the GC horizon, over the partitions that this node leads.</summary>
     public long GcHorizonAgeNs;
 
-    /// <summary>Replicas of partitions led here that differed from the others although no file was damaged.</summary>
+    /// <summary>Replicas of partitions led by this node that differed from the others although no file was corrupt.</summary>
     public long DifferentReplicas;
 
-    /// <summary>There are more fast writes that only this host has, or fewer.</summary>
+    /// <summary>Adjusts the gauges of detached writes. The arguments may be negative.</summary>
     public void AddDetached(int writes, long bytes)
     {
         Interlocked.Add(ref DetachedWrites, writes);

@@ -36,48 +36,50 @@ public sealed record NodeOptions
     public long WalRetentionBytes { get; init; } = 1L << 30;
 
     /// <summary>
-    /// The size of entries of one partition that may wait for a majority. Beyond it, writes are refused as overloaded. The largest entry leaves room
-    /// for others.
+    /// The bytes of one partition's entries that may wait for a majority. Beyond this, writes are refused as overloaded. It exceeds the largest entry, so that
+    /// others fit beside that one.
     /// </summary>
     public int MaxGroupUncommittedBytes { get; init; } = 32 << 20;
 
-    /// <summary>The same for all partitions of the node together.</summary>
+    /// <summary>The bytes of uncommitted entries in all partitions of the node together.</summary>
     public long MaxNodeUncommittedBytes { get; init; } = 128L << 20;
 
     /// <summary>
-    /// The size of log entries that go to a follower together. A larger entry goes alone. Above twice this size it goes in pieces, so that others can
-    /// pass it.
+    /// The bytes of log entries in one append message. A larger entry is sent alone. Above twice this size it is sent in fragments, so that other messages can
+    /// overtake it.
     /// </summary>
     public int MaxAppendBytes { get; init; } = 256 << 10;
 
-    /// <summary>How many bytes of copies of partitions a node sends, and how many it receives, in a second.</summary>
+    /// <summary>The bytes of Raft snapshots that a node may send per second, and may receive per second.</summary>
     public long MoveRate { get; init; } = 64L << 20;
 
     /// <summary>How often all replicas of a partition are read and compared.</summary>
     public long ScrubIntervalMs { get; init; } = 7 * 24 * 3_600_000;
 
-    /// <summary>How many bytes a node reads for that in a second.</summary>
+    /// <summary>The bytes that a node may read per second for scrubs.</summary>
     public long ScrubRate { get; init; } = 16L << 20;
 
-    /// <summary>Others take the places of a member that nobody has heard for so long. 0 = never.</summary>
+    /// <summary>A member's replicas move to other nodes when no node has had contact with it for this long. 0 = never.</summary>
     public long DeadNodeTimeoutMs { get; init; } = 30 * 60_000;
 
-    /// <summary>How often a floor rises, if something was deleted or may expire. Compaction then drops what is dead below it.</summary>
+    /// <summary>
+    /// How often the GC horizon advances if a record was deleted or may expire. Compaction then drops tombstones and expired records below it.
+    /// </summary>
     public int GcHorizonIntervalMs { get; init; } = 10 * 60_000;
 
     /// <summary>
-    /// A node that was silent for longer no longer keeps a floor from rising. New keys that it took meanwhile lose when it returns, because they may have been
-    /// deleted long ago.
+    /// A node that was silent for longer no longer holds back the GC horizon. New keys that it accepted meanwhile lose their merge when it returns, because
+    /// they may have been deleted long ago.
     /// </summary>
     public long TombstoneMs { get; init; } = 7 * 24 * 3_600_000;
 
-    /// <summary>The highest feature level of the program. Only simulations have others than its newest.</summary>
+    /// <summary>The highest feature level that the program supports. Only simulations change it.</summary>
     public byte FeatureLevel { get; init; } = Protocol.Messages.FeatureLevel.Newest.Number;
 
     /// <summary>How long an hour of a trial takes (<see cref="KvStore.Core.Ring.Upgrade"/>). In simulations it is shorter.</summary>
     public long TrialHourMs { get; init; } = 3_600_000;
 
-    /// <summary>The log says where the time of a request went that took longer. 0 = never.</summary>
+    /// <summary>A request that takes longer is logged with a breakdown of its time. 0 = never.</summary>
     public long SlowRequestMs { get; init; } = 100;
 
     /// <summary>How far a clock may differ from most others before it counts as wrong. Timestamps from further in the future are refused.</summary>

@@ -3,10 +3,13 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Runtime;
 
-/// <summary>When this node did its part of a request: nanoseconds since boot, 0 = it did not do this. <see cref="NodeTimes"/> says what each time is.</summary>
+/// <summary>
+/// The times (ns since boot) of this node's steps of a request, with 0 for a step that it did not take. <see cref="NodeTimes"/> defines the steps.
+/// </summary>
 /// <param name="Id">Names the request for other nodes.</param>
-/// <param name="PassedTo">None if this node did it.</param>
-internal readonly record struct RequestTimes(TimesRequest Id, NodeId PassedTo, long ArrivedNs, long RoutedNs, long BegunNs, long ConfirmedNs, long AnsweredNs)
+/// <param name="PassedTo">The node to which the request was forwarded, or none if this node executed it.</param>
+internal readonly record struct RequestTimes(
+    TimesRequest Id, NodeId PassedTo, long ArrivedNs, long RoutedNs, long BegunNs, long ConfirmedNs, long AnsweredNs)
 {
     public NodeTimes Seen(NodeId self, long nowNs) => new()
     {
@@ -19,6 +22,6 @@ internal readonly record struct RequestTimes(TimesRequest Id, NodeId PassedTo, l
         Answered = Ago(AnsweredNs, nowNs),
     };
 
-    /// <summary>In microseconds, and never 0, which means "not at all".</summary>
+    /// <summary>Returns the age of a step in microseconds. It is 0 only for a step that was not taken.</summary>
     public static uint Ago(long ns, long nowNs) => ns == 0 ? 0 : (uint)Math.Clamp((nowNs - ns) / 1000, 1, uint.MaxValue);
 }

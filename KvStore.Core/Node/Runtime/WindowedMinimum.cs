@@ -1,8 +1,7 @@
 namespace KvStore.Core.Node.Runtime;
 
 /// <summary>
-/// The least value of the last one to two seconds. Something that always takes long is slow. Something that sometimes takes long is only busy. Any
-/// thread.
+/// The minimum over the last one to two seconds. It tells a slow disk or link, which always takes long, from a busy one, which only sometimes does. Any thread.
 /// </summary>
 internal sealed class WindowedMinimum
 {
@@ -17,22 +16,22 @@ internal sealed class WindowedMinimum
     {
         lock (_gate)
         {
-            Turn(nowNs);
+            Rotate(nowNs);
             _now = Math.Min(_now, value);
         }
     }
 
-    /// <summary>0 if nothing was measured.</summary>
+    /// <summary>Returns the minimum, or 0 if nothing was measured.</summary>
     public long Read(long nowNs)
     {
         lock (_gate)
         {
-            Turn(nowNs);
+            Rotate(nowNs);
             return Math.Min(_now, _before) is var least and not long.MaxValue ? least : 0;
         }
     }
 
-    private void Turn(long nowNs)
+    private void Rotate(long nowNs)
     {
         if (nowNs < _windowEndNs) return;
         _before = nowNs < _windowEndNs + WindowNs ? _now : long.MaxValue;

@@ -7,18 +7,18 @@ using KvStore.Core.Storage;
 namespace KvStore.Core.Node.Scrub;
 
 /// <summary>
-/// What a replica holds, in 16 bytes: the sum of the hashes of all records, and of a hash of everything else. Replicas with the same digest hold the same.
+/// A replica's content in 16 bytes: the sum of the hashes of all records and a hash of its other state. Replicas with the same digest are equal.
 /// </summary>
 /// <remarks>
-/// A sum does not depend on the order of the records. Left out is what replicas may have dropped at different times: the values of expired records, and
-/// what is dead at or below the floor. Log time decides what has expired.
+/// A sum does not depend on the order of the records. It omits what replicas may drop at different times: the values of expired records, and tombstones and
+/// expired records at or below the GC horizon. Log time decides what has expired.
 /// </remarks>
 internal sealed class ReplicaDigest
 {
-    /// <summary>Key and header of a record.</summary>
+    /// <summary>A buffer for the key and header of a record.</summary>
     private readonly byte[] _head = new byte[1 + StorageKey.MaxKeyBytes + RecordHeader.MaxBytes];
 
-    /// <summary>Begins with what is not a record.</summary>
+    /// <summary>Starts the digest with the state that is not a record.</summary>
     public ReplicaDigest(PinnedState state, LogIndex gcHorizon)
     {
         var rest = new ByteBuffer();
@@ -35,7 +35,7 @@ internal sealed class ReplicaDigest
     {
         var cursor = records.Cursor;
         var (info, index) = (cursor.Info, cursor.Index);
-        var key = cursor.Key[(StorageKey.PrefixBytes - 1)..]; // with its space
+        var key = cursor.Key[(StorageKey.PrefixBytes - 1)..]; // This keeps the key space byte.
         if (records.IsGone) return key.Length;
         var value = !info.IsDead((long)(records.State.LogTime >> 16)) ? cursor.Value : default;
         key.CopyTo(_head);

@@ -6,31 +6,31 @@ using KvStore.Core.Storage;
 namespace KvStore.Core.Node.Scrub;
 
 /// <summary>
-/// Reads whole replicas of this node from the disk, past the cache, and tells their primaries the digests. So it also finds damage that nobody else would
-/// meet for long. It reads in small steps and at a limited rate, on a thread of its own.
+/// Reads whole local replicas from the disk, bypassing the cache, and sends their digests to the leaders. This also finds corruption in data that clients
+/// rarely read. It reads in small steps at a limited rate, on its own thread.
 /// </summary>
 /// <param name="isHeld">Whether a replica is still here.</param>
-/// <param name="tell">Tells a node something.</param>
-internal sealed class ReplicaReader(NodeContext context, Func<PartitionStore, bool> isHeld, Action<NodeId, ReplicaReport> tell) : IDisposable
+/// <param name="send">Sends a report to a node.</param>
+internal sealed class ReplicaReader(NodeContext context, Func<PartitionStore, bool> isHeld, Action<NodeId, ReplicaReport> send) : IDisposable
 {
     private const int StepBytes = 256 << 10;
 
-    /// <summary>The size that counts for a table whose filter or properties are damaged.</summary>
+    /// <summary>The bytes that are charged for a table whose filter or properties are corrupt.</summary>
     private const int TableBytes = 64 << 10;
 
-    /// <summary>The primary hears that the reading goes on.</summary>
-    public const long TellEveryNs = 5_000_000_000;
+    /// <summary>How often the leader is told that the reading continues.</summary>
+    public const long ReportEveryNs = 5_000_000_000;
 
-    /// <summary>Each pins old tables and memory. A primary whose request is dropped tries again.</summary>
+    /// <summary>Each reading pins old tables and memory. A leader whose request is dropped tries again.</summary>
     private const int MaxReadings = 16;
 
     private readonly ILane _lane = context.Scheduler.CreateLane("scrub", inBackground: true);
-    private readonly BackgroundThrottle _pace = new(context, context.Options.ScrubRate);
+    private readonly BackgroundThrottle _throttle = new(context, context.Options.ScrubRate);
     private readonly Lock _gate = new();
     private readonly HashSet<Reading> _readings = [];
     private bool _isStopped;
 
-    private sealed class Reading(PartitionStore store, PinnedState state, NodeId asker) : IDisposable
+    private sealed class Reading(PartitionStore store, PinnedState state, NodeId leader) : IDisposable
     {
         private readonly Generation _generation = store.Generation;
         private PinnedRecords? _records;
@@ -38,12 +38,12 @@ internal sealed class ReplicaReader(NodeContext context, Func<PartitionStore, bo
 
         public PartitionStore Store => store;
 
-        public NodeId Asker => asker;
+        public NodeId Leader => leader;
 
-        public long ToldNs { get; set; }
+        public long ReportedNs { get; set; }
 
-        /// <summary>Somebody wants to know about a later state.</summary>
-        public bool IsOld { get; set; }
+        /// <summary>Whether a leader has asked for a later state since.</summary>
+        public bool IsSuperseded { get; set; }
 
         /// <summary>Whether the replica was replaced since.</summary>
         public bool IsReplaced => store.Generation != _generation;
@@ -77,15 +77,15 @@ internal sealed class ReplicaReader(NodeContext context, Func<PartitionStore, bo
         }
     }
 
-    /// <summary>A node wants to compare the replica as it is now. On the shard's thread.</summary>
-    public void Begin(PartitionStore store, NodeId asker)
+    /// <summary>Starts to read the replica's current state for a leader. It runs on the shard's thread.</summary>
+    public void Begin(PartitionStore store, NodeId leader)
     {
         lock (_gate)
         {
             if (_isStopped) return;
-            foreach (var older in _readings) older.IsOld |= older.Store == store;
-            if (_readings.Count(other => !other.IsOld) >= MaxReadings) return;
-            var reading = new Reading(store, store.PinState(), asker) { ToldNs = context.NowNs };
+            foreach (var older in _readings) older.IsSuperseded |= older.Store == store;
+            if (_readings.Count(other => !other.IsSuperseded) >= MaxReadings) return;
+            var reading = new Reading(store, store.PinState(), leader) { ReportedNs = context.NowNs };
             _readings.Add(reading);
             _lane.Post(new WorkItem(() => Step(reading)));
         }
@@ -103,7 +103,7 @@ internal sealed class ReplicaReader(NodeContext context, Func<PartitionStore, bo
     {
         try
         {
-            if (reading.IsOld || reading.IsReplaced || !isHeld(reading.Store)) End(reading, reading.Report(hasEnded: true));
+            if (reading.IsSuperseded || reading.IsReplaced || !isHeld(reading.Store)) End(reading, reading.Report(hasEnded: true));
             else if (reading.Step() is > 0 and var bytes) Continue(reading, bytes);
             else End(reading, reading.Report(hasEnded: true, hasDigest: true));
         }
@@ -117,13 +117,13 @@ internal sealed class ReplicaReader(NodeContext context, Func<PartitionStore, bo
     private void Continue(Reading reading, long bytes)
     {
         Interlocked.Add(ref context.Counters.ScrubbedBytes, bytes);
-        if (context.NowNs - reading.ToldNs > TellEveryNs)
+        if (context.NowNs - reading.ReportedNs > ReportEveryNs)
         {
-            reading.ToldNs = context.NowNs;
-            tell(reading.Asker, reading.Report(hasEnded: false));
+            reading.ReportedNs = context.NowNs;
+            send(reading.Leader, reading.Report(hasEnded: false));
         }
 
-        var pauseNs = _pace.Take(bytes);
+        var pauseNs = _throttle.Take(bytes);
         if (pauseNs == 0) Post(reading);
         else context.Scheduler.PostAfter(pauseNs, new WorkItem(() => Post(reading)));
     }
@@ -138,6 +138,6 @@ internal sealed class ReplicaReader(NodeContext context, Func<PartitionStore, bo
     {
         lock (_gate) _readings.Remove(reading);
         reading.Dispose();
-        tell(reading.Asker, report);
+        send(reading.Leader, report);
     }
 }

@@ -9,13 +9,15 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Core.Node.Scrub;
 
 /// <summary>
-/// Compares the replicas of the partitions that this node leads, one partition after the other, and each once in an interval. An entry in the log says at
-/// which state all replicas are read (<see cref="ReplicaReader"/>). A replica that differs from the majority halts, and is rebuilt as a damaged one is.
+/// Scrubs the partitions that this node leads, one at a time and each once per interval. A log entry fixes the state at which all replicas compute their
+/// digests (<see cref="ReplicaReader"/>). A replica that differs from the majority halts, and is rebuilt like a corrupt one.
 /// </summary>
 internal sealed class Scrubber
 {
-    /// <summary>A replica that says nothing for so long is gone, has restarted, or applied the entry too late. A link that is cut for a moment costs nothing.</summary>
-    private const long SilenceNs = 3 * ReplicaReader.TellEveryNs;
+    /// <summary>
+    /// A replica that is silent for this long is down, has restarted, or applied the entry too late. A briefly cut link does not end the scrub.
+    /// </summary>
+    private const long SilenceNs = 3 * ReplicaReader.ReportEveryNs;
 
     /// <summary>After a comparison without a result, the next one follows after this time, then after twice as long, and so on.</summary>
     private const long RetryNs = 5_000_000_000;
@@ -27,19 +29,19 @@ internal sealed class Scrubber
     private readonly Func<NodeId, bool> _isUp;
     private readonly Prng _random;
     private readonly Lock _gate = new();
-    private readonly Plan?[] _plans;
+    private readonly Schedule?[] _schedules;
     private Round? _round;
 
-    /// <param name="isUp">Whether a node is heard.</param>
-    /// <param name="random">Its own. Nobody remembers what an earlier primary compared, so a new one begins at a random place of the interval.</param>
+    /// <param name="isUp">Whether a peer is alive.</param>
+    /// <param name="random">A new leader does not know when the last scrub was, so it starts at a random point of the interval.</param>
     public Scrubber(NodeContext context, ReplicaMap replicaMap, Func<NodeId, bool> isUp, Prng random)
     {
         (_context, _replicaMap, _isUp, _random) = (context, replicaMap, isUp, random);
-        _plans = new Plan?[_context.Topology.PartitionCount];
+        _schedules = new Schedule?[_context.Topology.PartitionCount];
     }
 
-    /// <summary>When a partition is due. There is one for each that this node leads.</summary>
-    private sealed class Plan
+    /// <summary>The scrub schedule of a partition that this node leads.</summary>
+    private sealed class Schedule
     {
         /// <summary>When all replicas were equal for the last time, or when this node began to lead.</summary>
         public required long SinceNs { get; set; }
@@ -49,7 +51,7 @@ internal sealed class Scrubber
         /// <summary>When the last comparison began. 0 if there was none.</summary>
         public long BegunNs { get; set; }
 
-        /// <summary>What came of it. Null while it goes on.</summary>
+        /// <summary>The result of the last comparison, or null while it runs.</summary>
         public Agreement? Result { get; set; }
 
         public int Failures { get; set; }
@@ -58,15 +60,15 @@ internal sealed class Scrubber
         public bool IsRequested { get; set; }
     }
 
-    /// <summary>The comparison that is under way.</summary>
-    /// <param name="After">The log ended here before the entry.</param>
-    private sealed record Round(LocalReplica Replica, Plan Plan, RaftConfiguration Group, LogIndex After)
+    /// <summary>The comparison that is in progress.</summary>
+    /// <param name="After">The end of the log before the scrub entry.</param>
+    private sealed record Round(LocalReplica Replica, Schedule Schedule, RaftConfiguration Group, LogIndex After)
     {
         public LogIndex Index { get; set; }
 
-        public Dictionary<NodeId, long> HeardNs { get; } = [];
+        public Dictionary<NodeId, long> ReportedNs { get; } = [];
 
-        /// <summary>Null: the replica could not be read.</summary>
+        /// <summary>Each node's digest, or null if its replica could not be read.</summary>
         public Dictionary<NodeId, UInt128?> Answers { get; } = [];
     }
 
@@ -74,7 +76,7 @@ internal sealed class Scrubber
 
     public void Register(NodeServices services)
     {
-        var reader = new ReplicaReader(_context, store => _replicaMap.Find(store.Id)?.Store == store, Tell);
+        var reader = new ReplicaReader(_context, store => _replicaMap.Find(store.Id)?.Store == store, SendReport);
         _context.HashWanted = reader.Begin;
         services.Every(NodeServices.SecondNs, Tick);
         services.Handle([PeerFrame.Digest, PeerFrame.Different], (from, type, _, body) => Receive(from, type, body));
@@ -82,9 +84,10 @@ internal sealed class Scrubber
     }
 
     /// <summary>
-    /// Compares soon what was not compared within a time. Returns how far this is in the partitions that this node leads. Callers repeat it. Any thread.
+    /// Schedules an early scrub of the partitions that were not compared within the given time. Returns the progress of those that this node leads, so callers
+    /// poll it. Any thread.
     /// </summary>
-    /// <param name="node">Only the partitions with a replica there. None: all.</param>
+    /// <param name="node">Limits the scrub to the partitions with a replica on this node. None means all partitions.</param>
     public IReadOnlyList<PartitionRepair> Hurry(long withinNs, NodeId node)
     {
         var partitions = new List<PartitionRepair>();
@@ -94,10 +97,10 @@ internal sealed class Scrubber
             foreach (var held in _replicaMap.All)
             {
                 if (!Leads(held) || (!node.IsNone && held.Status.Configuration.ReplicaOn(node) is null)) continue;
-                var plan = _plans[held.Id.Value] ??= NewPlan();
-                if (plan.BegunNs < fromNs) (plan.DueNs, plan.IsRequested) = (Math.Min(plan.DueNs, _context.NowNs), true);
-                else if (plan.Result is not (null or Agreement.Equal)) plan.DueNs = Math.Min(plan.DueNs, plan.BegunNs + RetryNs);
-                partitions.Add(new PartitionRepair(held.Id.Value, StateOf(held.Status, plan, fromNs)));
+                var schedule = _schedules[held.Id.Value] ??= NewSchedule();
+                if (schedule.BegunNs < fromNs) (schedule.DueNs, schedule.IsRequested) = (Math.Min(schedule.DueNs, _context.NowNs), true);
+                else if (schedule.Result is not (null or Agreement.Equal)) schedule.DueNs = Math.Min(schedule.DueNs, schedule.BegunNs + RetryNs);
+                partitions.Add(new PartitionRepair(held.Id.Value, StateOf(held.Status, schedule, fromNs)));
             }
 
             BeginNext();
@@ -116,9 +119,9 @@ internal sealed class Scrubber
             if (_round is { } round && (!Leads(round.Replica) || HasGoneSilent(round))) End(round);
             BeginNext();
 
-            // A replica that was closed meanwhile still has a plan.
-            _context.Counters.NotComparedForNs = _replicaMap.All.Where(Leads).Select(held => _plans[held.Id.Value]).OfType<Plan>()
-                .Select(plan => _context.NowNs - plan.SinceNs).DefaultIfEmpty().Max();
+            // A replica that was closed meanwhile still has a schedule.
+            _context.Counters.NotComparedForNs = _replicaMap.All.Where(Leads).Select(held => _schedules[held.Id.Value]).OfType<Schedule>()
+                .Select(schedule => _context.NowNs - schedule.SinceNs).DefaultIfEmpty().Max();
         }
     }
 
@@ -131,9 +134,9 @@ internal sealed class Scrubber
     private static bool Leads(LocalReplica held) => held.Status.Read().Role == RaftRole.Leader;
 
     private bool HasGoneSilent(Round round) =>
-        round.HeardNs.Any(heard => !round.Answers.ContainsKey(heard.Key) && _context.NowNs - heard.Value > SilenceNs);
+        round.ReportedNs.Any(reported => !round.Answers.ContainsKey(reported.Key) && _context.NowNs - reported.Value > SilenceNs);
 
-    private Plan NewPlan()
+    private Schedule NewSchedule()
     {
         // An interval of more than 24 days has more milliseconds than one draw covers.
         var stepMs = (_context.Options.ScrubIntervalMs / int.MaxValue) + 1;
@@ -141,11 +144,11 @@ internal sealed class Scrubber
         return new() { SinceNs = _context.NowNs, DueNs = _context.NowNs + (delayMs * 1_000_000) };
     }
 
-    private RepairState StateOf(ReplicaStatus status, Plan plan, long fromNs)
+    private RepairState StateOf(ReplicaStatus status, Schedule schedule, long fromNs)
     {
-        var result = plan.BegunNs >= fromNs && !plan.IsRequested ? plan.Result : null;
+        var result = schedule.BegunNs >= fromNs && !schedule.IsRequested ? schedule.Result : null;
         return result == Agreement.Equal ? RepairState.Equal
-            : _round?.Plan == plan ? RepairState.Reading
+            : _round?.Schedule == schedule ? RepairState.Reading
             : result == Agreement.NoMajority ? RepairState.NoMajority
             : HasCorruption(status) || result == Agreement.MostEqual ? RepairState.Replacing
             : CanBeCompared(status) ? RepairState.Waiting
@@ -158,64 +161,66 @@ internal sealed class Scrubber
         LocalReplica? next = null;
         foreach (var held in _replicaMap.All)
         {
-            ref var plan = ref _plans[held.Id.Value];
+            ref var schedule = ref _schedules[held.Id.Value];
             if (!Leads(held))
             {
-                plan = null;
+                schedule = null;
                 continue;
             }
 
-            plan ??= NewPlan();
+            schedule ??= NewSchedule();
 
-            // A replica that was replaced, or says no longer that it should be, is looked at soon.
-            if (HasCorruption(held.Status)) plan.DueNs = Math.Min(plan.DueNs, _context.NowNs);
-            if (plan.DueNs <= _context.NowNs && (next is null || plan.DueNs < _plans[next.Id.Value]!.DueNs) && CanBeCompared(held.Status)) next = held;
+            // A partition with a corrupt replica is scrubbed as soon as that replica is replaced or no longer reported.
+            if (HasCorruption(held.Status)) schedule.DueNs = Math.Min(schedule.DueNs, _context.NowNs);
+            if (schedule.DueNs <= _context.NowNs && (next is null || schedule.DueNs < _schedules[next.Id.Value]!.DueNs)
+                && CanBeCompared(held.Status)) next = held;
         }
 
         if (next is null) return;
-        _round = new Round(next, _plans[next.Id.Value]!, next.Status.Configuration, next.Status.Read().LastIndex);
-        (_round.Plan.BegunNs, _round.Plan.Result, _round.Plan.IsRequested) = (_context.NowNs, null, false);
-        foreach (var voter in _round.Group.Voters) _round.HeardNs[voter.Node] = _context.NowNs;
+        _round = new Round(next, _schedules[next.Id.Value]!, next.Status.Configuration, next.Status.Read().LastIndex);
+        (_round.Schedule.BegunNs, _round.Schedule.Result, _round.Schedule.IsRequested) = (_context.NowNs, null, false);
+        foreach (var voter in _round.Group.Voters) _round.ReportedNs[voter.Node] = _context.NowNs;
         next.Shard.Post(ShardEvent.HashNeeded(next.Id));
     }
 
-    /// <summary>While replicas move, are damaged or are away, there would be no result.</summary>
+    /// <summary>A scrub has no result while a replica is moving, corrupt or down.</summary>
     private bool CanBeCompared(ReplicaStatus status)
     {
         var group = status.Configuration;
-        return !HasCorruption(status) && !group.IsJoint && group.Learners.IsEmpty && group.Voters.All(voter => IsHere(voter.Node));
+        return !HasCorruption(status) && !group.IsJoint && group.Learners.IsEmpty && group.Voters.All(voter => IsUp(voter.Node));
     }
 
     private bool HasCorruption(ReplicaStatus status) => status.IsCorrupt || status.OtherCorruptUntilNs > _context.NowNs;
 
-    private bool IsHere(NodeId node) => node == _context.Self || _isUp(node);
+    private bool IsUp(NodeId node) => node == _context.Self || _isUp(node);
 
-    private void Tell(NodeId asker, ReplicaReport report)
+    private void SendReport(NodeId leader, ReplicaReport report)
     {
-        if (asker == _context.Self)
+        if (leader == _context.Self)
         {
-            OnReport(asker, report);
+            OnReport(leader, report);
             return;
         }
 
         var body = new ByteBuffer();
         report.Encode(body);
-        _context.Transport.TrySend(asker, PeerLane.Bulk, PeerFrame.Digest, 0, body.Written);
+        _context.Transport.TrySend(leader, PeerLane.Bulk, PeerFrame.Digest, 0, body.Written);
     }
 
     private void OnReport(NodeId from, ReplicaReport report)
     {
         lock (_gate)
         {
-            if (_round is not { } round || round.Replica.Id != report.Partition || report.Index <= round.After || report.Index < round.Index || !round.HeardNs.ContainsKey(from)) return;
+            if (_round is not { } round || round.Replica.Id != report.Partition || report.Index <= round.After) return;
+            if (report.Index < round.Index || !round.ReportedNs.ContainsKey(from)) return;
             if (report.Index > round.Index) round.Answers.Clear();
             round.Index = report.Index;
-            round.HeardNs[from] = _context.NowNs;
+            round.ReportedNs[from] = _context.NowNs;
             if (!report.HasEnded) return;
             round.Answers[from] = report.Digest;
 
-            // Without all digests the replicas cannot be called equal. A damaged one is replaced first.
-            if (report.Digest is not null && round.Answers.Count < round.HeardNs.Count) return;
+            // The replicas are equal only if all digests are. A replica that could not be read ends the round, and is replaced first.
+            if (report.Digest is not null && round.Answers.Count < round.ReportedNs.Count) return;
             End(round);
             BeginNext();
         }
@@ -225,26 +230,29 @@ internal sealed class Scrubber
     {
         _round = null;
         var digests = round.Answers.Where(answer => answer.Value is not null).ToDictionary(answer => answer.Key, answer => answer.Value!.Value);
-        var result = DigestComparison.Of(round.HeardNs.Count, digests);
-        var plan = round.Plan;
+        var result = DigestComparison.Of(round.ReportedNs.Count, digests);
+        var schedule = round.Schedule;
         if (result.Agreement != Agreement.Incomplete) round.Replica.Status.ReplicasDiffer = result.Agreement == Agreement.NoMajority;
 
-        // A replica that was away may decide.
-        if (result.Agreement == Agreement.NoMajority && round.Answers.Count < round.HeardNs.Count) result = result with { Agreement = Agreement.Incomplete };
-        plan.Result = result.Agreement;
+        // A replica that did not answer may still break the tie.
+        if (result.Agreement == Agreement.NoMajority && round.Answers.Count < round.ReportedNs.Count) result = result with { Agreement = Agreement.Incomplete };
+        schedule.Result = result.Agreement;
         if (result.Agreement == Agreement.Equal)
         {
             Interlocked.Increment(ref _context.Counters.PartitionsCompared);
-            (plan.SinceNs, plan.Failures) = (_context.NowNs, 0);
-            plan.DueNs = _context.NowNs + (plan.IsRequested ? 0 : IntervalNs);
+            (schedule.SinceNs, schedule.Failures) = (_context.NowNs, 0);
+            schedule.DueNs = _context.NowNs + (schedule.IsRequested ? 0 : IntervalNs);
             return;
         }
 
-        plan.DueNs = _context.NowNs + Math.Min(IntervalNs, RetryNs << Math.Min(plan.Failures++, MaxDoublings));
+        schedule.DueNs = _context.NowNs + Math.Min(IntervalNs, RetryNs << Math.Min(schedule.Failures++, MaxDoublings));
         if (result.Agreement == Agreement.NoMajority)
         {
             Interlocked.Increment(ref _context.Counters.DifferentReplicas);
-            _context.Log.Warn($"partition {round.Replica.Id.Value}: the replicas on {Spoken.And(digests.Keys.Order().Select(_context.NameOf))} differ after index {round.Index}, though no file is damaged. No majority of replicas agrees, so none is replaced. This is a bug in kvd: please report it, and keep the data directories.");
+            _context.Log.Warn(
+                $"partition {round.Replica.Id.Value}: the replicas on {Spoken.And(digests.Keys.Order().Select(_context.NameOf))} differ after index "
+                + $"{round.Index}, though no file is corrupt. No majority of replicas agrees, so none is replaced. "
+                + "This is a bug in kvd: please report it, and keep the data directories.");
         }
 
         foreach (var node in result.Different) Report(round, node);
@@ -253,7 +261,9 @@ internal sealed class Scrubber
     private void Report(Round round, NodeId node)
     {
         Interlocked.Increment(ref _context.Counters.DifferentReplicas);
-        _context.Log.Warn($"partition {round.Replica.Id.Value}: the replica on {_context.NameOf(node)} differs from the others after index {round.Index}, though no file is damaged. It is replaced. This is a bug in kvd: please report it.");
+        _context.Log.Warn(
+            $"partition {round.Replica.Id.Value}: the replica on {_context.NameOf(node)} differs from the others after index {round.Index}, "
+            + "though no file is corrupt. It is replaced. This is a bug in kvd: please report it.");
         if (round.Group.ReplicaOn(node) is not { } replica) return;
         var notice = new DivergenceNotice(round.Replica.Id, replica, round.Index);
         if (node == _context.Self)

@@ -15,29 +15,29 @@ internal sealed class CountedLogTests
     {
         var (log, clock) = (new CollectedLog(), new SetClock());
         var counted = new CountedLog(log, clock);
-        for (var i = 0; i < 259; i++) counted.LogWarning("{File}: block 17 is damaged", "5.sst");
-        counted.LogWarning("{File}: block 18 is damaged", "5.sst");
-        log.Messages.ShouldBe(["Warning: 5.sst: block 17 is damaged", "Warning: 5.sst: block 18 is damaged"]);
+        for (var i = 0; i < 259; i++) counted.LogWarning("{File}: block 17 is corrupt", "5.sst");
+        counted.LogWarning("{File}: block 18 is corrupt", "5.sst");
+        log.Messages.ShouldBe(["Warning: 5.sst: block 17 is corrupt", "Warning: 5.sst: block 18 is corrupt"]);
 
         clock.BootTimeNs += 61_000_000_000;
-        counted.LogWarning("{File}: block 17 is damaged", "5.sst");
-        log.Messages.Last().ShouldBe("Warning: 5.sst: block 17 is damaged (and 258 times more since the last line about it)");
+        counted.LogWarning("{File}: block 17 is corrupt", "5.sst");
+        log.Messages.Last().ShouldBe("Warning: 5.sst: block 17 is corrupt (258 repetitions suppressed)");
     }
 
-    /// <summary>Whoever reaches a node could otherwise fill its log.</summary>
+    /// <summary>Any client that reaches a node could otherwise flood its log.</summary>
     [Test]
-    public void Many_different_errors_of_one_kind_leave_room_for_others()
+    public void Many_different_errors_of_one_kind_do_not_suppress_other_kinds()
     {
         var (log, clock) = (new CollectedLog(), new SetClock());
         var counted = new CountedLog(log, clock);
         for (var i = 0; i < 1_000; i++) counted.LogWarning("refused {Remote}", $"10.0.0.{i}");
         log.Messages.Count.ShouldBe(20);
-        counted.LogWarning("{File} is damaged", "5.sst");
+        counted.LogWarning("{File} is corrupt", "5.sst");
         log.Messages.Count.ShouldBe(21);
 
         clock.BootTimeNs += 61_000_000_000;
         counted.LogWarning("refused {Remote}", "10.0.0.7");
-        log.Messages.Last().ShouldBe("Warning: refused 10.0.0.7 (and 980 others like this since the last line about one)");
+        log.Messages.Last().ShouldBe("Warning: refused 10.0.0.7 (980 similar messages suppressed)");
     }
 
     [Test]
@@ -47,7 +47,7 @@ internal sealed class CountedLogTests
         var node = new NodeLogger(new CountedLog(log, new SetClock()));
         for (var i = 0; i < 100; i++) node.Warn($"partition {i}: halted");
         log.Messages.Count.ShouldBe(100);
-        for (var i = 0; i < 1_000; i++) node.Warn($"5.sst: block {i} is damaged");
+        for (var i = 0; i < 1_000; i++) node.Warn($"5.sst: block {i} is corrupt");
         log.Messages.Count.ShouldBe(200);
     }
 

@@ -29,12 +29,14 @@ public sealed class LastHourTests
     }
 
     [Test]
-    public void A_glance_adds_up_the_nodes_and_takes_the_slowest()
+    public void A_sample_adds_up_the_nodes_and_takes_the_slowest()
     {
         var topology = Samples.Topology();
         var answers = Enumerable.Range(1, 3).Select(node => Samples.Answering(topology, (ushort)node))
-            .Select(answer => answer with { Status = answer.Status! with { Traffic = new Traffic { Reads = 10, Writes = 5, Failures = 1, MedianUs = answer.Member.Node, P99Us = 100u * answer.Member.Node } } });
+            .Select(answer => answer with { Status = answer.Status! with { Traffic = TrafficOf(answer.Member.Node) } });
         Glance.At(new ClusterHealth(topology, [.. answers])).Traffic.ShouldBe(new Traffic { Reads = 30, Writes = 15, Failures = 3, MedianUs = 3, P99Us = 300 });
         Glance.At(HealthSamples.CatchingUp).LagMs.ShouldBe(12_000u);
+
+        static Traffic TrafficOf(ushort node) => new() { Reads = 10, Writes = 5, Failures = 1, MedianUs = node, P99Us = 100u * node };
     }
 }

@@ -18,7 +18,8 @@ public sealed class LogLineTests
 
     [Test]
     public void An_exception_stays_on_the_line_of_its_message() =>
-        Write(LogLevel.Error, "failed", new InvalidOperationException("why\nso"), forJournal: true).ShouldBe("<3>failed: System.InvalidOperationException: why so\n");
+        Write(LogLevel.Error, "failed", new InvalidOperationException("why\nso"), forJournal: true)
+            .ShouldBe("<3>failed: System.InvalidOperationException: why so\n");
 
     private static string Write(LogLevel level, string message, Exception? cause, bool forJournal)
     {

@@ -33,7 +33,8 @@ public sealed class NodeMetricsTests
         [
             "request_duration_seconds", "request_latency_seconds", "wal_size_bytes", "wal_fsync_duration_seconds", "wal_batch_records",
             "replication_lag_entries", "replication_lag_bytes", "replication_lag_seconds", "at_risk_writes", "at_risk_bytes",
-            "at_risk_oldest_seconds", "partition_role", "elections_total", "leader_changes_total", "detached_writes", "detached_bytes", "detached_taken_total", "merges_total", "connections",
+            "at_risk_oldest_seconds", "partition_role", "elections_total", "leader_changes_total", "detached_writes", "detached_bytes",
+                "detached_taken_total", "merges_total", "connections",
             "frames_total", "overload_rejections_total", "memtable_bytes", "sstable_files", "build_info",
         ];
         foreach (var family in families) text.ShouldContain($"# TYPE kvd_{family} ");
@@ -45,7 +46,8 @@ public sealed class NodeMetricsTests
     public void A_node_that_knows_of_no_cluster_does_not_say_that_one_is_healthy()
     {
         _metrics.ReadSamplesFrom(() => NodeSample.None);
-        Export().Split('\n').ShouldNotContain(line => line.StartsWith("kvd_cluster_health", StringComparison.Ordinal) || line.StartsWith("kvd_partitions_without_primary", StringComparison.Ordinal));
+        Export().Split('\n').ShouldNotContain(line => line.StartsWith("kvd_cluster_health", StringComparison.Ordinal)
+            || line.StartsWith("kvd_partitions_without_primary", StringComparison.Ordinal));
         _metrics.ReadSamplesFrom(() => new NodeSample { Cluster = HealthSamples.Electing });
         Series(Export(), "kvd_cluster_health").ShouldBe("2");
         Series(Export(), "kvd_partitions_without_primary").ShouldBe("5");
@@ -117,7 +119,9 @@ public sealed class NodeMetricsTests
             }
         }
 
-        Export().Split('\n').Count(l => l.StartsWith("kvd_request_duration_seconds_count{", StringComparison.Ordinal) && l.EndsWith(" 1", StringComparison.Ordinal)).ShouldBe(expected);
+        Export().Split('\n')
+            .Count(l => l.StartsWith("kvd_request_duration_seconds_count{", StringComparison.Ordinal) && l.EndsWith(" 1", StringComparison.Ordinal))
+            .ShouldBe(expected);
     }
 
     [Test]
@@ -149,7 +153,7 @@ public sealed class NodeMetricsTests
     }
 
     [Test]
-    public void Figures_are_read_at_the_scrape_and_not_before()
+    public void Samples_are_read_at_the_scrape_and_not_before()
     {
         var reads = 0;
         _metrics.ReadSamplesFrom(() => new NodeSample
@@ -165,7 +169,7 @@ public sealed class NodeMetricsTests
     }
 
     [Test]
-    public void Every_figure_has_its_series()
+    public void Every_sampled_value_has_its_series()
     {
         var counters = new NodeCounters
         {
@@ -264,19 +268,20 @@ public sealed class NodeMetricsTests
             [.. MetricTable.Rows.Where(row => row.IsCounter).SelectMany(row => row.Read(new NodeSample { Totals = totals })).Select(series => series.Value)];
     }
 
-    /// <summary>An alert on free space would ring for each new node, and never again for one that stands still.</summary>
+    /// <summary>An alert on free space would otherwise fire for each new or quarantined node.</summary>
     [Test]
     public void Without_a_store_there_are_totals_of_it_but_no_readings()
     {
         var none = Export().Split('\n').Where(IsOfStore).ToList();
         none.ShouldContain("kvd_corruptions_total 0");
         none.ShouldAllBe(line => line.Contains("_total "));
-        _metrics.ReadSamplesFrom(() => new NodeSample { Storage = new StorageStatistics(14, 0, 0, 19, 0, 0, [new(15, 100)], 0, 0, 0, 0, 0, 0, 25, WritePressure.None) });
+        _metrics.ReadSamplesFrom(() => new NodeSample { Storage = Storage });
         Series(Export(), "kvd_free_space_bytes").ShouldBe("25");
         _metrics.ReadSamplesFrom(() => NodeSample.None);
         Export().Split('\n').Where(IsOfStore).ShouldBe(none);
 
-        static bool IsOfStore(string line) => line.Split(' ', '{')[0] is "kvd_free_space_bytes" or "kvd_write_pressure" or "kvd_memtable_bytes" or "kvd_sstable_files" or "kvd_sstable_bytes" or "kvd_corruptions_total";
+        static bool IsOfStore(string line) => line.Split(' ', '{')[0]
+            is "kvd_free_space_bytes" or "kvd_write_pressure" or "kvd_memtable_bytes" or "kvd_sstable_files" or "kvd_sstable_bytes" or "kvd_corruptions_total";
     }
 
     /// <summary>Some series are taken away and set again at each scrape.</summary>
@@ -285,7 +290,8 @@ public sealed class NodeMetricsTests
     {
         _metrics.ReadSamplesFrom(() => new NodeSample { Cluster = HealthSamples.Healthy });
         var scrapes = await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => Task.Run(() => Enumerable.Range(0, 200).Select(_ => Export()).ToList())));
-        foreach (var text in scrapes.SelectMany(texts => texts)) text.Split('\n').Count(line => line.StartsWith("kvd_node_state{", StringComparison.Ordinal)).ShouldBe(3);
+        foreach (var text in scrapes.SelectMany(texts => texts))
+            text.Split('\n').Count(line => line.StartsWith("kvd_node_state{", StringComparison.Ordinal)).ShouldBe(3);
     }
 
     [Test]
@@ -301,7 +307,8 @@ public sealed class NodeMetricsTests
     [Test]
     public void A_peer_or_a_role_that_is_gone_is_no_longer_reported()
     {
-        _metrics.ReadSamplesFrom(() => new NodeSample { Peers = [new("n2", 1, 1, 1, IsUp: true)], PartitionsByRole = new Dictionary<string, int> { ["learner"] = 1 } });
+        var roles = new Dictionary<string, int> { ["learner"] = 1 };
+        _metrics.ReadSamplesFrom(() => new NodeSample { Peers = [new("n2", 1, 1, 1, IsUp: true)], PartitionsByRole = roles });
         Export().ShouldContain("n2");
         _metrics.ReadSamplesFrom(() => new NodeSample { Peers = [new("n3", 1, 1, 1, IsUp: true)] });
         var text = Export();
@@ -333,9 +340,9 @@ public sealed class NodeMetricsTests
     {
         const int rounds = 1_000_000;
         ObserveOften(rounds);
-        var watch = Stopwatch.StartNew();
+        var stopwatch = Stopwatch.StartNew();
         ObserveOften(rounds);
-        TestContext.Out.WriteLine($"ObserveRequest: {watch.Elapsed.TotalNanoseconds / rounds:F1} ns");
+        TestContext.Out.WriteLine($"ObserveRequest: {stopwatch.Elapsed.TotalNanoseconds / rounds:F1} ns");
         Number(Export(), "kvd_request_duration_seconds_count{op=\"get\",mode=\"local\",result=\"ok\"}").ShouldBe(2 * rounds);
     }
 

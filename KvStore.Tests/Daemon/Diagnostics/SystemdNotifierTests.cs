@@ -56,7 +56,7 @@ public sealed class SystemdNotifierTests
     }
 
     [Test]
-    public void The_watchdog_hears_of_us_as_long_as_we_are_alive()
+    public void The_watchdog_is_pinged_as_long_as_the_node_is_alive()
     {
         var name = Path.Combine(_directory, "notify");
         using var systemd = Bind(name);
@@ -70,7 +70,7 @@ public sealed class SystemdNotifierTests
 
     /// <summary>Systemd would kill a node that only waits for descriptors.</summary>
     [Test]
-    public void A_process_without_descriptors_is_still_heard()
+    public void A_process_without_descriptors_still_notifies()
     {
         var name = Path.Combine(_directory, "notify");
         using var systemd = Bind(name);

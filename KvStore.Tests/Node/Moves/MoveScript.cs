@@ -8,8 +8,8 @@ namespace KvStore.Tests.Node.Moves;
 /// <summary>
 /// Runs the steps of one group in a world without a network, and tells them in words. Nodes are named by number. Commands:
 ///   group N ...      the voters; the first one leads
-///   want N ...       what the document names from now on
-///   down N ... | up N ... | copied N ...     who is heard; whose learner has caught up
+///   want N ...       what the topology names from now on
+///   down N ... | up N ... | copied N ...     which nodes are alive; whose learner has caught up
 ///   behind N ...     whose voter lacks data, until it has "copied" that
 ///   step             one step
 ///   run              steps until nothing more can be done; learners catch up at once
@@ -103,7 +103,9 @@ internal sealed class MoveScript
 
     private static NodeId Node(int id) => new((ushort)id);
 
-    private GroupHealth Health() => new(Node(Leader), node => IsUp(node.Value), replica => Group.IsVoter(replica) ? !_behind.Contains(Group.Find(replica)!.Value.Node.Value) : _copied.Contains(replica));
+    private GroupHealth Health() => new(
+        Node(Leader), node => IsUp(node.Value),
+        replica => Group.IsVoter(replica) ? !_behind.Contains(Group.Find(replica)!.Value.Node.Value) : _copied.Contains(replica));
 
     private void Apply(ConfigurationChange change) => Group = ConfigurationChange.Apply(Group, change).At(new LogIndex(++_index));
 

@@ -6,14 +6,14 @@ using Shouldly;
 
 namespace KvStore.Tests.Node.Moves;
 
-/// <summary>From what is to what is wanted: one story for each rule, and what holds for every group.</summary>
+/// <summary>The steps from the current configuration to the wanted one: a golden script for each rule, and properties of all groups.</summary>
 public sealed class MoveStepTests
 {
     private const int Nodes = 7;
 
     private static readonly Gen<int[]> Three = Gen.Shuffle(Enumerable.Range(1, Nodes).ToArray()).Select(nodes => nodes[..3]);
 
-    /// <summary>Three voters, wanted sets and moments at which the wish changes or a node goes or comes.</summary>
+    /// <summary>Three voters, wanted sets and moments at which the topology changes or a node goes or comes.</summary>
     private static readonly Gen<(int[] Voters, int[] Wanted, (int Kind, int Node, int[] Wanted)[] Events)> Stories =
         Gen.Select(Three, Three, Gen.Select(Gen.Int[0, 9], Gen.Int[1, Nodes], Three).Array[0, 30]);
 
@@ -37,7 +37,7 @@ public sealed class MoveStepTests
 
     /// <summary>That is why a live voter is replaced only while all are up.</summary>
     [Test]
-    public void Those_who_were_voters_go_on_if_the_new_one_dies_at_once() => Stories.Sample(story => Play(story, (script, before) =>
+    public void The_old_voters_keep_a_majority_if_the_new_one_dies_at_once() => Stories.Sample(story => Play(story, (script, before) =>
     {
         if (!script.Group.IsJoint || before.IsJoint || Live(script, before.Voters) < 2) return;
         var added = script.Group.Voters.Except(before.Voters).Single();

@@ -8,7 +8,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Cluster.FailureDetection;
 
-/// <summary>"I lead this partition in this term, and my log ends here." Term 0: "I no longer lead it".</summary>
+/// <summary>A node's claim that it leads a partition in a term, with the end of its log. Term 0 withdraws the claim.</summary>
 public readonly record struct LeaderClaim(PartitionId Partition, Term Term, LogIndex LastIndex, LogIndex Commit)
 {
     public bool IsWithdrawn => Term.Value == 0;
@@ -30,28 +30,26 @@ public readonly record struct LeaderClaim(PartitionId Partition, Term Term, LogI
     }
 }
 
-/// <summary>A partition that the receiver claims to lead, although the sender does not follow it there. Has the sender's term.</summary>
+/// <summary>A partition that the receiver claims to lead, but in which the sender does not follow it. The term is the sender's.</summary>
 public readonly record struct ClaimException(PartitionId Partition, Term Term);
 
 /// <summary>
-/// A replica of the sender that has halted, or cannot be copied, and the last index that it applied. A primary that has applied as much rebuilds it.
+/// A replica of the sender that is halted or cannot serve a Raft snapshot, and its applied index. A leader that has applied as much rebuilds it.
 /// </summary>
 public readonly record struct HaltedReplica(PartitionId Partition, LogIndex Applied)
 {
-    /// <summary>
-    /// No replica can have applied more than this. So nobody rebuilds the replica, which waits for a newer release, not for a copy.
-    /// </summary>
+    /// <summary>No leader can have applied this much, so none rebuilds the replica. It needs a newer release, not a Raft snapshot.</summary>
     private static readonly LogIndex s_notToBeRebuilt = new(ulong.MaxValue);
 
     public bool NeedsNewerRelease => Applied == s_notToBeRebuilt;
 
-    /// <summary>Null while there is nothing wrong with the replica.</summary>
+    /// <summary>Returns null if the replica is healthy.</summary>
     public static HaltedReplica? Of(ReplicaStatus status) => !status.IsCorrupt
         ? null
         : new HaltedReplica(status.Id, status.Halt is { NeedsNewerRelease: true } ? s_notToBeRebuilt : status.Read().Applied);
 }
 
-/// <summary>One node sends this to another ten times a second: that it lives, what it leads, and what it has heard.</summary>
+/// <summary>The message that each node sends to each peer, by default ten times a second: it is alive, what it leads, and what it has received.</summary>
 /// <remarks>
 /// Layout, little-endian: u64 sender boot, u64 receiver boot as the sender knows it (0 = not yet), u64 HLC ticks,
 /// i64 the sender's wall clock in ms,
@@ -93,7 +91,9 @@ public sealed class Heartbeat
 
     public ulong ConfirmedSequence { get; set; }
 
-    /// <summary>The sender's log is durable up to here. A later start of it must find all that (<see cref="PeerWatermarks"/>).</summary>
+    /// <summary>
+    /// The sender's WAL is durable up to this LSN. A later start of the sender must recover at least that much (<see cref="PeerWatermarks"/>).
+    /// </summary>
     public Lsn Durable { get; set; }
 
     /// <summary>
@@ -102,24 +102,26 @@ public sealed class Heartbeat
     /// </summary>
     public long EchoHeldNs { get; set; }
 
-    /// <summary>How the sender judges itself.</summary>
+    /// <summary>The sender's own assessment of its fitness to lead.</summary>
     public LeaderFitness Fitness { get; set; }
 
     public List<LeaderClaim> Changes { get; } = [];
 
     public List<ClaimException> Exceptions { get; } = [];
 
-    /// <summary>Replicas of the sender that have halted or cannot be copied.</summary>
+    /// <summary>The sender's replicas that are halted or cannot serve a Raft snapshot.</summary>
     public List<HaltedReplica> Halted { get; } = [];
 
     /// <summary>
-    /// How far the floors may rise for all that the sender has. Null if it does not say it this time. If such a heartbeat is lost, a later one says it again.
+    /// The sender's holds on the GC horizons of all partitions of which it has data. Most heartbeats omit them (null). If one that has them is lost, a later
+    /// one repeats them.
     /// </summary>
     public IReadOnlyList<ReplicaGcHold>? Holds { get; set; }
 
     public void Encode(ByteBuffer buffer)
     {
-        var span = buffer.Take(FixedSize + (3 * CountSize) + (Changes.Count * ClaimSize) + ((Exceptions.Count + Halted.Count) * PairSize) + (Holds is null ? 0 : CountSize + (Holds.Count * PairSize)));
+        var span = buffer.Take(FixedSize + (3 * CountSize) + (Changes.Count * ClaimSize) + ((Exceptions.Count + Halted.Count) * PairSize)
+            + (Holds is null ? 0 : CountSize + (Holds.Count * PairSize)));
         ReadOnlySpan<ulong> head =
             [SenderBoot, ReceiverBoot, HlcTicks, (ulong)WallMs, (ulong)SentNs, (ulong)EchoNs, Sequence, BaseSequence, Digest, ConfirmedSequence, Durable.Value];
         foreach (var field in head)
@@ -128,10 +130,10 @@ public sealed class Heartbeat
             span = span[8..];
         }
 
-        ReadOnlySpan<uint> figures = [Microseconds(EchoHeldNs), (uint)Fitness.Condition, Microseconds(Fitness.RoundTripNs), Microseconds(Fitness.SyncNs)];
-        foreach (var figure in figures)
+        ReadOnlySpan<uint> shortFields = [Microseconds(EchoHeldNs), (uint)Fitness.Condition, Microseconds(Fitness.RoundTripNs), Microseconds(Fitness.SyncNs)];
+        foreach (var field in shortFields)
         {
-            BinaryPrimitives.WriteUInt32LittleEndian(span, figure);
+            BinaryPrimitives.WriteUInt32LittleEndian(span, field);
             span = span[4..];
         }
 
@@ -154,7 +156,7 @@ public sealed class Heartbeat
         foreach (var hold in Holds) span = WritePair(span, hold.Partition, hold.Index.Value);
     }
 
-    /// <summary>Null when the bytes are not a heartbeat.</summary>
+    /// <summary>Returns null if the bytes are not a heartbeat.</summary>
     public static Heartbeat? TryDecode(ReadOnlySpan<byte> body)
     {
         if (body.Length < FixedSize) return null;
@@ -172,7 +174,7 @@ public sealed class Heartbeat
             ConfirmedSequence = Field(body, 9),
             Durable = new Lsn(Field(body, 10)),
             EchoHeldNs = Nanoseconds(body, 0),
-            Fitness = new LeaderFitness((NodeCondition)Figure(body, 1), Nanoseconds(body, 2), Nanoseconds(body, 3)),
+            Fitness = new LeaderFitness((NodeCondition)ShortField(body, 1), Nanoseconds(body, 2), Nanoseconds(body, 3)),
         };
         body = body[FixedSize..];
         if (!TryTakeCount(ref body, ClaimSize, out var changes)) return null;
@@ -210,7 +212,7 @@ public sealed class Heartbeat
         return span[PairSize..];
     }
 
-    /// <summary>False if the rest of the body cannot hold so many elements.</summary>
+    /// <summary>Returns false if the rest of the body is too short for that many elements.</summary>
     private static bool TryTakeCount(ref ReadOnlySpan<byte> body, int elementSize, out uint count)
     {
         count = 0;
@@ -230,9 +232,9 @@ public sealed class Heartbeat
 
     private static uint Microseconds(long ns) => (uint)Math.Clamp(ns / 1_000, 0, uint.MaxValue);
 
-    private static long Nanoseconds(ReadOnlySpan<byte> body, int number) => Figure(body, number) * 1_000L;
+    private static long Nanoseconds(ReadOnlySpan<byte> body, int number) => ShortField(body, number) * 1_000L;
 
-    private static uint Figure(ReadOnlySpan<byte> body, int number) => BinaryPrimitives.ReadUInt32LittleEndian(body[((11 * 8) + (number * 4))..]);
+    private static uint ShortField(ReadOnlySpan<byte> body, int number) => BinaryPrimitives.ReadUInt32LittleEndian(body[((11 * 8) + (number * 4))..]);
 
     private static ulong Field(ReadOnlySpan<byte> body, int number) => BinaryPrimitives.ReadUInt64LittleEndian(body[(number * 8)..]);
 }

@@ -7,8 +7,9 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Cluster.FailureDetection;
 
-/// <summary>Learns from the heartbeats of the peers. Runs on the heartbeats' thread.</summary>
-internal sealed class HeartbeatReceiver(NodeContext context, ulong boot, ReplicaMap replicaMap, PeerWatermarks marks, FailureDetector failureDetector, LeaderTable leaders)
+/// <summary>Applies the peers' heartbeats. It runs on the heartbeat thread.</summary>
+internal sealed class HeartbeatReceiver(
+    NodeContext context, ulong boot, ReplicaMap replicaMap, PeerWatermarks watermarks, FailureDetector failureDetector, LeaderTable leaders)
 {
     public void Take(PeerState peer, Heartbeat heartbeat)
     {
@@ -17,33 +18,33 @@ internal sealed class HeartbeatReceiver(NodeContext context, ulong boot, Replica
         if (heartbeat.SenderBoot != peer.Boot)
         {
             peer.Boot = heartbeat.SenderBoot;
-            peer.Forget();
-            leaders.Lose(from);
+            peer.Reset();
+            leaders.DropClaims(from);
         }
 
-        marks.Hear(from, heartbeat.SenderBoot, heartbeat.Durable);
+        watermarks.Advance(from, heartbeat.SenderBoot, heartbeat.Durable);
         TakeTime(peer, heartbeat, now);
         failureDetector.Check(peer, now);
         peer.Fitness = heartbeat.Fitness;
-        if (peer.Condition != NodeCondition.None) peer.WellSinceNs = now;
+        if (peer.Condition != NodeCondition.None) peer.HealthySinceNs = now;
         var knowsMe = heartbeat.ReceiverBoot == boot;
         peer.ConfirmedByPeer = knowsMe ? heartbeat.ConfirmedSequence : 0;
         if (knowsMe && heartbeat.EchoNs != 0) TakeEcho(peer, heartbeat);
         peer.Outdated = heartbeat.Halted.Count(replica => replica.NeedsNewerRelease);
         peer.Corrupt = heartbeat.Halted.Count - peer.Outdated;
-        TellOfHalts(from, heartbeat);
+        ReportHalts(from, heartbeat);
         if (heartbeat.Holds is { } holds) peer.TakeHolds(holds);
         TakeClaims(peer, heartbeat, knowsMe ? heartbeat.EchoNs : 0, now);
     }
 
-    /// <summary>A heartbeat may have waited somewhere, and then has an old time. Its echo shows how long that may have been.</summary>
+    /// <summary>A heartbeat may have been delayed, and then carries an old time. Its echo bounds that delay.</summary>
     private void TakeTime(PeerState peer, Heartbeat heartbeat, long now)
     {
         context.Hlc.Observe(new HybridTimestamp(heartbeat.HlcTicks, peer.Id), context.Options.MaxClockSkewMs);
         var hasEcho = heartbeat.ReceiverBoot == boot && heartbeat.EchoNs != 0;
         long? maxDelayMs = hasEcho ? (now - heartbeat.EchoNs - heartbeat.EchoHeldNs) / 1_000_000 : null;
         if (maxDelayMs < context.Options.TimeoutMs || !context.Clock.IsAgreed)
-            context.Clock.Hear(peer.Id, heartbeat.WallMs, heartbeat.Fitness.Condition.HasFlag(NodeCondition.ClockWrong), maxDelayMs);
+            context.Clock.Observe(peer.Id, heartbeat.WallMs, heartbeat.Fitness.Condition.HasFlag(NodeCondition.ClockWrong), maxDelayMs);
         peer.SkewMs = heartbeat.WallMs + ((maxDelayMs ?? 0) / 2) - context.Clock.WallMs;
     }
 
@@ -54,7 +55,7 @@ internal sealed class HeartbeatReceiver(NodeContext context, ulong boot, Replica
             var now = context.Clock.BootTimeNs;
             peer.RoundTrips.Add(Math.Max(1, now - heartbeat.EchoNs - heartbeat.EchoHeldNs), now);
             peer.EchoedNs = heartbeat.EchoNs;
-            peer.HeardBackNs = now;
+            peer.LastEchoNs = now;
         }
 
         peer.Exceptions.Clear();
@@ -67,8 +68,8 @@ internal sealed class HeartbeatReceiver(NodeContext context, ulong boot, Replica
         }
     }
 
-    /// <summary>If a replica has halted or cannot be copied, its primary must rebuild it.</summary>
-    private void TellOfHalts(NodeId from, Heartbeat heartbeat)
+    /// <summary>Passes halted replicas to their leaders on this node, which must rebuild them.</summary>
+    private void ReportHalts(NodeId from, Heartbeat heartbeat)
     {
         foreach (var (id, applied) in heartbeat.Halted)
         {
@@ -89,7 +90,7 @@ internal sealed class HeartbeatReceiver(NodeContext context, ulong boot, Replica
         peer.ArrivedNs = now;
         if (!knowsList) return;
         peer.ListNs = now;
-        leaders.Hear(peer, echoNs);
+        leaders.ApplyClaims(peer, echoNs);
         if (!knewList) leaders.CampaignWhereLeaderless();
     }
 }

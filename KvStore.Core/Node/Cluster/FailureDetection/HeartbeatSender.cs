@@ -8,15 +8,15 @@ using KvStore.Core.Storage.Wal;
 
 namespace KvStore.Core.Node.Cluster.FailureDetection;
 
-/// <summary>Tells the peers how this node is, what it leads, and what it has heard from them. Runs on the heartbeats' thread.</summary>
+/// <summary>Sends each peer this node's condition, its claims, and the echo of the peer's last heartbeat. It runs on the heartbeat thread.</summary>
 internal sealed class HeartbeatSender(
-    NodeContext context, ulong boot, ReplicaMap replicaMap, WriteAheadLog log, LocalHealthCheck self, PeerTable peers, OwnClaims own)
+    NodeContext context, ulong boot, ReplicaMap replicaMap, WriteAheadLog log, LocalHealthCheck localHealth, PeerTable peers, OwnClaims own)
 {
-    private const int HoldsPerGcHorizon = 10;
+    private const int HoldReportsPerGcInterval = 10;
 
     private readonly ByteBuffer _buffer = new();
     private readonly Heartbeat _heartbeat = new();
-    private LocalReplica[]? _toldOf;
+    private LocalReplica[]? _reportedReplicas;
     private long _nextHoldsNs;
 
     public void SendToAll(long now)
@@ -24,18 +24,18 @@ internal sealed class HeartbeatSender(
         _heartbeat.Halted.Clear();
         foreach (var held in replicaMap.All)
             if (HaltedReplica.Of(held.Status) is { } halted) _heartbeat.Halted.Add(halted);
-        _heartbeat.Holds = HoldsToTell(now);
+        _heartbeat.Holds = HoldsToSend(now);
         foreach (var peer in peers.Values) Send(peer, now);
     }
 
     /// <summary>
-    /// They only matter when a floor rises, which is seldom. But the others must know at once of which partitions this node has anything: nobody can ask it when it
-    /// is away. So it says all or nothing, and nothing while a replica closes, because its last fast writes are in no list yet.
+    /// Holds are sent rarely, because the GC horizon advances rarely. But the peers must learn at once of which partitions this node has data, because they
+    /// cannot ask while it is down. So the list is always complete, and none is sent while a replica closes, because its last fast writes are in no list yet.
     /// </summary>
-    private List<ReplicaGcHold>? HoldsToTell(long now)
+    private List<ReplicaGcHold>? HoldsToSend(long now)
     {
         var all = replicaMap.All;
-        if ((now < _nextHoldsNs && all == _toldOf) || replicaMap.Closing > 0) return null;
+        if ((now < _nextHoldsNs && all == _reportedReplicas) || replicaMap.Closing > 0) return null;
         var holds = all.Select(held => new ReplicaGcHold(held.Id, held.Status.Hold)).ToList();
         foreach (var shard in replicaMap.Shards)
         {
@@ -43,8 +43,8 @@ internal sealed class HeartbeatSender(
             holds.AddRange(left);
         }
 
-        _toldOf = all;
-        _nextHoldsNs = now + (context.Options.GcHorizonIntervalMs * 1_000_000L / HoldsPerGcHorizon);
+        _reportedReplicas = all;
+        _nextHoldsNs = now + (context.Options.GcHorizonIntervalMs * 1_000_000L / HoldReportsPerGcInterval);
         return holds;
     }
 
@@ -62,7 +62,7 @@ internal sealed class HeartbeatSender(
         _heartbeat.ConfirmedSequence = peer.Claims.Confirmed;
         _heartbeat.Durable = log.Durable;
         _heartbeat.EchoHeldNs = now - peer.ArrivedNs;
-        _heartbeat.Fitness = self.Fitness;
+        _heartbeat.Fitness = localHealth.Fitness;
         _heartbeat.Changes.Clear();
         _heartbeat.Exceptions.Clear();
         own.CopyChangesSince(peer.ConfirmedByPeer, _heartbeat.Changes);

@@ -11,59 +11,69 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Cluster.FailureDetection;
 
-/// <summary>
-/// Says which nodes live, and which partitions they lead. One heartbeat between two nodes replaces those of all their partitions, so an idle
-/// partition costs nothing. It has its own thread. Shards only hear about changes.
-/// </summary>
+/// <summary>Failure detection and the trigger for elections: tracks which nodes are alive and which partitions they lead.</summary>
+/// <remarks>
+/// Raft groups send no heartbeats of their own, and a follower stays quiet while its leader claims the partition. Instead, each node sends each peer one
+/// <see cref="Heartbeat"/> per interval for all partitions, so an idle partition costs nothing. It carries the changes to the list of partitions that the
+/// sender claims to lead, and it echoes the peer's last heartbeat.
+///
+/// A peer is down when no frame has arrived from it for the timeout (<see cref="FailureDetector"/>). When a leader is down, restarts or withdraws a claim, the
+/// <see cref="LeaderTable"/> tells the local replica to campaign. The <see cref="LeaderBalancer"/> staggers the replicas' campaigns by health and preference,
+/// so that they rarely split the vote. The election itself is ordinary Raft with pre-vote. In the other direction, an echo confirms that the peer follows this
+/// node's claims, and a leader without echoes from a majority steps down (<see cref="CheckQuorum"/>).
+///
+/// All this runs on a dedicated thread, so a busy shard does not make the node look dead. Shards are only told about changes. The same thread runs the timers
+/// of <see cref="NodeServices"/>.
+/// </remarks>
 internal sealed class Heartbeats : IDisposable
 {
     private const int SilentAfterBeats = 3;
 
     /// <summary>
-    /// The shortest time between two heartbeats to the same peer. When thousands of partitions get a primary at once, each heartbeat then reports
-    /// many of them.
+    /// The shortest time between two heartbeats to the same peer. When thousands of partitions elect a leader at once, each heartbeat then reports many of
+    /// them.
     /// </summary>
     private const long ShortestIntervalNs = 10_000_000;
 
     private readonly NodeContext _context;
     private readonly ILane _lane;
     private readonly ReplicaMap _replicaMap;
-    private readonly LocalHealthCheck _self;
+    private readonly LocalHealthCheck _localHealth;
     private readonly LeaderBalancer _balancer;
     private readonly PeerTable _peers;
     private readonly RelayRoutes _relays;
     private readonly LeaderTable _leaders;
     private readonly FailureDetector _failureDetector;
-    private readonly CheckQuorum _quorums;
+    private readonly CheckQuorum _checkQuorum;
     private readonly HeartbeatSender _sender;
     private readonly HeartbeatReceiver _receiver;
     private readonly WorkItem _beat;
-    private readonly WorkItem _hurry;
+    private readonly WorkItem _sendEarly;
     private long _lastBeatNs;
     private long _nextSendNs;
     private long _lastSentNs;
-    private int _hurried;
+    private int _isEarlySendPending;
     private long _startedNs;
     private long _ownSyncNs;
     private readonly Lock _stopGate = new();
     private volatile bool _stopped;
 
-    public Heartbeats(NodeContext context, ulong boot, ReplicaMap replicaMap, WriteAheadLog log, PeerWatermarks marks, Prng random)
+    public Heartbeats(NodeContext context, ulong boot, ReplicaMap replicaMap, WriteAheadLog log, PeerWatermarks watermarks, Prng random)
     {
         (_context, _replicaMap) = (context, replicaMap);
         _peers = new PeerTable(context.Self);
         _peers.Add(context.Topology, context.Clock.BootTimeNs);
-        _self = new LocalHealthCheck(context, replicaMap.Shards, _peers, log);
-        _balancer = new LeaderBalancer(context, replicaMap, _self, _peers, random);
+        _localHealth = new LocalHealthCheck(context, replicaMap.Shards, _peers, log);
+        _balancer = new LeaderBalancer(context, replicaMap, _localHealth, _peers, random);
         _relays = new RelayRoutes(context, _peers);
         _leaders = new LeaderTable(context, replicaMap, log, _peers, _balancer);
         _failureDetector = new FailureDetector(context, replicaMap, _leaders);
-        _quorums = new CheckQuorum(context, replicaMap, _leaders, _peers);
-        _sender = new HeartbeatSender(context, boot, replicaMap, log, _self, _peers, _leaders.Own);
-        _receiver = new HeartbeatReceiver(context, boot, replicaMap, marks, _failureDetector, _leaders);
+        _checkQuorum = new CheckQuorum(context, replicaMap, _leaders, _peers);
+        _sender = new HeartbeatSender(context, boot, replicaMap, log, _localHealth, _peers, _leaders.Own);
+        _receiver = new HeartbeatReceiver(context, boot, replicaMap, watermarks, _failureDetector, _leaders);
         _lane = context.Scheduler.CreateLane("heartbeat");
         _beat = new WorkItem(Beat);
-        _hurry = new WorkItem(SendHurried);
+        _sendEarly = new WorkItem(SendEarly);
         context.SyncNsOf = SyncNsOf;
     }
 
@@ -71,21 +81,21 @@ internal sealed class Heartbeats : IDisposable
 
     private long IntervalNs => _context.Options.HeartbeatNs;
 
-    /// <summary>Called on the heartbeats' thread at every beat.</summary>
+    /// <summary>Called on the heartbeat thread once per interval.</summary>
     public Action? Ticked { get; set; }
 
     public IEnumerable<PeerState> Peers => _peers.Values;
 
-    /// <summary>Null for a node that is no other member. Any thread.</summary>
+    /// <summary>Returns null unless the node is another member. Any thread.</summary>
     public PeerState? Find(NodeId node) => _peers.TryGetValue(node, out var peer) ? peer : null;
 
-    /// <summary>Also finds a former member that may still have writes. Null if this node has never heard of it. Any thread.</summary>
+    /// <summary>Like <see cref="Find"/>, but also finds a removed member that may still have writes. Any thread.</summary>
     public PeerState? Recall(NodeId node) => _peers.Recall(node);
 
-    /// <summary>For how long this node has spoken to the others. Any thread.</summary>
+    /// <summary>The time since this node began to send heartbeats. Any thread.</summary>
     public long UpNs => Volatile.Read(ref _startedNs) is > 0 and var started ? _context.Clock.BootTimeNs - started : 0;
 
-    /// <summary>False just after the start. This node has then heard from nobody yet, which says nothing about the others. Any thread.</summary>
+    /// <summary>False just after the start, when a peer's silence does not yet mean that it is down. Any thread.</summary>
     public bool KnowsWhoIsDown => UpNs > 2 * TimeoutNs;
 
     /// <summary>By how much this node's wall clock is ahead of the cluster's time, in ms. Any thread.</summary>
@@ -100,31 +110,30 @@ internal sealed class Heartbeats : IDisposable
         _lane.Post(_beat);
     }
 
-    /// <summary>From now on the node goes by another topology: it speaks to members that came, and forgets those that went. Any thread.</summary>
+    /// <summary>Switches to a newer topology: new members get heartbeats, and removed ones are dropped. Any thread.</summary>
     public void Adopt(Topology newer)
     {
         _peers.Add(newer, _context.Clock.BootTimeNs);
         _context.Topology = newer;
-        PostToLane(new WorkItem(ForgetWhoLeft));
+        PostToLane(new WorkItem(RemoveDepartedPeers));
     }
 
-    /// <summary>Any byte from a peer. Any thread.</summary>
-    public void Heard(NodeId from)
+    /// <summary>Records that a frame of any kind has arrived from a peer. Any thread.</summary>
+    public void OnContact(NodeId from)
     {
-        if (_peers.TryGetValue(from, out var peer)) peer.Heard(_context.Clock.BootTimeNs);
+        if (_peers.TryGetValue(from, out var peer)) peer.SetLastContact(_context.Clock.BootTimeNs);
     }
 
     /// <summary>A peer said that it is stopping. It counts as down at once. Any thread.</summary>
     public void OnGoodbye(NodeId from) => PostToLane(new WorkItem(() =>
     {
         if (!_peers.TryGetValue(from, out var peer)) return;
-        peer.Heard(0);
+        peer.SetLastContact(0);
         _failureDetector.Check(peer, _context.Clock.BootTimeNs);
     }));
 
     /// <summary>
-    /// A heartbeat arrived. Any thread. Each one contains everything that earlier ones said. So only the newest one of each peer waits to be read,
-    /// and the reader never works on old ones.
+    /// Queues a heartbeat. It supersedes all earlier ones, so only the newest of each peer is kept, and the thread never works on old ones. Any thread.
     /// </summary>
     public void Receive(NodeId from, ReadOnlySpan<byte> body)
     {
@@ -132,45 +141,38 @@ internal sealed class Heartbeats : IDisposable
         if (peer.PutNewest(heartbeat)) PostToLane(new WorkItem(() => TakeNewest(peer)));
     }
 
-    /// <summary>
-    /// A replica here has become primary. Peers hear about it at once, but those of one shortest interval share a heartbeat. Any thread.
-    /// </summary>
-    public void Hurry()
+    /// <summary>Announces a new local leader at once. Leaders that are elected within the shortest interval share a heartbeat. Any thread.</summary>
+    public void SendSoon()
     {
-        if (Interlocked.Exchange(ref _hurried, 1) == 0) PostToLane(_hurry);
+        if (Interlocked.Exchange(ref _isEarlySendPending, 1) == 0) PostToLane(_sendEarly);
     }
 
     /// <summary>Whether a node counts as alive. This node always does. Any thread.</summary>
     public bool IsAlive(NodeId node) => node == _context.Self || (_peers.TryGetValue(node, out var peer) && peer.Alive);
 
-    /// <summary>
-    /// The condition of a node, according to itself. It may also be this node. What a peer says is as old as its latest heartbeat. Any thread.
-    /// </summary>
+    /// <summary>The condition that a node reports about itself. For a peer, it is as old as the last heartbeat. Any thread.</summary>
     public NodeCondition ConditionOf(NodeId node) =>
-        node == _context.Self ? _self.Condition : _peers.TryGetValue(node, out var peer) ? peer.Condition : NodeCondition.None;
+        node == _context.Self ? _localHealth.Condition : _peers.TryGetValue(node, out var peer) ? peer.Condition : NodeCondition.None;
 
-    /// <summary>
-    /// Whether nothing has come from a node for longer than heartbeats take. It may be gone, although it still counts as alive. Any thread.
-    /// </summary>
-    /// <param name="sinceNs">Silence before this time (ns since boot) does not count: a node that was paused is heard again a moment after it continues.</param>
+    /// <summary>Whether a node has missed several heartbeats. It may be gone, although it still counts as alive. Any thread.</summary>
+    /// <param name="sinceNs">Silence before this time (ns since boot) does not count, because a paused node sends again soon after it resumes.</param>
     public bool IsSilent(NodeId node, long sinceNs = 0) =>
-        _peers.TryGetValue(node, out var peer) && _context.Clock.BootTimeNs - Math.Max(peer.LastHeardNs, sinceNs) > SilentAfterBeats * IntervalNs;
+        _peers.TryGetValue(node, out var peer) && _context.Clock.BootTimeNs - Math.Max(peer.LastContactNs, sinceNs) > SilentAfterBeats * IntervalNs;
 
     /// <summary>
-    /// Where to send something for a node: to the node itself, or, if the link to it is cut in one direction or both, to a node that hears it. None if
-    /// there is none. Any thread.
+    /// Returns the next hop towards a node: the node itself, or a relay if the link is cut in either direction. Returns none if there is no route. Any thread.
     /// </summary>
     public NodeId WayTo(NodeId node) => IsInTouch(node) ? node : _relays.To(node);
 
-    /// <summary>Whether a node is heard, and hears this one. Any thread.</summary>
+    /// <summary>Whether heartbeats flow in both directions between this node and the given one. Any thread.</summary>
     public bool IsInTouch(NodeId node) => node == _context.Self || _relays.IsInTouch(node);
 
-    /// <summary>Whether this node or another one hears the node. Any thread.</summary>
+    /// <summary>Whether this node or a relay receives heartbeats from the node. Any thread.</summary>
     public bool IsReachable(NodeId node) => IsAlive(node) || !_relays.To(node).IsNone;
 
     /// <summary>
-    /// The primary of a partition, according to the last claim of a live node. This node need not hold the partition. If it does not hear the
-    /// primary, the other nodes say who it is. Any thread.
+    /// Returns a partition's leader according to the last claim of a live node. This node need not have a replica. If its link to the leader is cut, the peers'
+    /// reports name the leader. Any thread.
     /// </summary>
     public NodeId LeaderHint(PartitionId partition)
     {
@@ -186,7 +188,7 @@ internal sealed class Heartbeats : IDisposable
         _lane.Dispose();
     }
 
-    /// <summary>If this node is stopping, late news is dropped.</summary>
+    /// <summary>Drops the item if this node is stopping.</summary>
     private void PostToLane(WorkItem item)
     {
         lock (_stopGate)
@@ -202,61 +204,61 @@ internal sealed class Heartbeats : IDisposable
         SendIfDue(now);
         var wake = _nextSendNs;
         foreach (var peer in _peers.Values)
-            if (peer.Alive) wake = Math.Min(wake, peer.LastHeardNs + TimeoutNs);
+            if (peer.Alive) wake = Math.Min(wake, peer.LastContactNs + TimeoutNs);
         _lane.PostAfter(Math.Max(1_000_000, wake - now), _beat);
     }
 
-    /// <summary>While this process was stopped it heard nobody. That says nothing about the others.</summary>
+    /// <summary>While this process was paused, it could not receive heartbeats. That time does not count against the peers.</summary>
     private void SubtractOwnPause(long now)
     {
         var pause = now - _lastBeatNs - IntervalNs;
         _lastBeatNs = now;
         if (pause < TimeoutNs / 4) return;
         foreach (var peer in _peers.Values) peer.SubtractPause(pause, now);
-        _quorums.SubtractPause(pause, now);
+        _checkQuorum.SubtractPause(pause, now);
     }
 
-    private void ForgetWhoLeft()
+    private void RemoveDepartedPeers()
     {
         var topology = _context.Topology;
         foreach (var peer in _peers.Values)
         {
             if (topology.Find(peer.Id) is not null) continue;
             _peers.Remove(peer);
-            _leaders.Lose(peer.Id);
+            _leaders.DropClaims(peer.Id);
         }
 
-        _context.Clock.Follow(topology.Members.Length, node => _peers.TryGetValue(node, out _));
+        _context.Clock.SetMembers(topology.Members.Length, node => _peers.TryGetValue(node, out _));
     }
 
     private void SendIfDue(long now)
     {
         if (now < _nextSendNs) return;
         _nextSendNs = now + IntervalNs;
-        _context.Clock.Look();
-        _self.Examine(now);
-        Volatile.Write(ref _ownSyncNs, _self.Fitness.SyncNs);
-        foreach (var peer in _peers.Values) peer.SlownessMs = peer.Fitness.SlownessBeside(_self.Fitness);
+        _context.Clock.Recompute();
+        _localHealth.Examine(now);
+        Volatile.Write(ref _ownSyncNs, _localHealth.Fitness.SyncNs);
+        foreach (var peer in _peers.Values) peer.SlownessMs = peer.Fitness.SlownessBeside(_localHealth.Fitness);
         SendToAll(now);
-        _quorums.Check(now);
-        _leaders.HandOver(now);
+        _checkQuorum.Check(now);
+        _leaders.Rebalance(now);
         foreach (var shard in _replicaMap.Shards) shard.Post(ShardEvent.Tick);
         Ticked?.Invoke();
     }
 
     private long? SyncNsOf(NodeId node) => node == _context.Self ? Volatile.Read(ref _ownSyncNs) : Find(node) is { Alive: true } peer ? peer.SyncNs : null;
 
-    private void SendHurried()
+    private void SendEarly()
     {
         var now = _context.Clock.BootTimeNs;
         if (_lastSentNs + ShortestIntervalNs - now is > 0 and var wait)
         {
-            _lane.PostAfter(wait, _hurry);
+            _lane.PostAfter(wait, _sendEarly);
             return;
         }
 
-        // This comes before the claims are read. Whoever becomes primary later asks for another heartbeat.
-        Interlocked.Exchange(ref _hurried, 0);
+        // The flag is cleared before the claims are read, so that a replica that becomes leader later asks for another heartbeat.
+        Interlocked.Exchange(ref _isEarlySendPending, 0);
         SendToAll(now);
     }
 

@@ -6,27 +6,27 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Cluster.FailureDetection;
 
-/// <summary>What the heartbeats' thread knows about one other node. Other threads may only call what says so.</summary>
+/// <summary>What the heartbeat thread knows about one peer. Other threads may use only the members marked "Any thread".</summary>
 internal sealed class PeerState(NodeId id, int partitionCount)
 {
-    private long _lastHeardNs;
+    private long _lastContactNs;
     private uint _condition;
     private LeaderFitness _fitness;
     private Heartbeat? _newest;
     private StatusReply? _report;
     private long _reportedNs;
 
-    /// <summary>By partition. Null until the peer has told them.</summary>
+    /// <summary>The peer's holds by partition. Null until it has reported them.</summary>
     private LogIndex?[]? _holds;
 
     public NodeId Id { get; } = id;
 
     public PeerClaims Claims { get; } = new(partitionCount);
 
-    /// <summary>0 = never heard of.</summary>
+    /// <summary>The peer's boot number, or 0 before its first heartbeat.</summary>
     public ulong Boot { get; set; }
 
-    /// <summary>Read by any thread.</summary>
+    /// <summary>Whether the peer counts as alive. Any thread.</summary>
     public bool Alive { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     /// <summary>Since when the peer has not counted as alive (ns since boot). 0 while it does. Any thread.</summary>
@@ -38,8 +38,8 @@ internal sealed class PeerState(NodeId id, int partitionCount)
     /// <summary>Since when it has been alive without a break (ns since boot).</summary>
     public long UpSinceNs { get; set; }
 
-    /// <summary>Since when it has been alive and well without a break (ns since boot).</summary>
-    public long WellSinceNs { get; set; }
+    /// <summary>Since when it has been alive and healthy without a break (ns since boot).</summary>
+    public long HealthySinceNs { get; set; }
 
     /// <summary>The time from this node's heartbeats to the peer's answers, without the time that either waited before sending.</summary>
     public WindowedMinimum RoundTrips { get; } = new();
@@ -82,10 +82,10 @@ internal sealed class PeerState(NodeId id, int partitionCount)
     /// <summary><see cref="KvStore.Core.Node.Cluster.Leadership.LeaderFitness.SlownessBeside"/> this node. Any thread.</summary>
     public int SlownessMs { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
-    /// <summary>By how much the peer's wall clock is ahead of the cluster's time, in ms, as last heard.</summary>
+    /// <summary>By how much the peer's wall clock was ahead of the cluster time at its last heartbeat, in ms.</summary>
     public long SkewMs { get; set; }
 
-    /// <summary>How many of its replicas have halted at damage or cannot be copied. Any thread.</summary>
+    /// <summary>How many of its replicas are halted at corruption or cannot serve a Raft snapshot. Any thread.</summary>
     public int Corrupt { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     /// <summary>How many of its replicas wait for a newer release. Any thread.</summary>
@@ -94,46 +94,46 @@ internal sealed class PeerState(NodeId id, int partitionCount)
     /// <summary>Its last report about itself and the others. Null while it counts as down. Any thread.</summary>
     public StatusReply? Report => Volatile.Read(ref _report);
 
-    public long LastHeardNs => Volatile.Read(ref _lastHeardNs);
+    public long LastContactNs => Volatile.Read(ref _lastContactNs);
 
-    /// <summary>When it last showed that it hears this node (ns since boot). Any thread.</summary>
-    public long HeardBackNs { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+    /// <summary>When its last new echo arrived (ns since boot), which shows that it receives this node's heartbeats. Any thread.</summary>
+    public long LastEchoNs { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     /// <summary>
-    /// Up to where a partition's floor may rise for the peer, as it said last. It still counts when the peer is away. Null: it has nothing of the partition.
-    /// 0: it has not said anything yet. Any thread.
+    /// Returns the peer's last hold on a partition's GC horizon, which still counts while the peer is down. The result is null if the peer has no data of the
+    /// partition, and 0 if it has not reported yet. Any thread.
     /// </summary>
     public LogIndex? HoldOf(PartitionId partition) => Volatile.Read(ref _holds) is { } holds ? holds[partition.Value] : LogIndex.Zero;
 
-    /// <summary>The peer says of which partitions it has anything.</summary>
-    public void TakeHolds(IEnumerable<ReplicaGcHold> told)
+    /// <summary>Replaces the peer's holds. They name every partition of which it has data.</summary>
+    public void TakeHolds(IEnumerable<ReplicaGcHold> reported)
     {
         var holds = new LogIndex?[Claims.Count];
-        foreach (var (partition, index) in told)
+        foreach (var (partition, index) in reported)
             if (partition.Value < holds.Length) holds[partition.Value] = LogIndex.Min(index, holds[partition.Value] ?? index);
         Volatile.Write(ref _holds, holds);
     }
 
-    /// <summary>Anything from the peer, on any connection, shows that it lives. Any thread.</summary>
-    public void Heard(long nowNs) => Volatile.Write(ref _lastHeardNs, nowNs);
+    /// <summary>Records a frame from the peer on any connection, which shows that it is alive. Any thread.</summary>
+    public void SetLastContact(long nowNs) => Volatile.Write(ref _lastContactNs, nowNs);
 
-    /// <summary>This process was stopped, and heard nobody. This time does not count.</summary>
+    /// <summary>Discounts a pause of this process, during which it could not receive heartbeats.</summary>
     public void SubtractPause(long pauseNs, long now)
     {
-        if (LastHeardNs != 0) Heard(Math.Min(now, LastHeardNs + pauseNs));
-        HeardBackNs = Math.Min(now, HeardBackNs + pauseNs);
+        if (LastContactNs != 0) SetLastContact(Math.Min(now, LastContactNs + pauseNs));
+        LastEchoNs = Math.Min(now, LastEchoNs + pauseNs);
     }
 
-    /// <summary>A report has arrived; null: it does not count any more. Any thread.</summary>
+    /// <summary>Stores the peer's report, or discards the last one if the argument is null. Any thread.</summary>
     public void TakeReport(StatusReply? report, long nowNs)
     {
         Volatile.Write(ref _report, report);
         Volatile.Write(ref _reportedNs, nowNs);
     }
 
-    /// <summary>Whether the peer says that it hears another node. Any thread.</summary>
+    /// <summary>Whether the peer reports that it receives heartbeats from another node. Any thread.</summary>
     /// <param name="sinceNs">An older report does not count (ns since boot).</param>
-    public bool Hears(NodeId node, long sinceNs = 0)
+    public bool SeesAlive(NodeId node, long sinceNs = 0)
     {
         if (Volatile.Read(ref _reportedNs) < sinceNs) return false;
         foreach (var view in Report?.Peers ?? [])
@@ -141,12 +141,12 @@ internal sealed class PeerState(NodeId id, int partitionCount)
         return false;
     }
 
-    /// <summary>Leaves a heartbeat for the heartbeats' thread. It replaces one that still waits there. True if there was none. Any thread.</summary>
+    /// <summary>Leaves a heartbeat for the heartbeat thread, replacing one that still waits. Returns true if none was waiting. Any thread.</summary>
     public bool PutNewest(Heartbeat heartbeat) => Interlocked.Exchange(ref _newest, heartbeat) is null;
 
     public Heartbeat? TakeNewest() => Interlocked.Exchange(ref _newest, null);
 
-    public void Forget()
+    public void Reset()
     {
         Claims.Clear();
         Fitness = default;

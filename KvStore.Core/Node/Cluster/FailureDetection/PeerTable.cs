@@ -4,7 +4,7 @@ using KvStore.Core.Ring;
 
 namespace KvStore.Core.Node.Cluster.FailureDetection;
 
-/// <summary>What this node knows of each other member: an immutable picture, replaced as a whole when members come or go. Any thread reads it.</summary>
+/// <summary>The state of each other member. The map is immutable and replaced as a whole when the membership changes, so any thread can read it.</summary>
 internal sealed class PeerTable(NodeId self)
 {
     private readonly Lock _gate = new();
@@ -15,10 +15,10 @@ internal sealed class PeerTable(NodeId self)
 
     public bool TryGetValue(NodeId node, [MaybeNullWhen(false)] out PeerState peer) => _peers.TryGetValue(node, out peer);
 
-    /// <summary>The same for a former member, too, if it may still have writes. Null if this node has never heard of it.</summary>
+    /// <summary>Finds a member, or a removed member that may still have writes. Returns null for an unknown node.</summary>
     public PeerState? Recall(NodeId node) => TryGetValue(node, out var peer) ? peer : Array.Find(_former, left => left.Id == node);
 
-    /// <summary>Adds those that a topology names, and that are not here yet, as unheard of.</summary>
+    /// <summary>Adds the topology's new members. They count as down until their first frame arrives.</summary>
     public void Add(Topology topology, long nowNs)
     {
         lock (_gate)

@@ -15,15 +15,15 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Cluster.Health;
 
-/// <summary>What a node's moves look like, for the topology document of a version.</summary>
+/// <summary>A node's replica moves, and the topology version to which they refer.</summary>
 internal sealed record MoveReport(ulong TopologyVersion, PartitionMove[] Moves);
 
 /// <summary>
-/// Tells the other members once a second how this node is, and what it knows about them. Their reports decide how the cluster is. A replica that is
-/// behind, or has forgotten entries, does not know it, but the primaries of its partitions do.
+/// Sends each peer a status report once a second, and evaluates the cluster's health from the peers' reports. A replica that lags or has lost entries does not
+/// know it, but its leader does, so each report includes the sender's view of its peers.
 /// </summary>
 internal sealed class HealthReporter(
-    NodeContext context, NodeIdentity identity, ReplicaMap replicaMap, WriteAheadLog wal, Heartbeats heartbeats, PeerWatermarks marks,
+    NodeContext context, NodeIdentity identity, ReplicaMap replicaMap, WriteAheadLog wal, Heartbeats heartbeats, PeerWatermarks watermarks,
     Func<TopologyReply> topology, Func<MoveReport> moves)
 {
     /// <summary>A replica counts as up to date if its data is not older than this.</summary>
@@ -32,9 +32,9 @@ internal sealed class HealthReporter(
     /// <summary>A probe on a disk with longer syncs would often delay a vote or a write.</summary>
     private const long CheapSyncNs = 100_000_000;
 
-    private readonly HashSet<NodeId> _told = [];
+    private readonly HashSet<NodeId> _informed = [];
     private readonly ByteBuffer _buffer = new();
-    private ulong _toldVersion;
+    private ulong _informedVersion;
     private ClusterHealth? _health;
     private string _seen = "";
     private string _logged = "";
@@ -43,13 +43,13 @@ internal sealed class HealthReporter(
     /// <summary>Since when there have been detached writes without a break (ns since boot). 0 = there are none.</summary>
     private long _detachedSinceNs;
 
-    /// <summary>As of the last second. Null before the first report. Any thread.</summary>
+    /// <summary>The cluster's health as of the last second, or null before the first evaluation. Any thread.</summary>
     public ClusterHealth? Health => Volatile.Read(ref _health);
 
-    /// <summary>Whether this node has had everything that it should hold, at least once since its start. Any thread.</summary>
+    /// <summary>Whether all local replicas have been up to date at least once since the start. Any thread.</summary>
     public bool HasCaughtUp => Volatile.Read(ref _hasCaughtUp);
 
-    public RollbackDetector Rollbacks { get; } = new(context, marks);
+    public RollbackDetector Rollbacks { get; } = new(context, watermarks);
 
     /// <summary>What this node waits for before it may take part on its cloned directory. Empty if it does not wait. Any thread.</summary>
     public string AdmissionBlockedReason { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = "";
@@ -58,12 +58,12 @@ internal sealed class HealthReporter(
     {
         services.EveryHeartbeat(Refresh);
         services.EveryHeartbeat(Rollbacks.Tick);
-        services.Every(NodeServices.SecondNs, () => Judge(SendReport([.. heartbeats.Peers.Where(peer => peer.Alive)])));
+        services.Every(NodeServices.SecondNs, () => Evaluate(SendReport([.. heartbeats.Peers.Where(peer => peer.Alive)])));
         services.EveryHeartbeat(ReportEarly);
         services.Handle([PeerFrame.Status], (from, _, _, body) => Receive(from, body));
     }
 
-    /// <summary>This node's report about itself and the others. Any thread.</summary>
+    /// <summary>Returns this node's status report, which includes its view of its peers. Any thread.</summary>
     public StatusReply Report()
     {
         var topology = context.Topology;
@@ -108,10 +108,11 @@ internal sealed class HealthReporter(
         });
     }
 
-    /// <summary>What the members that are up have reported. Any thread.</summary>
+    /// <summary>Returns a view of the cluster from the reports of the live members. Any thread.</summary>
     /// <param name="gone">The address of a member whose last report does not count any more. Null if there is none.</param>
     public ClusterView Sight(Topology newest, string? gone = null) => WithSilences(ClusterView.Of(
-        newest, [.. heartbeats.Peers.Select(peer => peer.Report).OfType<StatusReply>().Append(Report()).Where(report => report.Address != gone)], (ulong)context.Clock.WallMs));
+        newest, [.. heartbeats.Peers.Select(peer => peer.Report).OfType<StatusReply>().Append(Report()).Where(report => report.Address != gone)],
+        (ulong)context.Clock.WallMs));
 
     private void Receive(NodeId from, ReadOnlySpan<byte> body)
     {
@@ -123,9 +124,9 @@ internal sealed class HealthReporter(
         var now = context.NowNs;
         if (context.Counters.DetachedWrites == 0) Volatile.Write(ref _detachedSinceNs, 0);
         else if (_detachedSinceNs == 0) Volatile.Write(ref _detachedSinceNs, now);
-        if (!_hasCaughtUp && LacksNothing(now)) Volatile.Write(ref _hasCaughtUp, true);
-        if (_toldVersion != context.Topology.Version || !_told.All(heartbeats.IsAlive)) _told.Clear();
-        _toldVersion = context.Topology.Version;
+        if (!_hasCaughtUp && IsUpToDate(now)) Volatile.Write(ref _hasCaughtUp, true);
+        if (_informedVersion != context.Topology.Version || !_informed.All(heartbeats.IsAlive)) _informed.Clear();
+        _informedVersion = context.Topology.Version;
         SetProbes(now);
     }
 
@@ -135,7 +136,7 @@ internal sealed class HealthReporter(
     /// </summary>
     private void ReportEarly()
     {
-        var peers = heartbeats.Peers.Where(peer => peer.Alive && !_told.Contains(peer.Id)).ToList();
+        var peers = heartbeats.Peers.Where(peer => peer.Alive && !_informed.Contains(peer.Id)).ToList();
         if (peers.Count > 0) SendReport(peers);
     }
 
@@ -146,7 +147,7 @@ internal sealed class HealthReporter(
         own.Encode(_buffer);
         foreach (var peer in peers)
         {
-            _told.Add(peer.Id);
+            _informed.Add(peer.Id);
             context.Transport.TrySend(peer.Id, PeerLane.Control, PeerFrame.Status, 0, _buffer.Written);
         }
 
@@ -159,19 +160,21 @@ internal sealed class HealthReporter(
         && context.Topology.Operations.LastOrDefault(operation => operation.IsOpen && operation.IsAbout(peer.Id.Value)) is { } open
         && WithSilences(new ClusterView { NowMs = (ulong)context.Clock.WallMs, Down = [peer.Id] }).IsGone(peer.Id, open.StartedMs);
 
-    private ClusterView WithSilences(ClusterView sight) => sight with
+    private ClusterView WithSilences(ClusterView view) => view with
     {
         // A node that has never met a member cannot know since when that one has been silent.
-        SilentMs = heartbeats.Peers.Where(peer => peer.Alive || marks.Knows(peer.Id)).ToDictionary(
+        SilentMs = heartbeats.Peers.Where(peer => peer.Alive || watermarks.Knows(peer.Id)).ToDictionary(
             peer => peer.Id,
-            peer => peer.Alive ? 0 : (ulong)Math.Max(0, context.Clock.BootTimeNs - (peer.LastHeardNs > 0 ? peer.LastHeardNs : peer.DownSinceNs)) / 1_000_000),
+            peer => peer.Alive
+                ? 0
+                : (ulong)Math.Max(0, context.Clock.BootTimeNs - (peer.LastContactNs > 0 ? peer.LastContactNs : peer.DownSinceNs)) / 1_000_000),
         TombstoneMs = (ulong)context.Options.TombstoneMs,
         TimeoutMs = context.Options.DeadNodeTimeoutMs is > 0 and var timeout ? (ulong)timeout : ulong.MaxValue,
     };
 
     /// <summary>
-    /// While a member is down, a write may be on two disks only, and the marks hear of it up to two seconds late. If an idle log stood still, an image of any
-    /// age would pass for current after a write and a crash. So the log advances every second then, and the marks tell older images by that.
+    /// While a member is down, a write may be on only two disks, and the peers' watermarks lag by up to two seconds. If an idle WAL did not advance, a disk
+    /// image of any age would pass for current after a write and a crash. So the WAL advances every second then, and the watermarks expose older images.
     /// </summary>
     private void SetProbes(long nowNs)
     {
@@ -182,11 +185,12 @@ internal sealed class HealthReporter(
 
     private ulong DetachedOldestMs()
     {
-        var oldest = replicaMap.Shards.Select(shard => shard.OldestDetached).Append(context.Counters.OldestFormer).Where(time => time > 0).DefaultIfEmpty().Min();
+        var oldest = replicaMap.Shards.Select(shard => shard.OldestDetached).Append(context.Counters.OldestFormer)
+            .Where(time => time > 0).DefaultIfEmpty().Min();
         if (oldest == 0) return 0;
         var ageMs = context.Clock.WallMs - (long)(oldest >> 16);
 
-        // The log may be ahead of the clocks. Then its times tell no age.
+        // The log's time may be ahead of the clocks, and then says nothing about age.
         if (ageMs <= 0 && Volatile.Read(ref _detachedSinceNs) is > 0 and var since) ageMs = (context.Clock.BootTimeNs - since) / 1_000_000;
         return (ulong)Math.Max(0, ageMs);
     }
@@ -217,12 +221,12 @@ internal sealed class HealthReporter(
             BehindBytes = (ulong)lag.Bytes,
             BehindMs = (uint)Math.Min(lag.Seconds * 1000, uint.MaxValue),
             SlownessMs = (uint)peer.SlownessMs,
-            DurableLsn = marks.DurableOf(peer.Id).Value,
-            Forgetful = (uint)(marks.HasForgotten(peer.Id) ? context.Topology.PartitionCount : lag.Forgetful),
+            DurableLsn = watermarks.DurableOf(peer.Id).Value,
+            Forgetful = (uint)(watermarks.HasForgotten(peer.Id) ? context.Topology.PartitionCount : lag.Forgetful),
         };
     }
 
-    private void Judge(StatusReply own)
+    private void Evaluate(StatusReply own)
     {
         var now = topology();
         var health = new ClusterHealth(now, [.. now.Members.Select(member => new MemberAnswer(
@@ -232,10 +236,10 @@ internal sealed class HealthReporter(
     }
 
     /// <summary>
-    /// Whether every replica here has what its primary had a moment ago, as the primary says. Partitions that cannot have a primary do not count,
-    /// because the node can still serve the others.
+    /// Whether every local replica has what its leader had a moment ago. Partitions that cannot have a leader do not count, because the node can still serve
+    /// the others.
     /// </summary>
-    private bool LacksNothing(long nowNs)
+    private bool IsUpToDate(long nowNs)
     {
         foreach (var held in replicaMap.All)
         {

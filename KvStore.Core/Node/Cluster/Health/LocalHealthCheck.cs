@@ -9,9 +9,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Cluster.Health;
 
-/// <summary>
-/// Examines this node at every heartbeat: the space on its disk, how long syncs take, how late its loops run, and how far away the other nodes are.
-/// </summary>
+/// <summary>Checks this node at every heartbeat: its free disk space, its sync times, the lag of its event loops, and the round trip to its peers.</summary>
 internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard> shards, PeerTable peers, WriteAheadLog log)
 {
     /// <summary>A disk that is only busy syncs faster than this.</summary>
@@ -20,10 +18,10 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
     /// <summary>One sync that ended a longer stall says little about the next one.</summary>
     private const long MaxSyncNs = 30_000_000_000;
 
-    /// <summary>A bad sign counts for this long. Otherwise the condition would change with every sync.</summary>
+    /// <summary>A symptom counts for this long. Otherwise the condition would change with every sync.</summary>
     private const long RememberedNs = 10_000_000_000;
 
-    private readonly LoopLagDetector _lateness = new(context.Options.HeartbeatNs);
+    private readonly LoopLagDetector _loopLag = new(context.Options.HeartbeatNs);
     private long _slowDiskUntilNs;
     private long _starvedUntilNs;
     private uint _condition;
@@ -40,7 +38,7 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
     public void Examine(long nowNs)
     {
         ExamineLog(nowNs);
-        if (_lateness.IsTooMuch(nowNs, shards.Min(shard => shard.LastTurnNs))) _starvedUntilNs = nowNs + RememberedNs;
+        if (_loopLag.IsTooMuch(nowNs, shards.Min(shard => shard.LastTurnNs))) _starvedUntilNs = nowNs + RememberedNs;
         var condition = NodeCondition.None;
         if (context.Storage().Pressure == WritePressure.DiskFull) condition |= NodeCondition.DiskFull;
         if (nowNs < _slowDiskUntilNs) condition |= NodeCondition.SlowDisk;

@@ -1,28 +1,27 @@
 namespace KvStore.Core.Node.Cluster.Health;
 
 /// <summary>
-/// Says whether loops that should run once per interval are late again and again. Lost time fills a bucket, and passing time empties it. One short
-/// pause does not fill it.
+/// Detects loops that should run once per interval but are repeatedly late. It is a leaky bucket that lost time fills, so one short pause does not trigger it.
 /// </summary>
-/// <param name="intervalNs">How often the loops run, and this is asked.</param>
+/// <param name="intervalNs">How often the loops run, and how often the caller asks.</param>
 internal sealed class LoopLagDetector(long intervalNs)
 {
-    /// <summary>The bucket holds this much lost time ...</summary>
+    /// <summary>The lost time that fills the bucket.</summary>
     private const long MaxNs = 1_000_000_000;
 
-    /// <summary>... and one part in this many of the passing time drains. Less lateness is normal on a busy host.</summary>
+    /// <summary>The bucket drains by the elapsed time divided by this. Less lateness is normal on a busy host.</summary>
     private const long Leak = 5;
 
     private long _lastNs;
     private long _lostNs;
 
     /// <param name="nowNs">When the caller's own loop runs.</param>
-    /// <param name="oldestTurnNs">When the latest of the other loops last ran.</param>
-    public bool IsTooMuch(long nowNs, long oldestTurnNs)
+    /// <param name="oldestIterationNs">When the latest of the other loops last ran.</param>
+    public bool IsTooMuch(long nowNs, long oldestIterationNs)
     {
         var passed = _lastNs == 0 ? 0 : nowNs - _lastNs;
         _lastNs = nowNs;
-        var late = oldestTurnNs == 0 ? passed : Math.Max(passed, nowNs - oldestTurnNs);
+        var late = oldestIterationNs == 0 ? passed : Math.Max(passed, nowNs - oldestIterationNs);
         var lost = Math.Clamp(late - (2 * intervalNs), 0, passed);
         _lostNs = Math.Clamp(_lostNs + lost - (passed / Leak), 0, MaxNs);
         return _lostNs == MaxNs;

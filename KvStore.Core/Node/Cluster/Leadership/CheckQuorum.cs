@@ -8,13 +8,9 @@ using KvStore.Core.Raft;
 namespace KvStore.Core.Node.Cluster.Leadership;
 
 /// <summary>
-/// Checks whether the voters still follow this node where it leads. It uses the configuration of each group, because the topology document may be
-/// newer or older.
+/// Raft's CheckQuorum, based on heartbeat echoes: checks that a majority still follows this node in each partition that it leads. It uses each group's Raft
+/// configuration, because the topology may be newer or older.
 /// </summary>
-/// <param name="context">Of the node.</param>
-/// <param name="replicaMap">Of the node.</param>
-/// <param name="leaders">Says what this node claims to lead, and since when.</param>
-/// <param name="peers">All other nodes.</param>
 internal sealed class CheckQuorum(NodeContext context, ReplicaMap replicaMap, LeaderTable leaders, PeerTable peers)
 {
     private readonly long[] _seenNs = new long[context.Topology.PartitionCount];
@@ -23,7 +19,7 @@ internal sealed class CheckQuorum(NodeContext context, ReplicaMap replicaMap, Le
     /// <summary>The age at which an echo stops counting. On a slow link, even the newest echo is a round trip old.</summary>
     private long _maxEchoAgeNs;
 
-    /// <summary>This process was stopped, and heard nobody. This time does not count.</summary>
+    /// <summary>Discounts a pause of this process, during which it could not receive echoes.</summary>
     public void SubtractPause(long pauseNs, long now)
     {
         for (var i = 0; i < _seenNs.Length; i++) _seenNs[i] = Math.Min(now, _seenNs[i] + pauseNs);

@@ -51,7 +51,7 @@ public sealed class OwnClaims(int partitionCount)
     }
 }
 
-/// <summary>What one peer says that it leads, as far as this node has heard.</summary>
+/// <summary>The partitions that one peer claims to lead, as far as this node has received them.</summary>
 public sealed class PeerClaims(int partitionCount)
 {
     private readonly LeaderClaim[] _claims = new LeaderClaim[partitionCount];
@@ -83,7 +83,7 @@ public sealed class PeerClaims(int partitionCount)
         return true;
     }
 
-    /// <summary>Forgets everything, because the peer died or restarted.</summary>
+    /// <summary>Drops all claims, because the peer has failed or restarted.</summary>
     public void Clear()
     {
         Array.Clear(_claims);

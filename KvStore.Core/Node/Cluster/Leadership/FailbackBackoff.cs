@@ -1,6 +1,6 @@
 namespace KvStore.Core.Node.Cluster.Leadership;
 
-/// <summary>Says when the preferred node may get its leadership back. Each time it does not keep it, the wait doubles, up to ten minutes.</summary>
+/// <summary>Delays the return of leadership to a preferred node. Each time the node fails to keep it, the wait doubles, up to ten minutes.</summary>
 internal sealed class FailbackBackoff
 {
     private const long FirstNs = 20_000_000_000;

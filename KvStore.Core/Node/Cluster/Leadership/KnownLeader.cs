@@ -3,8 +3,8 @@ using KvStore.Core.Primitives;
 
 namespace KvStore.Core.Node.Cluster.Leadership;
 
-/// <summary>Who leads a partition, as the claims of nodes say.</summary>
-/// <param name="Node">None if nobody does.</param>
-/// <param name="Term">The newest in which somebody led.</param>
-/// <param name="Told">The replica here that was told so. Another one, which has opened since, does not know.</param>
-internal record struct KnownLeader(NodeId Node, Term Term, ReplicaStatus? Told);
+/// <summary>A partition's leader according to the nodes' claims.</summary>
+/// <param name="Node">The leader, or none if no peer claims the partition.</param>
+/// <param name="Term">The newest term in which a leader is known.</param>
+/// <param name="Notified">The local replica that was notified of this leader. A replica that has opened since then must be notified again.</param>
+internal record struct KnownLeader(NodeId Node, Term Term, ReplicaStatus? Notified);

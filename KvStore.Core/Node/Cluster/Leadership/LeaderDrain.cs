@@ -7,11 +7,12 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Cluster.Leadership;
 
-/// <summary>Hands over everything that this node leads, before it stops or because an operator drains it. Any thread.</summary>
+/// <summary>Transfers leadership of all partitions away from this node, before it stops or when an operator drains it. Any thread.</summary>
 internal sealed class LeaderDrain(NodeContext context, ReplicaMap replicaMap, Heartbeats heartbeats)
 {
     /// <summary>
-    /// Asks every node that could take over. The first one that can does it. False if nothing is led here that another node could take.
+    /// Requests a transfer to every possible successor; the first that is ready takes over. Returns false if this node leads no partition that another node
+    /// could take.
     /// </summary>
     public bool HandOver()
     {
@@ -29,9 +30,10 @@ internal sealed class LeaderDrain(NodeContext context, ReplicaMap replicaMap, He
         return led;
     }
 
-    /// <summary>Those that are well first.</summary>
+    /// <summary>Returns the possible successors, healthy nodes first.</summary>
     private IEnumerable<NodeId> Successors(ReplicaStatus status) => status.Configuration.Voters
         .Select(voter => voter.Node)
-        .Where(node => node != context.Self && heartbeats.IsAlive(node) && (heartbeats.ConditionOf(node) & (NodeCondition.Leaving | NodeCondition.Drained)) == NodeCondition.None)
+        .Where(node => node != context.Self && heartbeats.IsAlive(node)
+            && (heartbeats.ConditionOf(node) & (NodeCondition.Leaving | NodeCondition.Drained)) == NodeCondition.None)
         .OrderBy(node => heartbeats.ConditionOf(node) != NodeCondition.None);
 }

@@ -2,9 +2,9 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Cluster.Leadership;
 
-/// <summary>How well a node could lead. It says so itself with each heartbeat.</summary>
+/// <summary>How fit a node is to lead. Each node reports this in its heartbeats.</summary>
 /// <param name="Condition">What is wrong with the node, as far as it knows.</param>
-/// <param name="RoundTripNs">To the nearest other node and back. Reaching a majority takes at least this long. 0 = not measured.</param>
+/// <param name="RoundTripNs">The round trip to the nearest peer, which is the least time to reach a majority. 0 = not measured.</param>
 /// <param name="SyncNs">How long a sync of its log takes. 0 = there was none lately.</param>
 public readonly record struct LeaderFitness(NodeCondition Condition, long RoundTripNs, long SyncNs)
 {
@@ -17,19 +17,19 @@ public readonly record struct LeaderFitness(NodeCondition Condition, long RoundT
         (Condition & ~(NodeCondition.SlowDisk | NodeCondition.Starved | NodeCondition.ClockWrong | NodeCondition.Drained)) == NodeCondition.None;
 
     /// <summary>
-    /// Whether this node must take over at once: it is well, and the leader is not well, or needs several times as long for a write. If all are sick, any node
-    /// that takes writes leads better than one whose disk is full.
+    /// Whether this node must take over at once: it is healthy, and the leader is unhealthy or needs several times as long for a write. If all nodes are
+    /// unhealthy, any node that accepts writes is better than a leader whose disk is full.
     /// </summary>
-    public bool MustRelieve(LeaderFitness leader) => Condition == NodeCondition.None
+    public bool MustReplace(LeaderFitness leader) => Condition == NodeCondition.None
         ? leader.Condition != NodeCondition.None || leader.WriteNs > (4 * WriteNs) + (4 * NoiseNs)
         : TakesWrites && leader.Condition.HasFlag(NodeCondition.DiskFull);
 
-    /// <summary>Whether this node may take over from a leader that is well.</summary>
-    public bool MayRelieve(LeaderFitness leader) => Condition == NodeCondition.None && SlownessBeside(leader) == 0;
+    /// <summary>Whether this node may take over from a healthy leader.</summary>
+    public bool MayReplace(LeaderFitness leader) => Condition == NodeCondition.None && SlownessBeside(leader) == 0;
 
     /// <summary>
-    /// How many ms a write would take here, if that is too long to take over from a leader that is well; otherwise 0. This is stricter than the reverse of
-    /// <see cref="MustRelieve"/>, so that leadership does not go back and forth.
+    /// Returns how many ms a write would take here if that is too slow to take over from a healthy leader, and otherwise 0. This is stricter than the reverse
+    /// of <see cref="MustReplace"/>, so that leadership does not flap.
     /// </summary>
     public int SlownessBeside(LeaderFitness leader) => WriteNs <= (2 * leader.WriteNs) + NoiseNs ? 0 : (int)Math.Min(WriteNs / 1_000_000, int.MaxValue);
 }

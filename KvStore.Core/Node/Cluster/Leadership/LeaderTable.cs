@@ -7,7 +7,7 @@ using KvStore.Core.Storage.Wal;
 
 namespace KvStore.Core.Node.Cluster.Leadership;
 
-/// <summary>Who leads each partition, as the nodes claim it: this one, and the others. Runs on the heartbeats' thread.</summary>
+/// <summary>The leader of each partition, according to the claims of this node and its peers. It runs on the heartbeat thread.</summary>
 /// <remarks>
 /// A replica has a leader as long as a recent list claims the partition in the replica's own term. The list must come from the current run of the
 /// leader's process, and must not be older than the timeout. A node only claims a partition while the partition's shard runs and the log syncs,
@@ -30,7 +30,7 @@ internal sealed class LeaderTable(NodeContext context, ReplicaMap replicaMap, Wr
     /// <summary>The other node that claims a partition. None if there is none. Any thread.</summary>
     public NodeId ClaimantOf(PartitionId partition) => _known[partition.Value].Node;
 
-    /// <summary>Claims what is led here now.</summary>
+    /// <summary>Updates this node's claims to the partitions that it leads now.</summary>
     public void Claim(long now)
     {
         var stallNs = log.PendingSyncNs(now);
@@ -50,36 +50,35 @@ internal sealed class LeaderTable(NodeContext context, ReplicaMap replicaMap, Wr
         Own.Seal();
     }
 
-    /// <summary>A peer's whole list is known.</summary>
-    /// <param name="peer">Has the list.</param>
+    /// <summary>Applies a peer's complete list of claims.</summary>
     /// <param name="echoNs">
-    /// The peer had heard this node's heartbeat of this time (ns since boot) when it made the list. 0 if it had heard none.
+    /// The time (ns since boot) of the newest heartbeat from this node that the peer had received when it made the list, or 0 if it had received none.
     /// </param>
-    public void Hear(PeerState peer, long echoNs)
+    public void ApplyClaims(PeerState peer, long echoNs)
     {
         for (var i = 0; i < peer.Claims.Count; i++)
         {
             var claim = peer.Claims[i];
             if (claim.IsWithdrawn)
             {
-                if (_known[i].Node == peer.Id) Lose(i);
+                if (_known[i].Node == peer.Id) DropClaim(i);
                 continue;
             }
 
             var status = StatusOf(i);
             var claimed = new KnownLeader(peer.Id, claim.Term, status);
-            if (_known[i] != claimed) Hear(i, claimed);
+            if (_known[i] != claimed) ApplyClaim(i, claimed);
             if (echoNs == 0 || status is null) continue;
             var seen = status.Read();
             status.Staleness.Attest(claim.Term, claim.LastIndex, echoNs, seen.DurableTerm, seen.Applied);
         }
     }
 
-    /// <summary>What a node claimed does not count any more.</summary>
-    public void Lose(NodeId node)
+    /// <summary>Drops a node's claims, and lets the local replicas of those partitions campaign.</summary>
+    public void DropClaims(NodeId node)
     {
         for (var i = 0; i < _known.Length; i++)
-            if (_known[i].Node == node) Lose(i);
+            if (_known[i].Node == node) DropClaim(i);
     }
 
     /// <summary>A node is down. It may have been a candidate where no node leads, so the others do not wait for the end of its election.</summary>
@@ -91,29 +90,29 @@ internal sealed class LeaderTable(NodeContext context, ReplicaMap replicaMap, Wr
             if (isLeaderless && held.Status.Configuration.ReplicaOn(node) is not null) balancer.Campaign(held.Status);
         }
 
-        Lose(node);
+        DropClaims(node);
     }
 
-    /// <summary>A node has said what it leads. Where all who could lead have, and nobody does, there is nothing to wait for.</summary>
+    /// <summary>Campaigns without further delay in partitions for which all voters have sent their claims and none leads.</summary>
     public void CampaignWhereLeaderless()
     {
         foreach (var held in replicaMap.All)
         {
             if (!_known[held.Id.Value].Node.IsNone || !Own[held.Id.Value].IsWithdrawn) continue;
-            if (IsKnownWhoLeads(held.Status)) balancer.Campaign(held.Status);
+            if (HasClaimsOfAllVoters(held.Status)) balancer.Campaign(held.Status);
         }
     }
 
-    /// <summary>Hands over what another node should lead.</summary>
-    public void HandOver(long now)
+    /// <summary>Transfers the partitions that another node should lead.</summary>
+    public void Rebalance(long now)
     {
         balancer.BeginRound(now);
         var stallNs = log.PendingSyncNs(now);
         foreach (var held in replicaMap.All)
         {
-            balancer.JudgeReturn(held.Status, now);
-            if (!Own[held.Id.Value].IsWithdrawn) balancer.HandOver(held.Status, OwnSinceNs(held.Id), now);
-            else if (held.Status.Role == RaftRole.Leader && DiskHangs(held.Status, stallNs)) balancer.HandToWorkingDisk(held.Status);
+            balancer.CheckFailback(held.Status, now);
+            if (!Own[held.Id.Value].IsWithdrawn) balancer.Rebalance(held.Status, OwnSinceNs(held.Id), now);
+            else if (held.Status.Role == RaftRole.Leader && DiskHangs(held.Status, stallNs)) balancer.TransferToWorkingDisk(held.Status);
         }
     }
 
@@ -123,21 +122,21 @@ internal sealed class LeaderTable(NodeContext context, ReplicaMap replicaMap, Wr
     /// <summary>
     /// A claim may be older than what this node knows. It then comes from a leader that has been replaced by another one or by this node.
     /// </summary>
-    private void Hear(int partition, KnownLeader claimed)
+    private void ApplyClaim(int partition, KnownLeader claimed)
     {
         if (claimed.Term < _known[partition].Term) return;
         _known[partition] = claimed;
-        if (claimed.Told is { } status) replicaMap.ShardOf(status.Id).Post(ShardEvent.LeaderClaimed(status.Id, claimed.Node, claimed.Term));
+        if (claimed.Notified is { } status) replicaMap.ShardOf(status.Id).Post(ShardEvent.LeaderClaimed(status.Id, claimed.Node, claimed.Term));
         context.LeaderChanged?.Invoke(new PartitionId((ushort)partition));
     }
 
-    private void Lose(int partition)
+    private void DropClaim(int partition)
     {
         _known[partition].Node = default;
         if (StatusOf(partition) is { } status) balancer.Campaign(status);
     }
 
-    private bool IsKnownWhoLeads(ReplicaStatus status)
+    private bool HasClaimsOfAllVoters(ReplicaStatus status)
     {
         foreach (var voter in status.Configuration.Voters)
             if (peers.TryGetValue(voter.Node, out var peer) && peer.Claims.Confirmed == 0) return false;

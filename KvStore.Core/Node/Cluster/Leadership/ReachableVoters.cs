@@ -3,9 +3,9 @@ using KvStore.Core.Raft;
 
 namespace KvStore.Core.Node.Cluster.Leadership;
 
-/// <summary>Says how many voters of a partition can be reached, and so whether it can have a primary.</summary>
-/// <param name="Voters">Their number.</param>
-/// <param name="Missing">Those that cannot be reached.</param>
+/// <summary>Counts the reachable voters of a partition, which decides whether it can have a leader.</summary>
+/// <param name="Voters">The number of voters.</param>
+/// <param name="Missing">The unreachable voters.</param>
 internal sealed record ReachableVoters(int Voters, IReadOnlyList<NodeId> Missing)
 {
     public int Live => Voters - Missing.Count;
@@ -14,7 +14,7 @@ internal sealed record ReachableVoters(int Voters, IReadOnlyList<NodeId> Missing
 
     public bool IsMajority => Live >= Needed;
 
-    /// <summary>Why there is no majority, in words.</summary>
+    /// <summary>The message for a client when there is no majority.</summary>
     public string Refusal => $"{Live} of {Voters} replicas can be reached, {Needed} are needed";
 
     public static ReachableVoters Of(IReadOnlyCollection<NodeId> voters, Func<NodeId, bool> isReachable) =>

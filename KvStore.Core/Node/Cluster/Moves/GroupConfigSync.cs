@@ -10,19 +10,20 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Cluster.Moves;
 
 /// <summary>
-/// Opens and closes the replicas of this node as their groups say. A roster is a configuration that a group has applied. The topology document decides
-/// nothing here: it only says what the groups are going to do.
+/// Opens and closes this node's replicas according to the Raft configurations that their groups have applied. The topology decides nothing here: it only says
+/// what the groups are going to do.
 /// </summary>
 /// <remarks>
-/// Frames, on the control lane: Roster {u16 partition, configuration}; RosterWanted {u16 partition} asks for one. A primary sends rosters to new
-/// learners. Everybody else asks, so a node finds out what happened while it was away.
+/// Both frames use the control lane. GroupConfig is {u16 partition, configuration}, and GroupConfigWanted {u16 partition} asks for one. A leader sends the
+/// configuration to new learners. All other nodes ask, so that a node finds out what happened while it was down.
 /// </remarks>
-/// <param name="incarnation">Of this node. A configuration that names another one means a node that was here before.</param>
-/// <param name="fatal">Told when this node must not go on.</param>
-internal sealed class GroupConfigSync(NodeContext context, ulong incarnation, ReplicaMap replicaMap, ReplicaLifecycle replicas, Heartbeats heartbeats, Action<Exception> fatal)
+/// <param name="incarnation">This node's incarnation. A configuration with another one refers to a previous member on this host.</param>
+/// <param name="fatal">Takes this node out of the cluster.</param>
+internal sealed class GroupConfigSync(
+    NodeContext context, ulong incarnation, ReplicaMap replicaMap, ReplicaLifecycle replicas, Heartbeats heartbeats, Action<Exception> fatal)
 {
-    /// <summary>A replica whose data is older may have been removed without hearing about it.</summary>
-    private const long ForsakenMs = 10_000;
+    /// <summary>A replica that has been stale for longer may have been removed without learning of it.</summary>
+    private const long OutOfContactMs = 10_000;
 
     /// <summary>Only the heartbeat thread sends requests, so they share one buffer.</summary>
     private readonly ByteBuffer _request = new();
@@ -73,28 +74,29 @@ internal sealed class GroupConfigSync(NodeContext context, ulong incarnation, Re
         foreach (var partition in topology.Partitions)
         {
             var isWanted = topology.ReplicasOf(partition).Contains(context.Self);
-            if (replicaMap.Find(partition) is { } held ? isWanted && !IsForsaken(held) : !isWanted && !replicas.HasSpare(partition)) continue;
+            if (replicaMap.Find(partition) is { } held ? isWanted && !IsOutOfContact(held) : !isWanted && !replicas.HasSpare(partition)) continue;
             var leader = heartbeats.LeaderHint(partition);
             if (!leader.IsNone && leader != context.Self) Send(leader, PeerFrame.GroupConfigWanted, partition, [], _request);
         }
     }
 
-    /// <summary>May wait for the disk.</summary>
+    /// <summary>Stops the node if its group counts on a replica that it has never had. This may block on the disk.</summary>
     private void RequireKnown(PartitionId partition, ReplicaId id)
     {
-        if (replicas.HasNeverHad(partition, id)) fatal(new DurableStateLostException($"the others count on its copy of partition {partition.Value}, of which it knows nothing"));
+        if (replicas.HasNeverHad(partition, id))
+            fatal(new DurableStateLostException($"it is a voter of partition {partition.Value}, but has no record of that replica"));
     }
 
-    private bool IsForsaken(LocalReplica held)
+    private bool IsOutOfContact(LocalReplica held)
     {
         if (!held.Status.Configuration.Contains(held.Replica)) return true;
         var boundMs = Staleness.BoundMs(held.Status.BaseNs(), context.NowNs);
-        return (boundMs ?? heartbeats.UpNs / 1_000_000) > ForsakenMs;
+        return (boundMs ?? heartbeats.UpNs / 1_000_000) > OutOfContactMs;
     }
 
     /// <summary>
-    /// A roster closes only a replica that is older than it. A deposed primary may still send one from before a replica was added. A roster opens a
-    /// replica only if this node has never had it or a later one.
+    /// A configuration closes only a replica that is older than it, because a deposed leader may still send one from before the replica was added. It opens a
+    /// replica only if this node has never had that replica or a later one.
     /// </summary>
     private void Follow(PartitionId partition, RaftConfiguration group)
     {
@@ -111,8 +113,8 @@ internal sealed class GroupConfigSync(NodeContext context, ulong incarnation, Re
             return;
         }
 
-        // A later replica becomes a voter when it has all data. If this node does not know of it, it has forgotten what that replica promised.
+        // An added replica becomes a voter only when it has all data. If this node does not know such a replica, it has lost acknowledged state.
         if (id.IsSeed || !group.IsVoter(id)) replicas.Open(partition, id, group);
-        else context.ColdReads.TryPost(partition, 0, () => RequireKnown(partition, id)); // if too much waits, the next roster asks again
+        else context.ColdReads.TryPost(partition, 0, () => RequireKnown(partition, id)); // If the pool is full, the next configuration retries.
     }
 }

@@ -5,12 +5,12 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Cluster.Moves;
 
-/// <summary>What a primary does next, so that its group gets the members that the topology document wants.</summary>
+/// <summary>A leader's next step towards the group members that the topology wants. <see cref="ReplicaMover"/> explains moves.</summary>
 internal abstract record MoveStep
 {
     private const int FullGroup = 3;
 
-    /// <summary>The voters are the wanted nodes, and nobody else is a member.</summary>
+    /// <summary>The voters are the wanted nodes, and the group has no other members.</summary>
     public sealed record Settled : MoveStep;
 
     /// <summary>Changes the configuration.</summary>
@@ -19,19 +19,19 @@ internal abstract record MoveStep
     /// <summary>Adds a learner on a node.</summary>
     public sealed record Add(NodeId Node) : MoveStep;
 
-    /// <summary>The primary is about to leave the group. So one of these nodes must take over first. It then continues the move.</summary>
+    /// <summary>The leader is about to leave the group, so one of these nodes must take over first. The new leader continues the move.</summary>
     public sealed record HandOver(ImmutableArray<NodeId> To) : MoveStep;
 
     /// <summary>Nothing can be done now.</summary>
-    /// <param name="Node">Waits for this node.</param>
+    /// <param name="Node">The node for which the move waits.</param>
     public sealed record Wait(MoveObstacle For, NodeId Node) : MoveStep;
 
     /// <summary>
-    /// The next step from what is to what is wanted. A pure function, which needs no memory: the configuration says how far the move is, so the next
-    /// primary continues where this one ended.
+    /// Returns the next step from the current configuration to the wanted one. The function is pure: the configuration records the move's progress, so a new
+    /// leader continues where the last one stopped.
     /// </summary>
-    /// <param name="group">As the primary has applied it.</param>
-    /// <param name="wanted">The nodes that the document names, the preferred one first.</param>
+    /// <param name="group">The configuration that the leader has applied.</param>
+    /// <param name="wanted">The nodes that the topology names, the preferred one first.</param>
     public static MoveStep Next(RaftConfiguration group, IReadOnlyList<NodeId> wanted, GroupHealth health)
     {
         if (group.IsJoint) return LeadTo(group, group.Voters, ConfigurationChange.LeaveJoint(), health);
@@ -56,8 +56,8 @@ internal abstract record MoveStep
     }
 
     /// <summary>
-    /// A learner becomes a voter, and one unwanted voter goes. A dead one goes first. A live one goes only while all others are up and have all data: if
-    /// one of them has not, and the new voter dies in the joint configuration, no majority can store anything, although two of the old voters can.
+    /// Promotes a learner and removes one unwanted voter, preferably a dead one. A live voter is removed only while all others are up and have all data.
+    /// Otherwise, if the new voter failed during joint consensus, no majority could commit, although two of the old voters could.
     /// </summary>
     private static MoveStep Replace(RaftConfiguration group, Member learner, IReadOnlyList<NodeId> wanted, GroupHealth health)
     {
@@ -74,7 +74,7 @@ internal abstract record MoveStep
         return LeadTo(group, voters, ConfigurationChange.EnterJoint(voters), health);
     }
 
-    /// <summary>The change that leads to these voters. A primary that is none of them hands over to one that stays.</summary>
+    /// <summary>Returns the change that leads to these voters. A leader that is not among them first transfers leadership to one that stays.</summary>
     private static MoveStep LeadTo(RaftConfiguration group, ImmutableArray<Member> voters, ConfigurationChange change, GroupHealth health)
     {
         if (voters.Any(voter => voter.Node == health.Self)) return new Change(change);
@@ -83,10 +83,10 @@ internal abstract record MoveStep
     }
 }
 
-/// <summary>What a primary knows about its group.</summary>
-/// <param name="Self">Its node.</param>
-/// <param name="IsUp">Whether a node is a member of the cluster, and is heard.</param>
-/// <param name="HasCaughtUp">Whether another member holds everything durably that the primary's log held a second ago.</param>
+/// <summary>What a leader knows about its group.</summary>
+/// <param name="Self">The leader's node.</param>
+/// <param name="IsUp">Whether a node is a live member of the cluster.</param>
+/// <param name="HasCaughtUp">Whether another replica has durably stored everything that the leader's log held a second ago.</param>
 internal sealed record GroupHealth(NodeId Self, Func<NodeId, bool> IsUp, Func<ReplicaId, bool> HasCaughtUp)
 {
     /// <summary>Whether a voter would store the next entry at once. One that has just returned may need hours until then.</summary>

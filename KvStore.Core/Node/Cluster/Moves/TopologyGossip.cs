@@ -9,14 +9,11 @@ using KvStore.Core.Ring;
 namespace KvStore.Core.Node.Cluster.Moves;
 
 /// <summary>
-/// Brings the newest topology document to every member. The nodes with a replica of its record see the record change. All nodes say once a second which
-/// version they have, and a node with an older one asks for the newer. No request of a user waits for that.
+/// Spreads the newest topology to every member. Nodes with a replica of the topology record see it change. Every node reports its version once a second, and a
+/// node with an older one asks for the newer. No client request waits for this.
 /// </summary>
-/// <param name="context">Of the node.</param>
-/// <param name="heartbeats">Of the node.</param>
-/// <param name="replicaMap">Of the node.</param>
-/// <param name="run">Runs something on a thread that may wait for the disk.</param>
-/// <param name="fatal">Ends this node.</param>
+/// <param name="run">Runs work on a thread that may block on the disk.</param>
+/// <param name="fatal">Takes this node out of the cluster.</param>
 internal sealed class TopologyGossip(NodeContext context, Heartbeats heartbeats, ReplicaMap replicaMap, Action<Action> run, Action<Exception> fatal)
 {
     /// <summary>A node that has not answered after this time may be down, so another one is asked.</summary>
@@ -26,7 +23,7 @@ internal sealed class TopologyGossip(NodeContext context, Heartbeats heartbeats,
     private NodeId _asked;
     private string _refusal = "";
 
-    /// <summary>Called with each document that is newer than this node's. It must write the document to the disk before the node uses it.</summary>
+    /// <summary>Called with each topology that is newer than this node's. It must make the topology durable before the node uses it.</summary>
     public Action<Topology>? Learned { get; set; }
 
     public void Register(NodeServices services)
@@ -35,25 +32,29 @@ internal sealed class TopologyGossip(NodeContext context, Heartbeats heartbeats,
         services.Handle([PeerFrame.DocumentRequest, PeerFrame.Topology], (from, type, _, body) => Receive(from, type, body));
     }
 
-    /// <summary>The record may be newer than what this node acts on. Any thread.</summary>
-    public void LookAtRecord() => run(() =>
+    /// <summary>Checks whether the local topology record is newer than the adopted topology. Any thread.</summary>
+    public void CheckRecord() => run(() =>
     {
         try
         {
-            if (replicaMap.Find(TopologyRecord.Partition) is { } held && TopologyRecord.Read(held.Store) is var (topology, _) && topology.Replaces(context.Topology)) Learn(topology);
+            if (replicaMap.Find(TopologyRecord.Partition) is { } held && TopologyRecord.Read(held.Store) is var (topology, _)
+                && topology.Replaces(context.Topology))
+            {
+                Learn(topology);
+            }
         }
         catch (TopologyException refused)
         {
-            Refuse("the record of the topology", refused);
+            Refuse("the local topology record", refused);
         }
-        catch (Exception trouble) when (trouble is CorruptionException or DiskException)
+        catch (Exception failure) when (failure is CorruptionException or DiskException)
         {
-            context.Log.Warn($"the record of the topology cannot be read here, so other nodes are asked for it: {trouble.Message}");
+            context.Log.Warn($"cannot read the local topology record: {failure.Message}. Asking the peers for it");
         }
     });
 
-    /// <summary>Sends this node's document. Any thread.</summary>
-    public void Tell(NodeId peer) => context.Transport.TrySend(peer, PeerLane.Log, PeerFrame.Topology, 0, context.Topology.Encode());
+    /// <summary>Sends this node's topology to a peer. Any thread.</summary>
+    public void SendTo(NodeId peer) => context.Transport.TrySend(peer, PeerLane.Log, PeerFrame.Topology, 0, context.Topology.Encode());
 
     private void RequestIfBehind()
     {
@@ -63,18 +64,18 @@ internal sealed class TopologyGossip(NodeContext context, Heartbeats heartbeats,
         var newer = heartbeats.Peers.Where(peer => peer.Report?.TopologyVersion > version).Select(peer => peer.Id).ToList();
         if (newer.Count == 0) return;
 
-        // Another node than the last time, if there is one, because the last one may not answer.
+        // This asks a different node than last time if possible, because that one may not answer.
         _asked = newer.Find(peer => peer.CompareTo(_asked) > 0) is { IsNone: false } next ? next : newer[0];
         _nextNs = now + TimeoutNs;
         context.Transport.TrySend(_asked, PeerLane.Log, PeerFrame.DocumentRequest, 0, default);
     }
 
-    /// <summary>A peer asks for this node's document, or sends its own. Any thread.</summary>
+    /// <summary>Handles a peer's topology, or its request for this node's. Any thread.</summary>
     private void Receive(NodeId from, PeerFrame type, ReadOnlySpan<byte> body)
     {
         if (type == PeerFrame.DocumentRequest)
         {
-            Tell(from);
+            SendTo(from);
             return;
         }
 
@@ -90,8 +91,8 @@ internal sealed class TopologyGossip(NodeContext context, Heartbeats heartbeats,
     }
 
     /// <summary>
-    /// This node goes on with the document that it has, unless the cluster takes no such release any more. It says so once, although it gets the other one
-    /// again and again.
+    /// Keeps the current topology, or stops the node if the cluster needs a newer release. The refusal is logged once, although the same topology arrives
+    /// repeatedly.
     /// </summary>
     private void Refuse(string what, TopologyException refused)
     {
@@ -107,7 +108,7 @@ internal sealed class TopologyGossip(NodeContext context, Heartbeats heartbeats,
         }
         catch (DiskException full) when (full.IsDiskFull || full.IsShortage)
         {
-            context.Log.Warn($"the newest topology could not be written, and will be asked for again: {full.Message}");
+            context.Log.Warn($"cannot write the newest topology: {full.Message}. Retrying");
         }
     }
 }

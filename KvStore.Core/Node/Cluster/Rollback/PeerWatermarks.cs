@@ -8,12 +8,12 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Cluster.Rollback;
 
 /// <summary>
-/// How much each other member has to remember. A node has every promise (vote, acknowledgement) in its log before it sends it, and tells how far
-/// its log is durable. A later start that finds less of it has forgotten promises, and must not make new ones.
+/// The WAL position that each peer must recover when it restarts. A node writes every vote and acknowledgement to its WAL before it sends it, and reports in
+/// heartbeats how far its WAL is durable. A later start that recovers less has lost acknowledged state, and must not take part.
 /// </summary>
 /// <remarks>
-/// File <c>peers</c>, little-endian: 8 bytes "KVDPEERS", for each member u16 node, u64 boot number, u64 LSN, then u64 XXH3-64 of all before.
-/// It is a second line of defence: without it, only what was heard since the start counts. So a damaged one does not keep the node from starting.
+/// The file <c>peers</c> is little-endian: 8 bytes "KVDPEERS", for each member u16 node, u64 boot number and u64 LSN, then u64 XXH3-64 of all that. It is a
+/// second line of defence: without it, only the heartbeats since this node's start count. So a corrupt file does not prevent the start.
 /// </remarks>
 internal sealed class PeerWatermarks(IFileSystem fileSystem, string directory, INodeLog log)
 {
@@ -27,9 +27,9 @@ internal sealed class PeerWatermarks(IFileSystem fileSystem, string directory, I
     private long _nextSaveNs;
     private int _isSaving;
 
-    /// <param name="Boot">The start that was last let in.</param>
-    /// <param name="Durable">The greatest LSN that was durable there, in whatever start.</param>
-    /// <param name="HasForgotten">A later start was refused.</param>
+    /// <param name="Boot">The start that was admitted last.</param>
+    /// <param name="Durable">The greatest LSN that was durable on the peer, in any start.</param>
+    /// <param name="HasForgotten">Whether a later start was refused.</param>
     private readonly record struct Mark(ulong Boot, Lsn Durable, bool HasForgotten);
 
     public IFileSystem Files => fileSystem;
@@ -45,15 +45,14 @@ internal sealed class PeerWatermarks(IFileSystem fileSystem, string directory, I
         var marks = new PeerWatermarks(fileSystem, directory, log);
         var path = Path.Combine(directory, FileName);
         if (fileSystem.FileExists(path) && !marks.TryDecode(SmallFile.Read(fileSystem, path)))
-            log.Warn($"{path} is damaged: until the other nodes are heard, this one cannot tell whether they have forgotten anything");
+            log.Warn($"{path} is corrupt: until its peers send heartbeats, this node cannot detect that one of them has lost acknowledged state");
         return marks;
     }
 
-    /// <summary>Lets a start of a peer in, unless it has forgotten something. Any thread.</summary>
-    /// <param name="peer">The caller.</param>
-    /// <param name="boot">Of its start.</param>
+    /// <summary>Admits a start of a peer unless it has lost acknowledged state. Any thread.</summary>
+    /// <param name="boot">The boot number of the start.</param>
     /// <param name="recovered">The last LSN that this start found in its log.</param>
-    /// <param name="known">What it should have found at least.</param>
+    /// <param name="known">The least LSN that it should have recovered.</param>
     public bool TryAdmit(NodeId peer, ulong boot, Lsn recovered, out Lsn known)
     {
         lock (_gate)
@@ -66,17 +65,18 @@ internal sealed class PeerWatermarks(IFileSystem fileSystem, string directory, I
         }
     }
 
-    /// <summary>Why a start of a peer is not let in, for the operator. Null if it is. Any thread.</summary>
+    /// <summary>Admits a start of a peer and returns null, or returns the reason for its refusal. Any thread.</summary>
     public string? RefusalOf(NodeId peer, string name, ulong boot, Lsn recovered) => TryAdmit(peer, boot, recovered, out var known) ? null
-        : $"{name} has forgotten what it promised: its log was durable up to LSN {known}, and this start found it up to {recovered}. An old copy of its data directory was started, or its disk lost what was synced";
+        : $"{name} has forgotten what it promised: its WAL was durable up to LSN {known}, but this start recovered it only up to {recovered}. "
+            + "It runs on an old copy of its data directory, or its disk lost synced writes";
 
-    /// <summary>Whether this is the start of a peer that was last let in. Any thread.</summary>
+    /// <summary>Whether this is the peer's start that was admitted last. Any thread.</summary>
     public bool HasAdmitted(NodeId peer, ulong boot)
     {
         lock (_gate) return _marks.TryGetValue(peer, out var mark) && mark.Boot == boot;
     }
 
-    /// <summary>Whether any start of a peer was ever let in. Any thread.</summary>
+    /// <summary>Whether any start of the peer was ever admitted. Any thread.</summary>
     public bool Knows(NodeId peer)
     {
         lock (_gate) return _marks.ContainsKey(peer);
@@ -94,8 +94,8 @@ internal sealed class PeerWatermarks(IFileSystem fileSystem, string directory, I
         lock (_gate) return [.. _marks.Select(mark => (mark.Key, mark.Value.Boot, mark.Value.Durable))];
     }
 
-    /// <summary>A peer says how far its log is durable. Any thread.</summary>
-    public void Hear(NodeId peer, ulong boot, Lsn durable)
+    /// <summary>Records how far a peer's WAL is durable. Any thread.</summary>
+    public void Advance(NodeId peer, ulong boot, Lsn durable)
     {
         lock (_gate)
         {
@@ -103,7 +103,7 @@ internal sealed class PeerWatermarks(IFileSystem fileSystem, string directory, I
         }
     }
 
-    /// <summary>The last start of a peer was refused. Any thread.</summary>
+    /// <summary>Whether the peer's last start was refused. Any thread.</summary>
     public bool HasForgotten(NodeId peer)
     {
         lock (_gate) return _marks.GetValueOrDefault(peer).HasForgotten;
@@ -114,7 +114,7 @@ internal sealed class PeerWatermarks(IFileSystem fileSystem, string directory, I
     /// directories that are older than that, the others notice.
     /// </summary>
     /// <param name="nowNs">The time since boot.</param>
-    /// <param name="run">Runs something on a thread that may wait for the disk.</param>
+    /// <param name="run">Runs work on a thread that may block on the disk.</param>
     public void Tick(long nowNs, Action<Action> run)
     {
         if (!Volatile.Read(ref _isChanged) || nowNs < _nextSaveNs || Interlocked.Exchange(ref _isSaving, 1) != 0) return;
@@ -143,7 +143,7 @@ internal sealed class PeerWatermarks(IFileSystem fileSystem, string directory, I
         }
         catch (DiskException e)
         {
-            // The next one holds more. A disk that is broken stops the node through its log.
+            // The next write includes this one's content. A broken disk stops the node through its WAL.
             log.Warn($"the file {FileName} could not be written: {e.Message}");
         }
     }

@@ -13,24 +13,24 @@ namespace KvStore.Core.Node.Cluster.Rollback;
 /// <see cref="PeerWatermarks"/> refuses such a start, but only on the nodes that know better and run at that time. Any thread.
 /// </summary>
 /// <remarks>
-/// n1 and n2 acknowledge a write while n3 is down, and both crash. n1 starts on an image from before the write, n3 admits it, and the two go on. When n2
+/// n1 and n2 acknowledge a write while n3 is down, and both crash. n1 starts on an image from before the write, n3 admits it, and the two continue. When n2
 /// returns, the first frame of each connection brings it the history of the other side, before any append can cut its log. n2 then is a witness: it takes
 /// no more frames, so that an operator can export its data. Its connections stay open for one more timeout, so that n3 gets the proof, too.
 /// </remarks>
-internal sealed class RollbackDetector(NodeContext context, PeerWatermarks marks)
+internal sealed class RollbackDetector(NodeContext context, PeerWatermarks watermarks)
 {
-    private const long LookEveryNs = 1_000_000_000;
+    private const long CheckEveryNs = 1_000_000_000;
 
     private readonly Lock _gate = new();
     private readonly Lock _saving = new();
-    private volatile StartsFile _state = StartsFile.Read(marks.Files, marks.Directory, context.Log);
+    private volatile StartsFile _state = StartsFile.Read(watermarks.Files, watermarks.Directory, context.Log);
     private volatile bool _isQuarantined;
     private (Action Quarantine, long AtNs)? _pending;
     private bool _isUnsaved;
     private bool _isUnsent;
     private bool _hasSaveFailed;
     private IReadOnlyList<string> _logged = [];
-    private long _nextLookNs;
+    private long _nextCheckNs;
 
     /// <summary>The names of the members whose rollback no operator has acknowledged.</summary>
     public IReadOnlyList<string> RolledBack => _state.History.RolledBack;
@@ -43,9 +43,9 @@ internal sealed class RollbackDetector(NodeContext context, PeerWatermarks marks
     {
         lock (_gate)
         {
-            // The marks are about to forget how far the peer's previous start came.
+            // The watermarks are about to forget how far the peer's previous start came.
             Learn([]);
-            var refusal = RepeatedStartOf(peer, boot, recovered) ?? marks.RefusalOf(peer, context.NameOf(peer), boot, recovered);
+            var refusal = RepeatedStartOf(peer, boot, recovered) ?? watermarks.RefusalOf(peer, context.NameOf(peer), boot, recovered);
             if (refusal is null) Learn([new AdmittedStart(peer, context.NameOf(peer), boot, recovered, recovered)]);
             return refusal;
         }
@@ -61,7 +61,7 @@ internal sealed class RollbackDetector(NodeContext context, PeerWatermarks marks
     }
 
     /// <summary>Merges the history of a peer.</summary>
-    /// <param name="reachesMajority">A node that is in touch with a majority has their entries already, and they may need its vote.</param>
+    /// <param name="reachesMajority">A node that reaches a majority already has their entries, and they may need its vote.</param>
     /// <param name="quarantine">Called later, at most once, if this node is a witness. That is on the disk by then.</param>
     public void Receive(ReadOnlySpan<byte> body, bool reachesMajority, Action quarantine)
     {
@@ -105,7 +105,7 @@ internal sealed class RollbackDetector(NodeContext context, PeerWatermarks marks
         return names;
     }
 
-    /// <summary>Logs, sends and saves what is new. Called on the heartbeats' thread, at every beat.</summary>
+    /// <summary>Logs, sends and saves what is new. It runs on the heartbeat thread, at every heartbeat.</summary>
     public void Tick()
     {
         bool sends, saves;
@@ -117,9 +117,9 @@ internal sealed class RollbackDetector(NodeContext context, PeerWatermarks marks
                 context.Changes.Post(default, (Action)Save + quarantine);
             }
 
-            var isDue = context.NowNs >= _nextLookNs;
+            var isDue = context.NowNs >= _nextCheckNs;
             if (!isDue && !_isUnsent) return;
-            _nextLookNs = context.NowNs + LookEveryNs;
+            _nextCheckNs = context.NowNs + CheckEveryNs;
             Learn([]);
             (sends, saves, _isUnsent) = (_isUnsent, _isUnsaved, false);
         }
@@ -146,11 +146,12 @@ internal sealed class RollbackDetector(NodeContext context, PeerWatermarks marks
     }
 
     /// <summary>
-    /// An image from just before the peer's previous start has all that the marks know of, if this node went down soon after that start. But the
+    /// An image from just before the peer's previous start has all that the watermarks know of, if this node went down soon after that start. But the
     /// image counts that start again.
     /// </summary>
     private string? RepeatedStartOf(NodeId peer, ulong boot, Lsn recovered) =>
-        marks.All().Any(mark => mark.Peer == peer && mark.Boot != boot && mark.Durable == recovered && NodeIdentity.StartsOf(mark.Boot) >= NodeIdentity.StartsOf(boot))
+        watermarks.All().Any(mark => mark.Peer == peer && mark.Boot != boot && mark.Durable == recovered
+            && NodeIdentity.StartsOf(mark.Boot) >= NodeIdentity.StartsOf(boot))
             ? $"{context.NameOf(peer)} runs on an old copy of its data directory: another node knows of a start that this copy lacks"
             : null;
 
@@ -165,27 +166,28 @@ internal sealed class RollbackDetector(NodeContext context, PeerWatermarks marks
                 state = _state;
             }
 
-            state.Write(marks.Files, marks.Directory);
-            lock (_gate) _isUnsaved = IsNews(_state, state);
+            state.Write(watermarks.Files, watermarks.Directory);
+            lock (_gate) _isUnsaved = Differs(_state, state);
         }
     }
 
-    /// <summary>The marks know how far the present starts have come, and have a file of their own for it. They do not know where a start began.</summary>
+    /// <summary>The watermarks know how far the present starts have come, and have a file of their own for it. They do not know where a start began.</summary>
     private void Learn(IEnumerable<AdmittedStart> starts)
     {
         var topology = context.Topology;
-        var heard = marks.All().Select(mark => new AdmittedStart(mark.Peer, topology.Find(mark.Peer)?.Name ?? "", mark.Boot, mark.Durable, mark.Durable));
-        Set(_state with { History = _state.History.Merge(starts.Concat(heard)).Trim(node => topology.Find(node) is not null) });
+        var current = watermarks.All()
+            .Select(mark => new AdmittedStart(mark.Peer, topology.Find(mark.Peer)?.Name ?? "", mark.Boot, mark.Durable, mark.Durable));
+        Set(_state with { History = _state.History.Merge(starts.Concat(current)).Trim(node => topology.Find(node) is not null) });
     }
 
     private void Set(StartsFile state)
     {
         if (state.History.Rollbacks.IsEmpty) state = state with { Witness = default };
-        if (IsNews(state, _state)) (_isUnsaved, _isUnsent) = (true, true);
+        if (Differs(state, _state)) (_isUnsaved, _isUnsent) = (true, true);
         _state = state;
     }
 
-    private static bool IsNews(StartsFile newer, StartsFile older) => newer.Witness != older.Witness || newer.History.DiffersFrom(older.History);
+    private static bool Differs(StartsFile newer, StartsFile older) => newer.Witness != older.Witness || newer.History.DiffersFrom(older.History);
 
     private void LogChange()
     {

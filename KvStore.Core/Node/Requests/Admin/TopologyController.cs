@@ -1,5 +1,6 @@
 using KvStore.Core.Node.Cluster.Health;
 using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Protocol.Messages;
@@ -9,10 +10,7 @@ namespace KvStore.Core.Node.Requests.Admin;
 /// <summary>Makes the automatic changes of the topology. Only the leader of the topology's record acts, and the next leader continues.</summary>
 internal sealed class TopologyController(Coordinator coordinator, HealthReporter health) : IReplySink
 {
-    private const long EveryNs = 1_000_000_000;
-
-    private readonly DowntimeTracker _absences = new();
-    private long _nextNs;
+    private readonly DowntimeTracker _downtimes = new();
 
     /// <summary>When the present hour of the trial of a newer release began.</summary>
     private long _hourBeganNs;
@@ -20,12 +18,11 @@ internal sealed class TopologyController(Coordinator coordinator, HealthReporter
     /// <summary>The topology version for which the last hour was counted, and when. The next version takes a moment to arrive.</summary>
     private (ulong Version, long AtNs) _counted;
 
-    /// <summary>Called on the heartbeats' thread, at every beat.</summary>
-    public void Tick()
+    public void Register(NodeServices services) => services.Every(NodeServices.SecondNs, Tick, onlyIf: () => coordinator.Heartbeats.KnowsWhoIsDown);
+
+    private void Tick()
     {
         var node = coordinator.ThisNode;
-        if (node.NowNs < _nextNs || !coordinator.Heartbeats.KnowsWhoIsDown) return;
-        _nextNs = node.NowNs + EveryNs;
         if (_hourBeganNs == 0) _hourBeganNs = node.NowNs;
         var away = Away();
         if (coordinator.Heartbeats.LeaderHint(TopologyRecord.Partition) != node.Self)
@@ -57,7 +54,7 @@ internal sealed class TopologyController(Coordinator coordinator, HealthReporter
     private Dictionary<NodeId, ulong> Away()
     {
         var peers = coordinator.Heartbeats.Peers.ToList();
-        return _absences.Look(peers.Select(peer => (peer.Id, peer.Alive || peers.Exists(other => other.Alive && other.Hears(peer.Id)))),
+        return _downtimes.Update(peers.Select(peer => (peer.Id, peer.Alive || peers.Exists(other => other.Alive && other.SeesAlive(peer.Id)))),
             coordinator.ThisNode.Clock.BootTimeNs);
     }
 
