@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Numerics;
 using System.Runtime.InteropServices;
 
@@ -7,6 +8,7 @@ namespace KvStore.Protocol.Checksums;
 /// CRC-32C (Castagnoli; RFC 3720, appendix B.4): polynomial 0x1EDC6F41, reflected, initial value and final XOR all ones. Frames, the log and
 /// snapshots carry it. Processors have an instruction for it, which the runtime uses where it can.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class Crc32C
 {
     private const int StrandBytes = 4096;
@@ -19,7 +21,8 @@ public static class Crc32C
     public static uint Append(uint crc, ReadOnlySpan<byte> bytes)
     {
         crc = ~crc;
-        for (; bytes.Length >= 3 * StrandBytes; bytes = bytes[(3 * StrandBytes)..]) crc = AppendStrands(crc, MemoryMarshal.Cast<byte, ulong>(bytes[..(3 * StrandBytes)]));
+        for (; bytes.Length >= 3 * StrandBytes; bytes = bytes[(3 * StrandBytes)..])
+            crc = AppendStrands(crc, MemoryMarshal.Cast<byte, ulong>(bytes[..(3 * StrandBytes)]));
         var words = MemoryMarshal.Cast<byte, ulong>(bytes);
         foreach (var word in words) crc = BitOperations.Crc32C(crc, word);
         foreach (var rest in bytes[(words.Length * sizeof(ulong))..]) crc = BitOperations.Crc32C(crc, rest);
@@ -50,11 +53,11 @@ public static class Crc32C
         return SkipStrand(SkipStrand(first) ^ second) ^ third;
     }
 
-    /// <summary>What becomes of a value when a strand of zeros follows.</summary>
+    /// <summary>Returns the CRC after a strand of zeros.</summary>
     private static uint SkipStrand(uint value) =>
         Skipped[(byte)value] ^ Skipped[256 + (byte)(value >> 8)] ^ Skipped[512 + (byte)(value >> 16)] ^ Skipped[768 + (value >> 24)];
 
-    /// <summary>Of each value of each of the four bytes.</summary>
+    /// <summary>Builds the tables of <see cref="SkipStrand"/>, for each value of each of the four bytes.</summary>
     private static uint[] SkipEach()
     {
         var skipped = new uint[4 * 256];

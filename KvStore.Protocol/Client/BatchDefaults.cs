@@ -2,7 +2,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Client;
 
-/// <summary>The time to live and the condition in the options of a batch count for each operation that has none of its own.</summary>
+/// <summary>Applies the time to live and the condition in a batch's options to each operation that has none of its own.</summary>
 internal static class BatchDefaults
 {
     /// <returns>The same operations if the options have neither, else a copy.</returns>

@@ -4,7 +4,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Client;
 
-/// <summary>The channels of a client by address, and the clock that drives their deadlines and Pings.</summary>
+/// <summary>A client's channels by address, and the timer that drives their deadlines and pings.</summary>
 internal sealed class ChannelPool : IDisposable
 {
     private const int TickMs = 20;
@@ -13,7 +13,7 @@ internal sealed class ChannelPool : IDisposable
     private readonly Timer _timer;
     private int _ticking;
 
-    /// <summary>By the addresses of members. Replaced as a whole.</summary>
+    /// <summary>The local socket channels by member address. The dictionary is replaced as a whole.</summary>
     private volatile Dictionary<string, NodeChannel> _localSockets = [];
 
     public ChannelPool(KvClientOptions options)
@@ -23,7 +23,7 @@ internal sealed class ChannelPool : IDisposable
         _timer = new Timer(static state => ((ChannelPool)state!).Tick(), this, TickMs, TickMs);
     }
 
-    /// <summary>Of the client's writes.</summary>
+    /// <summary>The source of the client's idempotency ids.</summary>
     public WriteIds Ids { get; } = new(TimeProvider.System);
 
     public Credentials? Credentials => _pass.Credentials;
@@ -32,7 +32,7 @@ internal sealed class ChannelPool : IDisposable
 
     public bool HasOpenConnection => _channels.Values.Any(channel => channel.HasOpenConnection);
 
-    /// <summary>Told again and again which version of the topology is the newest that a node has.</summary>
+    /// <summary>Called on every tick with the newest topology version that any node has announced.</summary>
     public Action<ulong>? TopologySeen { get; set; }
 
     public NodeChannel Get(string address) => _localSockets.GetValueOrDefault(address)

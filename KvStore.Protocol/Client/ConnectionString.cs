@@ -3,19 +3,19 @@ using KvStore.Protocol.Links;
 namespace KvStore.Protocol.Client;
 
 /// <summary>
-/// All that a client needs to know of a secured cluster, in one line: <c>kvd://NAME:SECRET@HOST[:PORT][,HOST[:PORT]...]/KEY</c>. `kvctl token create` prints it.
+/// The addresses, token and cluster key of a secured cluster: <c>kvd://NAME:SECRET@HOST[:PORT][,HOST[:PORT]...]/KEY</c>. `kvctl token create` prints it.
 /// </summary>
-/// <param name="Name">The name of the token, for people.</param>
+/// <param name="Name">The name of the token, for display only.</param>
 /// <param name="Endpoints">As in <see cref="KvClientOptions.Endpoints"/>.</param>
 /// <param name="Credentials">As in <see cref="KvClientOptions.Credentials"/>.</param>
 public sealed record ConnectionString(string Name, IReadOnlyList<string> Endpoints, Credentials Credentials)
 {
     public const string Scheme = "kvd://";
 
-    /// <summary>Where a node listens unless somebody says otherwise.</summary>
+    /// <summary>The default port of a node.</summary>
     public const int UsualPort = 7400;
 
-    /// <exception cref="FormatException">It is not one. The message does not repeat it, because it may hold a secret.</exception>
+    /// <exception cref="FormatException">The text is no connection string. The message does not repeat it, because it may hold a secret.</exception>
     public static ConnectionString Parse(string text)
     {
         text = text.Trim();
@@ -23,10 +23,11 @@ public sealed record ConnectionString(string Name, IReadOnlyList<string> Endpoin
         var rest = text[Scheme.Length..];
         var (at, slash) = (rest.IndexOf('@', StringComparison.Ordinal), rest.LastIndexOf('/'));
         if (at < 0 || slash < at) throw Not("a part is missing. It has a name, a secret, hosts and a key");
-        if (!KeyPin.TryParse(rest[(slash + 1)..], out var key)) throw Not("the key at its end is not whole");
+        if (!KeyPin.TryParse(rest[(slash + 1)..], out var key)) throw Not("the key at its end is truncated or malformed");
         var colon = rest.IndexOf(':', StringComparison.Ordinal);
         if (colon <= 0 || colon > at) throw Not("the name or the secret is missing");
-        var endpoints = rest[(at + 1)..slash].Split(',', StringSplitOptions.TrimEntries).Select(host => HostPort.TryParse(host, out _) ? host : $"{host}:{UsualPort}").ToList();
+        var endpoints = rest[(at + 1)..slash].Split(',', StringSplitOptions.TrimEntries)
+            .Select(host => HostPort.TryParse(host, out _) ? host : $"{host}:{UsualPort}").ToList();
         if (endpoints.Find(endpoint => !HostPort.TryParse(endpoint, out _)) is { } wrong) throw Not($"'{wrong}' is not HOST or HOST:PORT");
         try
         {
@@ -34,14 +35,14 @@ public sealed record ConnectionString(string Name, IReadOnlyList<string> Endpoin
         }
         catch (FormatException)
         {
-            throw Not("the secret is not whole");
+            throw Not("the secret is truncated or malformed");
         }
     }
 
     public override string ToString() => $"{Scheme}{Name}:...@{string.Join(',', Endpoints)}/{Credentials.Cluster}";
 
-    /// <summary>With the secret.</summary>
+    /// <summary>Returns the connection string with its secret, which <see cref="ToString"/> hides.</summary>
     public string Reveal() => $"{Scheme}{Name}:{Convert.ToHexStringLower(Credentials.Secret.Span)}@{string.Join(',', Endpoints)}/{Credentials.Cluster}";
 
-    private static FormatException Not(string why) => new($"that is not a {Scheme} string: {why}");
+    private static FormatException Not(string why) => new($"that is not a {Scheme} connection string: {why}");
 }

@@ -5,7 +5,7 @@ internal readonly record struct Deadline(long TickMs)
 {
     private const int MaxMs = 24 * 3600 * 1000;
 
-    // The server gives up a little earlier than the client, so that its truthful verdict still arrives.
+    // The server times out a little earlier than the client, so that its reply with the outcome still arrives.
     private const int ServerMarginMs = 100;
 
     public static long NowMs => Environment.TickCount64;
@@ -14,7 +14,7 @@ internal readonly record struct Deadline(long TickMs)
 
     public bool IsOver => TickMs <= NowMs;
 
-    /// <summary>What to tell the server: the remaining time less a tenth, at most 100 ms, for the way back; at least 1.</summary>
+    /// <summary>The timeout to send to the server: the remaining time less a tenth, at most 100 ms, for the reply. It is at least 1.</summary>
     public uint ForServerMs
     {
         get

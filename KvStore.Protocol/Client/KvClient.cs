@@ -1,7 +1,5 @@
-using System.ComponentModel;
 using System.Runtime.CompilerServices;
 using System.Text;
-using KvStore.Protocol.Legacy;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -9,9 +7,9 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Client;
 
 /// <summary>
-/// A client of the cluster: thread-safe, meant to be shared and to live long. Requests of any number of callers are multiplexed over few
-/// connections. Every method fails with <see cref="KvException"/> alone; for writes its outcome says whether they may have taken effect. A strong write
-/// whose answer does not come is sent again until its deadline, and takes effect once.
+/// A client of a kvd cluster. It is thread-safe: create one and share it. The requests of all callers are multiplexed over a few connections. Requests fail
+/// only with <see cref="KvException"/>, whose outcome says whether a write may have taken effect. A strong write that gets no reply is retried until its
+/// deadline, and takes effect at most once.
 /// </summary>
 public sealed partial class KvClient : IAsyncDisposable
 {
@@ -28,24 +26,30 @@ public sealed partial class KvClient : IAsyncDisposable
         _router = new Router(options, _channels);
         _channels.TopologySeen = _router.LearnTopology;
         _runner = new RequestRunner(_router, _channels.Ids);
+        Admin = new KvAdmin(this);
     }
 
-    /// <summary>The topology in use; null in coordinator-only mode and while the cluster is not initialised.</summary>
+    /// <summary>The operator's requests: status, membership, tokens, conflicts and recovery.</summary>
+    public KvAdmin Admin { get; }
+
+    /// <summary>The topology that the client routes by. Null in coordinator-only mode, and until the cluster is bootstrapped.</summary>
     public TopologyReply? KnownTopology => _router.Table?.Topology;
 
-    /// <summary>The cluster's time, in milliseconds since the Unix epoch, as its nodes have told. 0 = not known.</summary>
+    /// <summary>The cluster time as the nodes reported it, in milliseconds since the Unix epoch. 0 = unknown.</summary>
     public ulong ClusterTimeMs => _channels.Ids.NowMs;
 
-    /// <summary>By what it gets into the nodes. Null if it needs nothing, as far as it knows.</summary>
+    /// <summary>The credentials that the client authenticates with. Null if it has none, as on an open cluster.</summary>
     public Credentials? Credentials => _channels.Credentials;
 
-    /// <summary>At least one connection is open.</summary>
+    /// <summary>Whether at least one connection is open.</summary>
     public bool HasOpenConnection => _channels.HasOpenConnection;
 
+    internal string FirstEndpoint => _options.Endpoints[0];
+
     /// <summary>Connects to a secured cluster.</summary>
-    /// <param name="connection">The line that `kvctl token create` prints.</param>
-    /// <exception cref="FormatException">It is not such a line.</exception>
-    /// <exception cref="KvException">As below.</exception>
+    /// <param name="connection">The connection string that `kvctl token create` prints.</param>
+    /// <exception cref="FormatException">The text is no connection string.</exception>
+    /// <exception cref="KvException">No endpoint answers (<see cref="KvError.Unreachable"/>), or a node refuses the handshake.</exception>
     public static Task<KvClient> ConnectAsync(string connection, CancellationToken cancellation = default)
     {
         var cluster = ConnectionString.Parse(connection);
@@ -53,7 +57,7 @@ public sealed partial class KvClient : IAsyncDisposable
     }
 
     /// <summary>Connects to the first endpoint that answers and learns the topology from it.</summary>
-    /// <exception cref="KvException"><see cref="KvError.Unreachable"/>: none answers. Also what a node refuses the handshake with.</exception>
+    /// <exception cref="KvException">No endpoint answers (<see cref="KvError.Unreachable"/>), or a node refuses the handshake.</exception>
     public static async Task<KvClient> ConnectAsync(KvClientOptions options, CancellationToken cancellation = default)
     {
         if (options.Endpoints.Count == 0) throw new KvException(KvError.InvalidRequest, "no endpoint is given");
@@ -72,44 +76,48 @@ public sealed partial class KvClient : IAsyncDisposable
         }
     }
 
-    /// <summary>Stores a value. The memory must not change until the task has ended.</summary>
+    /// <summary>Stores a value. The memory of the key and the value must not change until the task has completed.</summary>
     public ValueTask<WriteResult> PutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, WriteOptions options = default, CancellationToken cancellation = default) =>
         WriteAsync(WriteKind.Put, key, value, options, cancellation);
 
-    /// <summary>Deletes a key; that it is absent is not an error (<see cref="WriteResult.Existed"/>).</summary>
+    /// <summary>Deletes a key. An absent key is not an error: see <see cref="WriteResult.Existed"/>.</summary>
     public ValueTask<WriteResult> DeleteAsync(ReadOnlyMemory<byte> key, WriteOptions options = default, CancellationToken cancellation = default) =>
         WriteAsync(WriteKind.Delete, key, default, options, cancellation);
 
-    /// <summary>
-    /// What became of a write with an idempotency id. If it has not taken effect yet, it never will.
-    /// </summary>
-    /// <param name="key">One of the keys that the write was about.</param>
-    /// <returns>The first result of the write.</returns>
-    /// <exception cref="KvException">The write had no effect and never will (<see cref="Outcome.NotApplied"/>), or nobody knows.</exception>
+    /// <summary>Looks up the outcome of a write by its idempotency id. If the write has not taken effect yet, it never will.</summary>
+    /// <param name="key">One of the keys of the write.</param>
+    /// <returns>The result of the attempt that took effect.</returns>
+    /// <exception cref="KvException">The write had no effect and never will (<see cref="Outcome.NotApplied"/>), or its outcome is still unknown.</exception>
     public async ValueTask<WriteResult> OutcomeAsync(IdempotencyId id, ReadOnlyMemory<byte> key, CancellationToken cancellation = default)
     {
-        if (id.IsNone) throw new KvException(KvError.InvalidRequest, "nobody can ask for a write without an id: give it one when you send it", Outcome.Unknown);
+        if (id.IsNone)
+            throw new KvException(KvError.InvalidRequest, "only a write with an id can be looked up: give it one when you send it", Outcome.Unknown);
         try
         {
             return await WriteAsync(WriteKind.Check, key, default, new WriteOptions(RequestId: id), cancellation).ConfigureAwait(false);
         }
         catch (KvException failure) when (!failure.Code.IsVerdict())
         {
-            // Only the question was refused.
+            // Only the lookup was refused, which says nothing about the write.
             throw failure.As(Outcome.Unknown);
         }
     }
 
-    /// <summary>Several operations in one request.</summary>
-    /// <param name="operations">1 to 1,000, at most 16 MiB. The memory must not change until the task has ended.</param>
-    /// <param name="options">Its time to live counts for each put, and its condition for each operation, that has none of its own.</param>
-    /// <param name="perPartition">False: all keys must share a partition and the batch is atomic. True: each partition's part is atomic and each result has its own outcome; the batch is not sent again if its answer does not come.</param>
+    /// <summary>Sends several operations in one request, and returns their results in the same order.</summary>
+    /// <param name="operations">1 to 1,000 operations, at most 16 MiB. The memory must not change until the task has completed.</param>
+    /// <param name="options">Its time to live applies to each put, and its condition to each operation, that has none of its own.</param>
+    /// <param name="perPartition">
+    /// If false, all keys must share a partition, and the batch is atomic. If true, each partition's part is atomic, each result has its own outcome, and the
+    /// batch is not retried when its reply is lost.
+    /// </param>
     public async ValueTask<WriteResult[]> BatchAsync(
         ReadOnlyMemory<WriteOperation> operations, WriteOptions options = default, bool perPartition = false, CancellationToken cancellation = default)
     {
         if (operations.Length is 0 or > Limits.BatchOperations)
-            throw new KvException(operations.Length == 0 ? KvError.InvalidRequest : KvError.TooLarge, $"a batch has 1 to {Limits.BatchOperations} operations", Outcome.NotApplied);
+            throw new KvException(
+                operations.Length == 0 ? KvError.InvalidRequest : KvError.TooLarge, $"a batch has 1 to {Limits.BatchOperations} operations",
+                Outcome.NotApplied);
         var size = 0L;
         foreach (ref readonly var operation in operations.Span)
         {
@@ -117,7 +125,8 @@ public sealed partial class KvClient : IAsyncDisposable
             size += operation.Key.Length + operation.Value.Length;
         }
 
-        if (operations.Length > 1 && size > Limits.BatchBytes) throw new KvException(KvError.TooLarge, $"a batch of {size} bytes is above {Limits.BatchBytes}", Outcome.NotApplied);
+        if (operations.Length > 1 && size > Limits.BatchBytes)
+            throw new KvException(KvError.TooLarge, $"a batch of {size} bytes is above {Limits.BatchBytes}", Outcome.NotApplied);
         operations = BatchDefaults.Apply(operations, options);
         var deadline = DeadlineOf(options.Timeout);
         var results = await SendBatchAsync(operations, (int)size, options, perPartition, deadline, cancellation).ConfigureAwait(false);
@@ -126,10 +135,10 @@ public sealed partial class KvClient : IAsyncDisposable
         return results;
     }
 
-    /// <summary>An atomic batch that is encoded already. A node checks its limits.</summary>
-    /// <param name="batch">1 to 1,000 operations on keys of one partition. It must not change until the task has ended.</param>
-    /// <param name="mode">Strong, unless it is fast.</param>
-    /// <returns>The result of every operation: they have the same one.</returns>
+    /// <summary>Sends an atomic batch that is already encoded. The node checks its limits.</summary>
+    /// <param name="batch">1 to 1,000 operations on keys of one partition. It must not change until the task has completed.</param>
+    /// <param name="mode">When the batch is acknowledged. The default value means strong.</param>
+    /// <returns>The result that all operations share.</returns>
     public async ValueTask<WriteResult> BatchAsync(WriteBatch batch, WriteMode mode, CancellationToken cancellation = default)
     {
         var operations = batch.GetEnumerator();
@@ -137,7 +146,8 @@ public sealed partial class KvClient : IAsyncDisposable
         var target = new Target(_router.PartitionOf(operations.Current.Key), ToPrimary: true);
         var deadline = DeadlineOf(default);
         var result = await _runner.RunAsync<EncodedWrite, WriteResult>(
-            new EncodedWrite(batch, mode, IdFor(new WriteOptions(mode), deadline)), WriteReply.DecodeAtomic, target, deadline, default, cancellation).ConfigureAwait(false);
+            new EncodedWrite(batch, mode, IdFor(new WriteOptions(mode), deadline)), WriteReply.DecodeAtomic, target, deadline, default, cancellation)
+            .ConfigureAwait(false);
         Learn(result);
         return result;
     }
@@ -153,24 +163,42 @@ public sealed partial class KvClient : IAsyncDisposable
         return results;
     }
 
-    /// <summary>A node that refuses parts of a batch for lack of others may itself be cut off. As with a single write, two others are asked before it is believed.</summary>
+    /// <summary>
+    /// Retries the parts of a batch that were refused for lack of a quorum. The refusing node may itself be cut off, so, as with a single write, two other
+    /// nodes are tried first.
+    /// </summary>
     private async ValueTask AskOthersAsync(
         ReadOnlyMemory<WriteOperation> operations, WriteResult[] results, WriteOptions options, Deadline deadline, CancellationToken cancellation)
     {
         for (var opinions = 0; opinions < RetryPolicy.SecondOpinions && !deadline.IsOver; opinions++)
         {
-            int[] refused = [.. Enumerable.Range(0, results.Length).Where(i => results[i] is { Outcome: Outcome.NotApplied, Retryable: true, Error: KvError.Unavailable or KvError.NoQuorum })];
+            int[] refused =
+            [
+                .. Enumerable.Range(0, results.Length)
+                    .Where(i => results[i] is { Outcome: Outcome.NotApplied, Retryable: true, Error: KvError.Unavailable or KvError.NoQuorum }),
+            ];
             if (refused.Length == 0) return;
             WriteOperation[] again = [.. refused.Select(i => operations.Span[i])];
             try
             {
-                var answers = await SendBatchAsync(again, again.Sum(operation => operation.Key.Length + operation.Value.Length), options, perPartition: true, deadline, cancellation).ConfigureAwait(false);
+                var size = again.Sum(operation => operation.Key.Length + operation.Value.Length);
+                var answers = await SendBatchAsync(again, size, options, perPartition: true, deadline, cancellation).ConfigureAwait(false);
                 for (var i = 0; i < refused.Length; i++) results[refused[i]] = answers[i];
             }
             catch (KvException failure)
             {
                 if (failure.Outcome == Outcome.NotApplied) return;
-                foreach (var i in refused) results[i] = results[i] with { Outcome = Outcome.Unknown, Error = failure.Code, Message = failure.Message, Missing = failure.Missing, Retryable = failure.Retryable };
+                foreach (var i in refused)
+                {
+                    results[i] = results[i] with
+                    {
+                        Outcome = Outcome.Unknown,
+                        Error = failure.Code,
+                        Message = failure.Message,
+                        Missing = failure.Missing,
+                        Retryable = failure.Retryable,
+                    };
+                }
             }
         }
     }
@@ -182,8 +210,9 @@ public sealed partial class KvClient : IAsyncDisposable
         Require.Key(key, Outcome.None);
         var partition = _router.PartitionOf(key.Span);
         var body = new SingleGet(key, options.Consistency, AtLeastOf(options, partition));
+        var target = new Target(partition, options.Consistency != ReadConsistency.Nearest);
         var result = await _runner.RunAsync(
-            body, GetReply.DecodeSingle, new Target(partition, options.Consistency != ReadConsistency.Nearest), DeadlineOf(options.Timeout), options.Trace, cancellation).ConfigureAwait(false);
+            body, GetReply.DecodeSingle, target, DeadlineOf(options.Timeout), options.Trace, cancellation).ConfigureAwait(false);
         Learn(result);
         return result;
     }
@@ -192,19 +221,21 @@ public sealed partial class KvClient : IAsyncDisposable
     /// Reads several keys, in parallel from the nodes that hold them. The results are in the order of the keys; each has its own
     /// <see cref="ReadResult.Error"/>. For a key that has failed, <see cref="ReadResult.Found"/> and <see cref="ReadResult.Value"/> throw that error.
     /// </summary>
-    /// <param name="keys">Any number; more than 1,000 for one node are sent in several requests.</param>
+    /// <param name="keys">Any number of keys. More than 1,000 for one node are sent in several requests.</param>
     public async ValueTask<ReadResult[]> GetManyAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> keys, ReadOptions options = default, CancellationToken cancellation = default)
     {
         var results = new ReadResult[keys.Count];
         var valid = CheckEach(keys, results);
         if (!options.AtLeast.IsNone && valid.Select(place => _router.PartitionOf(keys[place].Span)).Distinct().Count() > 1)
-            throw new KvException(KvError.InvalidRequest, "AtLeast names a revision of one partition, and these keys lie in several: read them one by one, or give them one {tag}");
+            throw new KvException(
+                KvError.InvalidRequest,
+                "AtLeast names a revision of one partition, and these keys lie in several: read them one by one, or give them one {tag}");
         var deadline = DeadlineOf(options.Timeout);
         await Task.WhenAll(GroupByNode(keys, valid, options.Consistency).Select(GetGroupAsync)).ConfigureAwait(false);
         foreach (var place in valid)
         {
-            // There was no room for this value in the reply, or in the node's memory. A get of one key waits for memory.
+            // The value did not fit into the reply, or into the node's memory. A get of one key waits for memory.
             if (results[place].Error is KvError.TooLarge or KvError.Overloaded && !deadline.IsOver) await GetGroupAsync([place]).ConfigureAwait(false);
         }
 
@@ -247,115 +278,12 @@ public sealed partial class KvClient : IAsyncDisposable
         }
     }
 
-    /// <summary>Reads one page.</summary>
-    /// <param name="timeout">Zero = the client's.</param>
+    /// <summary>Reads one page of a scan.</summary>
+    /// <param name="timeout">Zero means <see cref="KvClientOptions.Timeout"/>.</param>
     public ValueTask<ScanPage> ScanPageAsync(ScanRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
         AskAsync(Target.AnyNode, new OtherRequest(FrameType.Scan, request.Encode), ScanReply.Decode, timeout, cancellation);
 
-    /// <summary>Reads the next records of a partition's copy, or begins one. A request that fails ends the copy: begin another one.</summary>
-    /// <param name="timeout">Zero = the client's.</param>
-    public ValueTask<ExportReply> ExportAsync(ExportRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
-        AskAsync(new Target(request.Partition, ToPrimary: true), new OtherRequest(FrameType.Export, request.Encode), ExportReply.Decode, timeout, cancellation);
-
-    /// <summary>Reads the journal of conflicts of a partition, from a place on.</summary>
-    /// <param name="timeout">Zero = the client's.</param>
-    public ValueTask<ConflictsReply> ConflictsAsync(ConflictId from, TimeSpan timeout = default, CancellationToken cancellation = default) =>
-        AskAsync(new Target(from.Partition, ToPrimary: true), new OtherRequest(FrameType.Conflicts, from.Encode), ConflictsReply.Decode, timeout, cancellation);
-
-    /// <summary>Removes a conflict from the journal. False if it was not there.</summary>
-    /// <param name="timeout">Zero = the client's.</param>
-    public ValueTask<bool> EndConflictAsync(ConflictId id, TimeSpan timeout = default, CancellationToken cancellation = default) =>
-        AskAsync(new Target(id.Partition, ToPrimary: true), new OtherRequest(FrameType.EndConflict, id.Encode), static body => body is [1, ..], timeout, cancellation);
-
-    /// <summary>The topology as any node has it now; the client routes by it from here on.</summary>
-    public async ValueTask<TopologyReply> TopologyAsync(TimeSpan timeout = default, CancellationToken cancellation = default)
-    {
-        var topology = WithHintEpoch(
-            await AskAsync(Target.AnyNode, new OtherRequest(FrameType.Topology), TopologyReply.Decode, timeout, cancellation).ConfigureAwait(false));
-        _channels.PreferLocalSockets(topology);
-        if (!_options.CoordinatorOnly) Install(topology);
-        return topology;
-    }
-
-    /// <summary>Where a key lives and what each replica knows of it.</summary>
-    public ValueTask<ExplainReply> ExplainAsync(ReadOnlyMemory<byte> key, TimeSpan timeout = default, CancellationToken cancellation = default)
-    {
-        Require.Key(key, Outcome.None);
-        return AskAsync(Target.AnyNode, new OtherRequest(FrameType.Explain, new ExplainRequest(key).Encode), ExplainReply.Decode, timeout, cancellation);
-    }
-
-    /// <summary>When the nodes did their parts of a request that was answered a moment ago. <see cref="Tracing.Timeline"/> makes steps of it.</summary>
-    /// <param name="timeout">Zero = the client's.</param>
-    public ValueTask<TimesReply> TimesAsync(TimesRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
-        AskAsync(Target.AnyNode, new OtherRequest(FrameType.Times, request.Encode), TimesReply.Decode, timeout, cancellation);
-
-    /// <summary>Changes the members of the cluster or the nodes of its data, or says what that would lead to. Repeating it finds what it began.</summary>
-    public ValueTask<ChangeReply> ChangeAsync(ChangeRequest change, TimeSpan timeout = default, CancellationToken cancellation = default) =>
-        AskAsync(Target.AnyNode, new OtherRequest(FrameType.ChangeTopology, change.Encode), ChangeReply.Decode, timeout, cancellation);
-
-    /// <summary>Tells one node to hand over what it leads until it restarts, or lets it lead again.</summary>
-    /// <param name="endpoint">"host:port" of that node.</param>
-    public ValueTask<DrainReply> DrainAsync(string endpoint, DrainRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
-        AskAsync(endpoint, new OtherRequest(FrameType.Drain, request.Encode), DrainReply.Decode, timeout, cancellation);
-
-    /// <summary>Lets one node compare the replicas of the partitions that it leads, and asks how far that is. Repeat it until all are equal.</summary>
-    /// <param name="endpoint">"host:port" of that node.</param>
-    public ValueTask<RepairReply> RepairAsync(string endpoint, RepairRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
-        AskAsync(endpoint, new OtherRequest(FrameType.Repair, request.Encode), RepairReply.Decode, timeout, cancellation);
-
-    /// <summary>Who may read and write, and who does so through one node. Only operators hear that.</summary>
-    /// <param name="endpoint">"host:port" of that node. Empty: any.</param>
-    public ValueTask<TokensReply> TokensAsync(string endpoint = "", TimeSpan timeout = default, CancellationToken cancellation = default)
-    {
-        var request = new OtherRequest(FrameType.Tokens);
-        return endpoint.Length > 0
-            ? AskAsync(endpoint, request, TokensReply.Decode, timeout, cancellation)
-            : AskAsync(Target.AnyNode, request, TokensReply.Decode, timeout, cancellation);
-    }
-
-    /// <summary>What keeps the space of deleted records in the partitions that one node leads.</summary>
-    /// <param name="endpoint">"host:port" of that node.</param>
-    public ValueTask<FloorsReply> FloorsAsync(string endpoint, TimeSpan timeout = default, CancellationToken cancellation = default) =>
-        AskAsync(endpoint, new OtherRequest(FrameType.Floors), FloorsReply.Decode, timeout, cancellation);
-
-    /// <summary>One node's own figures, asked of that node alone.</summary>
-    /// <param name="endpoint">"host:port", a member or not.</param>
-    public ValueTask<StatusReply> StatusAsync(string endpoint, TimeSpan timeout = default, CancellationToken cancellation = default) =>
-        AskAsync(endpoint, new OtherRequest(FrameType.Status), StatusReply.Decode, timeout, cancellation);
-
-    /// <summary>Tells an empty node to found a cluster. The client's first endpoint must be the path of the node's local socket.</summary>
-    public ValueTask<InitReply> InitAsync(InitRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
-        InitAsync(request, endpoint: null, timeout, cancellation);
-
-    /// <summary>Sends a request of the hidden <c>cluster init --nodes</c> to the client's first endpoint.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public ValueTask<BootstrapReply> BootstrapAsync(BootstrapRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
-        AskAsync(_options.Endpoints[0], new OtherRequest(FrameType.Bootstrap, request.Encode), BootstrapReply.Decode, timeout, cancellation);
-
-    /// <summary>Tells an empty node to join a cluster. The client's first endpoint must be the path of the node's local socket.</summary>
-    public ValueTask<InitReply> JoinAsync(JoinRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
-        AskAsync(_options.Endpoints[0], new OtherRequest(FrameType.Join, request.Encode), InitReply.Decode, timeout, cancellation);
-
-    /// <summary>Asks a member for an invitation. The client's first endpoint must be the path of its local socket.</summary>
-    public ValueTask<InitReply> InviteAsync(InviteRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
-        AskAsync(_options.Endpoints[0], new OtherRequest(FrameType.Invite, request.Encode), InitReply.Decode, timeout, cancellation);
-
-    /// <summary>Gives the cluster another key, or ends the one before. The client's first endpoint must be the path of a member's local socket.</summary>
-    public ValueTask<bool> ChangeKeyAsync(ChangeKeyRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
-        AskAsync(_options.Endpoints[0], new OtherRequest(FrameType.ChangeKey, request.Encode), static body => body.IsEmpty, timeout, cancellation);
-
-    /// <summary>Admits a cloned directory, or acknowledges starts on old copies. The client's first endpoint must be the local socket of the node.</summary>
-    public ValueTask<AcceptReply> AcceptAsync(AcceptRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
-        AskAsync(_options.Endpoints[0], new OtherRequest(FrameType.Accept, request.Encode), AcceptReply.Decode, timeout, cancellation);
-
-    /// <summary>
-    /// Tells a member to rescue the cluster from what is left of it, or asks what that would lead to. The client's first endpoint must be the path of its
-    /// local socket.
-    /// </summary>
-    public ValueTask<RecoverReply> RecoverAsync(RecoverRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
-        AskAsync(_options.Endpoints[0], new OtherRequest(FrameType.Recover, request.Encode), RecoverReply.Decode, timeout, cancellation);
-
-    /// <summary>Closes all connections. Requests under way end with <see cref="KvError.ConnectionLost"/>.</summary>
+    /// <summary>Closes all connections. Requests in flight fail with <see cref="KvError.ConnectionLost"/>.</summary>
     public ValueTask DisposeAsync()
     {
         _channels.Dispose();
@@ -379,14 +307,25 @@ public sealed partial class KvClient : IAsyncDisposable
     private IdempotencyId IdFor(in WriteOptions options, Deadline deadline) =>
         options.RequestId.IsNone && options.Mode != WriteMode.Fast ? _channels.Ids.Next(deadline) : options.RequestId;
 
-    private ValueTask<T> AskAsync<T>(Target target, OtherRequest request, Func<ReadOnlySpan<byte>, T> decode, TimeSpan timeout, CancellationToken cancellation) =>
+    internal ValueTask<T> AskAsync<T>(
+        Target target, OtherRequest request, Func<ReadOnlySpan<byte>, T> decode, TimeSpan timeout, CancellationToken cancellation) =>
         _runner.RunAsync(request, decode, target, DeadlineOf(timeout), default, cancellation);
 
-    /// <summary>Asks one node alone.</summary>
-    private ValueTask<T> AskAsync<T>(string endpoint, OtherRequest request, Func<ReadOnlySpan<byte>, T> decode, TimeSpan timeout, CancellationToken cancellation)
+    /// <summary>Sends a request to one particular node, without retries.</summary>
+    internal ValueTask<T> AskAsync<T>(
+        string endpoint, OtherRequest request, Func<ReadOnlySpan<byte>, T> decode, TimeSpan timeout, CancellationToken cancellation)
     {
         Require.Endpoint(endpoint);
         return _runner.RunAtAsync(_channels.Get(endpoint), request, decode, DeadlineOf(timeout), cancellation);
+    }
+
+    internal async ValueTask<TopologyReply> FetchTopologyAsync(TimeSpan timeout, CancellationToken cancellation)
+    {
+        var topology = WithHintEpoch(
+            await AskAsync(Target.AnyNode, new OtherRequest(FrameType.Topology), TopologyReply.Decode, timeout, cancellation).ConfigureAwait(false));
+        _channels.PreferLocalSockets(topology);
+        if (!_options.CoordinatorOnly) Install(topology);
+        return topology;
     }
 
     private async Task ReachAnyAsync(CancellationToken cancellation)
@@ -401,22 +340,26 @@ public sealed partial class KvClient : IAsyncDisposable
             failures.Add(failure ?? new KvException(KvError.Unreachable, $"{seed.Address}: the connection closed at once"));
         }
 
-        // A node that refuses says more than one that does not answer.
+        // A refusal says more than a timeout.
         var main = failures.Find(failure => failure.Code != KvError.Unreachable) ?? failures[0];
         throw failures.Count == 1 ? main
-            : new KvException(main.Code, string.Join("; ", failures.Select(failure => failure.Message).Distinct())) { Advice = main.Advice, Retryable = main.Retryable };
+            : new KvException(main.Code, string.Join("; ", failures.Select(failure => failure.Message).Distinct()))
+            {
+                Advice = main.Advice,
+                Retryable = main.Retryable,
+            };
     }
 
     private async Task LearnTopologyAsync(CancellationToken cancellation)
     {
-        _router.Fetch = async () => await TopologyAsync().ConfigureAwait(false);
+        _router.Fetch = async () => await FetchTopologyAsync(default, default).ConfigureAwait(false);
         try
         {
-            await TopologyAsync(cancellation: cancellation).ConfigureAwait(false);
+            await FetchTopologyAsync(default, cancellation).ConfigureAwait(false);
         }
         catch (KvException exception) when (exception.Code == KvError.NotInitialized)
         {
-            // The client can still ask for status and init; what needs a cluster is refused by the node.
+            // The client can still send status and init requests. The node refuses those that need a cluster.
         }
     }
 
@@ -426,15 +369,16 @@ public sealed partial class KvClient : IAsyncDisposable
         if (_options.SessionConsistency && _session?.Fits(topology) != true) _session = new Session(topology.ClusterId, topology.PartitionCount);
     }
 
-    /// <summary>The keys' places, in groups that one node can answer.</summary>
+    /// <summary>Returns the keys' positions, in groups that one node can answer.</summary>
     private IEnumerable<int[]> GroupByNode(IReadOnlyList<ReadOnlyMemory<byte>> keys, List<int> places, ReadConsistency consistency) => places
         .GroupBy(place => _router.Choose(new Target(_router.PartitionOf(keys[place].Span), consistency != ReadConsistency.Nearest), 0, null)?.Address ?? "")
         .SelectMany(group => group.Chunk(Limits.GetKeys));
 
     private WireRevision AtLeastOf(in ReadOptions options, ushort? partition)
     {
-        // That of a write without a primary has no place in the log, so it cannot be compared.
-        if (options.Consistency == ReadConsistency.Quorum || partition is not { } known || _session is not { } session || options.AtLeast is { Index: 0, IsNone: false }) return options.AtLeast;
+        // The revision of a detached write has no log index, so it cannot be compared.
+        if (options.Consistency == ReadConsistency.Quorum || partition is not { } known || _session is not { } session
+            || options.AtLeast is { Index: 0, IsNone: false }) return options.AtLeast;
         return Session.Newer(options.AtLeast, session.Newest(known));
     }
 
@@ -460,7 +404,7 @@ public sealed partial class KvClient : IAsyncDisposable
 
     private Deadline DeadlineOf(TimeSpan timeout) => Deadline.After(timeout == TimeSpan.Zero ? _options.Timeout : timeout);
 
-    /// <summary>The places of the keys that can be asked for; the others have their error as their result.</summary>
+    /// <summary>Returns the positions of the valid keys. The others get their error as their result.</summary>
     private static List<int> CheckEach(IReadOnlyList<ReadOnlyMemory<byte>> keys, ReadResult[] results)
     {
         var valid = new List<int>(keys.Count);

@@ -1,8 +1,9 @@
+using System.ComponentModel;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Client;
 
-/// <summary>A request failed. For a write, <see cref="Outcome"/> says what is known of its effect, and says it truthfully.</summary>
+/// <summary>A request failed. For a write, <see cref="Outcome"/> says whether it may have taken effect.</summary>
 public sealed class KvException : Exception
 {
     public KvException(KvError code, string message, Outcome outcome = Outcome.None)
@@ -13,8 +14,9 @@ public sealed class KvException : Exception
         Retryable = code.IsRetryable();
     }
 
-    /// <summary>From a server's error.</summary>
-    /// <param name="outcome">Of the whole request: one attempt whose effect is unknown makes it unknown, whatever the last reply says.</param>
+    /// <summary>Wraps a server's error reply.</summary>
+    /// <param name="outcome">The outcome of the whole request. One attempt with an unknown outcome makes it unknown, whatever the last reply says.</param>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public KvException(ErrorReply reply, Outcome outcome)
         : this(reply.Code, reply.Message, outcome)
     {
@@ -31,25 +33,28 @@ public sealed class KvException : Exception
     /// <summary><see cref="Messages.Outcome.None"/> unless the request was a write.</summary>
     public Outcome Outcome { get; }
 
-    /// <summary>The same request may succeed later without anybody changing it.</summary>
+    /// <summary>Whether the same request may succeed later, unchanged. Check <see cref="Outcome"/> before you repeat a write.</summary>
     public bool Retryable { get; init; }
 
-    /// <summary>What to do about it; may be empty.</summary>
+    /// <summary>What to do about the error. May be empty.</summary>
     public string Advice { get; init; } = "";
 
-    /// <summary>Somebody answers at the address who is no node of the cluster.</summary>
+    /// <summary>Whether the server at the address does not have the cluster key.</summary>
     public bool HasOtherKey { get; init; }
 
+    /// <summary>The replicas that were needed and did not take part.</summary>
     public IReadOnlyList<MissingNode> Missing { get; init; } = [];
 
-    /// <summary>With <see cref="KvError.ConditionFailed"/>: what the record is now.</summary>
+    /// <summary>With <see cref="KvError.ConditionFailed"/>, the record's current revision.</summary>
     public WireRevision? CurrentRevision { get; init; }
 
+    /// <summary>The partition in which the request failed, if the server named one.</summary>
     public ushort? Partition { get; init; }
 
-    /// <summary>The operation or key of the request that it failed at, counted from 0; null when it did not fail at a single one.</summary>
+    /// <summary>The index of the operation or key at which the request failed. Null if it did not fail at a single one.</summary>
     public ushort? Operation { get; init; }
 
-    /// <summary>The same with another outcome.</summary>
-    internal KvException As(Outcome outcome) => new(Code, Message, outcome) { Retryable = Retryable, Advice = Advice, Missing = Missing, Partition = Partition, HasOtherKey = HasOtherKey };
+    /// <summary>Returns a copy with another outcome.</summary>
+    internal KvException As(Outcome outcome) =>
+        new(Code, Message, outcome) { Retryable = Retryable, Advice = Advice, Missing = Missing, Partition = Partition, HasOtherKey = HasOtherKey };
 }

@@ -3,34 +3,34 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Client;
 
 /// <summary>
-/// Holds back large requests of one connection, so that a node has room for all that are under way (<see cref="Limits.PendingRequestBytes"/>).
-/// They take parts of a window: two of the largest fill it.
+/// Limits the large requests in flight on one connection to the memory that a node grants them (<see cref="Limits.PendingRequestBytes"/>). Each takes parts of
+/// a window, and two of the largest fill it.
 /// </summary>
-#pragma warning disable CA1001 // A semaphore whose wait handle nobody asks for holds nothing that is to be freed.
+#pragma warning disable CA1001 // A semaphore whose wait handle is never requested holds nothing to dispose of.
 internal sealed class LargeWindow
 #pragma warning restore CA1001
 {
     private const int Parts = 16;
     private const int PartBytes = Limits.PendingRequestBytes / Parts;
 
-    /// <summary>More than a request has beside keys and values.</summary>
+    /// <summary>An upper bound of a request's size without keys and values.</summary>
     private const int Overhead = 64 << 10;
 
     private readonly SemaphoreSlim _free = new(Parts);
 
-    /// <summary>One request at a time takes its parts: two that want many would keep from each other what both need.</summary>
-    private readonly SemaphoreSlim _turn = new(1);
+    /// <summary>Only one request at a time acquires parts. Two that each hold some and need more would deadlock.</summary>
+    private readonly SemaphoreSlim _acquiring = new(1);
 
-    /// <summary>0 for a request that is not large.</summary>
-    /// <param name="bytes">Keys and values.</param>
+    /// <summary>Returns the parts that a request takes, or 0 if it is not large.</summary>
+    /// <param name="bytes">The size of its keys and values.</param>
     public static int PartsOf(int bytes) => bytes > Limits.LargeFrameBytes ? Math.Min(Parts, ((bytes + Overhead) / PartBytes) + 1) : 0;
 
-    /// <summary>False when the deadline has passed before there was room.</summary>
-    /// <exception cref="OperationCanceledException">Given up.</exception>
+    /// <summary>Acquires parts of the window. Returns false if the deadline passes first.</summary>
+    /// <exception cref="OperationCanceledException">The caller cancelled the request.</exception>
     public async ValueTask<bool> TryEnterAsync(int parts, Deadline deadline, CancellationToken cancellation)
     {
         if (parts == 0) return true;
-        if (!await _turn.WaitAsync(deadline.RemainingMs, cancellation).ConfigureAwait(false)) return false;
+        if (!await _acquiring.WaitAsync(deadline.RemainingMs, cancellation).ConfigureAwait(false)) return false;
         var taken = 0;
         try
         {
@@ -40,7 +40,7 @@ internal sealed class LargeWindow
         finally
         {
             if (taken < parts) Leave(taken);
-            _turn.Release();
+            _acquiring.Release();
         }
     }
 

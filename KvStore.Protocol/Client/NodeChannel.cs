@@ -3,7 +3,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Client;
 
-/// <summary>All connections to one address: opens them when they are needed, replaces broken ones, backs off from an address that does not answer.</summary>
+/// <summary>All connections to one address. It opens them on demand, replaces broken ones, and backs off from an address that does not answer.</summary>
 internal sealed class NodeChannel : IDisposable
 {
     private const int FirstBackOffMs = 50;
@@ -22,8 +22,8 @@ internal sealed class NodeChannel : IDisposable
     private uint _turn;
     private long _passedByUntilMs;
 
-    /// <param name="ids">Learns from each greeting of the node.</param>
-    /// <param name="pass">The same.</param>
+    /// <param name="ids">Learns the cluster time from each handshake.</param>
+    /// <param name="pass">Learns credentials from the handshake of a local socket.</param>
     public NodeChannel(string address, KvClientOptions options, WriteIds ids, Pass pass)
     {
         Address = address;
@@ -34,7 +34,7 @@ internal sealed class NodeChannel : IDisposable
 
     public string Address { get; }
 
-    /// <summary>What the node said of itself on the newest connection. Null before the first.</summary>
+    /// <summary>The node's handshake reply on the newest connection. Null before the first.</summary>
     public HelloAck? Ack { get; private set; }
 
     /// <inheritdoc cref="RoundTrip.Class"/>
@@ -42,10 +42,10 @@ internal sealed class NodeChannel : IDisposable
 
     public bool HasOpenConnection => _connections.Any(connection => connection is { IsOpen: true });
 
-    /// <summary>A connection is open, or one may be tried now.</summary>
+    /// <summary>Whether a connection is open, or one may be tried now.</summary>
     public bool IsUsable => Volatile.Read(ref _notBeforeMs) <= Deadline.NowMs || Ready() is not null;
 
-    /// <summary>It is usable, and nothing suggests that it would not answer: some connection to it is not silent, or there is none yet.</summary>
+    /// <summary>Whether the channel is usable and likely to answer: some connection is not silent, or there is none yet.</summary>
     public bool IsPreferable
     {
         get
@@ -63,7 +63,7 @@ internal sealed class NodeChannel : IDisposable
         }
     }
 
-    /// <summary>An open connection, another one at every call; null when there is none. Missing ones are opened in the background.</summary>
+    /// <summary>Returns an open connection, round robin, or null if there is none. Missing ones are opened in the background.</summary>
     public NodeConnection? Ready()
     {
         var turn = Interlocked.Increment(ref _turn);
@@ -79,10 +79,10 @@ internal sealed class NodeChannel : IDisposable
         return null;
     }
 
-    /// <summary>Opens a connection, together with everybody who waits for one, or says why there is none.</summary>
+    /// <summary>Opens a connection, or says why there is none. Concurrent callers share one attempt.</summary>
     /// <param name="substitute">
-    /// Gives an open connection to another node, or null. It is asked if connecting has gone on for <see cref="KvClientOptions.ConnectTimeout"/>, because the
-    /// name server or the link is slow.
+    /// Returns an open connection to another node, or null. It is called if connecting takes longer than <see cref="KvClientOptions.ConnectTimeout"/>, because
+    /// the name server or the link is slow.
     /// </param>
     /// <returns>Null and the reason when the address is in back-off or did not answer before the deadline.</returns>
     public async ValueTask<(NodeConnection? Connection, KvException? Failure)> ConnectAsync(
@@ -90,13 +90,14 @@ internal sealed class NodeChannel : IDisposable
     {
         if (Ready() is { } ready) return (ready, null);
         if (Volatile.Read(ref _notBeforeMs) > Deadline.NowMs)
-            return (null, new KvException(KvError.Unreachable, $"{Address} did not answer and is left alone for a moment"));
+            return (null, new KvException(KvError.Unreachable, $"{Address} did not answer, and the client is backing off"));
         try
         {
             var opening = OpenAsync();
             if (substitute is not null && _openingSlowAfter.TickMs < deadline.TickMs)
             {
-                await ((Task)opening).WaitAsync(TimeSpan.FromMilliseconds(_openingSlowAfter.RemainingMs), cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await ((Task)opening).WaitAsync(TimeSpan.FromMilliseconds(_openingSlowAfter.RemainingMs), cancellation)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 cancellation.ThrowIfCancellationRequested();
                 if (!opening.IsCompleted && substitute() is { } other) return (other, null);
             }
@@ -111,14 +112,14 @@ internal sealed class NodeChannel : IDisposable
         }
         catch (OperationCanceledException)
         {
-            return (null, new KvException(KvError.Cancelled, "given up before it was sent"));
+            return (null, new KvException(KvError.Cancelled, "cancelled before it was sent"));
         }
     }
 
-    /// <summary>It answers, but is in no cluster: others are preferred for a while.</summary>
+    /// <summary>Prefers other nodes for a while, because this one answers but is in no cluster.</summary>
     public void PassBy() => Volatile.Write(ref _passedByUntilMs, Deadline.NowMs + LongestBackOffMs);
 
-    /// <returns>The newest version of the topology that the node has spoken of.</returns>
+    /// <returns>The newest topology version that the node has announced.</returns>
     public ulong Tick(long nowMs)
     {
         var nearest = int.MaxValue;
@@ -151,7 +152,7 @@ internal sealed class NodeChannel : IDisposable
         }
     }
 
-    /// <summary>Opens one connection in the first free place: a node that has just started is not flooded.</summary>
+    /// <summary>Opens only one connection, in the first free slot, so that a node that has just started is not flooded.</summary>
     private async Task<KvException?> OpenMissingAsync()
     {
         var place = Array.FindIndex(_connections, connection => connection is not { IsOpen: true });
@@ -166,7 +167,7 @@ internal sealed class NodeChannel : IDisposable
             _failures = 0;
             if (_closing.IsCancellationRequested) connection.Dispose();
 
-            // This may be the thread that receives. Whoever waits for the connection may block it.
+            // This may be the receiving thread, which a caller that waits for the connection could block.
             await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             return null;
         }

@@ -5,15 +5,15 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Client;
 
 /// <summary>
-/// One connection to a node: multiplexed requests in flight, replies in any order, liveness by Ping. A connection is used until it breaks and
-/// is then replaced by another: it never reconnects and never sends a request twice.
+/// One connection to a node. Requests are multiplexed, replies come in any order, and pings check liveness. A broken connection is replaced by another: it
+/// never reconnects, and never sends a request twice.
 /// </summary>
 internal sealed class NodeConnection : IDisposable
 {
     private const int ShortestGraceMs = 1000;
     private const int PauseMs = 500;
 
-    // With requests under way: how long nothing may come before a Ping asks, and how long its answer may take before others are preferred.
+    // With requests in flight, a ping is sent after the first time without input, and other nodes are preferred if its reply takes the second.
     private const int AskAfterMs = 400;
     private const int SilentAfterMs = 200;
 
@@ -44,60 +44,62 @@ internal sealed class NodeConnection : IDisposable
         connection.OnBroken = OnBroken;
     }
 
-    /// <summary>What the node said of itself at the beginning.</summary>
+    /// <summary>The node's reply to the Hello.</summary>
     public HelloAck Handshake { get; }
 
-    /// <summary>Of the topology that the node has, as it last said.</summary>
+    /// <summary>The topology version that the node announced last.</summary>
     public ulong TopologyVersion { get; private set; }
 
     public bool IsOpen => Volatile.Read(ref _closed) == 0;
 
-    /// <summary>A Ping has not been answered for a while: the node may be stopped or cut off, which its open connection does not show.</summary>
+    /// <summary>Whether a ping is overdue. The node may be paused or cut off, which its open connection does not show.</summary>
     public bool IsSilent => Volatile.Read(ref _isSilent);
 
     public RoundTrip RoundTrip { get; }
 
-    /// <summary>Connects and shakes hands.</summary>
+    /// <summary>Connects and performs the handshake.</summary>
     /// <inheritdoc cref="Dialler.DialAsync"/>
     public static async Task<NodeConnection> OpenAsync(string address, KvClientOptions options, Credentials? credentials, CancellationToken cancellation)
     {
         var hello = new Hello { Name = options.Name, ClusterId = options.ClusterId };
         var startMs = Deadline.NowMs;
-        var (connection, ack) = await Dialler.DialAsync(address, hello, options.ConnectTimeout, cancellation, credentials: credentials).ConfigureAwait(false);
+        var (connection, ack) = await Dialler.DialAsync(address, hello, options.ConnectTimeout, cancellation, credentials: credentials)
+            .ConfigureAwait(false);
         var opened = new NodeConnection(connection, options, ack, Deadline.NowMs - startMs);
         _ = connection.ReceiveAsync(opened.ReceiveAsync);
         return opened;
     }
 
-    /// <summary>Sends one attempt of a request. The task ends with its reply or with what happened to it; it does not fail.</summary>
+    /// <summary>Sends one attempt of a request. The task never faults: its result is the reply or the failure.</summary>
     public ValueTask<Reply<T>> SendAsync<TBody, T>(
         in TBody body, Func<ReadOnlySpan<byte>, T> decode, Deadline deadline, in TraceContext trace, CancellationToken cancellation)
         where TBody : struct, IRequestBody
     {
-        // What has timed out still waits here. Behind it, nothing new would be in time.
-        if (_connection.PendingBytes > _connection.MostPendingBytes) return new ValueTask<Reply<T>>(Reply<T>.Failed(KvError.Overloaded, "too much waits for the connection", sent: false));
+        // Requests that have timed out are still queued here. A new one behind them would be too late as well.
+        if (_connection.PendingBytes > _connection.MostPendingBytes)
+            return new ValueTask<Reply<T>>(Reply<T>.Failed(KvError.Overloaded, "the connection's send queue is full", sent: false));
         var parts = LargeWindow.PartsOf(body.Size);
         if (parts > 0 || !_window.Wait(0, CancellationToken.None)) return SendSlowlyAsync(body, decode, deadline, trace, parts, cancellation);
         return Start(body, decode, deadline, trace, parts, cancellation);
     }
 
-    /// <summary>Ends requests whose deadline is over, pings when it is quiet, closes when it stays quiet.</summary>
+    /// <summary>Fails expired requests, pings a quiet connection, and closes it if it stays quiet.</summary>
     public void Tick(long nowMs)
     {
         while (_pending.TakeExpired(nowMs) is { } request)
         {
             ReleaseWindow(request);
-            // It may still lie in the outgoing queue, from which it will be sent: so it counts as sent.
+            // The request may still be in the outgoing queue, from which it will be sent, so it counts as sent.
             request.Fail(KvError.DeadlineExceeded, "no reply before the deadline", sent: true);
         }
 
-        WatchSilence(nowMs);
+        CheckLiveness(nowMs);
         if (RoundTrip.IsDue(nowMs)) SendPing();
     }
 
     public void Dispose() => Close("the client was closed");
 
-    /// <summary>Closes the connection and ends what waits on it.</summary>
+    /// <summary>Closes the connection, and fails its pending requests.</summary>
     public void Close(string why)
     {
         if (Interlocked.Exchange(ref _closed, 1) != 0) return;
@@ -112,7 +114,7 @@ internal sealed class NodeConnection : IDisposable
         _connection.Dispose();
     }
 
-    private void WatchSilence(long nowMs)
+    private void CheckLiveness(long nowMs)
     {
         var intervalMs = (long)_options.PingInterval.TotalMilliseconds;
         var pingAfterMs = _pending.Count > 0 ? Math.Min(AskAfterMs, intervalMs / 3) : intervalMs;
@@ -123,7 +125,7 @@ internal sealed class NodeConnection : IDisposable
         if (lastReceivedMs >= _pingSentMs) _pingSentMs = 0;
         var wasSilent = _isSilent;
         Volatile.Write(ref _isSilent, _pingSentMs != 0 && nowMs - _pingSentMs > SilentAfterMs + RoundTrip.UsualMs);
-        if (_isSilent && !wasSilent) GiveBack();
+        if (_isSilent && !wasSilent) FailRepeatable();
         if (_pingSentMs == 0)
         {
             if (nowMs - lastReceivedMs < pingAfterMs) return;
@@ -136,8 +138,8 @@ internal sealed class NodeConnection : IDisposable
         }
     }
 
-    /// <summary>Another node may answer them long before it is certain that this one will not.</summary>
-    private void GiveBack()
+    /// <summary>Fails the repeatable requests early. Another node may answer them long before it is certain that this one will not.</summary>
+    private void FailRepeatable()
     {
         while (_pending.TakeRepeatable() is { } request)
         {
@@ -164,14 +166,14 @@ internal sealed class NodeConnection : IDisposable
         catch (OperationCanceledException)
         {
             _largeWindow.Leave(held);
-            return Reply<T>.Failed(KvError.Cancelled, "given up before it was sent", sent: false);
+            return Reply<T>.Failed(KvError.Cancelled, "cancelled before it was sent", sent: false);
         }
 
         return await Start(body, decode, deadline, trace, parts, cancellation).ConfigureAwait(false);
     }
 
     private static Reply<T> TooLate<T>() =>
-        Reply<T>.Failed(KvError.DeadlineExceeded, "too many requests were under way until the deadline", sent: false);
+        Reply<T>.Failed(KvError.DeadlineExceeded, "too many requests were in flight until the deadline", sent: false);
 
     private ValueTask<Reply<T>> Start<TBody, T>(
         in TBody body, Func<ReadOnlySpan<byte>, T> decode, Deadline deadline, in TraceContext trace, int parts, CancellationToken cancellation)
@@ -280,7 +282,7 @@ internal sealed class NodeConnection : IDisposable
         }
         catch (WireException exception)
         {
-            why = $"the server broke the protocol: {exception.Message}";
+            why = $"the server violated the protocol: {exception.Message}";
         }
         catch (Exception exception)
         {
@@ -290,7 +292,7 @@ internal sealed class NodeConnection : IDisposable
         Close(why);
     }
 
-    /// <summary>Returns why the server is about to close the connection when that is what the frame says.</summary>
+    /// <summary>Handles one frame. Returns the reason if the frame announces that the server closes the connection.</summary>
     private string? Dispatch(in Frame frame)
     {
         switch (frame.Type)
@@ -302,7 +304,7 @@ internal sealed class NodeConnection : IDisposable
                 RoundTrip.Add(TimeProvider.System.GetElapsedTime((long)frame.RequestId));
                 return null;
             case FrameType.Goodbye:
-                // What has no answer by now has no effect: it can be asked of another node.
+                // A request without a reply by now has no effect, so it can be sent to another node.
                 _saidGoodbye = true;
                 return "the node stopped";
             case FrameType.TopologyChanged:
@@ -318,7 +320,7 @@ internal sealed class NodeConnection : IDisposable
 
     private void CompleteRequest(in Frame frame)
     {
-        // Not found: it was given up, and this is its late reply. Or a later release says more than this one knows.
+        // An unknown id is a late reply to an abandoned request, or a frame of a later release.
         if (_pending.Take(frame.RequestId, frame.Type) is not { } request) return;
         ReleaseWindow(request);
         try
@@ -328,15 +330,15 @@ internal sealed class NodeConnection : IDisposable
         }
         catch (Exception exception)
         {
-            // There may be no memory for the answer. Nobody else ends this request any more.
+            // There may be no memory for the reply. The request has left the table, so no other code would complete it.
             request.Fail(exception is WireException ? KvError.ProtocolViolation : KvError.ConnectionLost, exception.Message, sent: true);
             throw;
         }
     }
 
-    /// <summary>A caller's wish to give one request up, by its id: the request object itself may serve another by then.</summary>
+    /// <summary>Cancels one request by its id, because the pooled request object may serve another one by then.</summary>
     private sealed class Cancellation(NodeConnection connection, ulong id)
     {
-        public void Run() => connection.Abandon(id, KvError.Cancelled, "given up by the caller", sent: true);
+        public void Run() => connection.Abandon(id, KvError.Cancelled, "cancelled by the caller", sent: true);
     }
 }

@@ -4,7 +4,8 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Protocol.Client;
 
 /// <summary>
-/// By what a client gets into the nodes. Whoever may open the local socket of one may do everything on all. So that node tells what the others ask for.
+/// Holds a client's credentials. A process that may open a node's local socket has full access to all nodes, so that node supplies the credentials for the
+/// others.
 /// </summary>
 internal sealed class Pass(Credentials? given)
 {
@@ -14,6 +15,7 @@ internal sealed class Pass(Credentials? given)
 
     public void Observe(HelloAck handshake)
     {
-        if (Credentials is null && KeyPin.TryRead(handshake.AuthNonce.Span, out var key)) Volatile.Write(ref _credentials, new Credentials(key, handshake.AuthProof));
+        if (Credentials is null && KeyPin.TryRead(handshake.AuthNonce.Span, out var key))
+            Volatile.Write(ref _credentials, new Credentials(key, handshake.AuthProof));
     }
 }

@@ -6,8 +6,8 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Client;
 
 /// <summary>
-/// A request that waits for its reply. Whoever takes it out of its connection's <see cref="PendingTable"/> completes it, exactly once, and must
-/// not touch it afterwards: it may already be on its way with another request.
+/// A request that waits for its reply. The thread that takes it out of its connection's <see cref="PendingTable"/> completes it, exactly once, and must not
+/// touch it afterwards: the pool may already have given it to another request.
 /// </summary>
 internal abstract class PendingRequest
 {
@@ -17,13 +17,13 @@ internal abstract class PendingRequest
 
     public Deadline Deadline { get; set; }
 
-    /// <summary>Where its frame begins in the connection's outgoing bytes; all of them were handed over up to some point.</summary>
+    /// <summary>Where its frame begins in the connection's outgoing bytes. It tells whether the frame may have left the process.</summary>
     public ref ulong Offset => ref _offset;
 
-    /// <summary>What it holds of the window for large requests; 0 = it is none.</summary>
+    /// <summary>Its parts of the <see cref="LargeWindow"/>, or 0 if it is not large.</summary>
     public int LargeParts { get; set; }
 
-    /// <summary>Another node can be asked as well (<see cref="IRequestBody.IsRepeatable"/>), and it is small.</summary>
+    /// <summary>Whether it is small and may be sent to another node too (<see cref="IRequestBody.IsRepeatable"/>).</summary>
     public bool IsRepeatable { get; set; }
 
     public CancellationTokenRegistration Registration { get; set; }
@@ -31,8 +31,8 @@ internal abstract class PendingRequest
     /// <summary>Whether a frame of this type is its reply.</summary>
     public abstract bool Expects(FrameType type);
 
-    /// <summary>Ends it with a reply frame that it expects, whose body is decoded before this returns.</summary>
-    /// <exception cref="WireException">The reply does not follow the protocol; the request is still to be ended.</exception>
+    /// <summary>Completes the request with a reply frame that it expects. The body is decoded before this returns.</summary>
+    /// <exception cref="WireException">The reply violates the protocol. The caller must still complete the request.</exception>
     public abstract void Complete(FrameType type, ReadOnlySpan<byte> body);
 
     public abstract void Fail(KvError failure, string message, bool sent);

@@ -3,8 +3,8 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Client;
 
 /// <summary>
-/// The requests of one connection that wait for replies. Taking one out is the claim to complete it. A request id holds the slot in its low
-/// bits and a sequence number above, so that a late reply to a request that was given up finds nothing.
+/// The pending requests of one connection. The thread that takes one out must complete it. A request id holds the slot in its low bits and a sequence number
+/// above, so that a late reply to an abandoned request finds nothing.
 /// </summary>
 internal sealed class PendingTable
 {
@@ -25,7 +25,7 @@ internal sealed class PendingTable
 
     public int Count => Capacity - Volatile.Read(ref _freeCount);
 
-    /// <summary>Gives the request its id. False when the table is closed. The caller has made sure that there is room.</summary>
+    /// <summary>Gives the request its id. Returns false if the table is closed. The caller has made sure that a slot is free.</summary>
     public bool TryAdd(PendingRequest request)
     {
         lock (_gate)
@@ -38,7 +38,7 @@ internal sealed class PendingTable
         }
     }
 
-    /// <summary>Null when nobody waits for this id, or no longer, or not for a frame of this type.</summary>
+    /// <summary>Takes the request with this id. Returns null if there is none, or if it does not expect a frame of this type.</summary>
     public PendingRequest? Take(ulong id, FrameType type = FrameType.Error)
     {
         lock (_gate)
@@ -51,7 +51,7 @@ internal sealed class PendingTable
         }
     }
 
-    /// <summary>Takes one whose deadline is over; null when there is none.</summary>
+    /// <summary>Takes a request whose deadline has passed, or returns null.</summary>
     public PendingRequest? TakeExpired(long nowMs)
     {
         lock (_gate)
@@ -68,7 +68,7 @@ internal sealed class PendingTable
         }
     }
 
-    /// <summary>Takes one that another node can be asked as well; null when there is none.</summary>
+    /// <summary>Takes a request that may be sent to another node, or returns null.</summary>
     public PendingRequest? TakeRepeatable()
     {
         lock (_gate)
@@ -81,7 +81,7 @@ internal sealed class PendingTable
         }
     }
 
-    /// <summary>Admits no more and takes all.</summary>
+    /// <summary>Refuses further requests, and takes all pending ones.</summary>
     public List<PendingRequest> Close()
     {
         lock (_gate)

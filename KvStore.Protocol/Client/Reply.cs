@@ -9,15 +9,15 @@ internal readonly struct Reply<T>
 
     public T Value { get; private init; }
 
-    /// <summary>What the server said, when it refused or failed.</summary>
+    /// <summary>The server's error reply, if there is one.</summary>
     public ErrorReply? Error { get; private init; }
 
-    /// <summary>What the client found, when there is no reply.</summary>
+    /// <summary>The client's own error, if there is no reply.</summary>
     public KvError Failure { get; private init; }
 
     public string Message { get; private init; }
 
-    /// <summary>A byte of the request may have left this process.</summary>
+    /// <summary>Whether a byte of the request may have left this process.</summary>
     public bool Sent { get; private init; }
 
     /// <summary>Why there was no connection, if that is the failure.</summary>

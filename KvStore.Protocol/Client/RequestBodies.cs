@@ -9,10 +9,10 @@ internal interface IRequestBody
 {
     FrameType Type { get; }
 
-    /// <summary>About how many bytes it takes.</summary>
+    /// <summary>The approximate size in bytes.</summary>
     int Size { get; }
 
-    /// <summary>Whether it may be sent again when its answer does not come: it has no effect, or an idempotency id.</summary>
+    /// <summary>Whether the request may be retried when its reply is lost: it has no effect, or an idempotency id.</summary>
     bool IsRepeatable { get; }
 
     void Encode(IBufferWriter<byte> output);
@@ -36,7 +36,7 @@ internal readonly struct SingleWrite(WriteKind kind, ReadOnlyMemory<byte> key, R
         WriteRequest.Encode(output, _mode, kind, key.Span, value.Span, _ttlMs, _condition, _requestId.Encoded.Span);
 }
 
-/// <summary>Several operations at once.</summary>
+/// <summary>A batch of operations.</summary>
 internal readonly struct BatchWrite(
     ReadOnlyMemory<WriteOperation> operations, WriteMode mode, bool perPartition, IdempotencyId requestId, int size) : IRequestBody
 {
@@ -87,7 +87,7 @@ internal readonly struct MultiGet(GetKey[] keys, ReadConsistency consistency) : 
     public void Encode(IBufferWriter<byte> output) => GetRequest.Encode(output, consistency, keys);
 }
 
-/// <summary>Anything rare.</summary>
+/// <summary>Any request that is not on the hot path.</summary>
 internal readonly struct OtherRequest(FrameType type, Action<IBufferWriter<byte>>? encode = null) : IRequestBody
 {
     public FrameType Type => type;

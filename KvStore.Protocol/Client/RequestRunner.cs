@@ -20,7 +20,7 @@ internal sealed class RequestRunner(Router router, WriteIds ids)
         NodeChannel? avoid = null;
         while (true)
         {
-            if (cancellation.IsCancellationRequested) throw new KvException(KvError.Cancelled, "given up by the caller", policy.Outcome);
+            if (cancellation.IsCancellationRequested) throw new KvException(KvError.Cancelled, "cancelled by the caller", policy.Outcome);
             var channel = router.Choose(target, policy.Attempts, avoid);
             var reply = channel?.Ready() is { } ready
                 ? await ready.SendAsync(body, decode, deadline, trace, cancellation).ConfigureAwait(false)
@@ -36,7 +36,7 @@ internal sealed class RequestRunner(Router router, WriteIds ids)
         }
     }
 
-    /// <summary>One attempt at one node: for requests that mean that node.</summary>
+    /// <summary>Makes a single attempt, for requests that are addressed to one particular node.</summary>
     public async ValueTask<T> RunAtAsync<TBody, T>(
         NodeChannel channel, TBody body, Func<ReadOnlySpan<byte>, T> decode, Deadline deadline, CancellationToken cancellation)
         where TBody : struct, IRequestBody
@@ -53,7 +53,8 @@ internal sealed class RequestRunner(Router router, WriteIds ids)
         if (channel is null) return Reply<T>.Failed(KvError.Unreachable, "no node answers", sent: false);
         var (connection, failure) = await channel.ConnectAsync(deadline, cancellation, substitute).ConfigureAwait(false);
         if (connection is not null) return await connection.SendAsync(body, decode, deadline, trace, cancellation).ConfigureAwait(false);
-        return Reply<T>.Failed(failure?.Code ?? KvError.Unreachable, failure?.Message ?? "the connection closed at once", sent: false) with { DialFailure = failure };
+        var failed = Reply<T>.Failed(failure?.Code ?? KvError.Unreachable, failure?.Message ?? "the connection closed at once", sent: false);
+        return failed with { DialFailure = failure };
     }
 
     private void Learn(ErrorReply? error, in Target target)
@@ -66,7 +67,7 @@ internal sealed class RequestRunner(Router router, WriteIds ids)
         if (!knowsLeader) router.Refresh();
     }
 
-    /// <summary>A node without a cluster says nothing of the others that the client was told of.</summary>
+    /// <summary>Whether another endpoint is worth trying. A node without a cluster says nothing about the client's other endpoints.</summary>
     private bool IsAnotherLeft(in Target target, NodeChannel? asked) => router.Choose(target, 0, asked) is { IsPreferable: true };
 
     private static async ValueTask Pause(int pauseMs, CancellationToken cancellation)
@@ -77,11 +78,15 @@ internal sealed class RequestRunner(Router router, WriteIds ids)
         }
         catch (OperationCanceledException)
         {
-            // Found out before the next attempt.
+            // The next attempt checks the cancellation.
         }
     }
 
     private static KvException ToException<T>(in Reply<T> reply, Outcome outcome) => reply.Error is { } error
         ? new KvException(error, outcome)
-        : new KvException(reply.Failure, reply.Message, outcome) { HasOtherKey = reply.DialFailure?.HasOtherKey == true, Advice = reply.DialFailure?.Advice ?? "" };
+        : new KvException(reply.Failure, reply.Message, outcome)
+        {
+            HasOtherKey = reply.DialFailure?.HasOtherKey == true,
+            Advice = reply.DialFailure?.Advice ?? "",
+        };
 }

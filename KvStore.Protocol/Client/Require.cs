@@ -4,7 +4,7 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Client;
 
-/// <summary>What a client refuses by itself, before it asks a node.</summary>
+/// <summary>The argument checks that a client makes before it sends a request.</summary>
 internal static class Require
 {
     public static void Record(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value)

@@ -3,14 +3,14 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Protocol.Client;
 
 /// <summary>
-/// Whether a failed attempt may be followed by another. A write without an idempotency id is tried again only if it certainly had no effect: no byte of the
-/// attempt left this process, the server refused it, or the server said Goodbye without answering it. Everything else may always be tried again.
+/// Decides whether a failed attempt is retried. A write without an idempotency id is retried only if it certainly had no effect: no byte of the attempt left
+/// this process, the server refused it, or the server said Goodbye without answering it. Every other request is safe to retry.
 /// </summary>
-/// <param name="isWrite">It may have an effect.</param>
+/// <param name="isWrite">Whether the request may have an effect.</param>
 /// <param name="isRepeatable">See <see cref="IRequestBody.IsRepeatable"/>.</param>
 internal struct RetryPolicy(bool isWrite, bool isRepeatable = false)
 {
-    // A node that sees no quorum may be the one that is cut off: two others are asked before it is believed.
+    // A node that sees no quorum may be the one that is cut off, so two others are tried before the request fails.
     public const int SecondOpinions = 2;
     private const int FirstPauseMs = 4;
     private const int LongestPauseMs = 200;
@@ -40,12 +40,13 @@ internal struct RetryPolicy(bool isWrite, bool isRepeatable = false)
         ? Outcome.After(error.Outcome, isRepeatable && error.Code.IsVerdict())
         : Outcome.After(last.Sent ? Outcome.Unknown : Outcome.NotApplied);
 
-    /// <summary>Whether the reason of a failure may not be there at another node, or a little later.</summary>
+    /// <summary>Whether a failure may be transient: another node, or a later attempt, may succeed.</summary>
     private bool MayPass<T>(in Reply<T> reply)
     {
-        // A node that is full or stopping refuses the handshake already. One that has been away does not know new tokens yet.
+        // A node that is overloaded or stopping refuses the handshake already. One that has been down does not know new tokens yet.
         if (reply.Error is not { } error)
-            return reply.Failure is KvError.Unreachable or KvError.ConnectionLost or KvError.Overloaded or KvError.ShuttingDown || (reply.Failure == KvError.Unauthorized && _opinions++ < SecondOpinions);
+            return reply.Failure is KvError.Unreachable or KvError.ConnectionLost or KvError.Overloaded or KvError.ShuttingDown
+                || (reply.Failure == KvError.Unauthorized && _opinions++ < SecondOpinions);
         if (error.Code is KvError.NotLeader or KvError.ShuttingDown or KvError.Starting or KvError.Overloaded) return true;
         return error.Code is KvError.Unavailable or KvError.NoQuorum && (error.Retryable || error.Outcome == Outcome.Unknown) && _opinions++ < SecondOpinions;
     }

@@ -1,10 +1,10 @@
 namespace KvStore.Protocol.Client;
 
 /// <summary>
-/// How far away a node is: the smallest of the latest Pings, so that a busy moment of either side does not count as distance. The handshake is
-/// no sample: it pays for accepting the connection.
+/// Estimates the round trip time to a node as the smallest of the latest pings, so that a busy moment of either side does not count as distance. The handshake
+/// is no sample, because it includes accepting the connection.
 /// </summary>
-/// <param name="guessMs">For <see cref="UsualMs"/>, until a Ping is answered.</param>
+/// <param name="guessMs">The value of <see cref="UsualMs"/> until a ping is answered.</param>
 internal sealed class RoundTrip(long guessMs = 0)
 {
     private const int Samples = 4;
@@ -17,10 +17,10 @@ internal sealed class RoundTrip(long guessMs = 0)
     private long _pauseMs = FirstPauseMs;
     private long _nextMs = Deadline.NowMs + FirstPauseMs;
 
-    /// <summary>Powers of four, from 4 ms on: nodes in one class are equally near. 0 until something was measured.</summary>
+    /// <summary>The latency class, in powers of four from 4 ms on. Nodes in one class are equally near. It is 0 until the first sample.</summary>
     public int Class { get; private set; }
 
-    /// <summary>How long the answer to a Ping takes: the smaller of the latest two. So it follows a link that becomes slow, but not one pause of the node.</summary>
+    /// <summary>The smaller of the latest two samples. It follows a link that becomes slow, but not one pause of the node.</summary>
     public long UsualMs { get; private set; } = guessMs;
 
     /// <summary>Whether it is time for another Ping; each pause is four times as long as the one before.</summary>

@@ -3,15 +3,15 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Client;
 
-/// <summary>Where a request wants to go.</summary>
-/// <param name="Partition">Null = no particular one: any node.</param>
-/// <param name="ToPrimary">The primary does it; else any replica can.</param>
+/// <summary>The destination of a request.</summary>
+/// <param name="Partition">Null means any node.</param>
+/// <param name="ToPrimary">Whether the primary has to serve it. Otherwise any replica can.</param>
 internal readonly record struct Target(ushort? Partition, bool ToPrimary)
 {
     public static readonly Target AnyNode = new(null, false);
 }
 
-/// <summary>Picks the node for each attempt of a request, and knows the topology from whichever node tells it.</summary>
+/// <summary>Picks the node for each attempt of a request, and keeps the topology up to date.</summary>
 internal sealed class Router(KvClientOptions options, ChannelPool channels)
 {
     private const int RefreshPauseMs = 500;
@@ -28,25 +28,26 @@ internal sealed class Router(KvClientOptions options, ChannelPool channels)
     /// <summary>The endpoints the client was given.</summary>
     public IReadOnlyList<NodeChannel> Seeds => _seeds;
 
-    /// <summary>Fetches the topology with this; set once, by the client.</summary>
+    /// <summary>Fetches the topology. The client sets it once.</summary>
     public Func<Task<TopologyReply>>? Fetch { get; set; }
 
-    /// <summary>Null without a topology.</summary>
+    /// <summary>Returns the partition of a key, or null without a topology.</summary>
     public ushort? PartitionOf(ReadOnlySpan<byte> key) => Table is { } table ? KeyPartition.Of(key, table.Topology.PartitionCount) : null;
 
     public void Install(TopologyReply topology)
     {
         lock (_gate)
         {
-            // A node that went on alone by mistake has a much greater version, which is no newer one.
-            if (_table is { Topology: var old } && old.ClusterId == topology.ClusterId && old.Version > topology.Version && !TopologyReply.AreParted(old.Version, topology.Version)) return;
+            // After a mistaken forced recovery, the split-off node has a much greater version, which is not a newer one.
+            if (_table is { Topology: var old } && old.ClusterId == topology.ClusterId && old.Version > topology.Version
+                && !TopologyReply.AreParted(old.Version, topology.Version)) return;
             var table = new RoutingTable(topology, channels);
             if (_table is { } before) table.TakeLeadersOf(before);
             Volatile.Write(ref _table, table);
         }
     }
 
-    /// <summary>A reply shows who did the work: learn the primary by it, and that the topology is old when it is not a replica at all.</summary>
+    /// <summary>Learns from the node that served a request: it is the primary or, if it is no replica at all, the topology is stale.</summary>
     public void LearnServer(ushort partition, ushort node, bool isPrimary)
     {
         if (Table is not { } table || partition >= table.Topology.PartitionCount) return;
@@ -54,7 +55,7 @@ internal sealed class Router(KvClientOptions options, ChannelPool channels)
         if (!table.Topology.ReplicasOf(partition).Contains(node)) Refresh();
     }
 
-    /// <summary>A node has a topology of this version; 0 = none.</summary>
+    /// <summary>Refreshes the topology if a node has announced a newer version. 0 = the node has none.</summary>
     public void LearnTopology(ulong version)
     {
         if (version > (Table?.Topology.Version ?? 0)) Refresh();
@@ -72,18 +73,19 @@ internal sealed class Router(KvClientOptions options, ChannelPool channels)
         }
     }
 
-    /// <summary>The node for the next attempt; null when every one is in back-off.</summary>
-    /// <param name="avoid">The node that the attempt before failed at; taken only when there is no other.</param>
+    /// <summary>Returns the node for the next attempt, or null if all are in back-off.</summary>
+    /// <param name="avoid">The node at which the previous attempt failed. It is chosen only if there is no other.</param>
     public NodeChannel? Choose(in Target target, int attempt, NodeChannel? avoid)
     {
         var chosen = Table is not { } table ? ConnectedSeed(avoid) ?? FirstUsable(_seeds, 0, avoid)
-            : target.Partition is not { } partition ? FirstUsable(table.All, (int)(Interlocked.Increment(ref _spread) % (uint)table.All.Length), avoid) ?? FirstUsable(_seeds, 0, avoid)
+            : target.Partition is not { } partition
+                ? FirstUsable(table.All, (int)(Interlocked.Increment(ref _spread) % (uint)table.All.Length), avoid) ?? FirstUsable(_seeds, 0, avoid)
             : target.ToPrimary ? ChoosePrimary(table, partition, avoid)
             : ChooseReplica(table, partition, attempt, avoid);
         return chosen ?? (avoid is { IsUsable: true } ? avoid : null);
     }
 
-    /// <summary>To a node that can pass a request on. Null if there is none.</summary>
+    /// <summary>Returns a connection to any node, which can forward a request, or null.</summary>
     public NodeConnection? AnyOpenConnection() =>
         (Table?.All ?? []).Concat(_seeds).FirstOrDefault(channel => channel.HasOpenConnection && channel.IsPreferable)?.Ready();
 
@@ -98,7 +100,7 @@ internal sealed class Router(KvClientOptions options, ChannelPool channels)
         return FirstUsable(table.All, 0, avoid) ?? FirstUsable(_seeds, 0, avoid);
     }
 
-    /// <summary>A nearest replica; equally near ones take turns from partition to partition.</summary>
+    /// <summary>Returns a nearest replica. Equally near ones are spread over the partitions.</summary>
     private NodeChannel? ChooseReplica(RoutingTable table, ushort partition, int attempt, NodeChannel? avoid)
     {
         NodeChannel? best = null;
@@ -117,7 +119,7 @@ internal sealed class Router(KvClientOptions options, ChannelPool channels)
         return best ?? FirstUsable(table.All, 0, avoid) ?? FirstUsable(_seeds, 0, avoid);
     }
 
-    // Before a topology is known the endpoint that answered is kept to: an earlier one that did not would cost each request a connect timeout.
+    // Without a topology, the client sticks to the endpoint that answered. An earlier one that did not would cost each request a connect timeout.
     private NodeChannel? ConnectedSeed(NodeChannel? avoid) =>
         Array.Find(_seeds, seed => seed != avoid && seed.HasOpenConnection && seed.IsPreferable);
 
@@ -143,7 +145,7 @@ internal sealed class Router(KvClientOptions options, ChannelPool channels)
         }
         catch (KvException)
         {
-            // The old one goes on serving; the next failed request asks again.
+            // The old topology stays in use, and the next failed request refreshes it again.
         }
     }
 }

@@ -2,7 +2,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Client;
 
-/// <summary>One version of the topology as the client routes by it. Immutable but for the beliefs about primaries.</summary>
+/// <summary>One version of the topology as the client routes by it. Only the leader hints change.</summary>
 internal sealed class RoutingTable
 {
     private readonly NodeChannel?[] _channelOf;
@@ -15,7 +15,7 @@ internal sealed class RoutingTable
         _channelOf = new NodeChannel?[topology.Members.Count == 0 ? 1 : topology.Members.Max(member => member.Node) + 1];
         foreach (var member in topology.Members)
         {
-            // Whoever answers where a lost member was does not belong to this cluster. After a rescue by mistake, that is the other side.
+            // A node at a lost member's address does not belong to this cluster. After a mistaken forced recovery, it is the other side.
             if (member.State != MemberState.Vacant) _channelOf[member.Node] = channels.Get(member.Address);
         }
 
@@ -33,14 +33,14 @@ internal sealed class RoutingTable
     /// <summary>0 = unknown.</summary>
     public ushort LeaderOf(ushort partition) => Volatile.Read(ref _leaders[partition]);
 
-    /// <summary>Goes on with what is known already of primaries that the topology does not name: a node that is cut off knows none.</summary>
+    /// <summary>Keeps the leader hints that the new topology lacks, because a node that is cut off knows no leaders.</summary>
     public void TakeLeadersOf(RoutingTable before)
     {
         for (var i = 0; i < Math.Min(_leaders.Length, before._leaders.Length); i++)
             if (_leaders[i] == 0 && ChannelOf(before._leaders[i]) is not null) _leaders[i] = before._leaders[i];
     }
 
-    /// <summary>What a reply said or did not say of the primary.</summary>
+    /// <summary>Records a leader hint from a reply. 0 = unknown.</summary>
     public void LearnLeader(ushort partition, ushort node)
     {
         if (partition < _leaders.Length && _leaders[partition] != node) Volatile.Write(ref _leaders[partition], node);

@@ -3,8 +3,8 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Protocol.Client;
 
 /// <summary>
-/// The newest revision seen of every partition, by writes and by reads: sent along with local reads, it gives read-your-writes and monotonic
-/// reads whichever replica answers (Terry et al., "Session Guarantees for Weakly Consistent Replicated Data", 1994).
+/// The newest revision that the client has written or read in each partition. Sent along with local reads, it gives read-your-writes and monotonic reads
+/// whichever replica answers (Terry et al., "Session Guarantees for Weakly Consistent Replicated Data", 1994).
 /// </summary>
 internal sealed class Session(UInt128 clusterId, int partitionCount)
 {
@@ -12,7 +12,7 @@ internal sealed class Session(UInt128 clusterId, int partitionCount)
     private readonly WireRevision[] _newest = new WireRevision[partitionCount];
     private readonly Lock[] _gates = [.. Enumerable.Range(0, Math.Min(Stripes, partitionCount)).Select(_ => new Lock())];
 
-    /// <summary>The revisions are of this cluster: another one behind the same addresses may never reach them.</summary>
+    /// <summary>Whether the revisions belong to this cluster. Another cluster behind the same addresses may never reach them.</summary>
     public bool Fits(TopologyReply topology) => topology.ClusterId == clusterId && topology.PartitionCount == partitionCount;
 
     public WireRevision Newest(ushort partition)
@@ -22,7 +22,7 @@ internal sealed class Session(UInt128 clusterId, int partitionCount)
 
     public void Observe(ushort partition, in WireRevision revision)
     {
-        // What a cut-off node took by itself has no place in the log. Other nodes could not answer until it is back, and it may never be.
+        // A detached write has no log index. Other nodes could not answer until its node is back, which may be never.
         if (revision.Index == 0 || partition >= _newest.Length) return;
         lock (_gates[partition % _gates.Length])
         {

@@ -6,35 +6,36 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Client;
 
 /// <summary>
-/// Makes the idempotency ids of a client's strong writes. With them it can send a write again whose answer did not come, and hears what became of the
-/// first attempt.
+/// Generates the idempotency ids of a client's strong writes. With an id, the client can retry a write whose reply was lost, and gets the result of the first
+/// attempt.
 /// </summary>
 /// <remarks>
-/// The cluster has to remember an id until its end. So an id ends soon after the request's deadline. What it lasts longer makes up for what this client does
-/// not know exactly: the time of the cluster.
+/// The cluster has to remember an id until it expires, so an id expires soon after the request's deadline. The margin covers the error in the client's estimate
+/// of the cluster time.
 /// </remarks>
-/// <param name="wall">The host's clock, right or wrong. Unlike that of <see cref="Deadline"/>, it goes on while the host sleeps.</param>
+/// <param name="wall">The host's wall clock, right or wrong. Unlike the clock of <see cref="Deadline"/>, it advances while the host is suspended.</param>
 internal sealed class WriteIds(TimeProvider wall)
 {
     private const ulong SpareMs = 60_000;
     private const ulong LongestMs = IdempotencyId.LongestMs - (2 * SpareMs);
     private const long Unknown = long.MinValue;
 
-    /// <summary>Of this client, then the number of the write (big-endian).</summary>
+    /// <summary>A random id of this client, then the number of the write (big-endian).</summary>
     private readonly byte[] _name = [.. RandomNumberGenerator.GetBytes(sizeof(ulong)), 0, 0, 0, 0];
     private long _aheadMs = Unknown;
     private long _wallAheadMs;
     private volatile bool _areTaken;
     private uint _count;
 
-    /// <summary>The cluster's time, in milliseconds since the Unix epoch. 0 as long as no node has told it, or none since the host slept.</summary>
-    public ulong NowMs => Volatile.Read(ref _aheadMs) is not Unknown and var aheadMs && Math.Abs(WallAheadMs - Volatile.Read(ref _wallAheadMs)) < (long)SpareMs / 2
-        ? (ulong)(Deadline.NowMs + aheadMs)
-        : 0;
+    /// <summary>The cluster time, in milliseconds since the Unix epoch. It is 0 until a node has reported it, and again after the host was suspended.</summary>
+    public ulong NowMs =>
+        Volatile.Read(ref _aheadMs) is not Unknown and var aheadMs && Math.Abs(WallAheadMs - Volatile.Read(ref _wallAheadMs)) < (long)SpareMs / 2
+            ? (ulong)(Deadline.NowMs + aheadMs)
+            : 0;
 
     private long WallAheadMs => wall.GetUtcNow().ToUnixTimeMilliseconds() - Deadline.NowMs;
 
-    /// <summary>An id for a new write. None if the cluster does not know ids, or nobody has told its time.</summary>
+    /// <summary>Returns an id for a new write, or none if the cluster does not support ids or its time is unknown.</summary>
     public IdempotencyId Next(Deadline deadline)
     {
         var nowMs = NowMs;
@@ -45,7 +46,7 @@ internal sealed class WriteIds(TimeProvider wall)
         return IdempotencyId.Of(nowMs + Math.Min((ulong)deadline.RemainingMs, LongestMs) + SpareMs, name);
     }
 
-    /// <summary>A node has greeted this client. If it has just started, it may not know the time yet.</summary>
+    /// <summary>Learns from a handshake. A node that has just started may not know the cluster time yet.</summary>
     public void Observe(HelloAck handshake)
     {
         if ((handshake.Features & Features.KnowsIds) == 0) return;
@@ -53,13 +54,13 @@ internal sealed class WriteIds(TimeProvider wall)
         Observe(handshake.TimeMs);
     }
 
-    /// <summary>An answer tells of a time that the cluster has reached. It never goes back.</summary>
+    /// <summary>Learns a time that the cluster has reached from a reply. The cluster time never goes back.</summary>
     public void Observe(WireRevision revision)
     {
         if (_areTaken) Observe(revision.Ticks >> 16);
     }
 
-    /// <summary>If another thread is faster, the next answer tells again.</summary>
+    /// <summary>An update that loses a race with another thread is repeated by the next reply.</summary>
     private void Observe(ulong clusterMs)
     {
         if (clusterMs == 0) return;

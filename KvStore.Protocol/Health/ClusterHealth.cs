@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -7,6 +8,7 @@ namespace KvStore.Protocol.Health;
 /// Decides how a cluster is, from the answers of its members alone. `kvctl cluster status`, the HTTP pages, the metrics, the log and exit codes all
 /// use this.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ClusterHealth
 {
     private const int Majority = (Limits.Replicas / 2) + 1;

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Health;
@@ -5,6 +6,7 @@ namespace KvStore.Protocol.Health;
 /// <summary>How a cluster was at one moment, in the few numbers that graphs need.</summary>
 /// <param name="LagMs">Of the replica that was behind for the longest time.</param>
 /// <param name="Traffic">Of all nodes that could be asked.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record Glance(HealthLevel Level, uint LagMs, Traffic Traffic)
 {
     public static Glance At(ClusterHealth cluster) => new(

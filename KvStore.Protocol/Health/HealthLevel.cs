@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace KvStore.Protocol.Health;
 
 /// <summary>How a cluster is. The numbers are those of the metric `kvd_cluster_health`.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum HealthLevel
 {
     /// <summary>

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace KvStore.Protocol.Health;
 
 /// <summary>The state of a member of the cluster. If several apply, the greatest counts.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum HealthState
 {
     Up,
@@ -68,6 +71,7 @@ public enum HealthState
     Down,
 }
 
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class HealthStateNames
 {
     /// <summary>The name in documents and metrics: up, catching_up, cut_off ...</summary>

@@ -1,9 +1,11 @@
+using System.ComponentModel;
 using System.Globalization;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Health;
 
 /// <summary>Decides how one member is. What the others know about it counts most, because a sick node is a bad witness.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class MemberHealth
 {
     private const ulong MeetingMs = 5_000;

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace KvStore.Protocol.Health;
 
 /// <summary>What status, logs and kvctl say about a node that runs on a copy of its data directory.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class OldCopy
 {
     /// <summary>The remedy for <see cref="Rollback"/>, as sentences.</summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Health;
@@ -6,6 +7,7 @@ namespace KvStore.Protocol.Health;
 /// <param name="Operation">As the topology has it.</param>
 /// <param name="Done">0 to 1. Operations that are under way at the same time share what is left to copy.</param>
 /// <param name="WaitsFor">What keeps replicas from moving, each as a clause. Empty if nothing does.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record OperationProgress(ClusterOperation Operation, double Done, IReadOnlyList<string> WaitsFor)
 {
     public static OperationProgress Of(ClusterOperation operation, ClusterHealth cluster)

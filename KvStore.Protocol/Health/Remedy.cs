@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace KvStore.Protocol.Health;
 
 /// <summary>What a person has to do when partitions have lost most of their replicas. Before that, what is to do about each member is enough.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class Remedy
 {
     /// <summary>For a rescue that some nodes may not have heard of. Right after a start, or while a primary is elected, the cluster looks the same.</summary>

@@ -1,9 +1,12 @@
+using System.ComponentModel;
+
 namespace KvStore.Protocol.Health;
 
 /// <summary>
 /// Members whose program was replaced restart one after the other: the one with the smallest number first, and only while all others are well. They know this
 /// from each other's reports, so nobody has to give turns out.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class RestartTurn
 {
     /// <summary>A release that crashes after some seconds must not take the next node with it.</summary>

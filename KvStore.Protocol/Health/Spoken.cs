@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace KvStore.Protocol.Health;
 
 /// <summary>Parts of sentences.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class Spoken
 {
     /// <summary>"a, b and c".</summary>

@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using System.Globalization;
 
 namespace KvStore.Protocol.Health;
 
 /// <summary>A duration as people read it: `0`, `210 us`, `1.5 ms`, `210 ms`, `12 s`, `3 min`, `5 h`.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class SpokenDuration
 {
     private static readonly (double Seconds, string Unit)[] s_units = [(3600, "h"), (60, "min"), (1, "s"), (1e-3, "ms"), (1e-6, "us")];

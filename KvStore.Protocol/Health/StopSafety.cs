@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Health;
@@ -7,6 +8,7 @@ namespace KvStore.Protocol.Health;
 /// <param name="WithoutMajority">How many would take no strong writes, as far as is known.</param>
 /// <param name="WithoutReplica">How many of them could not be read at all.</param>
 /// <param name="Reasons">What is missing already, each as a clause: other nodes, and primaries.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record StopSafety(int PartitionCount, int WithoutMajority, int WithoutReplica, IReadOnlyList<string> Reasons)
 {
     /// <summary>What would be gone with the data of these nodes, or may be, each as a clause. Null if only their processes stop.</summary>

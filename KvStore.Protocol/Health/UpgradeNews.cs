@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace KvStore.Protocol.Health;
 
 /// <summary>What there is to say while some members run a release that can do more than the cluster uses.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class UpgradeNews
 {
     /// <summary>So many hours all members run a newer release before the way back to the older one ends by itself.</summary>

@@ -9,7 +9,7 @@ namespace KvStore.Protocol.Legacy;
 /// The reply to a <see cref="BootstrapRequest"/>.
 /// <code>
 /// u8 flags (1 formed), u128 cluster id, u32 partitions, list of members, each: u16 node, string name, string address; u64 boot, string invitation,
-/// string obstacle
+/// string blocked reason
 /// </code>
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]

@@ -11,13 +11,13 @@ public enum BootstrapStep : byte
     /// <summary>Form the cluster. The same request again resumes that.</summary>
     Form = 0,
 
-    /// <summary>Give up a bootstrap that has not finished.</summary>
+    /// <summary>Abort a bootstrap that has not finished.</summary>
     Abort = 1,
 
     /// <summary>Say whether this node is a member. Changes nothing.</summary>
     Probe = 2,
 
-    /// <summary>Found the cluster, and answer with the invitation.</summary>
+    /// <summary>Begin the bootstrap, and answer with the invitation.</summary>
     Found = 3,
 
     /// <summary>Join with the invitation.</summary>

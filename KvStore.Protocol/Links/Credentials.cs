@@ -1,16 +1,16 @@
 namespace KvStore.Protocol.Links;
 
-/// <summary>What somebody needs, beside an address, to speak to the nodes of a secured cluster.</summary>
-/// <param name="Cluster">Its key. Whoever has another one is not a node of it, and hears nothing.</param>
-/// <param name="Secret">Says who calls. Empty: nobody in particular.</param>
+/// <summary>What a caller needs, beside an address, to connect to the nodes of a secured cluster.</summary>
+/// <param name="Cluster">The pin of the cluster key. The caller sends nothing to a server that has another key.</param>
+/// <param name="Secret">The secret that authenticates the caller. Empty = anonymous.</param>
 public sealed record Credentials(KeyPin Cluster, ReadOnlyMemory<byte> Secret)
 {
-    /// <summary>While the cluster changes its key, some nodes may still have the one before.</summary>
+    /// <summary>The credentials for the previous key, which some nodes may still have during a key rotation.</summary>
     public Credentials? Older { get; init; }
 
-    /// <summary>Those for a node that shows this key. Null: it is no node of the cluster.</summary>
+    /// <summary>Returns the credentials for a server with this key, or null if it is no node of the cluster.</summary>
     public Credentials? For(KeyPin shown) => shown == Cluster ? this : Older?.For(shown);
 
-    /// <summary>Logs and messages must not show the secret.</summary>
+    /// <summary>Leaves out the secret, which logs and messages must not show.</summary>
     public override string ToString() => $"credentials for {Cluster}";
 }

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using System.Net;
 using System.Net.Sockets;
 using System.Runtime.ExceptionServices;
@@ -10,6 +11,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Links;
 
 /// <summary>Opens connections to nodes, for clients and for other nodes: DNS lookup, socket, TLS, Hello out, HelloAck or Error in.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class Dialler
 {
     /// <param name="address">See <see cref="NodeAddress"/>.</param>
@@ -43,12 +45,15 @@ public static class Dialler
             }
 
             var local = await call.StepAsync(
-                limit => ConnectAsync(new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified), endpoint, limit), cancellation).ConfigureAwait(false);
+                limit => ConnectAsync(new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified), endpoint, limit), cancellation)
+                .ConfigureAwait(false);
             return await ExchangeHelloAsync(new FrameConnection(local), call, cancellation).ConfigureAwait(false);
         }
         catch (Exception exception) when (exception is not KvException)
         {
-            throw cancellation.IsCancellationRequested ? new KvException(KvError.Cancelled, "given up while connecting") : FailureOf(exception, address, call.Timeout);
+            throw cancellation.IsCancellationRequested
+                ? new KvException(KvError.Cancelled, "cancelled while connecting")
+                : FailureOf(exception, address, call.Timeout);
         }
     }
 
@@ -62,9 +67,11 @@ public static class Dialler
             try
             {
                 var (link, remote) = await HappyEyeballs.ConnectAsync(
-                    addresses, async (to, lost) => (await call.StepAsync(limit => call.Connect(to, limit), lost).ConfigureAwait(false)).Link, cancellation).ConfigureAwait(false);
+                    addresses, async (to, lost) => (await call.StepAsync(limit => call.Connect(to, limit), lost).ConfigureAwait(false)).Link, cancellation)
+                    .ConfigureAwait(false);
                 isConnected = addresses.Remove(remote);
-                return await ExchangeHelloAsync(new FrameConnection(await SecureAsync(link, call, cancellation).ConfigureAwait(false), remote), call, cancellation).ConfigureAwait(false);
+                var secured = await SecureAsync(link, call, cancellation).ConfigureAwait(false);
+                return await ExchangeHelloAsync(new FrameConnection(secured, remote), call, cancellation).ConfigureAwait(false);
             }
             catch (Exception failure) when (!cancellation.IsCancellationRequested && failure is not KvException { Code: not KvError.ProtocolViolation })
             {
@@ -88,7 +95,8 @@ public static class Dialler
         }
     }
 
-    private static async Task<(FrameConnection Connection, HelloAck Ack)> ExchangeHelloAsync(FrameConnection connection, Call call, CancellationToken cancellation)
+    private static async Task<(FrameConnection Connection, HelloAck Ack)> ExchangeHelloAsync(
+        FrameConnection connection, Call call, CancellationToken cancellation)
     {
         try
         {
@@ -102,8 +110,11 @@ public static class Dialler
         }
     }
 
-    internal static async Task<(ILink Link, IPEndPoint Remote)> ConnectAsync(EndPoint to, CancellationToken cancellation) =>
-        (new SocketLink(await ConnectAsync(new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true }, to, cancellation).ConfigureAwait(false)), (IPEndPoint)to);
+    internal static async Task<(ILink Link, IPEndPoint Remote)> ConnectAsync(EndPoint to, CancellationToken cancellation)
+    {
+        var socket = await ConnectAsync(new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true }, to, cancellation).ConfigureAwait(false);
+        return (new SocketLink(socket), (IPEndPoint)to);
+    }
 
     private static async Task<Socket> ConnectAsync(Socket socket, EndPoint to, CancellationToken cancellation)
     {
@@ -122,14 +133,14 @@ public static class Dialler
     private static KvException FailureOf(Exception exception, string address, TimeSpan timeout) => exception switch
     {
         SocketException { SocketErrorCode: SocketError.TooManyOpenSockets or SocketError.NoBufferSpaceAvailable } =>
-            new KvException(KvError.Overloaded, $"{address}: this process gets no socket now: {exception.Message}")
+            new KvException(KvError.Overloaded, $"{address}: this process cannot open a socket: {exception.Message}")
             {
-                Advice = "free descriptors or memory on this host; that may also pass by itself",
+                Advice = "free file descriptors or memory on this host, or try again later",
             },
         KeyMismatchException => new KvException(KvError.Unreachable, $"{address}: {exception.Message}")
         {
             HasOtherKey = true,
-            Advice = "if the cluster has changed its key, ask its operator for a new line or invitation. If not, check the address",
+            Advice = "if the cluster has changed its key, ask the operator for a new connection string or invitation. If not, check the address",
         },
         AuthenticationException => new KvException(KvError.Unreachable, $"{address}: the TLS handshake failed: {exception.GetBaseException().Message}")
         {
@@ -143,7 +154,7 @@ public static class Dialler
         OperationCanceledException => $"no answer within {timeout.TotalMilliseconds:0} ms",
 
         // If a local socket does not exist, the message of the system talks about network addresses.
-        SocketException { SocketErrorCode: SocketError.AddressNotAvailable } => "nobody listens there",
+        SocketException { SocketErrorCode: SocketError.AddressNotAvailable } => "no process listens there",
         SocketException { SocketErrorCode: SocketError.AccessDenied } => "permission denied: use sudo, or join the group that may open it",
         SocketException { SocketErrorCode: SocketError.TryAgain or SocketError.NoRecovery } => $"the DNS lookup failed: {exception.Message}",
         _ => exception.Message,
@@ -198,7 +209,8 @@ public static class Dialler
     }
 
     /// <summary>The arguments of one dial that do not depend on the address.</summary>
-    internal sealed record Call(Hello Hello, TimeSpan Timeout, Func<EndPoint, CancellationToken, Task<(ILink Link, IPEndPoint Remote)>> Connect, Credentials? Credentials)
+    internal sealed record Call(
+        Hello Hello, TimeSpan Timeout, Func<EndPoint, CancellationToken, Task<(ILink Link, IPEndPoint Remote)>> Connect, Credentials? Credentials)
     {
         /// <exception cref="OperationCanceledException">The step has timed out, or was cancelled.</exception>
         public async Task<T> StepAsync<T>(Func<CancellationToken, Task<T>> step, CancellationToken cancellation)

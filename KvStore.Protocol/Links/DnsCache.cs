@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.ComponentModel;
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
@@ -9,6 +10,7 @@ namespace KvStore.Protocol.Links;
 /// Resolves host names, and keeps the last answer for each. Every use asks the system again. The last answer serves only while the name server is slow or
 /// does not answer (as in RFC 8767).
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class DnsCache
 {
     private readonly ConcurrentDictionary<string, Entry> _entries = new(StringComparer.OrdinalIgnoreCase);
@@ -22,7 +24,9 @@ public sealed class DnsCache
     /// <summary>A lookup that takes longer is slow.</summary>
     internal TimeSpan SlowAfter { get; init; } = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The addresses of a host, in the order in which to try them. Without an earlier answer, this waits as long as the system's resolver does.</summary>
+    /// <summary>
+    /// Returns the addresses of a host, in the order in which to try them. Without an earlier answer, this waits as long as the system's resolver does.
+    /// </summary>
     /// <param name="host">A name or an IP address.</param>
     /// <exception cref="SocketException">The name does not exist, or no name server has ever answered.</exception>
     public async Task<IReadOnlyList<IPAddress>> ResolveAsync(string host, CancellationToken cancellation)
@@ -37,18 +41,21 @@ public sealed class DnsCache
                 entry.StartedAt = Stopwatch.GetTimestamp();
 
                 // The resolver blocks for seconds if a name server is down. On the thread pool, that would delay timers and new connections.
-                entry.Lookup = Task.Factory.StartNew(() => LookUp(host, entry), CancellationToken.None, TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously, TaskScheduler.Default);
+                entry.Lookup = Task.Factory.StartNew(
+                    () => LookUp(host, entry), CancellationToken.None, TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously,
+                    TaskScheduler.Default);
             }
 
             lookup = entry.Lookup;
         }
 
-        await lookup.WaitAsync(entry.Addresses.Length > 0 ? SlowAfter : Timeout.InfiniteTimeSpan, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await lookup.WaitAsync(entry.Addresses.Length > 0 ? SlowAfter : Timeout.InfiniteTimeSpan, cancellation)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         cancellation.ThrowIfCancellationRequested();
         lock (entry) return entry.Addresses.Length > 0 ? Order(entry.Addresses, entry.Preferred) : throw new SocketException((int)entry.Error);
     }
 
-    /// <summary>What is wrong with the lookups of the name in an address, for people. Empty if nothing is.</summary>
+    /// <summary>Describes what is wrong with the lookups of the name in an address. Empty if nothing is.</summary>
     /// <param name="address">"host:port".</param>
     public string ProblemOf(string address)
     {
@@ -97,7 +104,7 @@ public sealed class DnsCache
 
     private sealed class Entry
     {
-        /// <summary>The newest one. All who need the name meanwhile share it.</summary>
+        /// <summary>The newest lookup, which concurrent callers share.</summary>
         public Task Lookup { get; set; } = Task.CompletedTask;
 
         public long StartedAt { get; set; }
@@ -107,7 +114,7 @@ public sealed class DnsCache
 
         public IPAddress? Preferred { get; set; }
 
-        /// <summary>Of the last lookup that has ended.</summary>
+        /// <summary>The result of the last completed lookup.</summary>
         public SocketError Error { get; set; }
 
         public bool WasSlow { get; set; }

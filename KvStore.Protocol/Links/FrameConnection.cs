@@ -7,9 +7,10 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Links;
 
 /// <summary>
-/// A connection that carries frames, at either end, over TCP or a local socket: many threads send, one loop receives.
-/// What is sent gathers in a queue; many frames of many threads leave in one system call.
+/// A connection that carries frames, at either end, over TCP or a local socket. Many threads send, and one loop receives. Sent frames are queued, so that those
+/// of many threads leave in one system call.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class FrameConnection : IDisposable
 {
     private readonly ILink _link;
@@ -21,11 +22,11 @@ public sealed class FrameConnection : IDisposable
     private bool _disposed;
     private bool _receiving;
 
-    /// <param name="socket">Connected, and taken over.</param>
+    /// <param name="socket">A connected socket, which the connection then owns.</param>
     /// <param name="serve">Makes the link. Null: a <see cref="SocketLink"/>.</param>
     /// <exception cref="SocketException">The other side is gone already. The socket stays the caller's.</exception>
     public FrameConnection(Socket socket, Func<Socket, ILink>? serve = null)
-        : this(socket.AddressFamily == AddressFamily.Unix ? null : PlainAddressOf(socket.RemoteEndPoint as IPEndPoint ?? throw new SocketException((int)SocketError.NotConnected)), () =>
+        : this(RemoteOf(socket), () =>
         {
             if (socket.AddressFamily != AddressFamily.Unix) socket.NoDelay = true;
             return serve is null ? new SocketLink(socket) : serve(socket);
@@ -33,8 +34,8 @@ public sealed class FrameConnection : IDisposable
     {
     }
 
-    /// <param name="link">Taken over.</param>
-    /// <param name="remote">Where it leads.</param>
+    /// <param name="link">The link, which the connection then owns.</param>
+    /// <param name="remote">The address of the other side.</param>
     public FrameConnection(ILink link, IPEndPoint remote)
         : this(PlainAddressOf(remote), () => link)
     {
@@ -51,16 +52,16 @@ public sealed class FrameConnection : IDisposable
         }, () => OnTaken?.Invoke());
     }
 
-    /// <summary>Over a local socket: the other side is a process of this host, and may do what the socket's file allows.</summary>
+    /// <summary>Whether this is a local socket. The other side is then a process of this host, and may do what the socket's file allows.</summary>
     public bool IsLocal => Remote is null;
 
-    /// <summary>What has been received. Only for whoever receives: see <see cref="ReceiveAsync"/>.</summary>
+    /// <summary>The received bytes. Only the receiving loop may read them: see <see cref="ReceiveAsync"/>.</summary>
     public PipeReader Input => _link.Input;
 
-    /// <summary>The other side, an IPv4 address as one. Null over a local socket.</summary>
+    /// <summary>The address of the other side, with IPv4 addresses unmapped. Null over a local socket.</summary>
     public IPEndPoint? Remote { get; }
 
-    /// <summary>The host on the other side, for logs. Without its port, which is another one each time and names nothing.</summary>
+    /// <summary>The host on the other side, for logs. It omits the ephemeral port.</summary>
     public string RemoteName => IsLocal ? "the local socket" : Remote!.Address.ToString();
 
     /// <summary>Bytes handed to <see cref="TrySend"/> that the socket has not taken.</summary>
@@ -71,13 +72,13 @@ public sealed class FrameConnection : IDisposable
 
     public bool IsClosed => Volatile.Read(ref _closed) != 0;
 
-    /// <summary>When something was received last (<see cref="Environment.TickCount64"/>), as far as the receiver has told: <see cref="Touch"/>.</summary>
+    /// <summary>When something was last received (<see cref="Environment.TickCount64"/>), as the receiver recorded it with <see cref="Touch"/>.</summary>
     public long LastReceivedMs => Volatile.Read(ref _lastReceivedMs);
 
     /// <summary>Milliseconds since <see cref="LastReceivedMs"/>.</summary>
     public long SilentMs => Environment.TickCount64 - LastReceivedMs;
 
-    /// <summary>Whether nobody between the two sides can read it, or pose as the side that was called.</summary>
+    /// <summary>Whether the connection uses TLS, so that a third party can neither read it nor pose as the server.</summary>
     public bool IsEncrypted => _link is TlsLink;
 
     /// <inheritdoc cref="TlsLink.Key"/>
@@ -98,13 +99,15 @@ public sealed class FrameConnection : IDisposable
 
     internal OutgoingQueue Outgoing { get; }
 
-    /// <summary>Told when <see cref="PendingBytes"/> has fallen. Any thread; must not block or throw.</summary>
+    /// <summary>Called when <see cref="PendingBytes"/> has fallen, on any thread. It must not block or throw.</summary>
     public Action? OnTaken { get; set; }
 
-    /// <summary>Told when the socket takes nothing any more, with the cause if there is one.</summary>
+    /// <summary>Called when the socket accepts no more bytes, with the cause if there is one.</summary>
     internal Action<Exception?>? OnBroken { get; set; }
 
-    /// <summary>Queues a frame. False when the connection is closed, too much waits already, or it is larger than a frame may be: then no byte of it is sent, ever.</summary>
+    /// <summary>
+    /// Queues a frame. Returns false if the connection is closed, its queue is full, or the frame is too large. Then no byte of it is ever sent.
+    /// </summary>
     public bool TrySend(FrameType type, ulong requestId, ReadOnlySpan<byte> body, in FrameOptions options = default)
     {
         if (IsClosed || PendingBytes > MostPendingBytes || body.Length > Limits.FrameBytes - Frame.MostOptionalBytes - Frame.HeaderSize) return false;
@@ -138,7 +141,10 @@ public sealed class FrameConnection : IDisposable
         return now - _lastProgressMs;
     }
 
-    /// <summary>Puts TLS on top of this connection, for a caller that has begun to speak it. Only within <see cref="ReceiveAsync"/>, which has to last as long.</summary>
+    /// <summary>
+    /// Puts TLS on top of this connection, for a client that has begun the handshake. Call it only within <see cref="ReceiveAsync"/>, which has to last as
+    /// long.
+    /// </summary>
     /// <exception cref="IOException">The connection has ended.</exception>
     /// <exception cref="System.Security.Authentication.AuthenticationException">That was no TLS.</exception>
     public async Task<FrameConnection> SecureAsync(IReadOnlyList<TlsKey> keys, Func<Task> takeTurn, CancellationToken cancellation) =>
@@ -181,15 +187,15 @@ public sealed class FrameConnection : IDisposable
             receiving = _receiving;
         }
 
-        // The receiving loop may be reading bytes in the pipe's memory: completed here, that memory would serve another connection under its
-        // eyes. So the loop is woken and completes its side itself.
+        // The receiving loop may be reading the pipe's memory. If the pipe were completed here, that memory could serve another connection meanwhile. So the
+        // loop is woken, and completes its side itself.
         if (receiving) _link.Input.CancelPendingRead();
         else _link.Input.Complete();
         Outgoing.Dispose();
         _link.Dispose();
     }
 
-    /// <summary>Lets what was queued leave, then closes.</summary>
+    /// <summary>Waits up to a second for the queued frames to leave, then closes.</summary>
     public async Task CloseAfterSendingAsync()
     {
         using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(1));
@@ -199,12 +205,17 @@ public sealed class FrameConnection : IDisposable
         }
         catch (OperationCanceledException)
         {
-            // It does not take them: it is closed without.
+            // The other side does not read them, so they are dropped.
         }
 
         Dispose();
     }
 
-    /// <summary>An IPv4 address as one, also if the port is open for IPv6.</summary>
-    public static IPEndPoint PlainAddressOf(IPEndPoint remote) => remote.Address.IsIPv4MappedToIPv6 ? new IPEndPoint(remote.Address.MapToIPv4(), remote.Port) : remote;
+    /// <summary>Unmaps an IPv4 address that arrived on a dual-stack socket.</summary>
+    public static IPEndPoint PlainAddressOf(IPEndPoint remote) =>
+        remote.Address.IsIPv4MappedToIPv6 ? new IPEndPoint(remote.Address.MapToIPv4(), remote.Port) : remote;
+
+    private static IPEndPoint? RemoteOf(Socket socket) => socket.AddressFamily == AddressFamily.Unix
+        ? null
+        : PlainAddressOf(socket.RemoteEndPoint as IPEndPoint ?? throw new SocketException((int)SocketError.NotConnected));
 }

@@ -1,11 +1,13 @@
+using System.ComponentModel;
 using System.Net;
 
 namespace KvStore.Protocol.Links;
 
 /// <summary>
-/// Connects to the first address of a host that accepts (RFC 8305, section 5). The next attempt starts when one fails, or after 250 ms. The earlier
-/// attempts go on meanwhile.
+/// Connects to the first address of a host that accepts (RFC 8305, section 5). The next attempt starts when one fails, or after 250 ms. The earlier attempts
+/// continue meanwhile.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class HappyEyeballs
 {
     private static readonly TimeSpan s_attemptDelay = TimeSpan.FromMilliseconds(250);
@@ -26,7 +28,8 @@ public static class HappyEyeballs
             {
                 if (next < addresses.Count) running.Add(AttemptAsync(addresses[next++], race.Token));
                 Task any = Task.WhenAny(running);
-                await any.WaitAsync(next < addresses.Count ? s_attemptDelay : Timeout.InfiniteTimeSpan, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await any.WaitAsync(next < addresses.Count ? s_attemptDelay : Timeout.InfiniteTimeSpan, cancellation)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 cancellation.ThrowIfCancellationRequested();
                 if (running.Find(attempt => attempt.IsCompleted) is not { } ended) continue;
                 running.Remove(ended);

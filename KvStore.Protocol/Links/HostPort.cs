@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
@@ -5,6 +6,7 @@ using System.Net.Sockets;
 namespace KvStore.Protocol.Links;
 
 /// <summary>"host:port"; an IPv6 host stands in brackets, "[::1]:7400". The host is kept without them.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct HostPort(string Host, int Port)
 {
     private const int LongestHostName = 253;
@@ -34,7 +36,7 @@ public readonly record struct HostPort(string Host, int Port)
     /// <summary>Whether it is an address that no other host reaches; other names than localhost are not resolved.</summary>
     public bool IsLoopback => Host == "localhost" || (IPAddress.TryParse(Host, out var address) && IPAddress.IsLoopback(address));
 
-    /// <summary>For a connection, which resolves a name.</summary>
+    /// <summary>Returns an endpoint to connect to. A name is resolved when connecting.</summary>
     public EndPoint ToEndPoint() => IPAddress.TryParse(Host, out var address) ? new IPEndPoint(address, Port) : new DnsEndPoint(Host, Port);
 
     public override string ToString() => Host.Contains(':') ? $"[{Host}]:{Port}" : $"{Host}:{Port}";

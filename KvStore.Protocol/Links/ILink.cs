@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using System.IO.Pipelines;
 
 namespace KvStore.Protocol.Links;
 
-/// <summary>The bytes of one connection, both ways. Who serves its socket is the link's affair.</summary>
+/// <summary>The byte stream of one connection, in both directions. The implementation decides which threads serve its socket.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public interface ILink : IDisposable
 {
     /// <summary>What has been received.</summary>
@@ -11,7 +13,7 @@ public interface ILink : IDisposable
     /// <summary>Bytes that the socket has taken.</summary>
     long BytesSent { get; }
 
-    /// <summary>Whether the link itself lets others run, even if it always has more.</summary>
+    /// <summary>Whether the link schedules fairly by itself: it yields to other connections even if it always has more input.</summary>
     bool TakesTurns { get; }
 
     /// <summary>Sends everything, one call at a time. False if the socket takes nothing any more.</summary>

@@ -5,18 +5,19 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace KvStore.Protocol.Links;
 
-/// <summary>Names a key: the SHA-256 of its public half. Whoever knows it needs no authority that vouches for the key.</summary>
+/// <summary>A pinned key: the SHA-256 of the public key. A client that knows it needs no certificate authority.</summary>
 /// <param name="High">The first 16 bytes, big-endian.</param>
-/// <param name="Low">The others.</param>
+/// <param name="Low">The last 16 bytes.</param>
 public readonly record struct KeyPin(UInt128 High, UInt128 Low)
 {
     internal const string ServerNameEnd = ".kvd";
 
     private const int Bytes = 32;
 
-    public static KeyPin Of(X509Certificate2 certificate) => TryRead(SHA256.HashData(certificate.PublicKey.ExportSubjectPublicKeyInfo()), out var pin) ? pin : default;
+    public static KeyPin Of(X509Certificate2 certificate) =>
+        TryRead(SHA256.HashData(certificate.PublicKey.ExportSubjectPublicKeyInfo()), out var pin) ? pin : default;
 
-    /// <summary>False if that is not as long as a pin.</summary>
+    /// <summary>Reads a pin. Returns false if the length is wrong.</summary>
     public static bool TryRead(ReadOnlySpan<byte> bytes, out KeyPin pin)
     {
         pin = bytes.Length == Bytes ? new KeyPin(BinaryPrimitives.ReadUInt128BigEndian(bytes), BinaryPrimitives.ReadUInt128BigEndian(bytes[16..])) : default;
@@ -33,7 +34,7 @@ public readonly record struct KeyPin(UInt128 High, UInt128 Low)
     /// <summary>43 letters, digits, '-' and '_'.</summary>
     public override string ToString() => Base64Url.EncodeToString(ToBytes());
 
-    /// <summary>The name by which a caller asks for this key: a node may have two.</summary>
+    /// <summary>The TLS server name (SNI) by which a client asks for this key. A node may have two.</summary>
     public string ServerName => $"{(ulong)(High >> 64):x16}{ServerNameEnd}";
 
     public byte[] ToBytes()

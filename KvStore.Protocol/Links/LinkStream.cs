@@ -3,12 +3,14 @@ using System.Runtime.CompilerServices;
 
 namespace KvStore.Protocol.Links;
 
-/// <summary>A link as the stream that <see cref="System.Net.Security.SslStream"/> needs: one reader and one writer at a time, and no blocking calls.</summary>
-/// <param name="link">Below.</param>
-/// <param name="takeTurn">
-/// Moves the work on a greeting to another thread. A greeting takes a millisecond or more, and the thread of the link serves other links, too.
+/// <summary>
+/// Adapts a link to the stream that <see cref="System.Net.Security.SslStream"/> needs: one reader and one writer at a time, and no blocking calls.
+/// </summary>
+/// <param name="link">The underlying link.</param>
+/// <param name="switchThread">
+/// Moves the work of a handshake to another thread. A handshake takes a millisecond or more, and the thread of the link serves other links, too.
 /// </param>
-internal sealed class LinkStream(ILink link, Func<Task> takeTurn) : Stream
+internal sealed class LinkStream(ILink link, Func<Task> switchThread) : Stream
 {
     private const int Idle = 0;
     private const int Decrypting = 1;
@@ -45,7 +47,7 @@ internal sealed class LinkStream(ILink link, Func<Task> takeTurn) : Stream
         set => throw new NotSupportedException();
     }
 
-    /// <returns>0 at the end, also if the owner of the link has given up.</returns>
+    /// <returns>0 at the end, also if the owner of the link has cancelled the read.</returns>
     /// <param name="buffer">If it is empty, this waits until something is there.</param>
     /// <param name="cancellationToken">Ends the waiting.</param>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
@@ -62,14 +64,14 @@ internal sealed class LinkStream(ILink link, Func<Task> takeTurn) : Stream
         var bytes = (int)Math.Min(buffer.Length, read.Buffer.Length);
         read.Buffer.Slice(0, bytes).CopyTo(buffer.Span);
         link.Input.AdvanceTo(read.Buffer.GetPosition(bytes));
-        if (_isHandshaking && bytes > 0) await takeTurn().WaitAsync(cancellationToken).ConfigureAwait(false);
+        if (_isHandshaking && bytes > 0) await switchThread().WaitAsync(cancellationToken).ConfigureAwait(false);
         return bytes;
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
     public override async ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
     {
-        if (!await link.SendAsync(buffer).ConfigureAwait(false)) throw new IOException("the other side takes nothing any more");
+        if (!await link.SendAsync(buffer).ConfigureAwait(false)) throw new IOException("the other side accepts no more data");
     }
 
     public override Task FlushAsync(CancellationToken cancellationToken) => Task.CompletedTask;

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
@@ -5,9 +6,10 @@ using System.Text;
 namespace KvStore.Protocol.Links;
 
 /// <summary>Where a node can be reached: a <see cref="HostPort"/>, or the path of its local socket, which is known by a slash.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class NodeAddress
 {
-    /// <summary>What Linux has room for (sun_path, without the last zero).</summary>
+    /// <summary>The limit of Linux (sun_path, without the last zero).</summary>
     private const int LongestPathBytes = 107;
 
     public static bool IsPath(string address) => address.Contains('/');
@@ -15,10 +17,13 @@ public static class NodeAddress
     /// <exception cref="FormatException">Neither host and port, nor a path that a socket can have.</exception>
     public static EndPoint Parse(string address)
     {
-        // That would repeat a secret in an error.
-        if (address.Contains("kvd://", StringComparison.Ordinal)) throw new FormatException("a kvd:// string is not an address: KvClient.ConnectAsync takes it as a whole");
+        // The usual error would repeat the secret.
+        if (address.Contains("kvd://", StringComparison.Ordinal))
+            throw new FormatException("a kvd:// connection string is not an address: KvClient.ConnectAsync takes it as a whole");
         if (IsPath(address)) return FaultOfPath(address) is { Length: > 0 } fault ? throw new FormatException(fault) : new UnixDomainSocketEndPoint(address);
-        return HostPort.TryParse(address, out var host) ? host.ToEndPoint() : throw new FormatException($"'{address}' is not host:port, or [address]:port for IPv6");
+        return HostPort.TryParse(address, out var host)
+            ? host.ToEndPoint()
+            : throw new FormatException($"'{address}' is not host:port, or [address]:port for IPv6");
     }
 
     /// <summary>What is wrong with the path of a socket; empty if nothing is.</summary>

@@ -1,13 +1,15 @@
+using System.ComponentModel;
 using System.IO.Pipelines;
 using System.Net.Sockets;
 using Pipelines.Sockets.Unofficial;
 
 namespace KvStore.Protocol.Links;
 
-/// <summary>A link for clients, and for the short questions of a node. The threads of the runtime serve it.</summary>
+/// <summary>A link for clients, and for a node's one-off requests. The threads of the runtime serve it.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class SocketLink(Socket socket) : ILink
 {
-    /// <summary>The thread that has something to send makes the system call itself, and wakes nobody.</summary>
+    /// <summary>The sending thread makes the system call itself, and wakes no other thread.</summary>
     private static readonly PipeOptions SendOptions = Inline(1 << 20);
 
     private static readonly PipeOptions ReceiveOptions = Inline(128 << 10);
@@ -31,7 +33,9 @@ public sealed class SocketLink(Socket socket) : ILink
 
     public void Dispose() => _connection.Dispose();
 
-    /// <param name="pauseBytes">So much is received before the reader looks at it. A frame may be larger, because bytes that the reader has examined do not count.</param>
+    /// <param name="pauseBytes">
+    /// So much is received before the reader looks at it. A frame may be larger, because bytes that the reader has examined do not count.
+    /// </param>
     private static PipeOptions Inline(int pauseBytes) => new(
         readerScheduler: PipeScheduler.Inline, writerScheduler: PipeScheduler.Inline, pauseWriterThreshold: pauseBytes, resumeWriterThreshold: pauseBytes / 2,
         minimumSegmentSize: 16 << 10, useSynchronizationContext: false);

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography;
@@ -6,9 +7,10 @@ using System.Security.Cryptography.X509Certificates;
 namespace KvStore.Protocol.Links;
 
 /// <summary>
-/// The key of a cluster. TLS wants it in a certificate. So one is made in memory at each start, and there is none that ends, or that somebody has
-/// to renew. Others compare the <see cref="Pin"/> and nothing else.
+/// The key of a cluster. TLS needs it in a certificate, so each start makes one in memory, and no certificate ever expires or needs replacing. Clients compare
+/// the <see cref="Pin"/> and nothing else.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class TlsKey : IDisposable
 {
     private static readonly DateTimeOffset s_begin = new(2000, 1, 1, 0, 0, 0, TimeSpan.Zero);
@@ -35,10 +37,10 @@ public sealed class TlsKey : IDisposable
     /// <param name="secret">From <see cref="Secret"/>.</param>
     public static TlsKey Of(ReadOnlySpan<byte> secret) => new(ECDsa.Create(new ECParameters { Curve = ECCurve.NamedCurves.nistP256, D = secret.ToArray() }));
 
-    /// <summary>The 32 bytes that must stay where they are.</summary>
+    /// <summary>Returns the 32 bytes of the private key.</summary>
     public byte[] Secret() => _key.ExportParameters(includePrivateParameters: true).D!;
 
-    /// <summary>For the side that is called.</summary>
+    /// <summary>Returns the options for the server side.</summary>
     public SslServerAuthenticationOptions ForAnswers() => new()
     {
         ServerCertificateContext = _context,
@@ -47,14 +49,15 @@ public sealed class TlsKey : IDisposable
         AllowTlsResume = false,
     };
 
-    /// <summary>For the side that calls.</summary>
+    /// <summary>Returns the options for the client side.</summary>
     /// <param name="credentials">Name the keys that the other side may show.</param>
     public static SslClientAuthenticationOptions ForCalls(Credentials credentials) => new()
     {
         TargetHost = credentials.Cluster.ServerName,
         EnabledSslProtocols = SslProtocols.Tls13,
-        RemoteCertificateValidationCallback = (_, certificate, _, _) => certificate is X509Certificate2 shown && credentials.For(KeyPin.Of(shown)) is not null,
-        CertificateChainPolicy = Nobody(),
+        RemoteCertificateValidationCallback = (_, certificate, _, _) =>
+            certificate is X509Certificate2 shown && credentials.For(KeyPin.Of(shown)) is not null,
+        CertificateChainPolicy = TrustNoAuthority(),
         AllowRenegotiation = false,
         AllowTlsResume = false,
     };
@@ -65,8 +68,8 @@ public sealed class TlsKey : IDisposable
         _key.Dispose();
     }
 
-    /// <summary>Before it asks us, the runtime looks for authorities that vouch for the certificate. It finds none here, and must not look elsewhere.</summary>
-    private static X509ChainPolicy Nobody() => new()
+    /// <summary>Before it calls the callback, the runtime builds a certificate chain. It finds no authority here, and must not look elsewhere.</summary>
+    private static X509ChainPolicy TrustNoAuthority() => new()
     {
         TrustMode = X509ChainTrustMode.CustomRootTrust,
         RevocationMode = X509RevocationMode.NoCheck,

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.IO.Pipelines;
 using System.Net.Security;
 using System.Security.Authentication;
@@ -5,7 +6,8 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace KvStore.Protocol.Links;
 
-/// <summary>Encrypts a link with TLS. Whoever serves the link below decrypts what comes, and runs the reader.</summary>
+/// <summary>Encrypts a link with TLS. The thread that serves the underlying link decrypts the input, and runs the reader.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class TlsLink : ILink
 {
     /// <summary>After so many bytes, <see cref="BytesSent"/> is brought up to date. Otherwise a slow connection would look like a dead one.</summary>
@@ -33,12 +35,13 @@ public sealed class TlsLink : ILink
 
     private TlsLink(ILink below, LinkStream stream, SslStream tls, KeyPin key) => (_below, _stream, _tls, Key) = (below, stream, tls, key);
 
-    /// <summary>That the side has which was called.</summary>
+    /// <summary>The key of the server side.</summary>
     public KeyPin Key { get; }
 
     /// <summary>Whether the server name that the caller sent names another key than <see cref="Key"/>.</summary>
     public bool WantedOtherKey =>
-        _tls.TargetHostName.EndsWith(KeyPin.ServerNameEnd, StringComparison.OrdinalIgnoreCase) && !_tls.TargetHostName.Equals(Key.ServerName, StringComparison.OrdinalIgnoreCase);
+        _tls.TargetHostName.EndsWith(KeyPin.ServerNameEnd, StringComparison.OrdinalIgnoreCase)
+        && !_tls.TargetHostName.Equals(Key.ServerName, StringComparison.OrdinalIgnoreCase);
 
     public PipeReader Input => _pipe.Reader;
 
@@ -46,11 +49,11 @@ public sealed class TlsLink : ILink
 
     public bool TakesTurns => _below.TakesTurns;
 
-    /// <summary>Waits for the greeting of the other side, and answers it.</summary>
-    /// <param name="below">Taken over, unless this fails.</param>
+    /// <summary>Performs the server side of the handshake.</summary>
+    /// <param name="below">The underlying link, which the result owns unless this fails.</param>
     /// <param name="keys">The caller says which one it expects. If that is none of them, the last one answers.</param>
     /// <param name="cancellation">Ends the waiting.</param>
-    /// <param name="takeTurn">Ends on the thread that computes the next part of the greeting. Null: any of the pool.</param>
+    /// <param name="takeTurn">Completes on the thread that computes the next step of the handshake. Null = any thread of the pool.</param>
     /// <exception cref="IOException">The connection has ended.</exception>
     /// <exception cref="AuthenticationException">The other side does not speak TLS, or has not the right key.</exception>
     public static Task<TlsLink> AnswerAsync(ILink below, IReadOnlyList<TlsKey> keys, CancellationToken cancellation, Func<Task>? takeTurn = null)
@@ -68,8 +71,8 @@ public sealed class TlsLink : ILink
             takeTurn);
     }
 
-    /// <summary>Greets the other side.</summary>
-    /// <param name="below">Taken over, unless this fails.</param>
+    /// <summary>Performs the client side of the handshake.</summary>
+    /// <param name="below">The underlying link, which the result owns unless this fails.</param>
     /// <param name="credentials">Name the keys that the other side may have.</param>
     /// <param name="cancellation">Ends the waiting.</param>
     /// <inheritdoc cref="AnswerAsync"/>
@@ -81,7 +84,8 @@ public sealed class TlsLink : ILink
         try
         {
             return await HandshakeAsync(
-                below, tls => tls.AuthenticateAsClientAsync(options, cancellation), tls => KeyPin.Of((X509Certificate2)tls.RemoteCertificate!)).ConfigureAwait(false);
+                below, tls => tls.AuthenticateAsClientAsync(options, cancellation), tls => KeyPin.Of((X509Certificate2)tls.RemoteCertificate!))
+                .ConfigureAwait(false);
         }
         catch (AuthenticationException failure) when (hasOtherKey)
         {
@@ -130,7 +134,7 @@ public sealed class TlsLink : ILink
         _below.Dispose();
     }
 
-    /// <summary>RFC 8446, section 6.1. Nobody waits for it: the socket takes it at once, or the other side has stopped reading.</summary>
+    /// <summary>Sends close_notify (RFC 8446, section 6.1). It is not awaited: the socket takes it at once, or the other side has stopped reading.</summary>
     private async Task SendCloseNotifyAsync()
     {
         try
@@ -143,25 +147,26 @@ public sealed class TlsLink : ILink
         }
     }
 
-    private static async Task<TlsLink> HandshakeAsync(ILink below, Func<SslStream, Task> greet, Func<SslStream, KeyPin> keyOf, Func<Task>? takeTurn = null)
+    private static async Task<TlsLink> HandshakeAsync(
+        ILink below, Func<SslStream, Task> authenticate, Func<SslStream, KeyPin> keyOf, Func<Task>? switchThread = null)
     {
-        var stream = new LinkStream(below, takeTurn ?? SwitchToPoolAsync);
+        var stream = new LinkStream(below, switchThread ?? SwitchToPoolAsync);
         var tls = new SslStream(stream, leaveInnerStreamOpen: true);
         try
         {
-            await greet(tls).ConfigureAwait(false);
+            await authenticate(tls).ConfigureAwait(false);
         }
         catch (Exception failure)
         {
             stream.EndHandshake();
             await tls.DisposeAsync().ConfigureAwait(false);
-            if (failure is NotSupportedException) throw new AuthenticationException("that was no greeting", failure);
+            if (failure is NotSupportedException) throw new AuthenticationException("that was no TLS handshake", failure);
             throw;
         }
 
         stream.EndHandshake();
 
-        // Others wait for the thread that has computed the greeting, and a caller that sends without a pause would keep it.
+        // Other handshakes wait for this thread, and a client that sends without a pause would keep it.
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         var link = new TlsLink(below, stream, tls, keyOf(tls));
         _ = link.ReceiveAsync();

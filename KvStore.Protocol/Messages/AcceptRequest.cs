@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -14,13 +15,14 @@ public enum AcceptedRisk : byte
 }
 
 /// <summary>
-/// An operator accepts that acknowledged writes may be missing. Only the local socket of a member takes that.
+/// An operator accepts that acknowledged writes may be missing. Only a member's local socket accepts the request.
 /// <code>
 /// u8 risk
 /// </code>
 /// </summary>
 public sealed record AcceptRequest(AcceptedRisk Risk)
 {
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -29,6 +31,7 @@ public sealed record AcceptRequest(AcceptedRisk Risk)
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static AcceptRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
@@ -39,9 +42,10 @@ public sealed record AcceptRequest(AcceptedRisk Risk)
 }
 
 /// <summary>The answer to an <see cref="AcceptRequest"/>.</summary>
-/// <param name="Nodes">List of strings: the names of the members that it was about. Empty if there was nothing to accept.</param>
+/// <param name="Nodes">The names of the members concerned. Empty if there was nothing to accept.</param>
 public sealed record AcceptReply(IReadOnlyList<string> Nodes)
 {
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -50,6 +54,7 @@ public sealed record AcceptReply(IReadOnlyList<string> Nodes)
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static AcceptReply Decode(ReadOnlySpan<byte> body) =>
         new(WireReader.OpenAtEnd(body).ReadList(static (ref WireReader element) => element.ReadString(), ushort.MaxValue));
 }

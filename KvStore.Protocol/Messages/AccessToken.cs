@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Security.Cryptography;
 using KvStore.Protocol.Wire;
 
@@ -6,18 +7,18 @@ namespace KvStore.Protocol.Messages;
 /// <summary>What a client may do.</summary>
 public enum AccessRole : byte
 {
-    /// <summary>See how the cluster is.</summary>
+    /// <summary>The client may read the cluster's status.</summary>
     Monitor = 1,
 
-    /// <summary>That, and read.</summary>
+    /// <summary>The client may also read records.</summary>
     Read = 2,
 
-    /// <summary>That, and write.</summary>
+    /// <summary>The client may also write records.</summary>
     Write = 3,
 }
 
 /// <summary>
-/// Lets a client in that knows its secret. The cluster knows only the hash.
+/// Admits the clients that know its secret. The cluster stores only the hash.
 /// <code>
 /// string name, u8 role, list of bytes prefix, bytes hash, bytes next hash, u64 end
 /// </code>
@@ -26,48 +27,50 @@ public enum AccessRole : byte
 /// <param name="Role">What it allows.</param>
 public sealed record AccessToken(string Name, AccessRole Role)
 {
-    /// <summary>The name of the token that says what callers without a secret may do, also those that do not encrypt.</summary>
+    /// <summary>The name of the token for anonymous callers, including those that do not encrypt.</summary>
     public const string Anybody = "anybody";
 
     public const int SecretBytes = 16;
 
     public const int MostNameBytes = 64;
 
-    /// <summary>How many a cluster can have.</summary>
+    /// <summary>The maximum number of tokens in a cluster.</summary>
     public const int Most = 1_000;
 
-    /// <summary>How many prefixes a token can have.</summary>
+    /// <summary>The maximum number of prefixes of a token.</summary>
     public const int MostPrefixes = 16;
 
-    /// <summary>It allows keys that begin with one of these. Empty: all keys.</summary>
+    /// <summary>The key prefixes that the token allows. Empty = all keys.</summary>
     public IReadOnlyList<ReadOnlyMemory<byte>> Prefixes { get; init; } = [];
 
     /// <summary>SHA-256 of the secret.</summary>
     public required ReadOnlyMemory<byte> Hash { get; init; }
 
-    /// <summary>Of a second secret that is to take the place of the first. Empty: there is none.</summary>
+    /// <summary>The hash of a second secret that is to replace the first. Empty if there is none.</summary>
     public ReadOnlyMemory<byte> NextHash { get; init; }
 
-    /// <summary>In the cluster's time, milliseconds since the Unix epoch. 0 = never.</summary>
+    /// <summary>When the token expires, in cluster time: milliseconds since the Unix epoch. 0 = never.</summary>
     public ulong EndsMs { get; init; }
 
-    /// <summary>Another one after each change of a secret.</summary>
+    /// <summary>Both hashes. The value changes with each change of a secret.</summary>
     public ReadOnlyMemory<byte> Secrets => (byte[])[.. Hash.Span, .. NextHash.Span];
 
-    /// <summary>Whether somebody still has to replace the first secret by the second.</summary>
+    /// <summary>Whether a rotation is unfinished, so that both secrets are valid.</summary>
     public bool IsBeingReplaced => !NextHash.IsEmpty;
 
-    /// <summary>Of no secret that anybody could find.</summary>
+    /// <summary>A hash that no known secret has.</summary>
     public static ReadOnlyMemory<byte> NoHash { get; } = new byte[SHA256.HashSizeInBytes];
 
-    /// <summary>Only the second secret counts from now on.</summary>
+    /// <summary>Returns the token with only its second secret.</summary>
     public AccessToken Replaced() => this with { Hash = NextHash, NextHash = default };
 
     public static byte[] HashOf(ReadOnlySpan<byte> secret) => SHA256.HashData(secret);
 
     /// <param name="hash">From <see cref="HashOf"/>.</param>
-    public bool Has(ReadOnlySpan<byte> hash) => CryptographicOperations.FixedTimeEquals(Hash.Span, hash) | CryptographicOperations.FixedTimeEquals(NextHash.Span, hash);
+    public bool Has(ReadOnlySpan<byte> hash) =>
+        CryptographicOperations.FixedTimeEquals(Hash.Span, hash) | CryptographicOperations.FixedTimeEquals(NextHash.Span, hash);
 
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(ref WireWriter writer)
     {
         writer.String(Name);
@@ -79,15 +82,22 @@ public sealed record AccessToken(string Name, AccessRole Role)
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static AccessToken Decode(ref WireReader reader)
     {
         var name = reader.ReadString();
-        var role = reader.ReadUInt8() is >= 1 and <= 3 and var known ? (AccessRole)known : throw new WireException(WireError.Malformed, "this release does not know the role of a token");
+        var role = reader.ReadUInt8() is >= 1 and <= 3 and var known
+            ? (AccessRole)known
+            : throw new WireException(WireError.Malformed, "this release does not know the role of a token");
         return new AccessToken(name, role)
         {
             Prefixes = reader.ReadList(static (ref WireReader element) => (ReadOnlyMemory<byte>)element.ReadBytes16().ToArray(), MostPrefixes),
-            Hash = reader.ReadBytes16() is { Length: SHA256.HashSizeInBytes } hash ? hash.ToArray() : throw new WireException(WireError.Malformed, "a token without the hash of its secret"),
-            NextHash = reader.ReadBytes16() is { Length: 0 or SHA256.HashSizeInBytes } next ? next.ToArray() : throw new WireException(WireError.Malformed, "the second hash of a token is not a whole one"),
+            Hash = reader.ReadBytes16() is { Length: SHA256.HashSizeInBytes } hash
+                ? hash.ToArray()
+                : throw new WireException(WireError.Malformed, "a token without the hash of its secret"),
+            NextHash = reader.ReadBytes16() is { Length: 0 or SHA256.HashSizeInBytes } next
+                ? next.ToArray()
+                : throw new WireException(WireError.Malformed, "the second hash of a token has the wrong length"),
             EndsMs = reader.ReadUInt64(),
         };
     }

@@ -1,16 +1,18 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>
-/// Gives a secured cluster another key, or ends the one before. Only the local socket of a member takes that. The reply is empty.
+/// Rotates the key of a secured cluster, or retires the previous key. Only a member's local socket accepts it. The reply is empty.
 /// <code>
-/// u8 flags (1 end the one before)
+/// u8 flags (1 retire the previous key)
 /// </code>
 /// </summary>
 public sealed record ChangeKeyRequest(bool EndsOlder)
 {
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -19,6 +21,7 @@ public sealed record ChangeKeyRequest(bool EndsOlder)
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static ChangeKeyRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -11,30 +12,31 @@ namespace KvStore.Protocol.Messages;
 /// </remarks>
 public sealed record ChangeReply
 {
-    /// <summary>Of the topology that says so. A member that has this one, or a newer one, acts on the change.</summary>
+    /// <summary>The topology version with the change. A member that has this one, or a newer one, acts on the change.</summary>
     public required ulong Version { get; init; }
 
-    /// <summary>What it began, or cancelled; or what an earlier request for the same began. Null if there is nothing to wait for.</summary>
+    /// <summary>The operation that the request, or an earlier equal one, began or cancelled. Null if there is nothing to wait for.</summary>
     public ClusterOperation? Operation { get; init; }
 
-    /// <summary>Older operations about the same nodes, which it ended.</summary>
+    /// <summary>Older operations on the same nodes, which the request ended.</summary>
     public IReadOnlyList<ClusterOperation> Ended { get; init; } = [];
 
     /// <summary>How many replicas are copied to other nodes.</summary>
     public uint Replicas { get; init; }
 
-    /// <summary>How many the cluster has.</summary>
+    /// <summary>The number of replicas in the cluster.</summary>
     public uint AllReplicas { get; init; }
 
-    /// <summary>How large the copied ones are, about.</summary>
+    /// <summary>The approximate size of the replicas to copy.</summary>
     public ulong Bytes { get; init; }
 
-    /// <summary>What is missing without a node that cannot be reached. Empty if nothing is.</summary>
+    /// <summary>What is lost by not waiting for an unreachable node, as a sentence. Empty if nothing is.</summary>
     public string GivenUp { get; init; } = "";
 
     /// <summary>How long the copying takes at least: each node copies no faster than <c>move_rate</c>.</summary>
     public uint Seconds { get; init; }
 
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -50,6 +52,7 @@ public sealed record ChangeReply
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static ChangeReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);

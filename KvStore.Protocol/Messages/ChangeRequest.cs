@@ -1,9 +1,10 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
-/// <summary>A change of the cluster, as somebody wants it. Members are called by their names.</summary>
+/// <summary>A request to change the topology. Members are identified by name.</summary>
 /// <remarks>
 /// <code>
 /// u8 kind, u8 flags (1 plan), then
@@ -20,61 +21,80 @@ public abstract record ChangeRequest
     {
     }
 
-    /// <summary>Nothing is changed. The answer says what would be.</summary>
+    /// <summary>Whether this is a dry run. Nothing is changed, and the reply says what would be.</summary>
     public bool IsPlan { get; init; }
 
     /// <summary>An empty node becomes a member.</summary>
     public sealed record Join(NewMember Node) : ChangeRequest;
 
-    /// <summary>A member gives its data to the others, and then goes.</summary>
+    /// <summary>A member's replicas move to the others, and then it is removed.</summary>
     public sealed record Leave(string Node) : ChangeRequest;
 
-    /// <summary>An empty node takes the places of a member, which goes.</summary>
+    /// <summary>An empty node takes over the replicas of a member, which is removed.</summary>
     public sealed record Replace(string Node, NewMember By) : ChangeRequest;
 
-    /// <summary>The data is spread again, after the weights of some members have changed.</summary>
+    /// <summary>The replicas are rebalanced, with new weights for some members.</summary>
     public sealed record Rebalance(IReadOnlyList<(string Node, uint Weight)> Weights) : ChangeRequest;
 
-    /// <summary>An operation ends, and what it has moved goes back where that is necessary.</summary>
+    /// <summary>An operation is cancelled, and what it has moved goes back where that is necessary.</summary>
     public sealed record Cancel(ulong Operation) : ChangeRequest;
 
-    /// <summary>No replica begins on another node until somebody resumes.</summary>
+    /// <summary>No replica move starts until an operator resumes.</summary>
     public sealed record Pause : ChangeRequest;
 
     public sealed record Resume : ChangeRequest;
 
-    /// <summary>What has reached its aim ends. The cluster asks for this by itself.</summary>
+    /// <summary>Operations whose moves are complete end. The cluster sends this itself.</summary>
     public sealed record Finish : ChangeRequest;
 
-    /// <summary>Others take the places of a member that stays away. If it returns before they have them, it keeps them. The cluster asks for this by itself.</summary>
+    /// <summary>The replicas of a dead member move to others. If it returns before they have moved, it keeps them. The cluster sends this itself.</summary>
     public sealed record Retire(string Node) : ChangeRequest;
 
-    /// <summary>A member is reached at another address. Members ask for this when they have checked it.</summary>
+    /// <summary>A member's address changes. Members send this when they have verified the new one.</summary>
     public sealed record Relocate(string Node, string Address) : ChangeRequest;
 
-    /// <summary>Nobody waits any more for the fast writes of a node that is no member: it has handed them over, or never returns.</summary>
+    /// <summary>The cluster stops waiting for the fast writes of a removed node, which has handed them over or never returns.</summary>
     public sealed record Forget(ushort Node) : ChangeRequest;
 
-    /// <summary>A token lets clients in from now on. One of the same name gives way.</summary>
-    /// <param name="Before">The <see cref="AccessToken.Secrets"/> of that one. Empty: there must be none.</param>
+    /// <summary>A token is created, or replaces the one of the same name.</summary>
+    /// <param name="Before">The <see cref="AccessToken.Secrets"/> of the replaced token. Empty = there must be none.</param>
     public sealed record Admit(AccessToken Token, ReadOnlyMemory<byte> Before = default) : ChangeRequest;
 
-    /// <summary>A token lets nobody in any more.</summary>
+    /// <summary>A token is revoked.</summary>
     public sealed record Revoke(string Token) : ChangeRequest;
 
-    /// <summary>The secrets of the cluster from now on, the newest last. One of them is a present one. A member asks for this when an operator wants it.</summary>
+    /// <summary>The cluster's secrets from now on, the newest last. One of them must be a current one. A member sends this for an operator.</summary>
     public sealed record ChangeSecrets(IReadOnlyList<ReadOnlyMemory<byte>> Secrets, bool IsOldForClients) : ChangeRequest;
 
-    /// <summary>The cluster may write what only a newer release can read, as soon as all members run that one.</summary>
+    /// <summary>The feature level rises, which rules out a downgrade. All members must run the newer release.</summary>
     public sealed record FinalizeUpgrade : ChangeRequest;
 
-    /// <summary>All members have run a newer release for another hour, or have just changed theirs. The cluster asks for this by itself.</summary>
+    /// <summary>All members have run a newer release for another hour, or have just changed theirs. The cluster sends this itself.</summary>
     public sealed record CountTrial : ChangeRequest;
 
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
-        writer.UInt8(this switch { Join => 1, Leave => 2, Replace => 3, Rebalance => 4, Cancel => 5, Pause => 6, Resume => 7, Finish => 8, Retire => 9, Relocate => 10, Forget => 11, Admit => 12, Revoke => 13, ChangeSecrets => 14, FinalizeUpgrade => 15, _ => 16 });
+        writer.UInt8(this switch
+        {
+            Join => 1,
+            Leave => 2,
+            Replace => 3,
+            Rebalance => 4,
+            Cancel => 5,
+            Pause => 6,
+            Resume => 7,
+            Finish => 8,
+            Retire => 9,
+            Relocate => 10,
+            Forget => 11,
+            Admit => 12,
+            Revoke => 13,
+            ChangeSecrets => 14,
+            FinalizeUpgrade => 15,
+            _ => 16,
+        });
         writer.Bool(IsPlan);
         switch (this)
         {
@@ -124,11 +144,13 @@ public abstract record ChangeRequest
         writer.Complete();
     }
 
-    /// <summary>Whether only members may ask for it: an operator goes through one of them.</summary>
-    /// <param name="body">Encoded.</param>
+    /// <summary>Whether only members may send the request. An operator goes through one of them.</summary>
+    /// <param name="body">The encoded request.</param>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static bool IsForMembers(ReadOnlySpan<byte> body) => body is [14, ..];
 
     /// <exception cref="WireException">Truncated or malformed, or a change that this release does not know.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static ChangeRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
@@ -149,7 +171,8 @@ public abstract record ChangeRequest
             11 => new Forget(reader.ReadUInt16()),
             12 => new Admit(AccessToken.Decode(ref reader), reader.ReadBytes16().ToArray()),
             13 => new Revoke(reader.ReadString()),
-            14 when reader.ReadBool() is var isOld => new ChangeSecrets(reader.ReadList(static (ref WireReader element) => (ReadOnlyMemory<byte>)element.ReadBytes16().ToArray(), 2), isOld),
+            14 when reader.ReadBool() is var isOld =>
+                new ChangeSecrets(reader.ReadList(static (ref WireReader element) => (ReadOnlyMemory<byte>)element.ReadBytes16().ToArray(), 2), isOld),
             15 => new FinalizeUpgrade(),
             16 => new CountTrial(),
             _ => throw new WireException(WireError.Malformed, $"this release does not know change {kind} of a cluster"),

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -94,6 +95,7 @@ public sealed record ClusterOperation
         return now;
     }
 
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(ref WireWriter writer)
     {
         writer.UInt64(Id);
@@ -111,6 +113,7 @@ public sealed record ClusterOperation
     }
 
     /// <exception cref="WireException">Truncated.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static ClusterOperation Decode(ref WireReader reader) => new()
     {
         Id = reader.ReadUInt64(),

@@ -1,28 +1,29 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
-/// <summary>Why a write that was taken without a primary, or cut from a primary's log, does not have its key.</summary>
+/// <summary>Why a merged fast write lost. Such a write was detached, or was truncated from a primary's log.</summary>
 public enum ConflictReason : byte
 {
-    /// <summary>It has its key.</summary>
+    /// <summary>The write did not lose.</summary>
     None = 0,
 
-    /// <summary>A primary took a write of the key that the loser's node had not seen.</summary>
+    /// <summary>A primary accepted a write of the key that the loser's node had not seen.</summary>
     Superseded = 1,
 
-    /// <summary>Another write of the same kind is newer.</summary>
+    /// <summary>Another merged write of the key is newer.</summary>
     LaterWrite = 2,
 
-    /// <summary>The loser's node was away for so long that the key may have been deleted meanwhile.</summary>
+    /// <summary>The write is older than the GC horizon: its node was away for so long that a tombstone of the key may have been dropped.</summary>
     BelowFloor = 3,
 
     /// <summary>The loser is a batch, and would have replaced more than 16 MiB of values that other cut-off nodes wrote.</summary>
     ReplacesTooMuch = 4,
 }
 
-/// <summary>A write that lost against another one of its key. The journal of its partition keeps it in this form.</summary>
+/// <summary>A write that lost against another one of its key, as the conflict journal of its partition keeps it.</summary>
 /// <remarks>
 /// On the wire and in the journal: u8 reason, u8 1 = a deletion, u64 ticks and u16 node of the loser, u64 its expiry in ms since the Unix epoch (0 =
 /// never), the winner's revision (none if the key is absent), key (u16 length), value (u32 length).
@@ -31,17 +32,17 @@ public sealed record Conflict
 {
     public required ConflictReason Reason { get; init; }
 
-    /// <summary>The hybrid time of the loser. With the node it names the write.</summary>
+    /// <summary>The hybrid timestamp of the loser. With the node, it identifies the write.</summary>
     public required ulong Ticks { get; init; }
 
     public required ushort Node { get; init; }
 
-    /// <summary>The loser had deleted the key.</summary>
+    /// <summary>Whether the loser was a deletion.</summary>
     public bool IsDeletion { get; init; }
 
     public ulong ExpiresAtMs { get; init; }
 
-    /// <summary>None if the key was absent after the conflict, also if the winner was a deletion.</summary>
+    /// <summary>The winner's revision. None if the key was absent after the conflict, also if the winner was a deletion.</summary>
     public WireRevision Winner { get; init; }
 
     public required ReadOnlyMemory<byte> Key { get; init; }
@@ -51,6 +52,7 @@ public sealed record Conflict
     /// <summary>Whether the key is as the winner left it.</summary>
     public bool IsWinner(in ReadResult now) => now.Revision == Winner || (Winner.IsNone && !now.Found);
 
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -59,6 +61,7 @@ public sealed record Conflict
     }
 
     /// <exception cref="WireException">Truncated.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static Conflict Decode(ReadOnlySpan<byte> bytes)
     {
         var reader = WireReader.OpenAtEnd(bytes);

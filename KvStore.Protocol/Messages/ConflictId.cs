@@ -1,18 +1,19 @@
 using System.Buffers;
+using System.ComponentModel;
 using System.Globalization;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>
-/// Names a conflict by its place in the journal of its partition. As text: <c>partition.index.operation</c>. It is also the body of the requests that read
-/// and end conflicts: u16 partition, u64 index, u16 operation.
+/// Identifies a conflict by its position in the journal of its partition. As text: <c>partition.index.operation</c>. It is also the body of the requests that
+/// read and remove conflicts: u16 partition, u64 index, u16 operation.
 /// </summary>
-/// <param name="Index">Of the log entry that found the conflict.</param>
+/// <param name="Index">The index of the log entry that found the conflict.</param>
 /// <param name="Operation">The operation of this entry, from 0.</param>
 public readonly record struct ConflictId(ushort Partition, ulong Index, ushort Operation)
 {
-    /// <summary>The first place behind this one.</summary>
+    /// <summary>The first position after this one.</summary>
     public ConflictId Next => Operation < ushort.MaxValue ? this with { Operation = (ushort)(Operation + 1) } : new ConflictId(Partition, Index + 1, 0);
 
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Partition}.{Index}.{Operation}");
@@ -30,6 +31,7 @@ public readonly record struct ConflictId(ushort Partition, ulong Index, ushort O
         return true;
     }
 
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -38,6 +40,7 @@ public readonly record struct ConflictId(ushort Partition, ulong Index, ushort O
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static ConflictId Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);

@@ -5,10 +5,10 @@ namespace KvStore.Protocol.Messages;
 /// <summary>When a write is acknowledged.</summary>
 public enum WriteMode : byte
 {
-    /// <summary>When the primary's log holds it durably.</summary>
+    /// <summary>Acknowledged when one disk has it: the primary's or, in a detached write, that of another replica. It can lose a conflict.</summary>
     Fast = 1,
 
-    /// <summary>When a majority holds it durably and the primary has applied it.</summary>
+    /// <summary>Acknowledged when a majority has it on disk, and the primary has applied it. Strong writes are linearizable.</summary>
     Strong = 2,
 }
 
@@ -21,10 +21,10 @@ public enum ReadConsistency : byte
     /// </summary>
     Local = 1,
 
-    /// <summary>Linearizable.</summary>
+    /// <summary>A linearizable read: the primary confirms its leadership with a majority first (Raft's ReadIndex).</summary>
     Quorum = 2,
 
-    /// <summary>The state of any replica. It may be old, and the answer says how old at most.</summary>
+    /// <summary>The state of any replica. It may be stale, and the result says by how much at most.</summary>
     Nearest = 3,
 }
 
@@ -33,16 +33,17 @@ public enum Outcome : byte
 {
     /// <summary>The request was not a write.</summary>
     None = 0,
+    /// <summary>The write has taken effect.</summary>
     Applied = 1,
 
-    /// <summary>It has no effect now and never will.</summary>
+    /// <summary>The write has no effect now, and never will.</summary>
     NotApplied = 2,
 
-    /// <summary>It may have an effect, now or later.</summary>
+    /// <summary>The write may have an effect, now or later.</summary>
     Unknown = 3,
 }
 
-/// <summary>The names of these values for people, and the checks of received ones.</summary>
+/// <summary>The display names of these values, and the checks of received ones.</summary>
 public static class ConsistencyNames
 {
     public static string Name(this WriteMode mode) => mode == WriteMode.Strong ? "strong" : "fast";

@@ -1,17 +1,19 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>
-/// Tells the node that gets it to hand over what it leads, and to let others lead until it restarts. Repeat it until the <see cref="DrainReply"/> is all zeros.
+/// Tells the receiver to transfer its leadership, and not to lead until it restarts. Repeat it until the <see cref="DrainReply"/> is all zeros.
 /// <code>
 /// u8 flags (1 undo)
 /// </code>
 /// </summary>
-/// <param name="IsUndo">It may lead again.</param>
+/// <param name="IsUndo">Ends the drain, so that the node may lead again.</param>
 public readonly record struct DrainRequest(bool IsUndo)
 {
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -20,6 +22,7 @@ public readonly record struct DrainRequest(bool IsUndo)
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static DrainRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
@@ -29,11 +32,12 @@ public readonly record struct DrainRequest(bool IsUndo)
     }
 }
 
-/// <summary>What the others still have to take from the node.</summary>
+/// <summary>What is left to drain from the node.</summary>
 /// <param name="Led">u32: the partitions that it leads.</param>
 /// <param name="AtRiskWrites">u64: the fast writes that it has acknowledged, and that no majority has, as far as it knows. Only its disk may have them.</param>
 public readonly record struct DrainReply(uint Led, ulong AtRiskWrites)
 {
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -43,6 +47,7 @@ public readonly record struct DrainReply(uint Led, ulong AtRiskWrites)
     }
 
     /// <exception cref="WireException">Truncated.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static DrainReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);

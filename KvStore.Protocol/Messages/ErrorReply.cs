@@ -1,18 +1,23 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
-/// <summary>A replica that was needed and did not take part. The reason is one lower-case word: <c>down</c>, <c>no_answer</c>, <c>disk_full</c>, <c>fenced</c> ...</summary>
+/// <summary>
+/// A replica that was needed and did not take part. The reason is one lower-case word: <c>down</c>, <c>no_answer</c>, <c>disk_full</c>, <c>fenced</c> ...
+/// </summary>
 public readonly record struct MissingNode(ushort Node, string Reason)
 {
     private const int Most = 1000;
 
-    internal static void WriteList(ref WireWriter writer, IReadOnlyList<MissingNode> list) => writer.List(list, static (ref WireWriter element, MissingNode missing) =>
+    internal static void WriteList(ref WireWriter writer, IReadOnlyList<MissingNode> list) => writer.List(list, WriteOne);
+
+    private static void WriteOne(ref WireWriter element, MissingNode missing)
     {
         element.UInt16(missing.Node);
         element.String(ErrorReply.Clip(missing.Reason));
-    });
+    }
 
     internal static MissingNode[] ReadList(ref WireReader reader) =>
         reader.ReadList(static (ref WireReader element) => new MissingNode(element.ReadUInt16(), element.ReadString()), Most);
@@ -26,13 +31,14 @@ public readonly record struct MissingNode(ushort Node, string Reason)
 /// list of missing nodes, each: u16 node, string reason
 /// </code>
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ErrorReply
 {
     private const int MaxTextChars = 1000;
 
     public required KvError Code { get; init; }
 
-    /// <summary>For a person: one sentence, no secrets.</summary>
+    /// <summary>One sentence for display, without secrets.</summary>
     public required string Message { get; init; }
 
     /// <summary>What to do about it. May be empty.</summary>
@@ -41,7 +47,7 @@ public sealed record ErrorReply
     /// <summary><see cref="Outcome.None"/> unless the request was a write.</summary>
     public Outcome Outcome { get; init; }
 
-    /// <summary>The same request may succeed later without anybody changing it.</summary>
+    /// <summary>Whether the same request may succeed later, unchanged.</summary>
     public bool Retryable { get; init; }
 
     public ushort? Partition { get; init; }

@@ -28,7 +28,7 @@ public sealed record ExplainReplica
 
     public string Zone { get; init; } = "";
 
-    /// <summary>Whether its node answered the one that was asked.</summary>
+    /// <summary>Whether its node answered the node that was asked.</summary>
     public bool Reachable { get; init; }
 
     /// <summary>What is wrong with it or its node, as a clause that follows the name: `is down`. Empty if nothing is wrong.</summary>
@@ -37,7 +37,7 @@ public sealed record ExplainReplica
     /// <summary>Unknown: it did not answer, or has halted. Then nothing is known of the following fields either.</summary>
     public ReplicaRole Role { get; init; }
 
-    /// <summary>The replica is the primary, or follows one.</summary>
+    /// <summary>Whether the replica is the primary, or follows one.</summary>
     public bool LeaderKnown { get; init; }
 
     public ulong Term { get; init; }
@@ -48,10 +48,10 @@ public sealed record ExplainReplica
 
     public ulong CommitIndex { get; init; }
 
-    /// <summary>There is a live record.</summary>
+    /// <summary>Whether there is a live record.</summary>
     public bool Found { get; init; }
 
-    /// <summary>There is a deletion mark.</summary>
+    /// <summary>Whether there is a tombstone.</summary>
     public bool Tombstone { get; init; }
 
     /// <summary>The revision of the record or the tombstone. None if there is neither.</summary>

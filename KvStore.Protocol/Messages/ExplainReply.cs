@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -20,7 +21,7 @@ public sealed record ExplainReply
 
     public required ushort Partition { get; init; }
 
-    /// <summary>P.</summary>
+    /// <summary>The number of partitions in the cluster.</summary>
     public required uint PartitionCount { get; init; }
 
     /// <summary>The partition's own position on the ring.</summary>
@@ -40,6 +41,7 @@ public sealed record ExplainReply
     /// <summary>An older node does not send it: then <see cref="ExplainVerdict.Why"/> is empty.</summary>
     public ExplainVerdict FastWrite { get; init; } = new(false, "");
 
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -57,6 +59,7 @@ public sealed record ExplainReply
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static ExplainReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -6,6 +7,7 @@ namespace KvStore.Protocol.Messages;
 /// <summary>Asks where a key lives, and what every replica knows about it: u16 n + n bytes key.</summary>
 public sealed record ExplainRequest(ReadOnlyMemory<byte> Key)
 {
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -14,6 +16,7 @@ public sealed record ExplainRequest(ReadOnlyMemory<byte> Key)
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static ExplainRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);

@@ -1,20 +1,22 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>
 /// Some records of a partition, in key order.
-/// <code>u16 node, u64 copy, u8 flags (1 more), u64 term, u64 index, u32 n + n bytes records (<see cref="Snapshots.SnapshotRecord"/>)</code>
+/// <code>u16 node, u64 export, u8 flags (1 more), u64 term, u64 index, u32 n + n bytes records (<see cref="Snapshots.SnapshotRecord"/>)</code>
 /// </summary>
-/// <param name="Node">That has the copy.</param>
-/// <param name="Copy">Its number at this node.</param>
-/// <param name="More">There are more records.</param>
-/// <param name="Term">Of the last entry that the copy reflects.</param>
-/// <param name="Index">Of this entry.</param>
-/// <param name="Records">Those of users that are not deleted and had not expired.</param>
+/// <param name="Node">The node that serves the export.</param>
+/// <param name="Copy">The id of the export on that node.</param>
+/// <param name="More">Whether more records follow.</param>
+/// <param name="Term">The term of the last entry that the export reflects.</param>
+/// <param name="Index">The index of that entry.</param>
+/// <param name="Records">The user records that are neither deleted nor expired.</param>
 public sealed record ExportReply(ushort Node, ulong Copy, bool More, ulong Term, ulong Index, ReadOnlyMemory<byte> Records)
 {
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -29,6 +31,7 @@ public sealed record ExportReply(ushort Node, ulong Copy, bool More, ulong Term,
 
     /// <summary>Copies the records.</summary>
     /// <exception cref="WireException">Truncated or malformed.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static ExportReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);

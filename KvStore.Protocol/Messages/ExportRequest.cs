@@ -1,17 +1,19 @@
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>
-/// Asks for the next records of a partition, as of one moment. The first request begins a copy at the partition's primary. It reflects every strong write that was
-/// acknowledged before. The others name the copy as the first reply did. A copy that nobody asks for ends after half a minute.
-/// <code>u16 partition, u16 node, u64 copy, u32 number of the wanted part</code>
+/// Asks for the next records of a point-in-time export of a partition. The first request begins the export at the primary. It reflects every strong write
+/// that was acknowledged before. Later requests name the export as the first reply did. An idle export ends after half a minute.
+/// <code>u16 partition, u16 node, u64 export, u32 number of the wanted part</code>
 /// </summary>
-/// <param name="Node">That has the copy. 0 = begin one.</param>
-/// <param name="Copy">Its number at this node. 0 = begin one.</param>
-/// <param name="Number">From 0 on. A part cannot be asked for twice.</param>
+/// <param name="Node">The node that serves the export. 0 begins one.</param>
+/// <param name="Copy">The id of the export on that node. 0 begins one.</param>
+/// <param name="Number">The number of the part, from 0. A part cannot be requested twice.</param>
 public readonly record struct ExportRequest(ushort Partition, ushort Node = 0, ulong Copy = 0, uint Number = 0)
 {
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(System.Buffers.IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -23,6 +25,7 @@ public readonly record struct ExportRequest(ushort Partition, ushort Node = 0, u
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static ExportRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
@@ -31,8 +34,9 @@ public readonly record struct ExportRequest(ushort Partition, ushort Node = 0, u
         return request;
     }
 
-    /// <summary>Whether it begins a copy, or names one. Null if nothing is wrong.</summary>
+    /// <summary>Checks that the request begins an export, or names one. Null if nothing is wrong.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public RequestFault? Check() => (Node == 0) != (Copy == 0) || (Copy == 0 && Number != 0)
-        ? RequestFault.Invalid("an export names the node, the copy and the next part, or none of them")
+        ? RequestFault.Invalid("an export request names the node, the export and the next part, or none of them")
         : null;
 }

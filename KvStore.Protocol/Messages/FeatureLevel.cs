@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -10,12 +11,12 @@ namespace KvStore.Protocol.Messages;
 /// </code>
 /// </summary>
 /// <param name="Number">From 1.</param>
-/// <param name="Release">The first that has this level. Older ones cannot run in the cluster.</param>
+/// <param name="Release">The first release with this level. Older ones cannot run in the cluster.</param>
 public sealed record FeatureLevel(byte Number, string Release)
 {
     /// <summary>
-    /// The list. Whatever older releases cannot read belongs to a new level, as a constant here that has its number. Before a node writes such a thing, it
-    /// asks whether <c>Topology.Level</c> has reached that. A release adds one level at most.
+    /// All levels. Whatever older releases cannot read belongs to a new level, as a constant here that has its number. Before a node writes such a thing, it
+    /// checks that <c>Topology.Level</c> has reached that. A release adds one level at most.
     /// </summary>
     private static readonly FeatureLevel[] s_all =
     [
@@ -24,18 +25,19 @@ public sealed record FeatureLevel(byte Number, string Release)
 
     public static FeatureLevel First => s_all[0];
 
-    /// <summary>That of this release.</summary>
+    /// <summary>The level of this release.</summary>
     public static FeatureLevel Newest => s_all[^1];
 
-    /// <summary>The highest level that all members have, as far as somebody has looked. The cluster's own can rise to it.</summary>
+    /// <summary>The highest level that all members supported at the last check. The cluster's level can rise to it.</summary>
     public byte Trial { get; init; } = Number;
 
-    /// <summary>For how many hours they have run with it.</summary>
+    /// <summary>For how many hours all members have supported <see cref="Trial"/>.</summary>
     public ushort TrialHours { get; init; }
 
-    /// <param name="number">One of this release's.</param>
+    /// <param name="number">A level that this release supports.</param>
     public static FeatureLevel Of(byte number) => s_all[number - 1];
 
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(ref WireWriter writer)
     {
         writer.UInt8(Number);
@@ -45,6 +47,7 @@ public sealed record FeatureLevel(byte Number, string Release)
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static FeatureLevel Decode(ref WireReader reader) =>
         new(reader.ReadUInt8(), reader.ReadString()) { Trial = reader.ReadUInt8(), TrialHours = reader.ReadUInt16() };
 }

@@ -1,42 +1,44 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
-/// <summary>Why what is deleted, or has expired, cannot leave the disks yet.</summary>
+/// <summary>What holds back the GC horizon, so that tombstones and expired records cannot be dropped yet.</summary>
 public enum FloorObstacle : byte
 {
-    /// <summary>Nothing special: it will within a while, or there is nothing.</summary>
+    /// <summary>Nothing holds it back: the records are dropped soon, or there are none.</summary>
     None = 0,
 
-    /// <summary>A node is away, and may come back with older values.</summary>
+    /// <summary>A node is down, and may come back with older values.</summary>
     Away = 1,
 
     /// <summary>A node has fast writes that are not merged yet.</summary>
     Unmerged = 2,
 
-    /// <summary>A node has not written the deletions to its tables for long: its disk is full, or its replica stands still.</summary>
+    /// <summary>A node has not flushed the deletions to its tables for a long time: its disk is full, or its replica is halted.</summary>
     Behind = 3,
 
-    /// <summary>A node was removed from the cluster, and may still have fast writes that nobody else has.</summary>
+    /// <summary>A removed node may still have unreplicated fast writes.</summary>
     Removed = 4,
 }
 
-/// <summary>What keeps the floor of a partition from rising.</summary>
-/// <param name="Node">0 if nothing does.</param>
-/// <param name="AwayMs">For how long the node has been away.</param>
-/// <param name="LeftMs">In how many ms it does not count any more, unless it returns.</param>
+/// <summary>What holds back the GC horizon ("floor") of a partition.</summary>
+/// <param name="Node">The node that holds it back, or 0.</param>
+/// <param name="AwayMs">For how long the node has been down.</param>
+/// <param name="LeftMs">The time until the horizon stops waiting for the node, unless it returns.</param>
 public readonly record struct HeldFloor(ushort Partition, FloorObstacle Obstacle, ushort Node, ulong AwayMs, ulong LeftMs);
 
 /// <summary>
-/// What a node knows of the partitions that it leads, and answers to a request without a body. At least one element for each partition, each:
+/// The GC horizons ("floors") of the partitions that a node leads. The request has no body. There is at least one element for each partition, each:
 /// u16 partition, u8 <see cref="FloorObstacle"/>, u16 node, u64 away ms, u64 left ms.
 /// </summary>
 public sealed record FloorsReply(IReadOnlyList<HeldFloor> Floors)
 {
-    /// <summary>For one partition. If there are more, it is enough to know these.</summary>
+    /// <summary>The maximum number of reasons that are reported for one partition.</summary>
     public const int MostObstacles = 2 * Limits.Replicas;
 
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -52,11 +54,13 @@ public sealed record FloorsReply(IReadOnlyList<HeldFloor> Floors)
     }
 
     /// <exception cref="WireException">Truncated.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static FloorsReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);
         return new FloorsReply(reader.ReadList(
-            static (ref WireReader element) => new HeldFloor(element.ReadUInt16(), (FloorObstacle)element.ReadUInt8(), element.ReadUInt16(), element.ReadUInt64(), element.ReadUInt64()),
+            static (ref WireReader element) =>
+                new HeldFloor(element.ReadUInt16(), (FloorObstacle)element.ReadUInt8(), element.ReadUInt16(), element.ReadUInt64(), element.ReadUInt64()),
             Limits.MaxPartitions * MostObstacles));
     }
 }

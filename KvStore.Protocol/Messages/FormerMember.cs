@@ -1,15 +1,17 @@
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>
-/// A node that is no member any more, and has not said that it has nothing left. It may have fast writes that nobody else has, so deleted records wait for it.
+/// A removed node that has not confirmed that it handed over all its fast writes. It may have unreplicated ones, so the GC horizon waits for it.
 /// </summary>
 /// <param name="Node">Its id, which no other node gets.</param>
-/// <param name="Name">Another node may have it now.</param>
-/// <param name="SinceMs">When it was last heard, in the cluster's time, milliseconds since the Unix epoch.</param>
+/// <param name="Name">Its name, which another node may have now.</param>
+/// <param name="SinceMs">The time of its last heartbeat, in cluster time: milliseconds since the Unix epoch.</param>
 public sealed record FormerMember(ushort Node, string Name, ulong SinceMs)
 {
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(ref WireWriter writer)
     {
         writer.UInt16(Node);
@@ -18,5 +20,6 @@ public sealed record FormerMember(ushort Node, string Name, ulong SinceMs)
     }
 
     /// <exception cref="WireException">Truncated.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static FormerMember Decode(ref WireReader reader) => new(reader.ReadUInt16(), reader.ReadString(), reader.ReadUInt64());
 }

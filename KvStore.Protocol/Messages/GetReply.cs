@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -14,6 +15,7 @@ namespace KvStore.Protocol.Messages;
 /// When the values together pass <see cref="Limits.ReplyBytes"/>, the keys that no longer fit are answered <c>too_large</c>. Those for which the
 /// node has no memory now are answered <c>overloaded</c>.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class GetReply
 {
     /// <summary>The size of an answer without its value.</summary>
@@ -56,7 +58,9 @@ public static class GetReply
     }
 
     /// <summary>Reads a reply to one key. Only the value is allocated.</summary>
-    /// <exception cref="WireException">The reply is malformed, does not have exactly one answer, or has an error, which a reply to one key never has.</exception>
+    /// <exception cref="WireException">
+    /// The reply is malformed, does not have exactly one answer, or has an error, which a reply to one key never has.
+    /// </exception>
     public static ReadResult DecodeSingle(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);

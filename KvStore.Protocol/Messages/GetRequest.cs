@@ -1,10 +1,14 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>One key of a get, on the client's side.</summary>
-/// <param name="AtLeast">The answering replica must have reached this revision of the key's partition. <see cref="WireRevision.None"/> = any state is good enough.</param>
+/// <param name="AtLeast">
+/// The answering replica must have reached this revision of the key's partition. <see cref="WireRevision.None"/> accepts any state.
+/// </param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct GetKey(ReadOnlyMemory<byte> Key, WireRevision AtLeast = default);
 
 /// <summary>
@@ -14,6 +18,7 @@ public readonly record struct GetKey(ReadOnlyMemory<byte> Key, WireRevision AtLe
 /// each: u16 key length, u8 flags (1 a revision follows), [revision at least], key
 /// </code>
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class GetRequest
 {
     internal const int KeyMinSize = 3;
@@ -34,7 +39,7 @@ public static class GetRequest
         writer.Complete();
     }
 
-    /// <summary>A get of some keys of another one.</summary>
+    /// <summary>Encodes a get of some keys of another get.</summary>
     /// <param name="places">Their positions there, ascending.</param>
     public static void Encode(IBufferWriter<byte> output, in GetRequestView view, IReadOnlyList<int> places)
     {

@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>One key of a get, as the frame has it.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly ref struct GetKeyView
 {
     public required ReadOnlySpan<byte> Key { get; init; }
@@ -12,6 +14,7 @@ public readonly ref struct GetKeyView
 }
 
 /// <summary>A get request that is read in place, and valid as long as the body. The layout is at <see cref="GetRequest"/>.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly ref partial struct GetRequestView
 {
     private readonly ReadOnlySpan<byte> _keys;
@@ -78,7 +81,7 @@ public readonly ref partial struct GetRequestView
         return new GetKeyView { AtLeast = atLeast, Key = reader.ReadBytes(length) };
     }
 
-    /// <summary>Goes through the keys.</summary>
+    /// <summary>Enumerates the keys.</summary>
     public ref struct Enumerator
     {
         private WireReader _reader;

@@ -1,9 +1,11 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
-/// <summary>Who opens a connection.</summary>
+/// <summary>The kind of caller that opens a connection.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum ConnectionRole : byte
 {
     Client = 1,
@@ -17,6 +19,7 @@ public enum ConnectionRole : byte
 /// u64 incarnation, u64 boot id, u64 features, string name, u16 n + n bytes auth nonce, u16 n + n bytes auth proof, u64 recovered LSN, u8 feature level
 /// </code>
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record Hello
 {
     private static ReadOnlySpan<byte> Magic => "KVD1"u8;
@@ -44,13 +47,13 @@ public sealed record Hello
 
     public Features Features { get; init; } = Features.AcceptsLz4;
 
-    /// <summary>For people reading logs: program and version, at most 255 bytes.</summary>
+    /// <summary>The program and its version, for logs. At most 255 bytes.</summary>
     public string Name { get; init; } = "";
 
     /// <summary>Random bytes of a node, for the proof in the answer. Empty for clients.</summary>
     public ReadOnlyMemory<byte> AuthNonce { get; init; }
 
-    /// <summary>What lets the caller into a secured cluster (<see cref="Links.Credentials.Secret"/>). Empty: nothing.</summary>
+    /// <summary>The caller's secret for a secured cluster (<see cref="Links.Credentials.Secret"/>). Empty if it has none.</summary>
     public ReadOnlyMemory<byte> AuthProof { get; init; }
 
     /// <summary>The last LSN that the sender's present start found in its log; 0 for clients.</summary>

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -11,6 +12,7 @@ namespace KvStore.Protocol.Messages;
 /// string build version, u16 n + n bytes auth nonce, u16 n + n bytes auth proof, u64 recovered LSN, u64 time, u8 feature level
 /// </code>
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record HelloAck
 {
     /// <summary>The version that both sides speak from now on.</summary>
@@ -43,7 +45,7 @@ public sealed record HelloAck
     /// <summary>To a node: random bytes for its proof. To a client on the local socket of a secured cluster: the cluster's key. Otherwise empty.</summary>
     public ReadOnlyMemory<byte> AuthNonce { get; init; }
 
-    /// <summary>To a node: the proof that this one knows the cluster's secret. To that client: what lets it into the other nodes. Otherwise empty.</summary>
+    /// <summary>To a node: the proof that this one knows the cluster's secret. To that client: its secret for the other nodes. Otherwise empty.</summary>
     public ReadOnlyMemory<byte> AuthProof { get; init; }
 
     /// <summary>As in <see cref="Hello.RecoveredLsn"/>; 0 where a client asked.</summary>
@@ -94,7 +96,9 @@ public sealed record HelloAck
             KeyBytes = reader.ReadUInt32(),
             ValueBytes = reader.ReadUInt32(),
             FrameBytes = reader.ReadUInt32(),
-            PendingRequests = reader.ReadUInt16() is > 0 and var pending ? pending : throw new WireException(WireError.Malformed, "no request may be pending"),
+            PendingRequests = reader.ReadUInt16() is > 0 and var pending
+                ? pending
+                : throw new WireException(WireError.Malformed, "no request may be pending"),
             BuildVersion = reader.ReadString(),
             AuthNonce = reader.ReadBytes16().ToArray(),
             AuthProof = reader.ReadBytes16().ToArray(),

@@ -6,19 +6,18 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Messages;
 
 /// <summary>
-/// Names a strong write, so that it takes effect once, however often it is sent. It carries its own end, so that a retry cannot change that.
+/// Identifies a strong write, so that it takes effect at most once, however often it is sent. It carries its own expiry, which a retry cannot change.
 /// <code>u64 not after (milliseconds since the Unix epoch), 1 to 56 bytes of name</code>
 /// As text: <c>1795360600000:order-7</c>.
 /// </summary>
-/// <param name="Encoded">Empty: there is none.</param>
+/// <param name="Encoded">The bytes of the id. Empty = no id.</param>
 public readonly partial record struct IdempotencyId(ReadOnlyMemory<byte> Encoded)
 {
-    /// <summary>How long after the cluster's time an id should end at most: the cluster has to remember it until then.</summary>
+    /// <summary>The longest lifetime that an id should have, from the cluster time. The cluster has to remember an id until it expires.</summary>
     public const ulong LongestMs = 3_600_000;
 
     /// <summary>
-    /// A node refuses an id only if it ends later than this after the cluster's time. If clocks were hours ahead, clients that were connected then still
-    /// count from that time.
+    /// A node refuses an id only if its lifetime is longer than this. If clocks were hours ahead, clients that were connected then still count from that time.
     /// </summary>
     public const ulong LongestTakenMs = 24 * LongestMs;
 
@@ -28,7 +27,7 @@ public readonly partial record struct IdempotencyId(ReadOnlyMemory<byte> Encoded
 
     public ulong NotAfterMs => IsNone ? 0 : EndOf(Encoded.Span);
 
-    /// <param name="notAfterMs">The write has no effect from then on.</param>
+    /// <param name="notAfterMs">The expiry, in milliseconds since the Unix epoch. The write cannot take effect from then on.</param>
     /// <param name="name">1 to 56 bytes.</param>
     public static IdempotencyId Of(ulong notAfterMs, ReadOnlySpan<byte> name)
     {
@@ -38,7 +37,7 @@ public readonly partial record struct IdempotencyId(ReadOnlyMemory<byte> Encoded
         return new IdempotencyId(encoded);
     }
 
-    /// <summary>When an encoded id ends.</summary>
+    /// <summary>Returns the expiry of an encoded id.</summary>
     public static ulong EndOf(ReadOnlySpan<byte> encoded) => BinaryPrimitives.ReadUInt64LittleEndian(encoded);
 
     /// <summary>Whether so many bytes can be an id.</summary>
@@ -54,5 +53,6 @@ public readonly partial record struct IdempotencyId(ReadOnlyMemory<byte> Encoded
         return true;
     }
 
-    public override string ToString() => IsNone ? "" : string.Create(CultureInfo.InvariantCulture, $"{NotAfterMs}:{Encoding.UTF8.GetString(Encoded.Span[NameAt..])}");
+    public override string ToString() =>
+        IsNone ? "" : string.Create(CultureInfo.InvariantCulture, $"{NotAfterMs}:{Encoding.UTF8.GetString(Encoded.Span[NameAt..])}");
 }

@@ -1,35 +1,37 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>
-/// How far a node is on its way into a cluster: the reply to <see cref="InitRequest"/> and <see cref="JoinRequest"/>.
+/// The progress of a node's bootstrap or join: the reply to <see cref="InitRequest"/> and <see cref="JoinRequest"/>.
 /// <code>
-/// u8 flags (1 member), u16 size, list of nodes, each: u16 node, string name, string address; string invitation, string obstacle,
+/// u8 flags (1 member), u16 size, list of nodes, each: u16 node, string name, string address; string invitation, string blocked reason,
 /// list of the operation (none or one)
 /// </code>
 /// </summary>
 public sealed partial record InitReply
 {
-    /// <summary>The node is a member: <see cref="Nodes"/> are those of the cluster.</summary>
+    /// <summary>Whether the node is a member. <see cref="Nodes"/> are then those of the cluster.</summary>
     public bool IsMember { get; init; }
 
     /// <summary>How many nodes the cluster begins with.</summary>
     public ushort Size { get; init; }
 
-    /// <summary>Who has come so far. Only members have numbers.</summary>
+    /// <summary>The nodes that have joined so far. Only members have ids.</summary>
     public IReadOnlyList<InitMember> Nodes { get; init; } = [];
 
-    /// <summary>For further nodes; only from the founder.</summary>
+    /// <summary>The invitation for further nodes. Only the bootstrapping node sends it.</summary>
     public string Invitation { get; init; } = "";
 
-    /// <summary>Why the cluster has not begun although enough nodes have come.</summary>
+    /// <summary>Why the bootstrap is blocked although enough nodes have joined. Empty if it is not.</summary>
     public string Obstacle { get; init; } = "";
 
-    /// <summary>Brings a later member its share of the data. It may have ended. Null if the node was there from the beginning.</summary>
+    /// <summary>The operation that moves a later member's share of the data to it. It may have ended. Null for an initial member.</summary>
     public ClusterOperation? Operation { get; init; }
 
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -48,6 +50,7 @@ public sealed partial record InitReply
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static InitReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);
@@ -63,5 +66,5 @@ public sealed partial record InitReply
     }
 }
 
-/// <summary>A node with its number in the cluster.</summary>
+/// <summary>A node with its id in the cluster.</summary>
 public readonly record struct InitMember(ushort Node, string Name, string Address);

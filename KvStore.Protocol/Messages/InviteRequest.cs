@@ -1,19 +1,21 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>
-/// Asks a member for an invitation. Only its local socket takes that. Answered by an <see cref="InitReply"/>.
+/// Asks a member for an invitation. Only its local socket accepts it. The reply is an <see cref="InitReply"/>.
 /// <code>
 /// string replaced
 /// </code>
 /// </summary>
 public sealed record InviteRequest
 {
-    /// <summary>The name of the member whose places the new node takes. Empty: it is an additional one.</summary>
+    /// <summary>The name of the member that the new node replaces. Empty = it is an additional node.</summary>
     public string Replaced { get; init; } = "";
 
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -22,6 +24,7 @@ public sealed record InviteRequest
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static InviteRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);

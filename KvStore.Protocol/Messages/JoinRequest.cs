@@ -1,10 +1,11 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>
-/// Tells an empty node to join a cluster. Only its local socket takes that. Repeated, it says how far the node is.
+/// Tells an empty node to join a cluster. Only its local socket accepts it. The same request again reports the progress.
 /// <code>
 /// string invitation, string address
 /// </code>
@@ -14,12 +15,13 @@ public sealed record JoinRequest
     /// <summary>Every invitation begins with this.</summary>
     public const string InvitationScheme = "kvd-join:";
 
-    /// <summary>As `kvctl cluster init` prints it.</summary>
+    /// <summary>The invitation, as `kvctl cluster init` prints it.</summary>
     public required string Invitation { get; init; }
 
     /// <inheritdoc cref="InitRequest.Address"/>
     public string Address { get; init; } = "";
 
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -29,6 +31,7 @@ public sealed record JoinRequest
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static JoinRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);

@@ -37,7 +37,7 @@ public enum KvError : ushort
     /// <summary>The node is stopping.</summary>
     ShuttingDown = 9,
 
-    /// <summary>The node is not the partition's primary, and did not pass the request on.</summary>
+    /// <summary>The node is not the partition's primary, and did not forward the request.</summary>
     NotLeader = 10,
 
     /// <summary>Fewer than two of the partition's three replicas take part.</summary>
@@ -68,19 +68,19 @@ public enum KvError : ushort
     /// <summary>The node is a member of a cluster already.</summary>
     AlreadyInitialized = 19,
 
-    /// <summary>The time of the idempotency id is over. What became of earlier attempts is not known any more.</summary>
+    /// <summary>The idempotency id has expired. The outcome of earlier attempts is no longer known.</summary>
     IdExpired = 20,
 
     /// <summary>Between nodes: the caller was removed from the cluster.</summary>
     Removed = 21,
 
-    /// <summary>Between nodes: the caller's log ends before what it had promised.</summary>
+    /// <summary>Between nodes: the caller has lost acknowledged state. Its WAL ends before what it reported as durable.</summary>
     Forgot = 22,
 
-    /// <summary>Between nodes: the caller runs on a copy of a member's data directory, and another process is the member.</summary>
+    /// <summary>Between nodes: the caller runs on a cloned directory, and another process is the member.</summary>
     Copy = 23,
 
-    /// <summary>The node still reads its log, and will answer in a moment. Other nodes answer now.</summary>
+    /// <summary>The node is still replaying its WAL, and will answer in a moment. Other nodes answer now.</summary>
     Starting = 24,
 
     /// <summary>The client reached no node. Nothing was sent.</summary>
@@ -89,7 +89,7 @@ public enum KvError : ushort
     /// <summary>The connection broke after the request had been handed to it.</summary>
     ConnectionLost = 0x1001,
 
-    /// <summary>The caller gave up.</summary>
+    /// <summary>The caller cancelled the request.</summary>
     Cancelled = 0x1002,
 
     /// <summary>The server's bytes do not follow the protocol.</summary>
@@ -104,9 +104,10 @@ public enum KvError : ushort
 
 public static class KvErrorNames
 {
-    /// <summary>Whether the same request may succeed later without a change by anybody. A node that says otherwise knows better.</summary>
-    public static bool IsRetryable(this KvError error) => error is KvError.NotLeader or KvError.NoQuorum or KvError.Unavailable or KvError.Overloaded or KvError.DiskFull
-        or KvError.ShuttingDown or KvError.DeadlineExceeded or KvError.Starting or KvError.NotInitialized or KvError.Unreachable or KvError.ConnectionLost;
+    /// <summary>Whether the same request may succeed later, unchanged. The flag in a node's reply takes precedence.</summary>
+    public static bool IsRetryable(this KvError error) =>
+        error is KvError.NotLeader or KvError.NoQuorum or KvError.Unavailable or KvError.Overloaded or KvError.DiskFull or KvError.ShuttingDown
+            or KvError.DeadlineExceeded or KvError.Starting or KvError.NotInitialized or KvError.Unreachable or KvError.ConnectionLost;
 
     /// <summary>
     /// Whether the log has decided the request. Other refusals say nothing of earlier attempts with the same idempotency id, which may have had an effect.
@@ -118,21 +119,22 @@ public static class KvErrorNames
     {
         KvError.NoQuorum => "'kvctl cluster status' says what is missing; local reads still answer",
         KvError.Unavailable => "'kvctl cluster status' says what is wrong, and what to do",
-        KvError.Overloaded => "send less at a time, or try again later",
-        KvError.DiskFull => "make room on the node's disk: it then takes writes again by itself",
-        KvError.ConditionFailed => "read the record and decide anew",
+        KvError.Overloaded => "send fewer requests at a time, or try again later",
+        KvError.DiskFull => "free some disk space on the node: it then accepts writes again automatically",
+        KvError.ConditionFailed => "read the record again, and retry with its current revision if the write still applies",
         KvError.IdReused => "use an id for one request only",
         KvError.DeadlineExceeded => "try again, or with a longer --timeout",
-        KvError.NotInitialized => "if there is no cluster yet, type 'sudo kvctl cluster init' on one host, and 'sudo kvctl cluster join' on the others. "
+        KvError.NotInitialized => "if there is no cluster yet, run 'sudo kvctl cluster init' on one host, and 'sudo kvctl cluster join' on the others. "
             + "If there is one, name a member with --endpoints. If this node was a member, check that its disk is mounted. "
-            + "If its data is lost, type 'sudo kvctl cluster replace NAME' on a member, and then 'sudo kvctl cluster join' on the host of this node",
+            + "If its data is lost, run 'sudo kvctl cluster replace NAME' on a member, and then 'sudo kvctl cluster join' on the host of this node",
         KvError.ShuttingDown => "ask another node",
         KvError.Starting => "ask another node, or try again in a moment",
-        KvError.Unreachable => "check --endpoints. If kvd does not run there, type 'sudo systemctl start kvd' on that host. If it ends again, 'sudo journalctl -u kvd' says why. On the host of a node, 'sudo kvctl' without --endpoints finds the node at any address",
+        KvError.Unreachable => "check --endpoints. If kvd is not running there, run 'sudo systemctl start kvd' on that host. "
+            + "If it exits again, see 'sudo journalctl -u kvd'. On the host of a node, 'sudo kvctl' without --endpoints finds the node at any address",
         _ => "",
     };
 
-    /// <summary>For people, in snake_case. The names never change.</summary>
+    /// <summary>Returns the name in snake_case, as in JSON and metrics. The names never change.</summary>
     public static string Name(this KvError error) => error switch
     {
         KvError.None => "none",

@@ -11,18 +11,18 @@ public enum NodeCondition : uint
     /// <summary>Its disk is full, so it accepts no writes.</summary>
     DiskFull = 1,
 
-    /// <summary>Now or in the last seconds, a sync of its log took far longer than a leader can permit.</summary>
+    /// <summary>Now or in the last seconds, an fsync of its WAL took far longer than a leader can permit.</summary>
     SlowDisk = 2,
 
-    /// <summary>Now or in the last seconds, the process did not run when it should, for lack of processor time or memory.</summary>
+    /// <summary>Now or in the last seconds, the process was stalled for lack of CPU or memory.</summary>
     Starved = 4,
 
     /// <summary>It is about to stop.</summary>
     Leaving = 8,
 
-    /// <summary>Its wall clock differs from the time of the cluster by more than max_clock_skew.</summary>
+    /// <summary>Its wall clock differs from the cluster time by more than max_clock_skew.</summary>
     ClockWrong = 16,
 
-    /// <summary>An operator drains it.</summary>
+    /// <summary>An operator has drained it.</summary>
     Drained = 32,
 }

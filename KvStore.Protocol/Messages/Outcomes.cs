@@ -1,12 +1,15 @@
+using System.ComponentModel;
+
 namespace KvStore.Protocol.Messages;
 
 /// <summary>What is known of the effect of a request that may be sent several times, by a client or by the nodes among themselves.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class Outcomes
 {
-    /// <summary>Before the first attempt.</summary>
+    /// <summary>Returns the outcome before the first attempt.</summary>
     public static Outcome AtFirst(bool hasEffect) => hasEffect ? Outcome.NotApplied : Outcome.None;
 
-    /// <summary>After one more attempt, which failed.</summary>
+    /// <summary>Returns the outcome after one more failed attempt.</summary>
     /// <param name="earlier">What was known before.</param>
     /// <param name="told">What is known of this attempt alone.</param>
     /// <param name="isVerdict">

@@ -2,59 +2,60 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
-/// <summary>Why the next step of a move must wait.</summary>
+/// <summary>Why the next step of a replica move is blocked.</summary>
 public enum MoveObstacle : byte
 {
-    /// <summary>It does not wait.</summary>
+    /// <summary>The move is not blocked.</summary>
     None = 0,
 
     /// <summary>The node does not have all data yet.</summary>
     Copying = 1,
 
-    /// <summary>The node that is to get a replica is not heard.</summary>
+    /// <summary>The node that is to get a replica sends no heartbeats.</summary>
     NodeIsDown = 2,
 
-    /// <summary>A voter is not heard, or lacks data. Until it has caught up, no other one that lives may be replaced.</summary>
+    /// <summary>A voter sends no heartbeats, or lags. Until it has caught up, no live voter may be replaced.</summary>
     VoterIsBehind = 3,
 
-    /// <summary>The node gets copies of other partitions first.</summary>
+    /// <summary>The node receives Raft snapshots of other partitions first.</summary>
     OthersFirst = 4,
 
-    /// <summary>The node has too little room on its disk.</summary>
+    /// <summary>The node has too little disk space.</summary>
     NodeIsFull = 5,
 
-    /// <summary>The copy to the node failed more than once. The next attempt comes later.</summary>
+    /// <summary>The snapshot transfer to the node failed more than once, and is retried later.</summary>
     CopyFailed = 6,
 }
 
 /// <summary>
-/// A partition whose replicas are not yet where the topology document wants them, as its primary says, or a replica if there is none.
+/// A partition whose replicas do not match the topology yet, as reported by its primary, or by a replica if there is none.
 /// <code>
-/// u16 partition, u16 count, each: u16 node that votes, u16 count, each: u16 node that voted before, u64 bytes copied, u64 bytes to copy, u8 obstacle,
-/// u16 node that it waits for, u64 index of the voters' entry
+/// u16 partition, u16 count, each: u16 node that votes, u16 count, each: u16 node that voted before, u64 bytes copied, u64 bytes to copy,
+/// u8 blocked reason, u16 node that it waits for, u64 index of the voters' entry
 /// </code>
 /// </summary>
 public sealed record PartitionMove
 {
     public required ushort Partition { get; init; }
 
-    /// <summary>The nodes whose replicas count now.</summary>
+    /// <summary>The current voters.</summary>
     public IReadOnlyList<ushort> Voters { get; init; } = [];
 
-    /// <summary>While the voters change, those before the change. Then a majority of them is needed, too. Otherwise empty.</summary>
+    /// <summary>In joint consensus, the voters before the change, of which a majority is needed too. Otherwise empty.</summary>
     public IReadOnlyList<ushort> VotersOutgoing { get; init; } = [];
 
     public ulong CopiedBytes { get; init; }
 
-    /// <summary>An estimate.</summary>
+    /// <summary>The estimated number of bytes to copy.</summary>
     public ulong Bytes { get; init; }
 
+    /// <summary>Why the move is blocked.</summary>
     public MoveObstacle Obstacle { get; init; }
 
     /// <summary>The node that it waits for. 0 if it does not wait.</summary>
     public ushort WaitsFor { get; init; }
 
-    /// <summary>Where the log of the partition names these voters. If there is no primary, the replica that knows of the newest ones counts.</summary>
+    /// <summary>The log index of the Raft configuration with these voters. Without a primary, the replica with the greatest index counts.</summary>
     public ulong VotersIndex { get; init; }
 
     internal void Encode(ref WireWriter writer)

@@ -4,19 +4,22 @@ namespace KvStore.Protocol.Messages;
 
 /// <summary>
 /// What a node knows of another one: from its heartbeats, and as the primary of partitions that the other holds too.
-/// <code>u16 node, u8 flags (1 heard, 2 stores nothing, 4 given up), u32 condition, i32 skew ms, u32 damaged, u32 outdated, u32 behind, u64 entries, u64 bytes, u32 ms, u32 forgetful, u32 slowness ms, u64 durable LSN</code>
+/// <code>
+/// u16 node, u8 flags (1 heard, 2 stores nothing, 4 given up), u32 condition, i32 skew ms, u32 corrupt, u32 outdated, u32 behind, u64 entries, u64 bytes,
+/// u32 ms, u32 lost acknowledged state, u32 slowness ms, u64 durable LSN
+/// </code>
 /// </summary>
 public sealed record PeerView
 {
     public required ushort Node { get; init; }
 
-    /// <summary>Its heartbeats arrive.</summary>
+    /// <summary>Whether its heartbeats arrive.</summary>
     public bool IsHeard { get; init; }
 
-    /// <summary>It lacks entries of partitions that this node leads, and has acknowledged none for three seconds.</summary>
+    /// <summary>Whether it lacks entries of partitions that this node leads, and has acknowledged none for three seconds.</summary>
     public bool StoresNothing { get; init; }
 
-    /// <summary>It is leaving and silent, and this node would remove it without waiting for its fast writes.</summary>
+    /// <summary>Whether it is leaving and unreachable, and this node would remove it without waiting for its fast writes.</summary>
     public bool IsGivenUp { get; init; }
 
     /// <summary>What is wrong with it, as it last said.</summary>
@@ -25,7 +28,7 @@ public sealed record PeerView
     /// <summary>How far its wall clock is ahead of the cluster's time. Negative = behind.</summary>
     public int SkewMs { get; init; }
 
-    /// <summary>How many of its replicas have halted at damaged records.</summary>
+    /// <summary>How many of its replicas are halted at corrupt records.</summary>
     public uint Damaged { get; init; }
 
     /// <summary>How many of its replicas wait for a newer release, because only that one knows the next entry of their log.</summary>
@@ -42,10 +45,10 @@ public sealed record PeerView
     /// <summary>For how long it has lacked the oldest of them.</summary>
     public uint BehindMs { get; init; }
 
-    /// <summary>How many of its replicas have lost entries that they had acknowledged.</summary>
+    /// <summary>How many of its replicas have lost acknowledged state.</summary>
     public uint Forgetful { get; init; }
 
-    /// <summary>For how many ms a write would take if it led, if that is so long that it does not get back what it should lead. Otherwise 0.</summary>
+    /// <summary>The write latency with it as the primary, if that is too high for leadership to return to it. Otherwise 0.</summary>
     public uint SlownessMs { get; init; }
 
     /// <summary>The greatest LSN that it has reported as durable. A log that ends below it is an old copy. 0 = unknown.</summary>

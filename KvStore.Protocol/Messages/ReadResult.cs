@@ -3,18 +3,20 @@ using KvStore.Protocol.Client;
 
 namespace KvStore.Protocol.Messages;
 
-/// <summary>The answer of a replica for one key.</summary>
+/// <summary>The result of reading one key.</summary>
 public readonly record struct ReadResult
 {
     /// <summary>The value, or the message of the error in UTF-8.</summary>
     private readonly ReadOnlyMemory<byte> _bytes;
 
+    /// <summary>Why the key could not be read. Only <see cref="KvClient.GetManyAsync"/> returns results with an error.</summary>
     public KvError Error { get; init; }
 
-    /// <summary>With an error: whether the same request may succeed later without a change by anybody.</summary>
+    /// <summary>With an error: whether the same request may succeed later, unchanged.</summary>
     public bool Retryable { get; init; }
 
-    /// <exception cref="KvException">The key has failed in <see cref="KvClient.GetManyAsync"/>, so it is not known to be absent. See <see cref="Error"/>.</exception>
+    /// <summary>Whether the key has a live record.</summary>
+    /// <exception cref="KvException">The read failed in <see cref="KvClient.GetManyAsync"/>, so the key may exist. See <see cref="Error"/>.</exception>
     public required bool Found { get => ThrowsError ? throw Failure : field; init; }
 
     /// <summary>The value, if the record was found. Otherwise empty. In a frame, it carries the message of an error.</summary>
@@ -24,11 +26,13 @@ public readonly record struct ReadResult
     /// <summary>The revision of the record. For an absent key, that of its tombstone, or none.</summary>
     public WireRevision Revision { get; init; }
 
-    /// <summary>Milliseconds since the Unix epoch. Null = never.</summary>
+    /// <summary>When the record expires, in milliseconds since the Unix epoch. Null = never.</summary>
     public ulong? ExpiresAtMs { get; init; }
 
+    /// <summary>The consistency of this read. A local read is <see cref="ReadConsistency.Nearest"/> if the primary was unreachable.</summary>
     public ReadConsistency Achieved { get; init; }
 
+    /// <summary>The id of the node that answered.</summary>
     public ushort ServedBy { get; init; }
 
     public ushort Partition { get; init; }
@@ -39,7 +43,7 @@ public readonly record struct ReadResult
     /// <summary>Whether the answering replica was cut off from the primary.</summary>
     public bool Detached { get; init; }
 
-    /// <summary>How old the answer may be at most, in milliseconds. Null = there is no bound.</summary>
+    /// <summary>The staleness bound of the result, in milliseconds. Null = there is no bound.</summary>
     public ulong? StalenessMs { get; init; }
 
     /// <summary>The message, if there is an error.</summary>

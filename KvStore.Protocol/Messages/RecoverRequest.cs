@@ -1,22 +1,24 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>
-/// Tells a member to rescue the cluster from what is left of it, or asks what that would lead to. Only its local socket takes that.
+/// Tells a member to run a forced recovery after the loss of a majority, or asks what that would do. Only its local socket accepts it.
 /// <code>
 /// u8 flags (1 plan), list of string lost
 /// </code>
 /// </summary>
 public sealed record RecoverRequest
 {
-    /// <summary>Nothing changes.</summary>
+    /// <summary>Whether this is a dry run, which changes nothing.</summary>
     public bool IsPlan { get; init; }
 
     /// <summary>The names of members whose data is lost for good.</summary>
     public IReadOnlyList<string> Lost { get; init; } = [];
 
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -27,6 +29,7 @@ public sealed record RecoverRequest
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static RecoverRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
@@ -39,9 +42,9 @@ public sealed record RecoverRequest
 }
 
 /// <summary>
-/// How the cluster goes on, or would go on.
+/// The result of a forced recovery, or its plan.
 /// <code>
-/// u32 partitions of the cluster, list of rescued ones, each: u16 partition, string node, u64 ms since 1970; list of vacant places, each: string name
+/// u32 partitions of the cluster, list of recovered ones, each: u16 partition, string node, u64 ms since 1970; list of vacant slots, each: string name
 /// </code>
 /// </summary>
 public sealed record RecoverReply
@@ -51,9 +54,10 @@ public sealed record RecoverReply
     /// <summary>The partitions that had no majority.</summary>
     public IReadOnlyList<RecoveredPartition> Partitions { get; init; } = [];
 
-    /// <summary>The names of lost members whose places new nodes have to take, so that there are three again.</summary>
+    /// <summary>The names of lost members that new nodes have to replace, so that there are three again.</summary>
     public IReadOnlyList<string> Vacant { get; init; } = [];
 
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -69,19 +73,22 @@ public sealed record RecoverReply
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static RecoverReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);
         return new RecoverReply
         {
             PartitionCount = reader.ReadUInt32(),
-            Partitions = reader.ReadList(static (ref WireReader element) => new RecoveredPartition(element.ReadUInt16(), element.ReadString(), element.ReadUInt64()), Limits.MaxPartitions),
+            Partitions = reader.ReadList(
+                static (ref WireReader element) => new RecoveredPartition(element.ReadUInt16(), element.ReadString(), element.ReadUInt64()),
+                Limits.MaxPartitions),
             Vacant = reader.ReadList(static (ref WireReader element) => element.ReadString(), Limits.MaxNodes),
         };
     }
 }
 
-/// <summary>A partition that goes on from one node.</summary>
+/// <summary>A partition that is recovered from the replica on one node.</summary>
 /// <param name="Node">The name of that node.</param>
 /// <param name="TimeMs">When its newest entry was written. 0 = nothing is left of it.</param>
 public readonly record struct RecoveredPartition(ushort Partition, string Node, ulong TimeMs);

@@ -1,38 +1,40 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
-/// <summary>How far the comparison of a partition's replicas is.</summary>
+/// <summary>The progress of the scrub of one partition, which reads and compares its replicas.</summary>
 public enum RepairState : byte
 {
-    /// <summary>They are equal, and every one was read without damage.</summary>
+    /// <summary>The replicas are equal, and none has corruption.</summary>
     Equal = 1,
 
-    /// <summary>They are being read.</summary>
+    /// <summary>The replicas are being read.</summary>
     Reading = 2,
 
-    /// <summary>Others come first.</summary>
+    /// <summary>Other partitions come first.</summary>
     Waiting = 3,
 
-    /// <summary>A replica is away, or is being moved.</summary>
+    /// <summary>A replica is down, or is being moved.</summary>
     Incomplete = 4,
 
-    /// <summary>A replica is damaged or differs from the others, and is being replaced.</summary>
+    /// <summary>A replica is corrupt or differs from the others, and is being replaced.</summary>
     Replacing = 5,
 
-    /// <summary>They differ, and no majority of them is equal.</summary>
+    /// <summary>The replicas differ, and no majority of them agrees.</summary>
     NoMajority = 6,
 }
 
 /// <summary>
-/// Asks a node to compare the replicas of the partitions that it leads, and how far that is. Repeat it until all are equal.
+/// Asks a node to scrub the partitions that it leads, and for the progress. Repeat it until all replicas are equal.
 /// <code>
 /// u64 ms: what was compared within this time need not be compared again, u16 node: only partitions with a replica there (0 all)
 /// </code>
 /// </summary>
 public readonly record struct RepairRequest(ulong WithinMs, ushort Node)
 {
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -42,6 +44,7 @@ public readonly record struct RepairRequest(ulong WithinMs, ushort Node)
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static RepairRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
@@ -60,6 +63,7 @@ public sealed record RepairReply(IReadOnlyList<PartitionRepair> Partitions)
     /// <summary>What the answering node has found or replaced on its own disk within the requested time. Empty from a node of an older release.</summary>
     public IReadOnlyList<RepairEvent> Events { get; init; } = [];
 
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -79,6 +83,7 @@ public sealed record RepairReply(IReadOnlyList<PartitionRepair> Partitions)
     }
 
     /// <exception cref="WireException">Truncated.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static RepairReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);
@@ -92,7 +97,7 @@ public sealed record RepairReply(IReadOnlyList<PartitionRepair> Partitions)
     }
 }
 
-/// <summary>How far one partition is.</summary>
+/// <summary>The progress of one partition.</summary>
 public readonly record struct PartitionRepair(ushort Partition, RepairState State);
 
 /// <summary>What a node has found or replaced on its own disk.</summary>
@@ -110,7 +115,7 @@ public enum RepairEventKind : byte
 
 /// <summary>One thing that a node has found or replaced.</summary>
 /// <param name="Kind">What happened.</param>
-/// <param name="Partition">Of a replaced replica, else 0.</param>
+/// <param name="Partition">The partition of a replaced replica, else 0.</param>
 /// <param name="File">The path of a corrupt file, else empty.</param>
 /// <param name="AgeMs">How many milliseconds ago it happened last.</param>
 public readonly record struct RepairEvent(RepairEventKind Kind, ushort Partition, string File, ulong AgeMs);

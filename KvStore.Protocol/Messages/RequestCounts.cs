@@ -3,11 +3,11 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Messages;
 
 /// <summary>
-/// What clients have asked of a node since its process started. Whoever asks twice knows what happened in between.
+/// The counters of client requests since the node's process started. Two samples give the rates.
 /// <code>u64 reads, u64 writes, u64 failures</code>
 /// </summary>
-/// <param name="Reads">That were answered.</param>
-/// <param name="Writes">The same.</param>
+/// <param name="Reads">The reads that were answered.</param>
+/// <param name="Writes">The writes that were answered.</param>
 /// <param name="Failures">Requests that were refused, or have an unknown outcome.</param>
 public readonly record struct RequestCounts(ulong Reads, ulong Writes, ulong Failures)
 {

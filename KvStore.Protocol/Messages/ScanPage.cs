@@ -14,13 +14,13 @@ public readonly record struct ScanServer(ushort Node, ushort Partitions);
 /// </summary>
 public sealed record ScanPage
 {
-    /// <summary>May be empty even if there is more: then the page has passed over many deleted records.</summary>
+    /// <summary>The records. The list may be empty even if more follow, when the page has skipped many tombstones.</summary>
     public required IReadOnlyList<ScanRecord> Records { get; init; }
 
     /// <summary>Whether there may be more. Then ask again with <see cref="Cursor"/>.</summary>
     public bool More { get; init; }
 
-    /// <summary>Empty unless there is more.</summary>
+    /// <summary>Where the next page begins. Empty unless there is more.</summary>
     public ReadOnlyMemory<byte> Cursor { get; init; }
 
     /// <summary>
@@ -33,8 +33,9 @@ public sealed record ScanPage
     /// <summary>Whether at least one replica that answered was cut off from its primary.</summary>
     public bool Detached { get; init; }
 
-    /// <summary>How old the records may be at most, in milliseconds. Null = there is no bound for at least one partition.</summary>
+    /// <summary>The staleness bound of the records, in milliseconds. Null = at least one partition has no bound.</summary>
     public ulong? StalenessMs { get; init; }
 
+    /// <summary>The nodes that answered.</summary>
     public IReadOnlyList<ScanServer> Served { get; init; } = [];
 }

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -12,6 +13,7 @@ namespace KvStore.Protocol.Messages;
 /// u16 n + n bytes cursor, list of servers, each: u16 node, u16 partitions
 /// </code>
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class ScanReply
 {
     /// <summary>The size of a record without key and value.</summary>

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -17,12 +18,13 @@ public sealed partial record ScanRequest
     /// <summary>Whether values are left out (empty).</summary>
     public bool KeysOnly { get; init; }
 
-    /// <summary>The most records of the page, 1 to <see cref="Limits.ScanRecords"/>.</summary>
+    /// <summary>The maximum number of records in the page, 1 to <see cref="Limits.ScanRecords"/>.</summary>
     public uint LimitRecords { get; init; } = 1000;
 
-    /// <summary>The most bytes of keys and values, 1 to <see cref="Limits.ReplyBytes"/>. A page may exceed this with its first record.</summary>
+    /// <summary>The maximum size of keys and values, 1 to <see cref="Limits.ReplyBytes"/>. A page may exceed this with its first record.</summary>
     public uint LimitBytes { get; init; } = 1 << 20;
 
+    /// <summary>Only keys with this prefix appear. Empty = all keys.</summary>
     public ReadOnlyMemory<byte> Prefix { get; init; }
 
     /// <summary>The first key that may appear; empty = from the beginning.</summary>
@@ -34,6 +36,7 @@ public sealed partial record ScanRequest
     /// <summary>The cursor of the last page. Empty = the first page. Opaque, and only valid with the same other fields.</summary>
     public ReadOnlyMemory<byte> Cursor { get; init; }
 
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -49,6 +52,7 @@ public sealed partial record ScanRequest
     }
 
     /// <exception cref="WireException">Truncated or malformed. <see cref="Check"/> checks the limits.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static ScanRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
@@ -68,6 +72,7 @@ public sealed partial record ScanRequest
     }
 
     /// <summary>Checks the request against the contract's limits. Null if nothing is wrong.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public RequestFault? Check()
     {
         if (LimitRecords == 0 || LimitBytes == 0) return RequestFault.Invalid("the limits of a scan page are at least 1");
@@ -75,7 +80,8 @@ public sealed partial record ScanRequest
         if (LimitBytes > Limits.ReplyBytes) return RequestFault.TooLarge($"a page of {LimitBytes} bytes is above {Limits.ReplyBytes}");
 
         // The first key after the longest one has a byte more.
-        if (Math.Max(Prefix.Length, Math.Max(Start.Length, End.Length)) > Limits.KeyBytes + 1) return RequestFault.TooLarge($"a bound is longer than {Limits.KeyBytes + 1} bytes");
+        if (Math.Max(Prefix.Length, Math.Max(Start.Length, End.Length)) > Limits.KeyBytes + 1)
+            return RequestFault.TooLarge($"a bound is longer than {Limits.KeyBytes + 1} bytes");
         return Cursor.Length > Limits.CursorBytes ? RequestFault.TooLarge("the cursor is too long to be one of ours") : null;
     }
 }

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -12,25 +13,25 @@ public enum NodeState : byte
     /// <summary>It was removed from the cluster, and hands over the fast writes that only it may have.</summary>
     Leaving = 3,
 
-    /// <summary>No cluster yet.</summary>
+    /// <summary>It belongs to no cluster yet.</summary>
     NotInitialized = 4,
 
     /// <summary>It may still lack data.</summary>
     Starting = 5,
 
-    /// <summary>It hands over its primaries before it stops.</summary>
+    /// <summary>It transfers its leadership before it stops.</summary>
     Draining = 6,
 
-    /// <summary>It does not know everything that it promised, so it takes no part in the cluster.</summary>
+    /// <summary>Quarantined: it has lost acknowledged state, so it takes no part in the cluster.</summary>
     StandingStill = 7,
 
     /// <summary>
-    /// The others go on without it, and may lack writes that it has, because there was a rescue: it went on alone although they were alive, or it was away and
-    /// came back. It takes no part in the cluster, and keeps its data.
+    /// Quarantined after a forced recovery: the others continue without it, and may lack writes that it has. It was recovered alone although they were alive,
+    /// or it was declared lost and came back. It keeps its data.
     /// </summary>
     Superseded = 8,
 
-    /// <summary>It and another node have committed different writes. It takes no part in the cluster, and keeps its data.</summary>
+    /// <summary>Quarantined for diverged logs: it and another node have committed different writes. It keeps its data.</summary>
     Forked = 9,
 
     /// <summary>Its data directory is a clone, and may be old. It takes no part in the cluster until all other members or an operator admit it.</summary>
@@ -38,15 +39,15 @@ public enum NodeState : byte
 }
 
 /// <summary>
-/// One node's own figures, and what it knows of the others. Whoever wants the cluster's state asks every member; the members tell each other
-/// once a second. The request has an empty body.
+/// One node's own status, and what it knows of its peers. A client asks every member to get the state of the cluster. The members exchange
+/// it once a second. The request has an empty body.
 /// <code>
 /// u16 node, u8 state, u128 cluster id, u64 topology version, u64 incarnation, u64 boot id, u64 uptime ms, u32 P, u32 replicas,
 /// u64 data bytes, u64 wal bytes, u32 condition, u32 fsync p95 us, i32 skew ms, u64 at-risk writes, u64 detached writes,
 /// string name, string address, string zone, string build version, u16 count, each partition: u16 node that leads it (0 unknown),
 /// u16 count, each: u16 partition that it leads and where writes wait for a majority in vain, list of the other members, each: <see cref="PeerView"/>,
-/// list of partitions that it leads, or that nobody leads, and that are not where they are wanted, each: <see cref="PartitionMove"/>,
-/// string why it stands still, u64 free bytes of its disk,
+/// list of partitions that it leads, or that have no leader, and that are not where they are wanted, each: <see cref="PartitionMove"/>,
+/// string why it is quarantined, u64 free bytes of its disk,
 /// u16 count, each: u16 partition that it leads and whose replicas differ while no majority of them agrees,
 /// u64 ms since it acknowledged the oldest of its detached writes, u64 free bytes that its disk needs so that it takes writes,
 /// u64 ms by which records may expire too late, string why the others do not take its new address, <see cref="Messages.Traffic"/>,
@@ -70,10 +71,10 @@ public sealed partial record StatusReply
 
     public ulong BootId { get; init; }
 
-    /// <summary>For how long it has spoken to the other members. Without a cluster, this is the age of the process.</summary>
+    /// <summary>For how long it has been exchanging heartbeats with its peers. Without a cluster, this is the age of the process.</summary>
     public ulong UptimeMs { get; init; }
 
-    /// <summary>P; 0 before there is a cluster.</summary>
+    /// <summary>The number of partitions, or 0 before there is a cluster.</summary>
     public uint PartitionCount { get; init; }
 
     /// <summary>How many replicas it holds.</summary>
@@ -117,13 +118,10 @@ public sealed partial record StatusReply
     /// <summary>The other members, as it sees them.</summary>
     public IReadOnlyList<PeerView> Peers { get; init; } = [];
 
-    /// <summary>
-    /// The partitions that it leads and whose replicas are not where the topology document wants them. This is about the document of
-    /// <see cref="TopologyVersion"/>.
-    /// </summary>
+    /// <summary>The partitions that it leads and whose replicas do not match the topology of <see cref="TopologyVersion"/>.</summary>
     public IReadOnlyList<PartitionMove> Moves { get; init; } = [];
 
-    /// <summary>Why it stands still: a sentence without the full stop. Empty in every other state.</summary>
+    /// <summary>Why it is quarantined: a sentence without the full stop. Empty in every other state.</summary>
     public string Standstill { get; init; } = "";
 
     /// <summary>Free space on its disk. 0 = unknown, or nothing.</summary>
@@ -132,16 +130,16 @@ public sealed partial record StatusReply
     /// <summary>With less free space than this on its disk, it refuses writes. 0 = unknown.</summary>
     public ulong ReserveBytes { get; init; }
 
-    /// <summary>The partitions that it leads and whose replicas differ, while no majority of them agrees. Nobody knows which one is right.</summary>
+    /// <summary>The partitions that it leads and whose replicas differ, with no majority to say which is right.</summary>
     public IReadOnlyList<ushort> Differing { get; init; } = [];
 
-    /// <summary>By how much new records may expire too late, because its log is so far ahead of most clocks. 0 if that is no more than max_clock_skew.</summary>
+    /// <summary>How late new records may expire, because log timestamps are ahead of most clocks. 0 if that is no more than max_clock_skew.</summary>
     public ulong ExpiryDelayMs { get; init; }
 
-    /// <summary>Why the others do not take its new address: a sentence without the full stop. Empty if it has none.</summary>
+    /// <summary>Why its peers have not accepted its new address: a sentence without the full stop. Empty if it has none.</summary>
     public string AddressObstacle { get; init; } = "";
 
-    /// <summary>What clients have just asked of it.</summary>
+    /// <summary>The client requests of the last seconds.</summary>
     public Traffic Traffic { get; init; } = Traffic.None;
 
     /// <summary>The highest <see cref="Messages.FeatureLevel"/> that its program has.</summary>
@@ -149,10 +147,12 @@ public sealed partial record StatusReply
 
     public RequestCounts Counts { get; init; }
 
-    /// <summary>When the newest nightly snapshot on its host was begun, in milliseconds since the Unix epoch. 0 = there is none, or only its host may know.</summary>
+    /// <summary>
+    /// When the newest nightly snapshot on its host was begun, in milliseconds since the Unix epoch. 0 = there is none, or the caller is on another host.
+    /// </summary>
     public ulong NewestSnapshotMs { get; init; }
 
-    /// <summary>Its program was replaced, and it waits for its turn to restart (<see cref="Health.RestartTurn"/>).</summary>
+    /// <summary>Whether its binary was replaced, and it waits for its rolling restart (<see cref="Health.RestartTurn"/>).</summary>
     public bool AwaitsRestart { get; init; }
 
     /// <summary>The names of the members that took part in the cluster on an old copy of their data, until an operator acknowledges that.</summary>
@@ -164,6 +164,7 @@ public sealed partial record StatusReply
     /// <summary>The primary of a partition, as far as the node knows. 0 = unknown.</summary>
     public ushort LeaderOf(int partition) => partition < Leaders.Count ? Leaders[partition] : (ushort)0;
 
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -209,6 +210,7 @@ public sealed partial record StatusReply
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static StatusReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -8,33 +9,33 @@ public readonly record struct NodeTimes
 {
     public required ushort Node { get; init; }
 
-    /// <summary>The node to which it passed the request on. 0 = it did the request itself, or never had it.</summary>
+    /// <summary>The node to which it forwarded the request. 0 = it served the request itself, or never had it.</summary>
     public ushort PassedTo { get; init; }
 
-    /// <summary>The request came.</summary>
+    /// <summary>When the request arrived.</summary>
     public uint Arrived { get; init; }
 
-    /// <summary>The node knew who had to do it, and passed it on, or queued it here.</summary>
+    /// <summary>When the node forwarded the request, or queued it locally.</summary>
     public uint Routed { get; init; }
 
-    /// <summary>A write was given to the log; a get began to read the disk.</summary>
+    /// <summary>When a write was appended to the WAL, or a get began to read the disk.</summary>
     public uint Begun { get; init; }
 
-    /// <summary>The primary heard that a majority has the write, or still follows it.</summary>
+    /// <summary>When the primary learned that a majority has the write, or still follows it.</summary>
     public uint Confirmed { get; init; }
 
     public uint Answered { get; init; }
 
-    /// <summary>The first record was given to the log that was synced together with the write.</summary>
+    /// <summary>When the first record of the write's group commit was appended to the WAL.</summary>
     public uint Gathered { get; init; }
 
-    /// <summary>The log was synced.</summary>
+    /// <summary>When the WAL was synced.</summary>
     public uint Synced { get; init; }
 
-    /// <summary>How many records were synced together.</summary>
+    /// <summary>The number of records in the group commit.</summary>
     public uint Records { get; init; }
 
-    /// <summary>The same times, seen later.</summary>
+    /// <summary>Returns the same times as seen later.</summary>
     public NodeTimes After(uint us) => this with
     {
         Arrived = Older(Arrived, us),
@@ -79,6 +80,7 @@ public readonly record struct NodeTimes
 /// </summary>
 public sealed record TimesReply(uint WorkedUs, IReadOnlyList<NodeTimes> Nodes)
 {
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -88,6 +90,7 @@ public sealed record TimesReply(uint WorkedUs, IReadOnlyList<NodeTimes> Nodes)
     }
 
     /// <exception cref="WireException">Truncated.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static TimesReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);

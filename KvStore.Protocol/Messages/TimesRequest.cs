@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using System.IO.Hashing;
 using KvStore.Protocol.Wire;
 
@@ -16,9 +17,10 @@ public readonly record struct TimesRequest(bool IsWrite, ushort Partition, ulong
 
     public static TimesRequest OfGet(ushort partition, ReadOnlySpan<byte> key) => new(false, partition, NumberOf(key));
 
-    /// <summary>By what the nodes remember a get.</summary>
+    /// <summary>Returns the number by which the nodes remember a get.</summary>
     public static ulong NumberOf(ReadOnlySpan<byte> key) => XxHash3.HashToUInt64(key);
 
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -29,6 +31,7 @@ public readonly record struct TimesRequest(bool IsWrite, ushort Partition, ulong
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static TimesRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);

@@ -1,10 +1,11 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>
-/// Who may read and write, and who does so through this node. Answers a request without a body.
+/// The tokens of the cluster, and their use on this node. The request has no body.
 /// <code>
 /// u8 flags (1 the cluster is secured, 2 it changes its key), list of <see cref="AccessToken"/>,
 /// list of the tokens with which clients are connected, each: string name, u32 connections, u32 those that use the older secret or key
@@ -15,11 +16,12 @@ public sealed record TokensReply(bool IsSecured, IReadOnlyList<AccessToken> Toke
     private const byte SecuredFlag = 1;
     private const byte ChangingFlag = 2;
 
-    /// <summary>Two keys count, because not all clients know the newer one yet.</summary>
+    /// <summary>Whether a key rotation is unfinished. Both keys are valid, because not all clients know the newer one yet.</summary>
     public bool IsChangingKey { get; init; }
 
     public IReadOnlyList<TokenUse> Uses { get; init; } = [];
 
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -35,6 +37,7 @@ public sealed record TokensReply(bool IsSecured, IReadOnlyList<AccessToken> Toke
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static TokensReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);
@@ -42,13 +45,14 @@ public sealed record TokensReply(bool IsSecured, IReadOnlyList<AccessToken> Toke
         return new TokensReply((flags & SecuredFlag) != 0, reader.ReadList(AccessToken.Decode, AccessToken.Most))
         {
             IsChangingKey = (flags & ChangingFlag) != 0,
-            Uses = reader.ReadList(static (ref WireReader element) => new TokenUse(element.ReadString(), element.ReadUInt32(), element.ReadUInt32()), AccessToken.Most),
+            Uses = reader.ReadList(
+                static (ref WireReader element) => new TokenUse(element.ReadString(), element.ReadUInt32(), element.ReadUInt32()), AccessToken.Most),
         };
     }
 }
 
 /// <summary>How many clients are connected to a node with a token.</summary>
-/// <param name="Name">Of the token.</param>
-/// <param name="Connections">All of them.</param>
-/// <param name="Outdated">Those that came with a secret or a key that is being replaced.</param>
+/// <param name="Name">The name of the token.</param>
+/// <param name="Connections">The number of all its connections.</param>
+/// <param name="Outdated">The number of those that use a secret or a key that is being rotated out.</param>
 public sealed record TokenUse(string Name, uint Connections, uint Outdated);

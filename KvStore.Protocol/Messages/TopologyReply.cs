@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using System.Numerics;
 using KvStore.Protocol.Wire;
 
@@ -7,13 +8,13 @@ namespace KvStore.Protocol.Messages;
 /// <summary>The state of a member in the topology, which does not say whether it is alive.</summary>
 public enum MemberState : byte
 {
-    /// <summary>Holds replicas.</summary>
+    /// <summary>The member holds replicas.</summary>
     Active = 1,
 
-    /// <summary>After a rescue: the place of a lost member, which no node has taken yet.</summary>
+    /// <summary>After a forced recovery: the slot of a lost member, which no node has filled yet.</summary>
     Vacant = 2,
 
-    /// <summary>Is being drained. It gets no replicas, and those that it holds move away.</summary>
+    /// <summary>The member is being removed. It gets no replicas, and those that it holds move away.</summary>
     Leaving = 3,
 }
 
@@ -31,7 +32,7 @@ public sealed record TopologyMember(
     ushort Node, string Name, string Address, string Zone, uint Weight, MemberState State, Liveness Liveness);
 
 /// <summary>
-/// The topology document as a client needs it, with the answering node's view of who leads. The request has an empty body.
+/// The topology as a client needs it, with the answering node's view of the primaries. The request has an empty body.
 /// <code>
 /// u128 cluster id, u64 version, u32 P
 /// list of members, each: u16 node, u8 state, u8 liveness, u32 weight, string name, string address, string zone
@@ -42,7 +43,7 @@ public sealed record TopologyMember(
 /// </summary>
 public sealed partial record TopologyReply
 {
-    /// <summary>Each `cluster recover` leaves out so many versions. No other changes ever make so many.</summary>
+    /// <summary>Each forced recovery skips so many versions. All other changes together never make so many.</summary>
     public const ulong VersionsPerRescue = 1UL << 20;
 
     private const int BytesPerPartition = (Limits.Replicas + 1) * sizeof(ushort);
@@ -62,13 +63,13 @@ public sealed partial record TopologyReply
     /// <summary>P node ids of primaries, as far as the answering node knows. 0 = unknown.</summary>
     public required ushort[] Leaders { get; init; }
 
-    /// <summary>Whether no replica begins on another node, because an operator works on the cluster.</summary>
+    /// <summary>Whether an operator has paused replica moves.</summary>
     public bool IsPaused { get; init; }
 
-    /// <summary>The changes of the cluster that are under way, and the last that ended, in the order in which they began.</summary>
+    /// <summary>The open operations, and the last that ended, in the order in which they began.</summary>
     public IReadOnlyList<ClusterOperation> Operations { get; init; } = [];
 
-    /// <summary>Nodes that are no members any more, and may still have fast writes.</summary>
+    /// <summary>Removed nodes that may still have unreplicated fast writes.</summary>
     public IReadOnlyList<FormerMember> Former { get; init; } = [];
 
     public FeatureLevel Level { get; init; } = FeatureLevel.First;
@@ -77,11 +78,12 @@ public sealed partial record TopologyReply
     public ReadOnlySpan<ushort> ReplicasOf(int partition) => Replicas.AsSpan(partition * Limits.Replicas, Limits.Replicas);
 
     /// <summary>
-    /// Whether a rescue lies between two versions. Then each side may have writes that the other one lacks. Both may have made changes since, so their distance
-    /// does not tell.
+    /// Whether a forced recovery lies between two versions. Then each side may have writes that the other one lacks. Both may have made changes since, so their
+    /// distance does not tell.
     /// </summary>
     public static bool AreParted(ulong one, ulong other) => one / VersionsPerRescue != other / VersionsPerRescue;
 
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
         if (Replicas.Length != PartitionCount * Limits.Replicas || Leaders.Length != PartitionCount)
@@ -101,6 +103,7 @@ public sealed partial record TopologyReply
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static TopologyReply Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);

@@ -8,7 +8,7 @@ namespace KvStore.Protocol.Messages;
 /// </summary>
 public sealed record Traffic
 {
-    /// <summary>The time that the counts are about.</summary>
+    /// <summary>The window of the counts.</summary>
     public const int Seconds = 10;
 
     public static readonly Traffic None = new();
@@ -16,19 +16,19 @@ public sealed record Traffic
     /// <summary>How many reads were answered in the last ten seconds. A key that does not exist is an answer.</summary>
     public uint Reads { get; init; }
 
-    /// <summary>The same of writes.</summary>
+    /// <summary>How many writes were answered in the last ten seconds.</summary>
     public uint Writes { get; init; }
 
     /// <summary>How many requests were refused, or have an unknown outcome.</summary>
     public uint Failures { get; init; }
 
-    /// <summary>Half of them took no longer than this. 0 if there were none.</summary>
+    /// <summary>The median latency, or 0 if there were no requests.</summary>
     public uint MedianUs { get; init; }
 
-    /// <summary>The same of 99 of 100 requests.</summary>
+    /// <summary>The 99th percentile of the latency.</summary>
     public uint P99Us { get; init; }
 
-    /// <summary>The counts of both nodes. Quantiles cannot be added, but the greater one holds for both.</summary>
+    /// <summary>Adds the counts of two nodes. Quantiles cannot be added, but the greater one is a bound for both.</summary>
     public static Traffic operator +(Traffic one, Traffic other) => new()
     {
         Reads = one.Reads + other.Reads,

@@ -4,9 +4,9 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Messages;
 
 /// <summary>
-/// What identifies one state of a record: its version (term and index in its partition's log) and its hybrid timestamp (milliseconds since the
-/// Unix epoch in the upper 48 bits of <paramref name="Ticks"/>, a counter in the lower 16; the node breaks ties). Opaque to users, whose text
-/// form is <c>term.index@wallms.logical.nID</c>. On the wire: u64 term, u64 index, u64 ticks, u16 node. All zero is "no revision".
+/// The revision of a record: its version (term and index in its partition's log) and its hybrid timestamp (milliseconds since the Unix epoch in the upper 48
+/// bits of <paramref name="Ticks"/>, a counter in the lower 16; the node breaks ties). Applications treat it as opaque. Its text form is
+/// <c>term.index@wallms.logical.nID</c>. On the wire: u64 term, u64 index, u64 ticks, u16 node. All zero is "no revision".
 /// </summary>
 public readonly record struct WireRevision(ulong Term, ulong Index, ulong Ticks, ushort Node)
 {

@@ -1,11 +1,11 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>
-/// An atomic write that is encoded operation by operation, for callers that write millions of records: no object of each operation waits until the batch
-/// is sent. One owner.
+/// An atomic batch that encodes each operation as it is added, so that callers that write millions of records keep no object for each. It is not thread-safe.
 /// </summary>
 public sealed class WriteBatch : IDisposable
 {
@@ -16,7 +16,7 @@ public sealed class WriteBatch : IDisposable
     /// <summary>The size of the encoded operations.</summary>
     public int Bytes => _operations.Length;
 
-    /// <summary>Copies an operation.</summary>
+    /// <summary>Adds a copy of an operation.</summary>
     public void Add(in WriteOperation operation)
     {
         var writer = new WireWriter(_operations);
@@ -26,6 +26,7 @@ public sealed class WriteBatch : IDisposable
     }
 
     /// <inheritdoc cref="Add(in WriteOperation)"/>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Add(in WriteOperationView operation)
     {
         _operations.Write(operation.Encoded);
@@ -33,6 +34,7 @@ public sealed class WriteBatch : IDisposable
     }
 
     /// <summary>For <c>foreach</c>. The operations are valid until the batch changes.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public WriteOperations GetEnumerator() => new(Count, _operations.Written);
 
     public void Dispose() => _operations.Dispose();

@@ -17,15 +17,18 @@ public enum ConditionKind : byte
     IfRevision = 3,
 }
 
-/// <summary>A condition and what it compares with. In the operand of an operation: nothing, nothing, u64 term + u64 index, or a revision.</summary>
+/// <summary>The condition of a strong write (compare-and-swap). Its operand on the wire is nothing, u64 term + u64 index, or a revision.</summary>
 public readonly record struct WriteCondition(ConditionKind Kind, WireRevision Revision)
 {
     public static readonly WriteCondition None;
 
+    /// <summary>The key must have no record.</summary>
     public static WriteCondition IfAbsent => new(ConditionKind.IfAbsent, WireRevision.None);
 
+    /// <summary>The record must have this version, whatever its timestamp.</summary>
     public static WriteCondition IfVersion(ulong term, ulong index) => new(ConditionKind.IfVersion, new WireRevision(term, index, 0, 0));
 
+    /// <summary>The record must have this revision, as a read or a write returned it.</summary>
     public static WriteCondition IfRevision(WireRevision revision) => new(ConditionKind.IfRevision, revision);
 
     /// <summary>0 for unknown kinds.</summary>

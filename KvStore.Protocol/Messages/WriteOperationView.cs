@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -8,6 +9,7 @@ namespace KvStore.Protocol.Messages;
 /// finds one in its log halts.
 /// </summary>
 [Flags]
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum OperationFlags : byte
 {
     None = 0,
@@ -15,7 +17,9 @@ public enum OperationFlags : byte
     /// <summary>The operand begins with the expiry.</summary>
     Expiry = 1,
 
-    /// <summary>The expiry of a request is a point in time already. Only together with <see cref="Expiry"/>, and never in the log, where that is always so.</summary>
+    /// <summary>
+    /// The expiry of a request is a point in time already. It comes only with <see cref="Expiry"/>, and never in the log, where that is always so.
+    /// </summary>
     PointInTime = 128,
 }
 
@@ -25,6 +29,7 @@ public enum OperationFlags : byte
 /// The operand is u64 expiry if the flag says so, then what the condition compares with. Because n is given, an operation of a later release
 /// can be passed over without being understood.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly ref partial struct WriteOperationView
 {
     internal const int HeadBytes = 10;
@@ -34,7 +39,7 @@ public readonly ref partial struct WriteOperationView
 
     private WriteOperationView(ReadOnlySpan<byte> encoded) => Encoded = encoded;
 
-    /// <summary>All bytes of the operation. The rest is read from them when it is asked for: nodes go through each operation often, mostly for one field.</summary>
+    /// <summary>All bytes of the operation. Fields are decoded on demand, because nodes iterate over operations often, mostly for one field.</summary>
     public ReadOnlySpan<byte> Encoded { get; }
 
     public WriteKind Kind => (WriteKind)Encoded[0];
@@ -64,7 +69,7 @@ public readonly ref partial struct WriteOperationView
     public bool IsKnown => IsKnownKind(Kind) && IsKnownFlags(Flags) && ConditionKind <= ConditionKind.IfRevision
         && Encoded[3] == ExpiryBytes + WriteCondition.OperandBytes(ConditionKind);
 
-    /// <summary>Names the unknown part of an operation, for people.</summary>
+    /// <summary>Names the unknown part of an operation, for messages.</summary>
     public string Unknown => !IsKnownKind(Kind) ? $"operation {(byte)Kind}"
         : ConditionKind > ConditionKind.IfRevision ? $"condition {(byte)ConditionKind}"
         : !IsKnownFlags(Flags) ? $"operation flag {(byte)(Flags & ~OperationFlags.Expiry)}"
@@ -96,7 +101,8 @@ public readonly ref partial struct WriteOperationView
             var expiry = operations[HeadBytes..];
             var isPointInTime = ((OperationFlags)operations[2] & OperationFlags.PointInTime) != 0;
             operations[2] = (byte)OperationFlags.Expiry;
-            BinaryPrimitives.WriteUInt64LittleEndian(expiry, Math.Min(BinaryPrimitives.ReadUInt64LittleEndian(expiry), MaxTtlMs) + (isPointInTime ? 0 : (ulong)nowMs));
+            var expiryMs = Math.Min(BinaryPrimitives.ReadUInt64LittleEndian(expiry), MaxTtlMs);
+            BinaryPrimitives.WriteUInt64LittleEndian(expiry, expiryMs + (isPointInTime ? 0 : (ulong)nowMs));
         }
     }
 
@@ -126,6 +132,7 @@ public readonly ref partial struct WriteOperationView
 }
 
 /// <summary>Consecutive operations, for <c>foreach</c>. The caller has checked that this number is there.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public ref struct WriteOperations(int count, ReadOnlySpan<byte> bytes)
 {
     private ReadOnlySpan<byte> _rest = bytes;

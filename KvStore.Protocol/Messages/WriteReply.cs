@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using System.ComponentModel;
 using System.Text;
 using KvStore.Protocol.Wire;
 
@@ -9,18 +10,20 @@ namespace KvStore.Protocol.Messages;
 /// The reply to a write: one result for each operation, in their order.
 /// <code>
 /// u8 requested mode, list of results, each:
-///       u16 error (0 none), u8 outcome, u8 achieved mode, u8 flags (1 detached, 2 existed, 4 the error is retryable, 8 failed here), u16 partition, u16 primary,
-///       revision, u8 n + n x u16 acked by, string message (empty without error), list of missing nodes as in an Error, or nothing
+///       u16 error (0 none), u8 outcome, u8 achieved mode, u8 flags (1 detached, 2 existed, 4 the error is retryable, 8 failed here),
+///       u16 partition, u16 primary, revision, u8 n + n x u16 acked by, string message (empty without error),
+///       list of missing nodes as in an Error, or nothing
 /// </code>
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class WriteReply
 {
     /// <summary>The size of a result without its nodes and its message.</summary>
     private const int FixedSize = 2 + 1 + 1 + 1 + 2 + 2 + WireRevision.Size + 1 + 2;
 
     /// <param name="output">Gets the reply.</param>
-    /// <param name="result">Of each operation.</param>
-    /// <param name="operations">More than one: an atomic batch.</param>
+    /// <param name="result">The result that all operations share.</param>
+    /// <param name="operations">The number of operations. More than one is an atomic batch.</param>
     public static void Encode(IBufferWriter<byte> output, in WriteResult result, int operations = 1)
     {
         var writer = new WireWriter(output);
@@ -40,7 +43,9 @@ public static class WriteReply
     }
 
     /// <summary>Reads a reply to one operation without allocating.</summary>
-    /// <exception cref="WireException">The reply is malformed, does not have exactly one result, or has an error, which a reply to one operation never has.</exception>
+    /// <exception cref="WireException">
+    /// The reply is malformed, does not have exactly one result, or has an error, which a reply to one operation never has.
+    /// </exception>
     public static WriteResult DecodeSingle(ReadOnlySpan<byte> body) => DecodeFirst(body, most: 1);
 
     /// <summary>Reads a reply to an atomic batch without allocating: all its operations have the same result.</summary>
@@ -69,7 +74,8 @@ public static class WriteReply
         var reader = WireReader.OpenAtEnd(body);
         var requested = reader.ReadWriteMode();
         var count = reader.ReadCount(sizeof(uint));
-        if (count == 0 || count > most) throw new WireException(WireError.Malformed, $"{count} results where {(most == 1 ? "one was" : $"1 to {most} were")} due");
+        if (count == 0 || count > most)
+            throw new WireException(WireError.Malformed, $"{count} results where {(most == 1 ? "one was" : $"1 to {most} were")} due");
         var element = reader.ReadElement();
         var result = ReadResult(ref element) with { Requested = requested };
         return result.Error == KvError.None ? result : throw new WireException(WireError.Malformed, "an error within a reply that has one outcome");

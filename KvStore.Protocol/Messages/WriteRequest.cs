@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -9,16 +10,19 @@ public enum WriteKind : byte
     Put = 1,
     Delete = 2,
 
-    /// <summary>Nothing. It can have a condition for others of its batch. Alone and with an idempotency id, it asks what became of the write with this id.</summary>
+    /// <summary>
+    /// Changes nothing. Its condition guards the other operations of its batch. Alone and with an idempotency id, it looks up the outcome of the write with
+    /// this id.
+    /// </summary>
     Check = 3,
 }
 
 /// <summary>One operation of a batch, on the client's side.</summary>
-/// <param name="TtlMs">Time to live in milliseconds, 0 = for ever; puts only.</param>
+/// <param name="TtlMs">The time to live of a put, in milliseconds. 0 = it never expires.</param>
 public readonly record struct WriteOperation(
     WriteKind Kind, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value = default, ulong TtlMs = 0, WriteCondition Condition = default)
 {
-    /// <summary>Instead of a time to live: milliseconds since the Unix epoch, 0 = none.</summary>
+    /// <summary>The expiry in milliseconds since the Unix epoch, instead of a time to live. 0 = none.</summary>
     public ulong ExpiresAtMs { get; init; }
 }
 
@@ -31,6 +35,7 @@ public readonly record struct WriteOperation(
 /// Without the flag all keys must share a partition and the batch is atomic; with it each partition's part is atomic and reports its own outcome.
 /// Then the id counts in each partition by itself.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class WriteRequest
 {
     public static void Encode(

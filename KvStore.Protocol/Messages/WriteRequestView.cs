@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
@@ -6,9 +7,11 @@ namespace KvStore.Protocol.Messages;
 /// A write request that is read in place, without copies or allocations. Valid as long as the body. The layout is at <see cref="WriteRequest"/>.
 /// <c>foreach</c> gives the operations, whose structure <see cref="Decode"/> has checked.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly ref partial struct WriteRequestView
 {
-    private WriteRequestView(ReadOnlySpan<byte> encoded, WriteMode mode, bool perPartition, int count, ReadOnlySpan<byte> requestId, ReadOnlySpan<byte> operations)
+    private WriteRequestView(
+        ReadOnlySpan<byte> encoded, WriteMode mode, bool perPartition, int count, ReadOnlySpan<byte> requestId, ReadOnlySpan<byte> operations)
     {
         Encoded = encoded;
         Mode = mode;
@@ -69,8 +72,10 @@ public readonly ref partial struct WriteRequestView
     public RequestFault? Check()
     {
         if (Count > Limits.BatchOperations) return RequestFault.TooLarge($"{Count} operations are more than {Limits.BatchOperations}: send several batches");
-        if (RequestId.Length > Limits.RequestIdBytes) return RequestFault.TooLarge($"a request id of {RequestId.Length} bytes is longer than {Limits.RequestIdBytes}");
-        if (RequestId.Length > 0 && !IdempotencyId.HasLength(RequestId.Length)) return RequestFault.Invalid("a request id is the time of its end, in 8 bytes, and at least one byte more");
+        if (RequestId.Length > Limits.RequestIdBytes)
+            return RequestFault.TooLarge($"a request id of {RequestId.Length} bytes is longer than {Limits.RequestIdBytes}");
+        if (RequestId.Length > 0 && !IdempotencyId.HasLength(RequestId.Length))
+            return RequestFault.Invalid("a request id is its expiry, in 8 bytes, and at least one byte more");
         if (RequestId.Length > 0 && Mode != WriteMode.Strong) return RequestFault.Invalid("a request id needs a strong write");
         long total = 0;
         var position = 0;
@@ -81,7 +86,9 @@ public readonly ref partial struct WriteRequestView
             position++;
         }
 
-        return Count > 1 && total > Limits.BatchBytes ? RequestFault.TooLarge($"a batch of {total} bytes is larger than {Limits.BatchBytes}: send several") : null;
+        return Count > 1 && total > Limits.BatchBytes
+            ? RequestFault.TooLarge($"a batch of {total} bytes is larger than {Limits.BatchBytes}: send several")
+            : null;
     }
 
     public WriteOperations GetEnumerator() => new(Count, Operations);
@@ -89,8 +96,10 @@ public readonly ref partial struct WriteRequestView
     private RequestFault? Check(in WriteOperationView operation)
     {
         if (RequestFault.OfKey(operation.Key) is { } fault) return fault;
-        if (operation.Value.Length > Limits.ValueBytes) return RequestFault.TooLarge($"a value of {operation.Value.Length} bytes is longer than {Limits.ValueBytes}");
-        if (operation.Kind != WriteKind.Put && (operation.Value.Length > 0 || operation.Flags != 0)) return RequestFault.Invalid("only a put has a value or a time to live");
+        if (operation.Value.Length > Limits.ValueBytes)
+            return RequestFault.TooLarge($"a value of {operation.Value.Length} bytes is longer than {Limits.ValueBytes}");
+        if (operation.Kind != WriteKind.Put && (operation.Value.Length > 0 || operation.Flags != 0))
+            return RequestFault.Invalid("only a put has a value or a time to live");
         if (operation.Kind == WriteKind.Check && Mode != WriteMode.Strong) return RequestFault.Invalid("a check needs a strong write");
         if (operation.Flags != 0 && operation.ExpiryMs == 0) return RequestFault.Invalid("a time to live is at least 1 ms");
         return operation.ConditionKind != ConditionKind.None && Mode != WriteMode.Strong ? RequestFault.Invalid("a condition needs a strong write") : null;

@@ -10,7 +10,7 @@ public readonly record struct WriteResult
 
     public KvError Error { get; init; }
 
-    /// <summary>With an error: whether the same operation may succeed later without a change by anybody.</summary>
+    /// <summary>With an error: whether the same operation may succeed later, unchanged.</summary>
     public bool Retryable { get; init; }
 
     /// <summary>The message, if there is an error. Otherwise empty or null.</summary>
@@ -22,6 +22,7 @@ public readonly record struct WriteResult
     /// <summary>With an error: whether the batch, or its part in this partition, failed at this operation.</summary>
     public bool FailedHere { get; init; }
 
+    /// <summary>The mode that the write asked for.</summary>
     public WriteMode Requested { get; init; }
 
     /// <summary>The mode that was reached. It only has a meaning if the operation was applied.</summary>

@@ -28,7 +28,7 @@ internal static class SnapshotBlock
 
     public static ReadOnlySpan<byte> Magic => "KVDSNAP1"u8;
 
-    /// <summary>Fills in the head, for which there is room at the start. Returns the checksum.</summary>
+    /// <summary>Fills in the head, for which the block has space at its start. Returns the checksum.</summary>
     public static ulong Seal(Span<byte> block, SnapshotBlockKind kind, ulong previousChecksum)
     {
         BinaryPrimitives.WriteUInt32LittleEndian(block[8..], (uint)(block.Length - HeadBytes));

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace KvStore.Protocol.Snapshots;
 
-/// <summary>Checks what checksums do not: that all records are there, in order, and match the figures at the end of the file.</summary>
+/// <summary>Checks what checksums do not: that all records are there, in order, and match the totals at the end of the file.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class SnapshotCheck(SnapshotHead head)
 {
     private readonly Dictionary<(ushort Partition, ushort Attempt), Seen> _seen = [];
@@ -16,7 +19,7 @@ public sealed class SnapshotCheck(SnapshotHead head)
 
     /// <summary>Reads a file to its end.</summary>
     /// <param name="progress">Gets the position after each part.</param>
-    /// <exception cref="SnapshotException">The file is damaged or incomplete.</exception>
+    /// <exception cref="SnapshotException">The file is corrupt or incomplete.</exception>
     public static SnapshotEnd Run(SnapshotReader reader, Action<long>? progress = null)
     {
         var check = new SnapshotCheck(reader.Head);
@@ -49,12 +52,14 @@ public sealed class SnapshotCheck(SnapshotHead head)
 
     private void Compare(SnapshotEnd end)
     {
-        if (end.Partitions.Count != head.Partitions) throw new SnapshotException($"there are {head.Partitions} partitions according to the head, and {end.Partitions.Count} according to the end");
+        if (end.Partitions.Count != head.Partitions)
+            throw new SnapshotException($"there are {head.Partitions} partitions according to the head, and {end.Partitions.Count} according to the end");
         for (ushort partition = 0; partition < end.Partitions.Count; partition++)
         {
             var stated = end.Partitions[partition];
             var seen = _seen.GetValueOrDefault((partition, stated.Attempt)) ?? new Seen();
-            if (seen.Parts != stated.Parts || seen.Tally != stated.Tally) throw new SnapshotException($"partition {partition}: the records do not match their number and digest at the end of the file");
+            if (seen.Parts != stated.Parts || seen.Tally != stated.Tally)
+                throw new SnapshotException($"partition {partition}: the records do not match their number and digest at the end of the file");
         }
     }
 }

@@ -1,13 +1,15 @@
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Snapshots;
 
 /// <summary>What a snapshot holds of one partition: all that was committed up to one entry.</summary>
 /// <param name="Attempt">Only parts of this attempt count. Earlier ones were interrupted.</param>
-/// <param name="Parts">Their number.</param>
-/// <param name="Term">Of the entry.</param>
-/// <param name="Index">Of the entry.</param>
-/// <param name="Tally">Of the records.</param>
+/// <param name="Parts">The number of its parts.</param>
+/// <param name="Term">The term of the entry.</param>
+/// <param name="Index">The index of the entry.</param>
+/// <param name="Tally">The tally of the records.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct SnapshotPartition(ushort Attempt, uint Parts, ulong Term, ulong Index, SnapshotTally Tally);
 
 /// <summary>
@@ -15,9 +17,10 @@ public readonly record struct SnapshotPartition(ushort Attempt, uint Parts, ulon
 /// <see cref="SnapshotPartition"/>.
 /// </summary>
 /// <param name="EndedAtMs">Milliseconds since the Unix epoch.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record SnapshotEnd(ulong EndedAtMs, IReadOnlyList<SnapshotPartition> Partitions)
 {
-    /// <summary>Of all partitions.</summary>
+    /// <summary>The tally of all partitions.</summary>
     public SnapshotTally Tally => Partitions.Aggregate(default(SnapshotTally), (sum, partition) => sum + partition.Tally);
 
     internal void Write(ref WireWriter writer)

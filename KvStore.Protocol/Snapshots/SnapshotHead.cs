@@ -1,11 +1,13 @@
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Snapshots;
 
 /// <summary>Where a snapshot comes from. In the file: u128 snapshot id, u128 cluster id, u16 partitions, u64 begun at, string release.</summary>
-/// <param name="Id">Random. Names the snapshot.</param>
+/// <param name="Id">A random id of the snapshot.</param>
 /// <param name="BeganAtMs">Milliseconds since the Unix epoch.</param>
-/// <param name="Release">Of the program that wrote the file.</param>
+/// <param name="Release">The release of the program that wrote the file.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record SnapshotHead(UInt128 Id, UInt128 ClusterId, ushort Partitions, ulong BeganAtMs, string Release)
 {
     internal void Write(ref WireWriter writer)

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.ComponentModel;
 using K4os.Compression.LZ4;
 using KvStore.Protocol.Wire;
 
@@ -9,6 +10,7 @@ namespace KvStore.Protocol.Snapshots;
 /// <code>u16 partition, u16 attempt, u32 number from 0, u32 size of the records, LZ4 block</code>
 /// If the rest of the body has just that size, it is the records themselves.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class SnapshotPart
 {
     internal const int HeadBytes = 2 + 2 + 4 + 4;

@@ -1,8 +1,10 @@
 using System.Buffers.Binary;
+using System.ComponentModel;
 
 namespace KvStore.Protocol.Snapshots;
 
 /// <summary>Reads a snapshot file from its start to its end, and checks every byte of it. The memory does not depend on the size of the file.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class SnapshotReader
 {
     private readonly Stream _input;
@@ -11,7 +13,7 @@ public sealed class SnapshotReader
     private int _bodyBytes;
     private ulong _checksum;
 
-    /// <exception cref="SnapshotException">This is no snapshot, or its head is damaged.</exception>
+    /// <exception cref="SnapshotException">This is no snapshot, or its head is corrupt.</exception>
     /// <exception cref="IOException">The stream cannot be read.</exception>
     public SnapshotReader(Stream input)
     {
@@ -28,10 +30,10 @@ public sealed class SnapshotReader
     /// <summary>Null until the last block was read.</summary>
     public SnapshotEnd? End { get; private set; }
 
-    /// <summary>How many bytes of the file are behind the reader.</summary>
+    /// <summary>How many bytes of the file have been read.</summary>
     public long Position { get; private set; }
 
-    /// <summary>Of the current part.</summary>
+    /// <summary>A field of the current part.</summary>
     public ushort Partition => BinaryPrimitives.ReadUInt16LittleEndian(Body);
 
     /// <inheritdoc cref="Partition"/>
@@ -43,12 +45,12 @@ public sealed class SnapshotReader
     private ReadOnlySpan<byte> Body => _block.AsSpan(SnapshotBlock.HeadBytes, _bodyBytes);
 
     /// <summary>Moves to the next part. False after the last one: then <see cref="End"/> is there.</summary>
-    /// <exception cref="SnapshotException">The file is damaged or incomplete, or belongs to a newer release.</exception>
+    /// <exception cref="SnapshotException">The file is corrupt or incomplete, or belongs to a newer release.</exception>
     /// <exception cref="IOException">The stream cannot be read.</exception>
     public bool MoveNext() => MoveNext(mayPass: false);
 
-    /// <summary>Reads only the end, and passes over the records. Needs a stream that can seek.</summary>
-    /// <exception cref="SnapshotException">As for <see cref="MoveNext()"/>; but damaged records are not noticed.</exception>
+    /// <summary>Reads only the end, and skips the records. The stream must be seekable.</summary>
+    /// <exception cref="SnapshotException">As for <see cref="MoveNext()"/>, but corrupt records are not noticed.</exception>
     public SnapshotEnd SkipToEnd()
     {
         MoveNext(mayPass: true);
@@ -133,7 +135,7 @@ public sealed class SnapshotReader
         }
     }
 
-    private SnapshotException Corrupt(string what) => new($"the snapshot is damaged at byte {Position}: {what}");
+    private SnapshotException Corrupt(string what) => new($"the snapshot is corrupt at byte {Position}: {what}");
 
     private SnapshotException Incomplete() => new($"the snapshot is incomplete: it ends after byte {Position}");
 }

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Snapshots;
@@ -27,6 +28,7 @@ public readonly ref struct SnapshotRecord
     /// <summary>0 = never.</summary>
     public required ulong ExpiresAtMs { get; init; }
 
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void Write(ref WireWriter writer)
     {
         writer.UInt8(ExpiresAtMs == 0 ? (byte)0 : ExpiresFlag);

@@ -1,14 +1,17 @@
+using System.ComponentModel;
 using System.IO.Hashing;
 
 namespace KvStore.Protocol.Snapshots;
 
 /// <summary>Counts records, and sums up what they are. Equal tallies mean equal data, however the records are spread over partitions.</summary>
-/// <param name="Records">All of them.</param>
-/// <param name="Bytes">Their keys and values.</param>
+/// <param name="Records">The number of all records.</param>
+/// <param name="Bytes">The size of their keys and values.</param>
 /// <param name="Expiring">Those among them that expire.</param>
 /// <param name="Digest">
-/// The sum, modulo 2^64, over the other ones: XXH3-64 of the key and the value behind it, with the length of the key as seed. So it does not depend on the time.
+/// The sum, modulo 2^64, over the other ones: XXH3-64 of the key and the value behind it, with the length of the key as seed. So it does not depend on the
+/// time.
 /// </param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct SnapshotTally(ulong Records, ulong Bytes, ulong Expiring, ulong Digest)
 {
     /// <summary>The records that never expire.</summary>

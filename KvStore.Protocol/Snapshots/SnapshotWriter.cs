@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Snapshots;
 
 /// <summary>Writes a snapshot file from its start to its end. One thread at a time.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class SnapshotWriter
 {
     private readonly Stream _output;
@@ -22,7 +24,7 @@ public sealed class SnapshotWriter
     /// <exception cref="IOException">The stream takes no more.</exception>
     public void Append(FrameBuffer part) => Write(SnapshotBlockKind.Records, part);
 
-    /// <summary>Now the snapshot is complete.</summary>
+    /// <summary>Writes the last block, which completes the snapshot.</summary>
     /// <exception cref="IOException">The stream takes no more.</exception>
     public void Complete(SnapshotEnd end) => Write(SnapshotBlockKind.End, end.Write);
 

@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Tracing;
 
-/// <summary>Makes the steps of a request out of what each node says of it. All times count backwards, so the greater one is the earlier.</summary>
+/// <summary>Derives the steps of a request from the times that each node reports. All times count backwards, so the greater one is the earlier.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Timeline
 {
     private readonly List<TimelineStep> _steps = [];
@@ -13,9 +15,9 @@ public sealed class Timeline
 
     private Timeline(in NodeTimes asked) => (_asked, _at) = (asked, asked.Arrived);
 
-    /// <summary>In the order in which they began. Empty if no node remembers the request.</summary>
-    /// <param name="isWrite">Whether it was one.</param>
-    /// <param name="all">What the nodes say.</param>
+    /// <summary>Returns the steps in the order in which they began. Empty if no node remembers the request.</summary>
+    /// <param name="isWrite">Whether the request was a write.</param>
+    /// <param name="all">The times that the nodes report.</param>
     /// <param name="sinceUs">How long before that the request was sent. Of gets, nodes may remember only an earlier one of the same key.</param>
     public static IReadOnlyList<TimelineStep> Of(bool isWrite, IReadOnlyList<NodeTimes> all, long sinceUs)
     {
@@ -37,20 +39,20 @@ public sealed class Timeline
         return [.. timeline._steps.OrderBy(step => step.AtUs)];
     }
 
-    /// <param name="primary">Did the write.</param>
-    /// <param name="copy">The first of the other nodes that had it on the disk: together with the primary, it is a majority.</param>
-    private void AddWrite(in NodeTimes primary, in NodeTimes copy)
+    /// <param name="primary">The node that ordered the write.</param>
+    /// <param name="follower">The first of the other nodes that had the write on disk. Together with the primary, it is a majority.</param>
+    private void AddWrite(in NodeTimes primary, in NodeTimes follower)
     {
         if (primary.Begun > 0) Until(primary.Synced > 0 ? Math.Min(primary.Begun, primary.Gathered) : primary.Begun, StepKind.Queue, primary.Node);
         var begun = _at;
         if (primary.Synced > 0) Until(primary.Synced, StepKind.Fsync, primary.Node, records: primary.Records);
-        if (primary.Confirmed > 0 && copy.Synced > 0)
+        if (primary.Confirmed > 0 && follower.Synced > 0)
         {
-            // At the same time.
+            // The follower works in parallel with the primary's fsync.
             var synced = _at;
             _at = begun;
-            Until(copy.Gathered, StepKind.Way, primary.Node, to: copy.Node);
-            Until(copy.Synced, StepKind.Fsync, copy.Node, records: copy.Records);
+            Until(follower.Gathered, StepKind.Way, primary.Node, to: follower.Node);
+            Until(follower.Synced, StepKind.Fsync, follower.Node, records: follower.Records);
             _at = Math.Min(_at, synced);
         }
 

@@ -1,18 +1,21 @@
+using System.ComponentModel;
+
 namespace KvStore.Protocol.Tracing;
 
 /// <summary>What took the time of a request.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum StepKind : byte
 {
     /// <summary>The node that was asked looked for the primary. It takes long if there is none.</summary>
     Search,
 
-    /// <summary>From one node to another, and until that one took it.</summary>
+    /// <summary>A network hop from one node to another, until the receiver took the request up.</summary>
     Way,
 
-    /// <summary>Others were first on the node.</summary>
+    /// <summary>The request was queued behind others on the node.</summary>
     Queue,
 
-    /// <summary>The log was written and synced.</summary>
+    /// <summary>The WAL was written and synced.</summary>
     Fsync,
 
     /// <summary>The primary did not know yet that a majority has the write, or still follows it.</summary>
@@ -30,20 +33,21 @@ public enum StepKind : byte
 
 /// <summary>A part of the time of a request. Steps of different nodes may overlap.</summary>
 /// <param name="AtUs">When it began, in microseconds since the request had come to the first node.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct TimelineStep(StepKind Kind, ushort Node, uint AtUs, uint TookUs)
 {
-    /// <summary>Where a <see cref="StepKind.Way"/> leads, or who has the request. Otherwise 0.</summary>
+    /// <summary>The destination of a <see cref="StepKind.Way"/>, or the node that has the request. Otherwise 0.</summary>
     public ushort To { get; init; }
 
     /// <summary>How many records one fsync made durable. Otherwise 0.</summary>
     public uint Records { get; init; }
 
-    /// <summary>What it is, for people.</summary>
+    /// <summary>Returns a description for display.</summary>
     /// <param name="nameOf">The name of a node.</param>
     public string Describe(Func<ushort, string> nameOf) => Kind switch
     {
         StepKind.Search => "search for the primary",
-        StepKind.Way => $"way to {nameOf(To)}",
+        StepKind.Way => $"hop to {nameOf(To)}",
         StepKind.Queue => "queue",
         StepKind.Fsync => "fsync",
         StepKind.Confirmation => "confirmation",

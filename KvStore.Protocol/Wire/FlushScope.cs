@@ -1,9 +1,12 @@
+using System.ComponentModel;
+
 namespace KvStore.Protocol.Wire;
 
 /// <summary>
-/// While a thread handles a read, or a turn of its event loop, the frames that it sends are only queued. They leave together when the thread is done. Otherwise
-/// every request and every reply would cost a separate system call.
+/// While a thread handles a read, or an iteration of its event loop, the frames that it sends are only queued. They leave together when the thread is done.
+/// Otherwise every request and every reply would cost a separate system call.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class FlushScope
 {
     [ThreadStatic]

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 
 namespace KvStore.Protocol.Wire;
 
@@ -7,6 +8,7 @@ namespace KvStore.Protocol.Wire;
 /// the buffer moves on.
 /// </summary>
 /// <param name="DeadlineMs">How many milliseconds the sender waits, counted from when it sent the frame. 0 = it did not say.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly partial record struct Frame(
     FrameType Type, FrameFlags Flags, ulong RequestId, uint DeadlineMs, TraceContext Trace, ReadOnlySequence<byte> Body)
 {
@@ -36,7 +38,7 @@ public readonly partial record struct Frame(
     /// <summary>The length field of a frame without optional parts and body.</summary>
     internal const int MinLength = ChecksumSize + 12;
 
-    /// <summary>For how many milliseconds a receiver that had no room let the frame wait.</summary>
+    /// <summary>For how many milliseconds the frame waited for the receiver's memory.</summary>
     public int WaitedMs { get; init; }
 
     public bool IsCompressed => (Flags & FrameFlags.Compressed) != 0;

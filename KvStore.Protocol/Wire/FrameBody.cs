@@ -1,12 +1,13 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using System.ComponentModel;
 
 namespace KvStore.Protocol.Wire;
 
 /// <summary>
-/// The body of a frame as one span. If the body is in one piece, the span points into the frame. Otherwise it points into a rented array, which
-/// Dispose returns.
+/// The body of a frame as one span. If the body is contiguous, the span points into the frame. Otherwise it points into a rented array, which Dispose returns.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public ref struct FrameBody
 {
     private byte[]? _rented;
@@ -23,7 +24,7 @@ public ref struct FrameBody
     /// <summary>Joins and decompresses the body of <paramref name="frame"/>.</summary>
     /// <param name="frame">A frame whose buffer has not been advanced.</param>
     /// <param name="limitBytes">The largest size after decompression. It is checked before memory is taken.</param>
-    /// <exception cref="WireException">Larger than the limit, or damaged.</exception>
+    /// <exception cref="WireException">The body is larger than the limit, or corrupt.</exception>
     public static FrameBody Open(in Frame frame, int limitBytes = Limits.FrameBytes)
     {
         var body = frame.Body;
@@ -54,7 +55,8 @@ public ref struct FrameBody
     {
         if (bytes.Length < sizeof(uint)) throw new WireException(WireError.Truncated, "a compressed body is shorter than its length field");
         var rawLength = BinaryPrimitives.ReadUInt32LittleEndian(bytes);
-        if (rawLength > (uint)limitBytes) throw new WireException(WireError.FrameTooLarge, $"a compressed body of {rawLength} bytes is above the limit of {limitBytes}");
+        if (rawLength > (uint)limitBytes)
+            throw new WireException(WireError.FrameTooLarge, $"a compressed body of {rawLength} bytes is above the limit of {limitBytes}");
         // LZ4 cannot shrink by more than a factor of 255. A greater claim is refused before memory is taken.
         var block = bytes[sizeof(uint)..];
         if (rawLength == 0 || rawLength / 255 > (uint)block.Length) throw BadCompression();

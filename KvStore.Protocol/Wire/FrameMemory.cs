@@ -1,15 +1,17 @@
 using System.Buffers;
+using System.ComponentModel;
 
 namespace KvStore.Protocol.Wire;
 
 /// <summary>
-/// Arrays for as long as a frame is worked on. The pool's are up to twice as large as what is asked for, and stay, so large ones do not come from it.
-/// Those are used again until the garbage collector takes them. Otherwise many large frames in a row would fill the memory before it comes. Whoever keeps
-/// a large array for good need not return it.
+/// Lends arrays for frames. The shared pool's arrays are up to twice as large as requested, and are never freed, so large ones do not come from it. Those are
+/// reused until the garbage collector takes them. Otherwise many large frames in a row would fill the memory before it runs. A caller that keeps a large array
+/// for good need not return it.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class FrameMemory
 {
-    /// <summary>Larger arrays are large.</summary>
+    /// <summary>Larger arrays do not come from the shared pool.</summary>
     public const int MostPooledBytes = 1 << 20;
 
     /// <summary>

@@ -6,6 +6,7 @@ using KvStore.Protocol.Checksums;
 namespace KvStore.Protocol.Wire;
 
 /// <summary>Cuts frames from received bytes. Stateless; the layout is at <see cref="Frame.HeaderSize"/>.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class FrameReader
 {
     private const FrameFlags KnownFlags = FrameFlags.Compressed | FrameFlags.Deadline | FrameFlags.Trace;

@@ -1,9 +1,12 @@
+using System.ComponentModel;
+
 namespace KvStore.Protocol.Wire;
 
 /// <summary>
 /// What the body of a frame is. From 0x10 to 0x3f, requests are even, and the reply to each is the next odd number. Numbers never change their
 /// meaning.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum FrameType : byte
 {
     Hello = 0x01,
@@ -29,7 +32,7 @@ public enum FrameType : byte
     Export = 0x1a,
     ExportReply = 0x1b,
 
-    /// <summary>Conflicts of a partition from a place on, and the removal of one.</summary>
+    /// <summary>Reads the conflicts of a partition from a position on. <see cref="EndConflict"/> removes one.</summary>
     Conflicts = 0x1c,
     ConflictsReply = 0x1d,
     EndConflict = 0x1e,
@@ -56,19 +59,19 @@ public enum FrameType : byte
     Repair = 0x32,
     RepairReply = 0x33,
 
-    /// <summary>What keeps deleted records on the disks.</summary>
+    /// <summary>Asks what holds back the GC horizons.</summary>
     Floors = 0x34,
     FloorsReply = 0x35,
 
-    /// <summary>Who may read and write.</summary>
+    /// <summary>Lists the tokens.</summary>
     Tokens = 0x36,
     TokensReply = 0x37,
 
-    /// <summary>Gives the cluster another key, or ends the one before.</summary>
+    /// <summary>Rotates the cluster key, or retires the previous one.</summary>
     ChangeKey = 0x38,
     ChangeKeyReply = 0x39,
 
-    /// <summary>Where the time of a request went.</summary>
+    /// <summary>Asks where the time of a request went.</summary>
     Times = 0x3a,
     TimesReply = 0x3b,
 
@@ -84,10 +87,11 @@ public enum FrameType : byte
     FirstPeer = 0x40,
 
     /// <summary>The last of them.</summary>
-    [System.ComponentModel.EditorBrowsable(System.ComponentModel.EditorBrowsableState.Never)]
+    [EditorBrowsable(EditorBrowsableState.Never)]
     LastPeer = 0x7f,
 }
 
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class FrameTypes
 {
     /// <summary>Whether a request may leave an effect behind. An error then says what is known of that.</summary>
@@ -98,6 +102,7 @@ public static class FrameTypes
 
 /// <summary>Optional parts of a frame. A receiver refuses unknown bits, because they may change the layout.</summary>
 [Flags]
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum FrameFlags : byte
 {
     None = 0,
@@ -105,7 +110,7 @@ public enum FrameFlags : byte
     /// <summary>The body is u32 raw length, then one LZ4 block.</summary>
     Compressed = 1,
 
-    /// <summary>A u32 follows the header: in how many milliseconds the sender gives up.</summary>
+    /// <summary>A u32 follows the header: the sender's timeout in milliseconds.</summary>
     Deadline = 2,
 
     /// <summary>A <see cref="TraceContext"/> follows the header and the deadline.</summary>

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using System.ComponentModel;
 using K4os.Compression.LZ4;
 using KvStore.Protocol.Checksums;
 
@@ -7,10 +8,15 @@ namespace KvStore.Protocol.Wire;
 
 /// <summary>What a frame has in addition to its body.</summary>
 /// <param name="DeadlineMs">How many milliseconds the sender waits. 0 = not stated.</param>
-/// <param name="Compress">Compresses a body above <see cref="FrameWriter.CompressFromBytes"/> if that saves an eighth. Only for receivers that declared <see cref="Features.AcceptsLz4"/>.</param>
+/// <param name="Compress">
+/// Compresses a body above <see cref="FrameWriter.CompressFromBytes"/> if that saves an eighth. Only for receivers that declared
+/// <see cref="Features.AcceptsLz4"/>.
+/// </param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct FrameOptions(uint DeadlineMs = 0, TraceContext Trace = default, bool Compress = false);
 
 /// <summary>Writes frames; the layout is at <see cref="Frame.HeaderSize"/>.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class FrameWriter
 {
     /// <summary>Bodies below this size are never compressed.</summary>

@@ -26,7 +26,7 @@ public static partial class Limits
     /// <summary>The largest value of the length field until the handshake is accepted.</summary>
     public const int HandshakeFrameBytes = 4096;
 
-    /// <summary>A client's frame above this size is large. A server handles it separately, and a client has only few of them under way.</summary>
+    /// <summary>A client's frame above this size is large. A server handles it separately, and a client has only few of them in flight.</summary>
     public const int LargeFrameBytes = 256 << 10;
 
     /// <summary>How long a server waits for a complete Hello.</summary>
@@ -37,7 +37,7 @@ public static partial class Limits
     /// </summary>
     public const int PendingRequests = 1024;
 
-    /// <summary>Two of the largest requests. A client has no more than that of large ones under way on a connection.</summary>
+    /// <summary>The size of two of the largest requests. A client has at most so many bytes of large ones in flight on a connection.</summary>
     public const int PendingRequestBytes = 2 * FrameBytes;
 
     /// <summary>How many bytes of answers may wait until the client reads them. Beyond that, the server stops reading from the connection.</summary>
@@ -55,7 +55,7 @@ public static partial class Limits
     /// <summary>A side that has received nothing for this long sends a Ping.</summary>
     public const int PingAfterMs = 15_000;
 
-    /// <summary>Idempotency id of a write.</summary>
+    /// <summary>The size of an encoded idempotency id.</summary>
     public const int RequestIdBytes = 64;
 
     public const int CursorBytes = 16 << 10;
@@ -65,6 +65,6 @@ public static partial class Limits
     public const int MinNodes = 3;
     public const int MaxNodes = 100;
 
-    /// <summary>Replicas of every partition: a constant of the product.</summary>
+    /// <summary>The replication factor, which is a constant of the product.</summary>
     public const int Replicas = 3;
 }

@@ -2,21 +2,21 @@ using K4os.Compression.LZ4;
 
 namespace KvStore.Protocol.Wire;
 
-/// <summary>Decompresses LZ4 blocks that anybody may have made.</summary>
+/// <summary>Decompresses untrusted LZ4 blocks.</summary>
 internal static class Lz4Block
 {
     private const int OffsetBytes = 2;
 
-    /// <summary>In each half of a token, this says that the length goes on in the next bytes.</summary>
-    private const int GoesOn = 15;
+    /// <summary>In each half of a token, this says that the length continues in the next bytes.</summary>
+    private const int Continues = 15;
 
     /// <summary>False if the block is not valid, or does not fill the destination exactly.</summary>
     public static bool TryDecode(ReadOnlySpan<byte> block, Span<byte> destination) =>
         HasSoundSequences(block) && LZ4Codec.Decode(block, destination) == destination.Length;
 
     /// <summary>
-    /// The decoder accepts a match with offset 0, and fills it with what was in memory before: perhaps with the data of another client. It also counts lengths in
-    /// 32 bits, so it would find further sequences behind literals that seem to reach far beyond the block.
+    /// The decoder accepts a match with offset 0, and fills it with what was in memory before: perhaps with the data of another client. It also counts lengths
+    /// in 32 bits, so it would find further sequences behind literals that seem to reach far beyond the block.
     /// </summary>
     private static bool HasSoundSequences(ReadOnlySpan<byte> block)
     {
@@ -29,7 +29,7 @@ internal static class Lz4Block
             block = block[(int)literals..];
             if ((block[0] | block[1]) == 0) return false;
             block = block[OffsetBytes..];
-            TakeLength(ref block, token & GoesOn);
+            TakeLength(ref block, token & Continues);
         }
 
         return false;
@@ -38,10 +38,10 @@ internal static class Lz4Block
     private static long TakeLength(ref ReadOnlySpan<byte> block, int inToken)
     {
         long length = inToken;
-        for (var goesOn = inToken == GoesOn; goesOn && !block.IsEmpty; block = block[1..])
+        for (var continues = inToken == Continues; continues && !block.IsEmpty; block = block[1..])
         {
             length += block[0];
-            goesOn = block[0] == byte.MaxValue;
+            continues = block[0] == byte.MaxValue;
         }
 
         return length;

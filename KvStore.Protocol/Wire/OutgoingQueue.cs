@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using KvStore.Protocol.Links;
 
 namespace KvStore.Protocol.Wire;
@@ -6,14 +7,17 @@ namespace KvStore.Protocol.Wire;
 /// The outgoing bytes of one connection. Any number of threads append frames under a short lock. One of them at a time gives everything to the
 /// socket, so that many frames share one system call. The queue has no limit: see <see cref="Enqueued"/>.
 /// </summary>
-/// <param name="link">The way to the socket.</param>
-/// <param name="onBroken">Called once when the connection accepts nothing more, with the cause if there is one. Not called after <see cref="Dispose"/>.</param>
+/// <param name="link">The link that the bytes are sent on.</param>
+/// <param name="onBroken">
+/// Called once when the connection accepts nothing more, with the cause if there is one. It is not called after <see cref="Dispose"/>.
+/// </param>
 /// <param name="onTaken">Called each time when the socket has taken what it was given, or most of it.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class OutgoingQueue(ILink link, Action<Exception?> onBroken, Action? onTaken = null) : IDisposable
 {
     /// <summary>
-    /// Much that waits is kept in buffers of this size. One growing buffer would take up to twice what it holds, leave as much garbage, and be returned only
-    /// when its last byte has left.
+    /// A long queue is kept in buffers of this size. One growing buffer would take up to twice what it holds, leave as much garbage, and be returned only when
+    /// its last byte has left.
     /// </summary>
     private const int ChunkBytes = FrameMemory.ChunkBytes;
 
@@ -110,7 +114,7 @@ public sealed class OutgoingQueue(ILink link, Action<Exception?> onBroken, Actio
                 _filling = new FrameBuffer();
             }
 
-            // Not the extension method Write, which would grow the buffer step by step while other threads wait.
+            // The extension method Write would grow the buffer step by step while other threads wait.
             var count = Math.Min(bytes.Length, ChunkBytes - _filling.Length);
             bytes[..count].CopyTo(_filling.GetSpan(count));
             _filling.Advance(count);

@@ -7,9 +7,10 @@ using KvStore.Protocol.Checksums;
 namespace KvStore.Protocol.Wire;
 
 /// <summary>
-/// One frame that is read piece by piece, because a large one would fill the connection's buffer. It is kept until it is complete. If there is no
-/// memory for it, only its beginning is read, which says what request it was. One owner, not thread-safe.
+/// One frame that is read in fragments, because a large one would fill the connection's buffer. It is kept until it is complete. If there is no memory for it,
+/// only its header is kept, which identifies the request. One owner, not thread-safe.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class PartialFrame : IDisposable
 {
     private readonly byte[] _head = new byte[Frame.HeaderSize];
@@ -64,7 +65,8 @@ public sealed class PartialFrame : IDisposable
 
         if (BinaryPrimitives.ReadUInt32LittleEndian(_head.AsSpan(Frame.LengthSize)) != (uint)(_droppedHash?.GetCurrentHashAsUInt64() ?? _droppedChecksum))
             throw new WireException(WireError.BadChecksum, "a frame's checksum is wrong");
-        return new Frame((FrameType)_head[Frame.TypeAt], default, BinaryPrimitives.ReadUInt64LittleEndian(_head.AsSpan(Frame.RequestIdAt)), 0, default, default);
+        var requestId = BinaryPrimitives.ReadUInt64LittleEndian(_head.AsSpan(Frame.RequestIdAt));
+        return new Frame((FrameType)_head[Frame.TypeAt], default, requestId, 0, default, default);
     }
 
     public void Dispose()

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace KvStore.Protocol.Wire;
 
 /// <summary>The versions of the protocol that this build speaks, and the optional features that it declares in the handshake.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class ProtocolVersion
 {
     public const byte Min = 1;
@@ -16,6 +19,7 @@ public static class ProtocolVersion
 
 /// <summary>Bits of the features field of Hello and HelloAck. Unknown bits are ignored.</summary>
 [Flags]
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum Features : ulong
 {
     None = 0,

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Text;
@@ -6,6 +7,7 @@ using System.Text;
 namespace KvStore.Protocol.Wire;
 
 /// <summary>Reads one element of a list.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public delegate T ElementReader<out T>(ref WireReader element);
 
 /// <summary>Reads the fields of a message body, little-endian, never past its end.</summary>
@@ -14,6 +16,7 @@ public delegate T ElementReader<out T>(ref WireReader element);
 /// its end are 0, and anything behind the last known field is ignored. Every method throws <see cref="WireException"/> if a field is cut off. No
 /// length gets memory before that many bytes have arrived.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public ref struct WireReader
 {
     private readonly ReadOnlySpan<byte> _bytes;
@@ -40,7 +43,7 @@ public ref struct WireReader
     /// <summary>Checks that nothing is left. Unknown fields of a request could change the meaning of the others.</summary>
     public readonly void End()
     {
-        if (Remaining > 0) throw new WireException(WireError.Malformed, $"the request goes on for {Remaining} bytes behind the last field that this node knows");
+        if (Remaining > 0) throw new WireException(WireError.Malformed, $"the request has {Remaining} bytes behind the last field that this node knows");
     }
 
     public byte ReadUInt8() => ReadNumber(1)[0];
@@ -50,7 +53,9 @@ public ref struct WireReader
     public byte ReadFlags(byte known)
     {
         var flags = ReadUInt8();
-        return (flags & ~known) == 0 || _isOpenAtEnd ? (byte)(flags & known) : throw new WireException(WireError.Malformed, $"the request has flags that this node does not know: 0x{flags & ~known:x2}");
+        return (flags & ~known) == 0 || _isOpenAtEnd
+            ? (byte)(flags & known)
+            : throw new WireException(WireError.Malformed, $"the request has flags that this node does not know: 0x{flags & ~known:x2}");
     }
 
     /// <summary>The only flag of a byte.</summary>

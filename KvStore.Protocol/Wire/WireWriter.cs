@@ -1,14 +1,17 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using System.ComponentModel;
 using System.Runtime.CompilerServices;
 using System.Text;
 
 namespace KvStore.Protocol.Wire;
 
 /// <summary>Writes one element of a list.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public delegate void ElementWriter<in T>(ref WireWriter element, T value);
 
 /// <summary>Writes the fields of a message body, little-endian, to a buffer writer. <see cref="Complete"/> must come last.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public ref struct WireWriter(IBufferWriter<byte> output)
 {
     private const int ChunkBytes = 256;
@@ -42,7 +45,7 @@ public ref struct WireWriter(IBufferWriter<byte> output)
             if (part == value.Length) return;
             value = value[part..];
 
-            // With room for what follows: a buffer that has to grow for it copies everything.
+            // The margin is for the following fields, because a buffer that has to grow for them copies everything.
             Refill(value.Length + ChunkBytes);
         }
     }

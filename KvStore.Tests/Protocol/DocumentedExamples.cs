@@ -15,7 +15,17 @@ internal static class DocumentedExamples
     public static readonly IReadOnlyDictionary<string, byte[]> All = new Dictionary<string, byte[]>
     {
         ["hello"] = Frame(FrameType.Hello, 0, new Hello { Name = "demo" }.Encode),
-        ["hello-ack"] = Frame(FrameType.HelloAck, 0, new HelloAck { Node = 1, ClusterId = ClusterId, Incarnation = 5, BootId = 2, TopologyVersion = 12, BuildVersion = "0.1.0", Features = Features.AcceptsLz4 | Features.KnowsIds, TimeMs = 1764000000123 }.Encode),
+        ["hello-ack"] = Frame(FrameType.HelloAck, 0, new HelloAck
+        {
+            Node = 1,
+            ClusterId = ClusterId,
+            Incarnation = 5,
+            BootId = 2,
+            TopologyVersion = 12,
+            BuildVersion = "0.1.0",
+            Features = Features.AcceptsLz4 | Features.KnowsIds,
+            TimeMs = 1764000000123,
+        }.Encode),
         ["ping"] = Frame(FrameType.Ping, 77, _ => { }),
         ["pong"] = Frame(FrameType.Pong, 77, _ => { }),
         ["topology-changed"] = Frame(FrameType.TopologyChanged, 0, new TopologyChanged(13).Encode),
@@ -49,10 +59,20 @@ internal static class DocumentedExamples
         }.Encode),
         ["get"] = Frame(
             FrameType.Get, 3, output => GetRequest.Encode(output, ReadConsistency.Local, Key, Revision),
-            new FrameOptions(5000, new TraceContext(UInt128.Parse("4bf92f3577b34da6a3ce929d0e0e4736", System.Globalization.NumberStyles.HexNumber), 0x00f067aa0ba902b7, 1))),
+            new FrameOptions(5000, new TraceContext(
+                UInt128.Parse("4bf92f3577b34da6a3ce929d0e0e4736", System.Globalization.NumberStyles.HexNumber), 0x00f067aa0ba902b7, 1))),
         ["get-reply"] = Frame(FrameType.GetReply, 3, output => GetReply.Encode(output,
         [
-            new ReadResult { Found = true, Value = "v"u8.ToArray(), Revision = Revision, Achieved = ReadConsistency.Local, ServedBy = 2, Partition = 208, StalenessMs = 38 },
+            new ReadResult
+            {
+                Found = true,
+                Value = "v"u8.ToArray(),
+                Revision = Revision,
+                Achieved = ReadConsistency.Local,
+                ServedBy = 2,
+                Partition = 208,
+                StalenessMs = 38,
+            },
         ])),
         ["scan"] = Frame(FrameType.Scan, 4, new ScanRequest { Prefix = "user/"u8.ToArray(), LimitRecords = 100 }.Encode),
         ["scan-reply"] = Frame(FrameType.ScanReply, 4, output => ScanReply.Encode(output, new ScanPage
@@ -64,7 +84,8 @@ internal static class DocumentedExamples
             Served = [new ScanServer(1, 100), new ScanServer(2, 156)],
         })),
         ["init"] = Frame(FrameType.Init, 5, new InitRequest { Size = 3, Partitions = 256 }.Encode),
-        ["init-reply"] = Frame(FrameType.InitReply, 5, new InitReply { Size = 3, Nodes = [new InitMember(0, "n1", "a:7400")], Invitation = "kvd-join:a:7400/00" }.Encode),
+        ["init-reply"] = Frame(
+            FrameType.InitReply, 5, new InitReply { Size = 3, Nodes = [new InitMember(0, "n1", "a:7400")], Invitation = "kvd-join:a:7400/00" }.Encode),
         ["topology"] = Frame(FrameType.Topology, 6, _ => { }),
         ["topology-reply"] = Frame(FrameType.TopologyReply, 6, new TopologyReply
         {
@@ -79,7 +100,16 @@ internal static class DocumentedExamples
         ["change-topology-reply"] = Frame(FrameType.ChangeTopologyReply, 10, new ChangeReply
         {
             Version = 13,
-            Operation = new ClusterOperation { Id = 13, Kind = OperationKind.Leave, StartedMs = 1_790_000_000_000, Node = 4, Name = "n4", Replicas = 48, Bytes = 3 << 20 },
+            Operation = new ClusterOperation
+            {
+                Id = 13,
+                Kind = OperationKind.Leave,
+                StartedMs = 1_790_000_000_000,
+                Node = 4,
+                Name = "n4",
+                Replicas = 48,
+                Bytes = 3 << 20,
+            },
             Replicas = 48,
             AllReplicas = 192,
             Bytes = 3 << 20,
@@ -113,10 +143,23 @@ internal static class DocumentedExamples
             NewestSnapshotMs = 1_764_000_000_123,
             Leaders = [1, 0],
             Peers = [new PeerView { Node = 2, IsHeard = true, SkewMs = 1, Behind = 1, BehindEntries = 50_000, BehindBytes = 12 << 20, BehindMs = 12_000 }],
-            Moves = [new PartitionMove { Partition = 1, Voters = [2, 3, 1], CopiedBytes = 100_000, Bytes = 150_000, Obstacle = MoveObstacle.Copying, WaitsFor = 4, VotersIndex = 900 }],
+            Moves =
+            [
+                new PartitionMove
+                {
+                    Partition = 1,
+                    Voters = [2, 3, 1],
+                    CopiedBytes = 100_000,
+                    Bytes = 150_000,
+                    Obstacle = MoveObstacle.Copying,
+                    WaitsFor = 4,
+                    VotersIndex = 900,
+                },
+            ],
         }.Encode),
         ["export"] = Frame(FrameType.Export, 10, new ExportRequest(208).Encode),
-        ["export-reply"] = Frame(FrameType.ExportReply, 10, output => new ExportReply(1, 5, true, 7, 318, SnapshotFiles.Records((Key, "v"u8.ToArray(), 1764000000123, 0))).Encode(output)),
+        ["export-reply"] = Frame(FrameType.ExportReply, 10, output =>
+            new ExportReply(1, 5, true, 7, 318, SnapshotFiles.Records((Key, "v"u8.ToArray(), 1764000000123, 0))).Encode(output)),
         ["explain"] = Frame(FrameType.Explain, 8, new ExplainRequest(Key).Encode),
         ["explain-reply"] = Frame(FrameType.ExplainReply, 8, new ExplainReply
         {
@@ -129,8 +172,19 @@ internal static class DocumentedExamples
             [
                 new ExplainReplica
                 {
-                    Node = 2, Name = "n2", Zone = "b", Reachable = true, Role = ReplicaRole.Primary, LeaderKnown = true, Term = 7, AppliedIndex = 318, LastIndex = 319,
-                    CommitIndex = 318, Found = true, Revision = Revision, StalenessMs = 1,
+                    Node = 2,
+                    Name = "n2",
+                    Zone = "b",
+                    Reachable = true,
+                    Role = ReplicaRole.Primary,
+                    LeaderKnown = true,
+                    Term = 7,
+                    AppliedIndex = 318,
+                    LastIndex = 319,
+                    CommitIndex = 318,
+                    Found = true,
+                    Revision = Revision,
+                    StalenessMs = 1,
                 },
             ],
             LocalRead = new ExplainVerdict(true, ""),

@@ -22,7 +22,8 @@ public sealed partial class ProtocolDocumentTests
         var actual = DocumentedExamples.All[name];
         block.Success.ShouldBeTrue($"no example '{name}', it would be {Convert.ToHexString(actual)}");
         var documented = block.Groups[1].Value.Split('\n').Select(line => line.Split(';')[0]);
-        var bytes = string.Join(' ', documented).Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(pair => byte.Parse(pair, NumberStyles.HexNumber)).ToArray();
+        var bytes = string.Join(' ', documented).Split(' ', StringSplitOptions.RemoveEmptyEntries)
+            .Select(pair => byte.Parse(pair, NumberStyles.HexNumber)).ToArray();
         Convert.ToHexString(bytes).ShouldBe(Convert.ToHexString(actual));
     }
 
@@ -49,8 +50,9 @@ public sealed partial class ProtocolDocumentTests
     {
         foreach (var limit in new[]
                  {
-                     Limits.KeyBytes, Limits.ValueBytes, Limits.BatchOperations, Limits.GetKeys, Limits.ScanRecords, Limits.FrameBytes, Limits.HandshakeFrameBytes,
-                     Limits.HandshakeTimeoutMs, Limits.PendingRequests, Limits.ConnectionBytes, Limits.PendingReplyBytes, Limits.StalledConnectionMs, Limits.PingAfterMs, Limits.RequestIdBytes,
+                     Limits.KeyBytes, Limits.ValueBytes, Limits.BatchOperations, Limits.GetKeys, Limits.ScanRecords, Limits.FrameBytes,
+                     Limits.HandshakeFrameBytes, Limits.HandshakeTimeoutMs, Limits.PendingRequests, Limits.ConnectionBytes, Limits.PendingReplyBytes,
+                     Limits.StalledConnectionMs, Limits.PingAfterMs, Limits.RequestIdBytes,
                  })
             Text.ShouldContain($"| {limit.ToString("N0", CultureInfo.InvariantCulture)} |");
     }

@@ -1,4 +1,6 @@
+using System.Text.RegularExpressions;
 using KvStore.Protocol.Client;
+using KvStore.Tests.Daemon.Ctl;
 using KvStore.Tests.Tidy;
 using NUnit.Framework;
 using Shouldly;
@@ -18,5 +20,22 @@ public sealed class ClientApiTests
         var listed = File.ReadLines(Path.Combine(SourceFiles.Root, "KvStore.Tests/Releases", release, "api.txt")).Where(line => line is [not '#', ..]).ToList();
         listed.Count.ShouldBeGreaterThan(atLeast);
         listed.Except(PublicApi.Of(typeof(KvClient).Assembly)).ShouldBeEmpty("hide a former member with EditorBrowsable(Never); never remove it");
+    }
+
+    /// <summary>A new public member shows up as a difference in this file, so that offering it to applications is a decision.</summary>
+    [Test]
+    public void The_list_of_the_visible_api_is_current() => GoldenFile.CheckAt(
+        Path.Combine(SourceFiles.Root, "KvStore.Tests/Golden/client-api.txt"), string.Join('\n', PublicApi.VisibleOf(typeof(KvClient).Assembly)) + "\n");
+
+    [Test]
+    public void No_visible_member_needs_a_hidden_type()
+    {
+        var assembly = typeof(KvClient).Assembly;
+        var hidden = assembly.GetExportedTypes().Where(type => !type.IsNested && !PublicApi.IsVisible(type)).Select(type => type.Name.Split('`')[0]).ToList();
+        hidden.ShouldContain("WireWriter");
+
+        // In the line of a member, a type is followed by a name, or stands in a list of type arguments.
+        var use = new Regex($@"\b({string.Join('|', hidden)})(\[\]|>|, |<| [A-Z]\w+( get| init| set|\(|$)| [a-z]\w*\??[,)])");
+        PublicApi.VisibleOf(assembly).Where(line => use.IsMatch(line)).ShouldBeEmpty("hide the member too, or show the type");
     }
 }

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Globalization;
 using System.Reflection;
 using System.Runtime.CompilerServices;
@@ -9,15 +10,24 @@ internal static class PublicApi
 {
     private const BindingFlags Declared = BindingFlags.Public | BindingFlags.Instance | BindingFlags.Static | BindingFlags.DeclaredOnly;
 
-    public static IEnumerable<string> Of(Assembly assembly) =>
-        assembly.GetExportedTypes().Where(type => !type.Name.Contains('<')).SelectMany(LinesOf).Distinct().Order(StringComparer.Ordinal);
+    public static IEnumerable<string> Of(Assembly assembly) => Of(assembly, _ => true);
 
-    private static IEnumerable<string> LinesOf(Type type)
+    /// <summary>Lists only what an editor offers: nothing that is marked <c>EditorBrowsable(Never)</c>, or lies in such a type.</summary>
+    public static IEnumerable<string> VisibleOf(Assembly assembly) => Of(assembly, IsVisible);
+
+    public static bool IsVisible(MemberInfo member) =>
+        member.GetCustomAttribute<EditorBrowsableAttribute>()?.State != EditorBrowsableState.Never
+        && (member.DeclaringType is not { } outer || IsVisible(outer));
+
+    private static IEnumerable<string> Of(Assembly assembly, Func<MemberInfo, bool> isListed) => assembly.GetExportedTypes()
+        .Where(type => !type.Name.Contains('<') && isListed(type)).SelectMany(type => LinesOf(type, isListed)).Distinct().Order(StringComparer.Ordinal);
+
+    private static IEnumerable<string> LinesOf(Type type, Func<MemberInfo, bool> isListed)
     {
         var name = type.FullName!["KvStore.Protocol.".Length..];
         yield return $"{name} is {(type.IsEnum ? "enum" : type.IsValueType ? "struct" : type.IsInterface ? "interface" : "class")}";
         foreach (var implemented in type.GetInterfaces().Where(_ => !type.IsEnum)) yield return $"{name} implements {NameOf(implemented)}";
-        foreach (var member in type.GetMembers(Declared).Where(member => !IsGeneratedForRecord(member)))
+        foreach (var member in type.GetMembers(Declared).Where(member => !IsGeneratedForRecord(member) && isListed(member)))
             foreach (var line in LinesOf(member)) yield return $"{name}: {line}";
     }
 
@@ -31,7 +41,8 @@ internal static class PublicApi
         FieldInfo field => [$"{(field.IsLiteral ? "const " : field.IsStatic ? "static " : "")}{NameOf(field.FieldType)} {field.Name}"],
         ConstructorInfo constructor => [$"new({ParametersOf(constructor)})"],
         PropertyInfo property =>
-            property.GetAccessors().Select(accessor => $"{StaticOf(accessor)}{NameOf(property.PropertyType)} {property.Name} {KindOf(accessor)}"),
+            property.GetAccessors()
+            .Select(accessor => $"{StaticOf(accessor)}{NameOf(property.PropertyType)} {property.Name} {KindOf(accessor)}"),
         MethodInfo method when !method.IsSpecialName || method.Name.StartsWith("op_", StringComparison.Ordinal) =>
             [$"{StaticOf(method)}{NameOf(method.ReturnType)} {method.Name}({ParametersOf(method)})"],
         _ => [],

@@ -36,7 +36,7 @@ internal static class TraceDocument
             table.Add(Ms(step.AtUs), Ms(step.TookUs), names[step.Node] ?? "", what, Bar(step, endUs));
         }
 
-        table.Add("", Ms(Math.Max(0, elapsedUs - endUs)), "kvctl", "way to the node and back", "");
+        table.Add("", Ms(Math.Max(0, elapsedUs - endUs)), "kvctl", "hop to the node and back", "");
         var text = new StringBuilder();
         table.AppendTo(text);
         return text.ToString().TrimEnd('\n');

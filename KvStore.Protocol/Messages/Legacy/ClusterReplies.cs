@@ -8,7 +8,8 @@ public sealed partial record StatusReply
     [EditorBrowsable(EditorBrowsableState.Never)]
     public IReadOnlyList<ushort> Leads
     {
-        get => field ?? [.. Enumerable.Range(0, Leaders.Count).Where(partition => Node != 0 && Leaders[partition] == Node).Select(partition => (ushort)partition)];
+        get => field
+            ?? [.. Enumerable.Range(0, Leaders.Count).Where(partition => Node != 0 && Leaders[partition] == Node).Select(partition => (ushort)partition)];
         init;
     }
 

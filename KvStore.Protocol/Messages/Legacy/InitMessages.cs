@@ -17,7 +17,10 @@ public enum InitState : byte
 
 public sealed partial record InitRequest
 {
-    /// <summary>"host:port" of every member of an open cluster. With these, any node takes the request, and only <see cref="Partitions"/> counts of the rest.</summary>
+    /// <summary>
+    /// The "host:port" of every member of an open cluster. With these, any node accepts the request, and of the other fields only <see cref="Partitions"/>
+    /// counts.
+    /// </summary>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public IReadOnlyList<string> Members { get; init; } = [];
 
@@ -25,7 +28,7 @@ public sealed partial record InitRequest
     [EditorBrowsable(EditorBrowsableState.Never)]
     public UInt128 ClusterId { get; init; }
 
-    /// <summary>With <see cref="Members"/>: gives up a bootstrap that has not finished.</summary>
+    /// <summary>With <see cref="Members"/>: aborts a bootstrap that has not finished.</summary>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public bool Abort { get; init; }
 

@@ -38,13 +38,14 @@ public sealed class Crc32CTests
     }
 
     [Test]
-    public void Long_ones_are_what_their_parts_give()
+    public void Long_inputs_match_the_bitwise_definition()
     {
         var bytes = new byte[100_000];
         new Prng(2).Fill(bytes);
         foreach (var length in new[] { 12_287, 12_288, 12_289, 24_576, 99_999 })
         {
-            for (var start = 0; start < 2; start++) Crc32C.Append(7, bytes.AsSpan(start, length)).ShouldBe(Defined(7, bytes.AsSpan(start, length)), $"{length} from {start}");
+            for (var start = 0; start < 2; start++)
+                Crc32C.Append(7, bytes.AsSpan(start, length)).ShouldBe(Defined(7, bytes.AsSpan(start, length)), $"{length} from {start}");
         }
     }
 

@@ -19,7 +19,8 @@ public sealed class ClientArgumentTests
         await using var client = await ConnectAsync(node);
         WriteOperation[] batch =
         [
-            new(WriteKind.Put, s_key), new(WriteKind.Put, s_key, TtlMs: 5, Condition: WriteCondition.IfVersion(1, 2)), new(WriteKind.Put, s_key) { ExpiresAtMs = 9 }, new(WriteKind.Delete, s_key),
+            new(WriteKind.Put, s_key), new(WriteKind.Put, s_key, TtlMs: 5, Condition: WriteCondition.IfVersion(1, 2)),
+            new(WriteKind.Put, s_key) { ExpiresAtMs = 9 }, new(WriteKind.Delete, s_key),
         ];
         await Failure(client.BatchAsync(batch, new WriteOptions(TtlMs: 1000, Condition: WriteCondition.IfAbsent)));
         List<(ulong, ConditionKind)> sent = [];
@@ -52,7 +53,11 @@ public sealed class ClientArgumentTests
     public async Task A_failed_key_cannot_be_taken_for_an_absent_one()
     {
         await using var node = new StubNode(1, request => request.Reply(FrameType.GetReply, output => GetReply.Encode(
-            output, [new ReadResult { Found = false }, new ReadResult { Found = false, Error = KvError.NoQuorum, Retryable = true, Value = "no majority"u8.ToArray() }])));
+            output,
+            [
+                new ReadResult { Found = false },
+                new ReadResult { Found = false, Error = KvError.NoQuorum, Retryable = true, Value = "no majority"u8.ToArray() },
+            ])));
         await using var client = await ConnectAsync(node);
         var results = await client.GetManyAsync([s_key, s_key, default]);
         results[0].Found.ShouldBeFalse();

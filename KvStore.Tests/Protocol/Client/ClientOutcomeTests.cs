@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Protocol.Client;
 
-/// <summary>What the client says of a failed request, and what it never does: send a write again that may have been applied.</summary>
+/// <summary>The outcome that the client reports for a failed request. It never retries a write without an id that may have been applied.</summary>
 public sealed class ClientOutcomeTests
 {
     private static readonly byte[] Key = "k"u8.ToArray();
@@ -84,7 +84,7 @@ public sealed class ClientOutcomeTests
     }
 
     [Test]
-    public async Task A_missing_quorum_is_believed_after_two_more_opinions()
+    public async Task No_quorum_is_reported_after_two_more_nodes_say_so()
     {
         var nodes = StubNode.Cluster(3, 16, (_, request) => request.Refuse(KvError.NoQuorum));
         await using var client = await Connect(nodes);
@@ -137,7 +137,7 @@ public sealed class ClientOutcomeTests
     }
 
     [Test]
-    public async Task A_caller_who_gives_up_is_told_the_outcome()
+    public async Task A_cancelled_request_reports_its_outcome()
     {
         var nodes = StubNode.Cluster(3, 16, (_, _) => { });
         await using var client = await Connect(nodes);
@@ -205,7 +205,7 @@ public sealed class ClientOutcomeTests
         await using var client = await Connect(nodes);
         var failure = await Failure(client.PutAsync(Key, Value));
         (failure.Code, failure.Outcome).ShouldBe((KvError.ConnectionLost, Outcome.Unknown));
-        failure.Message.ShouldContain("broke the protocol");
+        failure.Message.ShouldContain("violated the protocol");
         await Stop(nodes);
     }
 

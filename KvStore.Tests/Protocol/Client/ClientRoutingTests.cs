@@ -41,13 +41,16 @@ public sealed class ClientRoutingTests
         await Stop(nodes);
     }
 
-    /// <summary>They may run, and belong to the other side of a cluster that was rescued by mistake.</summary>
+    /// <summary>They may be running, on the other side of a mistaken forced recovery.</summary>
     [Test]
     public async Task Lost_members_are_asked_nothing()
     {
         var nodes = StubNode.Cluster(3, Partitions, (node, request) => request.Found([1], node.Node));
         var topology = StubNode.TopologyOf(nodes, Partitions);
-        nodes[0].Topology = topology with { Members = [topology.Members[0], .. topology.Members.Skip(1).Select(member => member with { State = MemberState.Vacant })] };
+        nodes[0].Topology = topology with
+        {
+            Members = [topology.Members[0], .. topology.Members.Skip(1).Select(member => member with { State = MemberState.Vacant })],
+        };
         await using var client = await Connect(nodes[..1]);
         for (var i = 0; i < 20; i++) await client.GetAsync(Encoding.UTF8.GetBytes($"key-{i}"));
         nodes.Select(node => node.Requests.Count).ShouldBe([20, 0, 0]);
@@ -70,7 +73,7 @@ public sealed class ClientRoutingTests
     public async Task Coordinator_only_keeps_to_the_endpoint_that_answered()
     {
         using var silent = new System.Net.Sockets.TcpListener(System.Net.IPAddress.Loopback, 0);
-        silent.Start(); // connects, but nobody answers the Hello
+        silent.Start(); // It accepts connections, but never answers the Hello.
         var nodes = StubNode.Cluster(3, Partitions, (node, request) => request.Applied(node.Node));
         await using var client = await Connect(nodes, options => options with
         {
@@ -85,7 +88,7 @@ public sealed class ClientRoutingTests
         await Stop(nodes);
     }
 
-    /// <summary>As a single write does.</summary>
+    /// <summary>The parts are retried as a single write is.</summary>
     [Test]
     public async Task Parts_of_a_batch_that_a_node_refuses_are_asked_of_others()
     {
@@ -95,7 +98,7 @@ public sealed class ClientRoutingTests
             var refusal = new WriteResult { Outcome = Outcome.NotApplied, Error = KvError.Unavailable, Retryable = true, Requested = WriteMode.Fast };
             var applied = new WriteResult { Outcome = Outcome.Applied, Requested = WriteMode.Fast, Achieved = WriteMode.Fast, Primary = node.Node };
 
-            // Node 1 reaches nobody, and leads the partition of the first key.
+            // Node 1 reaches no peer, and leads the partition of the first key.
             WriteResult[] results = [.. Enumerable.Range(0, count).Select(i => node.Node == 1 && (i > 0 || count == 1) ? refusal : applied)];
             request.Reply(FrameType.WriteReply, output => WriteReply.Encode(output, WriteMode.Fast, results));
         });
@@ -129,7 +132,7 @@ public sealed class ClientRoutingTests
     }
 
     [Test]
-    public async Task A_dead_node_is_left_alone_and_used_again_when_it_is_back()
+    public async Task The_client_backs_off_from_a_dead_node_and_uses_it_again_when_it_is_back()
     {
         var nodes = StubNode.Cluster(3, Partitions, (node, request) => request.Found([1], node.Node));
         await using var client = await Connect(nodes);
@@ -157,7 +160,7 @@ public sealed class ClientRoutingTests
         await Stop(nodes);
     }
 
-    /// <summary>Node 1 has gone on alone after a 'recover' by mistake, and gives way now. The others never had that version.</summary>
+    /// <summary>Node 1 ran alone after a mistaken forced recovery, and is now quarantined. The others never had its topology version.</summary>
     [Test]
     public async Task A_client_that_followed_a_lone_node_returns_to_the_others()
     {
@@ -226,9 +229,11 @@ public sealed class ClientRoutingTests
         await Stop(nodes);
     }
 
-    /// <summary>Nobody else could answer until that node is back. Whoever needs this write names it (docs/decisions/012-sessions-and-cut-off-nodes.md).</summary>
+    /// <summary>
+    /// No other node could answer until that one is back. A caller that needs this write names it (docs/decisions/012-sessions-and-cut-off-nodes.md).
+    /// </summary>
     [Test]
-    public async Task A_session_does_not_wait_for_a_write_that_a_cut_off_node_took_by_itself()
+    public async Task A_session_does_not_wait_for_a_detached_write()
     {
         var (ordered, detached) = (new WireRevision(3, 50, 9, 1), new WireRevision(0, 0, 99, 1));
         var asked = new ConcurrentQueue<WireRevision>();
@@ -236,7 +241,8 @@ public sealed class ClientRoutingTests
         var partition = KeyPartition.Of(key, Partitions);
         var nodes = StubNode.Cluster(3, Partitions, (node, request) =>
         {
-            if (request.Type == FrameType.Write) request.Applied(node.Node, WriteRequestView.Decode(request.Body).Mode == WriteMode.Fast ? detached : ordered, partition);
+            if (request.Type == FrameType.Write)
+                request.Applied(node.Node, WriteRequestView.Decode(request.Body).Mode == WriteMode.Fast ? detached : ordered, partition);
             else
             {
                 asked.Enqueue(GetRequestView.Decode(request.Body).First.AtLeast);
@@ -280,13 +286,15 @@ public sealed class ClientRoutingTests
     }
 
     [Test]
-    public async Task A_value_for_which_there_was_no_room_is_asked_for_alone([Values(KvError.TooLarge, KvError.Overloaded)] KvError error)
+    public async Task A_value_that_did_not_fit_is_requested_alone([Values(KvError.TooLarge, KvError.Overloaded)] KvError error)
     {
         var nodes = StubNode.Cluster(3, Partitions, (node, request) =>
         {
             var view = GetRequestView.Decode(request.Body);
             if (view.Count == 1) request.Found("alone"u8.ToArray(), node.Node);
-            else request.Reply(FrameType.GetReply, output => GetReply.Encode(output, [new ReadResult { Found = true, Value = "first"u8.ToArray() }, new ReadResult { Found = false, Error = error }]));
+            else request.Reply(FrameType.GetReply,
+                output => GetReply.Encode(
+                output, [new ReadResult { Found = true, Value = "first"u8.ToArray() }, new ReadResult { Found = false, Error = error }]));
         });
         await using var client = await Connect(nodes);
         var read = await client.GetManyAsync(["{a}1"u8.ToArray(), "{a}2"u8.ToArray()]);
@@ -364,7 +372,7 @@ public sealed class ClientRoutingTests
     }
 
     [Test]
-    public async Task A_silent_connection_is_pinged_and_given_up()
+    public async Task A_silent_connection_is_pinged_and_closed()
     {
         var nodes = StubNode.Cluster(3, Partitions, (node, request) => request.Applied(node.Node));
         await using var client = await Connect(nodes[..1], options => options with { CoordinatorOnly = true, PingInterval = TimeSpan.FromMilliseconds(90) });
@@ -385,7 +393,8 @@ public sealed class ClientRoutingTests
         (await client.PutAsync(key, default)).Primary.ShouldBe(nodes[1].Node);
         (nodes[1].Handler, nodes[1].Mute) = (_ => { }, true);
         var lost = client.PutAsync(key, default).AsTask();
-        await Eventually.HoldsAsync(() => client.PutAsync(key, default, new WriteOptions(Timeout: TimeSpan.FromMilliseconds(50))).AsTask().ContinueWith(put => put.IsCompletedSuccessfully).Result);
+        await Eventually.HoldsAsync(() => client.PutAsync(key, default, new WriteOptions(Timeout: TimeSpan.FromMilliseconds(50)))
+            .AsTask().ContinueWith(put => put.IsCompletedSuccessfully).Result);
         lost.IsCompleted.ShouldBeFalse("the connection is as it was");
         await Stop(nodes);
     }

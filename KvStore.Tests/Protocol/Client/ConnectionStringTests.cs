@@ -9,7 +9,7 @@ internal sealed class ConnectionStringTests
     private const string Key = "9xLWPFpXJIiSmWN8d2K7jih6G5GYJJw1r6lHktmWhbI";
 
     [Test]
-    public void Says_all_that_a_client_needs()
+    public void Holds_the_endpoints_and_the_credentials()
     {
         var parsed = ConnectionString.Parse($" kvd://shop:c07d1be2@host1,10.0.0.2:7410,[::1]:7400/{Key}\n");
         parsed.Name.ShouldBe("shop");
@@ -23,10 +23,10 @@ internal sealed class ConnectionStringTests
 
     [TestCase("host1:7400", "it does not begin with kvd://")]
     [TestCase("kvd://host1", "a part is missing. It has a name, a secret, hosts and a key")]
-    [TestCase("kvd://shop:c07d@host1/9xLW", "the key at its end is not whole")]
+    [TestCase("kvd://shop:c07d@host1/9xLW", "the key at its end is truncated or malformed")]
     [TestCase("kvd://c07d@host1/" + Key, "the name or the secret is missing")]
-    [TestCase("kvd://shop:c07@host1/" + Key, "the secret is not whole")]
+    [TestCase("kvd://shop:c07@host1/" + Key, "the secret is truncated or malformed")]
     [TestCase("kvd://shop:c07d@ho st/" + Key, "'ho st:7400' is not HOST or HOST:PORT")]
     public void Says_what_is_wrong_without_repeating_a_secret(string text, string why) =>
-        Should.Throw<FormatException>(() => ConnectionString.Parse(text)).Message.ShouldBe($"that is not a kvd:// string: {why}");
+        Should.Throw<FormatException>(() => ConnectionString.Parse(text)).Message.ShouldBe($"that is not a kvd:// connection string: {why}");
 }

@@ -23,7 +23,7 @@ public sealed class LargeWindowTests
     }
 
     [Test]
-    public async Task Who_gives_up_takes_nothing_with_it()
+    public async Task A_request_that_stops_waiting_releases_its_parts()
     {
         var window = new LargeWindow();
         (await window.TryEnterAsync(10, Late, default)).ShouldBeTrue();

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Protocol.Client;
 
-/// <summary>If the cluster knows idempotency ids, the client sends a strong write again whose answer does not come, and says truthfully what it hears.</summary>
+/// <summary>If the cluster supports idempotency ids, the client retries a strong write whose reply is lost, and reports the true outcome.</summary>
 public sealed class RepeatedWriteTests
 {
     private static readonly byte[] Key = "k"u8.ToArray();
@@ -74,7 +74,7 @@ public sealed class RepeatedWriteTests
     }
 
     [Test]
-    public void If_no_greeting_told_the_time_the_first_write_does()
+    public void If_no_handshake_gave_the_cluster_time_the_first_write_does()
     {
         var ids = new WriteIds(TimeProvider.System);
         var deadline = Deadline.After(TimeSpan.FromSeconds(10));
@@ -111,7 +111,7 @@ public sealed class RepeatedWriteTests
     }
 
     [Test]
-    public async Task A_question_that_is_refused_says_nothing_of_the_write()
+    public async Task A_refused_outcome_lookup_says_nothing_of_the_write()
     {
         var nodes = Cluster((_, request, _) => request.Refuse(KvError.DiskFull, retryable: false));
         await using var client = await ClientOutcomeTests.Connect(nodes);

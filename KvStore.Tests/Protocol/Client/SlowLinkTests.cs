@@ -16,7 +16,8 @@ public sealed class SlowLinkTests
     {
         await using var node = new StubNode(1, request => request.Found([1], 1));
         using var link = new PortForwarder(node.Address) { RoundTrip = TimeSpan.FromMilliseconds(700) };
-        await using var client = await Connect([node], options => options with { Endpoints = [link.Address], CoordinatorOnly = true, ConnectTimeout = options.Timeout });
+        await using var client = await Connect(
+            [node], options => options with { Endpoints = [link.Address], CoordinatorOnly = true, ConnectTimeout = options.Timeout });
         (await client.GetAsync("key"u8.ToArray())).Found.ShouldBeTrue();
     }
 
@@ -39,7 +40,7 @@ public sealed class SlowLinkTests
     }
 
     [Test]
-    public async Task A_survey_asks_a_late_member_again_only_if_another_one_hears_it([Values] bool isHeard)
+    public async Task A_survey_asks_a_late_member_again_only_if_a_peer_receives_its_heartbeats([Values] bool isHeard)
     {
         var nodes = StubNode.Cluster(3, 16, (node, request) =>
         {

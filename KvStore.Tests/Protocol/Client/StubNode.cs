@@ -23,18 +23,31 @@ public sealed record StubRequest(StubConnection Connection, FrameType Type, ulon
             Partition = partition,
         }.Encode);
 
-    public void Applied(ushort primary, WireRevision revision = default, ushort partition = 0) => Reply(FrameType.WriteReply, output => WriteReply.Encode(output, new WriteResult
-    {
-        Outcome = Outcome.Applied,
-        Requested = WriteMode.Fast,
-        Achieved = WriteMode.Fast,
-        Primary = primary,
-        Revision = revision,
-        Partition = partition,
-    }));
+    public void Applied(ushort primary, WireRevision revision = default, ushort partition = 0) =>
+        Reply(FrameType.WriteReply, output => WriteReply.Encode(output, new WriteResult
+        {
+            Outcome = Outcome.Applied,
+            Requested = WriteMode.Fast,
+            Achieved = WriteMode.Fast,
+            Primary = primary,
+            Revision = revision,
+            Partition = partition,
+        }));
 
-    public void Found(byte[] value, ushort servedBy, WireRevision revision = default, ushort partition = 0) => Reply(FrameType.GetReply, output => GetReply.Encode(
-        output, [new ReadResult { Found = true, Value = value, ServedBy = servedBy, Revision = revision, Partition = partition, Achieved = ReadConsistency.Local }]));
+    public void Found(byte[] value, ushort servedBy, WireRevision revision = default, ushort partition = 0) => Reply(
+        FrameType.GetReply, output => GetReply.Encode(
+            output,
+            [
+                new ReadResult
+                {
+                    Found = true,
+                    Value = value,
+                    ServedBy = servedBy,
+                    Revision = revision,
+                    Partition = partition,
+                    Achieved = ReadConsistency.Local,
+                },
+            ]));
 }
 
 /// <summary>One accepted connection of a stub node.</summary>
@@ -61,17 +74,17 @@ public sealed class StubConnection(Socket socket)
     internal async Task<int> ReceiveAsync(Memory<byte> into, CancellationToken cancellation) => await socket.ReceiveAsync(into, cancellation);
 }
 
-/// <summary>A node as the client sees one: shakes hands, then gives every request to a handler. Listens on a port of its own.</summary>
+/// <summary>A node as the client sees one. It listens on a port of its own, performs the handshake, and gives every request to a handler.</summary>
 public sealed class StubNode : IAsyncDisposable
 {
-    /// <summary>That nodes with <see cref="KnowsIds"/> tell.</summary>
+    /// <summary>The cluster time that nodes with <see cref="KnowsIds"/> report.</summary>
     public const ulong TimeMs = 1_764_000_000_000;
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly ConcurrentBag<StubConnection> _connections = [];
     private Socket _listener;
 
-    /// <param name="path">Of a local socket to listen on instead.</param>
+    /// <param name="path">The path of a local socket to listen on instead.</param>
     public StubNode(ushort node, Action<StubRequest> handler, string? path = null)
     {
         Node = node;
@@ -97,7 +110,7 @@ public sealed class StubNode : IAsyncDisposable
     /// <summary>Take idempotency ids.</summary>
     public bool KnowsIds { get; set; }
 
-    /// <summary>As a node of a later release does: a frame that nobody knows before a longer HelloAck.</summary>
+    /// <summary>Whether to act as a node of a later release, which sends an unknown frame before a longer HelloAck.</summary>
     public bool SaysMore { get; set; }
 
     public ConcurrentQueue<StubRequest> Requests { get; } = new();
@@ -133,7 +146,7 @@ public sealed class StubNode : IAsyncDisposable
         Leaders = [.. Enumerable.Range(0, partitions).Select(p => nodes[p % nodes.Length].Node)],
     };
 
-    /// <summary>Says something that nobody has asked for, on every connection.</summary>
+    /// <summary>Sends an unsolicited frame on every connection.</summary>
     public void Tell(FrameType type, Action<IBufferWriter<byte>> body)
     {
         foreach (var connection in _connections) connection.Send(type, 0, body);

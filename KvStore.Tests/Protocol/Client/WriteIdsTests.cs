@@ -11,9 +11,11 @@ public sealed class WriteIdsTests
     private const ulong ClusterMs = 1_764_000_000_000;
     private const ulong SleptMs = 120_000;
 
-    /// <summary>The id would have ended before the write arrives: the clock by which the client counts stands still while the host sleeps.</summary>
+    /// <summary>
+    /// The id would have expired before the write arrives, because the client's monotonic clock does not advance while the host is suspended.
+    /// </summary>
     [Test]
-    public void After_the_host_has_slept_a_write_has_no_id_until_somebody_tells_the_time()
+    public void After_the_host_was_suspended_a_write_has_no_id_until_a_node_reports_the_time()
     {
         var wall = new WallClock();
         var ids = new WriteIds(wall);

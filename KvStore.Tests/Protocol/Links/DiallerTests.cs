@@ -57,22 +57,22 @@ public sealed class DiallerTests(bool isLocal)
     }
 
     [Test]
-    public async Task Who_refuses_says_why()
+    public async Task A_refusal_has_its_reason()
     {
         await using var node = new StubNode(3, _ => { }, Path) { RefuseHandshake = KvError.WrongCluster };
         (await FailureAsync(node.Address, Timeout)).Code.ShouldBe(KvError.WrongCluster);
     }
 
     [Test]
-    public async Task Nobody_there_is_an_error_that_names_the_address()
+    public async Task An_address_without_a_listener_is_named_in_the_error()
     {
         var node = new StubNode(3, _ => { }, Path);
         await node.DisposeAsync();
         var failure = await FailureAsync(node.Address, Timeout);
-        (failure.Code, failure.Message).ShouldBe((KvError.Unreachable, $"{node.Address}: {(isLocal ? "nobody listens there" : "Connection refused")}"));
+        (failure.Code, failure.Message).ShouldBe((KvError.Unreachable, $"{node.Address}: {(isLocal ? "no process listens there" : "Connection refused")}"));
     }
 
-    /// <summary>Whoever takes that for silence takes the node for dead.</summary>
+    /// <summary>A caller that took this for silence would consider the node dead.</summary>
     [Test]
     public async Task A_process_without_descriptors_says_nothing_of_the_node()
     {
@@ -96,7 +96,7 @@ public sealed class DiallerTests(bool isLocal)
     }
 
     [Test]
-    public async Task Silence_ends_with_the_patience()
+    public async Task Silence_ends_with_the_timeout()
     {
         EndPoint at = isLocal ? new UnixDomainSocketEndPoint(Path!) : new IPEndPoint(IPAddress.Loopback, 0);
         using var silent = new Socket(at.AddressFamily, SocketType.Stream, ProtocolType.IP);

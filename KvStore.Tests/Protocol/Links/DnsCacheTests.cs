@@ -97,7 +97,8 @@ public sealed class DnsCacheTests
     {
         var (late, first, second) = (new TaskCompletionSource<MemoryStream>(), new MemoryStream(), new MemoryStream());
         var (winner, _) = await HappyEyeballs.ConnectAsync(
-            [new IPEndPoint(s_other, 1), new IPEndPoint(s_other, 2)], (to, _) => to.Port == 1 ? late.Task : Task.FromResult(second), default).WaitAsync(s_deadline);
+            [new IPEndPoint(s_other, 1), new IPEndPoint(s_other, 2)], (to, _) => to.Port == 1 ? late.Task : Task.FromResult(second), default)
+            .WaitAsync(s_deadline);
         late.SetResult(first);
         await Eventually.HoldsAsync(() => !first.CanRead);
         winner.ShouldBeSameAs(second);

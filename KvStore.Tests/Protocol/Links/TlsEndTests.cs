@@ -32,7 +32,7 @@ public sealed class TlsEndTests
         var failure = await Should.ThrowAsync<KvException>(dialling);
         failure.HasOtherKey.ShouldBe(hasOtherKey);
         failure.Message.ShouldContain(hasOtherKey ? "does not have the key of this cluster" : "the TLS handshake failed: ");
-        failure.Advice.ShouldContain(hasOtherKey ? "ask its operator" : "OpenSSL configuration");
+        failure.Advice.ShouldContain(hasOtherKey ? "ask the operator" : "OpenSSL configuration");
     }
 
     [Test]

@@ -53,9 +53,9 @@ public sealed class TlsLinkTests(bool isOnLoop)
         caller.BytesSent.ShouldBe(called.BytesSent);
     }
 
-    /// <summary>Otherwise a caller that sends without a pause would keep that thread, and nobody else would be greeted.</summary>
+    /// <summary>Otherwise a client that sends without a pause would keep that thread, and no other handshake would run.</summary>
     [Test]
-    public async Task What_follows_a_greeting_does_not_run_on_the_thread_that_computed_it()
+    public async Task What_follows_a_handshake_does_not_run_on_the_thread_that_computed_it()
     {
         var turns = Channel.CreateUnbounded<TaskCompletionSource>();
         var answering = TlsLink.AnswerAsync(_called, [_key], Never, () =>
@@ -64,7 +64,8 @@ public sealed class TlsLinkTests(bool isOnLoop)
             turns.Writer.TryWrite(turn);
             return turn.Task;
         });
-        var isOnPool = answering.ContinueWith(_ => Thread.CurrentThread.IsThreadPoolThread, Never, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        var isOnPool = answering.ContinueWith(
+            _ => Thread.CurrentThread.IsThreadPoolThread, Never, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
         _ = isOnPool.ContinueWith(_ => turns.Writer.Complete(), TaskScheduler.Default);
         var calling = TlsLink.CallAsync(_caller, new Credentials(_key.Pin, default), Never);
         await foreach (var turn in turns.Reader.ReadAllAsync()) new Thread(turn.SetResult).Start();
@@ -73,7 +74,7 @@ public sealed class TlsLinkTests(bool isOnLoop)
     }
 
     [Test]
-    public async Task A_greeting_that_gets_no_turn_can_be_given_up()
+    public async Task A_handshake_that_waits_for_a_thread_can_be_cancelled()
     {
         using var timeout = new CancellationTokenSource();
         var asked = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -118,7 +119,7 @@ public sealed class TlsLinkTests(bool isOnLoop)
     }
 
     [Test]
-    public async Task Both_sides_hear_that_the_other_one_has_gone()
+    public async Task Both_sides_notice_that_the_other_one_has_gone()
     {
         var (caller, called) = await HandshakeAsync();
         caller.Dispose();
@@ -127,7 +128,7 @@ public sealed class TlsLinkTests(bool isOnLoop)
     }
 
     [Test]
-    public async Task A_greeting_that_does_not_come_is_given_up()
+    public async Task A_handshake_that_does_not_come_can_be_cancelled()
     {
         using var timeout = new CancellationTokenSource(TimeSpan.FromMilliseconds(50));
         await Should.ThrowAsync<OperationCanceledException>(TlsLink.AnswerAsync(_called, [_key], timeout.Token).WaitAsync(Timeout));
@@ -140,7 +141,8 @@ public sealed class TlsLinkTests(bool isOnLoop)
         again.Pin.ShouldBe(_key.Pin);
         KeyPin.TryParse(_key.Pin.ToString(), out var pin).ShouldBeTrue();
         pin.ShouldBe(_key.Pin);
-        foreach (var wrong in (string[])["", _key.Pin.ToString()[1..], _key.Pin + "A", "?" + _key.Pin.ToString()[1..]]) KeyPin.TryParse(wrong, out _).ShouldBeFalse(wrong);
+        foreach (var wrong in (string[])["", _key.Pin.ToString()[1..], _key.Pin + "A", "?" + _key.Pin.ToString()[1..]])
+            KeyPin.TryParse(wrong, out _).ShouldBeFalse(wrong);
     }
 
     private static async Task ExchangeAsync(TlsLink from, TlsLink to, int seed)
@@ -168,7 +170,7 @@ public sealed class TlsLinkTests(bool isOnLoop)
         await sending;
     }
 
-    /// <summary>One side's half of the greeting may have ended before the other side refuses.</summary>
+    /// <summary>One side's half of the handshake may have ended before the other side refuses.</summary>
     private static async Task<bool> HasEndedAsync(Task<TlsLink> handshake)
     {
         try

@@ -33,14 +33,14 @@ public sealed class MessageCodecTests
 
     /// <summary>What a later release put there could change what the request means.</summary>
     [TestCaseSource(typeof(RandomMessages), nameof(RandomMessages.Requests))]
-    public void A_request_that_goes_on_behind_its_last_field_is_refused(MessageCase message)
+    public void A_request_with_bytes_behind_its_last_field_is_refused(MessageCase message)
     {
         var body = message.Make(new Random(Seed));
         Should.Throw<WireException>(() => message.Again((byte[])[.. body, 0]), $"seed {Seed}").Message.ShouldContain("1 bytes");
     }
 
     [Test]
-    public void An_element_of_a_request_that_goes_on_behind_its_last_field_is_refused()
+    public void An_element_of_a_request_with_bytes_behind_its_last_field_is_refused()
     {
         var body = RandomMessages.Bytes(new ChangeRequest.Rebalance([("n1", 2u)]).Encode);
         body[4]++; // the length of the element
@@ -69,7 +69,7 @@ public sealed class MessageCodecTests
         Conflict.Decode(body).IsDeletion.ShouldBeFalse();
     }
 
-    /// <summary>A later version may change everything behind the versions, and must hear that it is too new.</summary>
+    /// <summary>A later version may change everything behind the versions, and must be told that it is too new.</summary>
     [Test]
     public void A_Hello_of_other_versions_is_read_up_to_them() =>
         Hello.Decode([.. "KVD1"u8, 9, 10, 77]).ShouldBe(new Hello { MinVersion = 9, MaxVersion = 10 });
@@ -83,7 +83,7 @@ public sealed class MessageCodecTests
     }
 
     [TestCaseSource(typeof(RandomMessages), nameof(RandomMessages.All))]
-    public void Damaged_and_random_bodies_throw_one_exception_and_take_little_memory(MessageCase message)
+    public void Corrupt_and_random_bodies_throw_one_exception_and_take_little_memory(MessageCase message)
     {
         for (var seed = Seed; seed < Seed + 3000; seed++)
         {
@@ -104,7 +104,8 @@ public sealed class MessageCodecTests
                 Assert.Fail($"seed {seed}: {exception}");
             }
 
-            // Lists of small elements and the encoding again cost some of the body's size, and an exception a fixed part; a believed length costs megabytes.
+            // Lists of small elements and the second encoding cost a multiple of the body's size, and an exception a fixed part. A trusted length would cost
+            // megabytes.
             (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(200_000 + (100L * body.Length), $"seed {seed}");
         }
     }

@@ -17,7 +17,7 @@ public sealed class OutcomesTests
     public void Another_attempt_has_failed(Outcome earlier, Outcome told, bool isVerdict, Outcome known)
     {
         earlier.After(told, isVerdict).ShouldBe(known);
-        earlier.After(told, isVerdict).After(told, isVerdict).ShouldBe(known, "to hear of the same attempt twice changes nothing");
+        earlier.After(told, isVerdict).After(told, isVerdict).ShouldBe(known, "learning of the same attempt twice changes nothing");
     }
 
     [Test]

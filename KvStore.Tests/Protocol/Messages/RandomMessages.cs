@@ -19,15 +19,19 @@ internal static class RandomMessages
         new("HelloAck", r => Bytes(RandomHelloAck(r).Encode), b => Bytes(HelloAck.Decode(b.Span).Encode)),
         new("Error", r => Bytes(RandomError(r).Encode), b => Bytes(ErrorReply.Decode(b.Span).Encode)),
         new("Write", r => Bytes(o => EncodeWrite(o, r)), b => Bytes(o => Reencode(o, WriteRequestView.Decode(b.Span)))),
-        new("WriteReply", r => Bytes(o => WriteReply.Encode(o, Mode(r), RandomList(r, 4, RandomWriteResult))), b => Bytes(o => Reencode(o, WriteReply.Decode(b.Span), b.Span[0]))),
-        new("Get", r => Bytes(o => GetRequest.Encode(o, Reads(r), RandomList(r, 5, RandomGetKey, 1))), b => Bytes(o => Reencode(o, GetRequestView.Decode(b.Span)))),
+        new("WriteReply", r => Bytes(o => WriteReply.Encode(o, Mode(r), RandomList(r, 4, RandomWriteResult))),
+            b => Bytes(o => Reencode(o, WriteReply.Decode(b.Span), b.Span[0]))),
+        new("Get", r => Bytes(o => GetRequest.Encode(o, Reads(r), RandomList(r, 5, RandomGetKey, 1))),
+            b => Bytes(o => Reencode(o, GetRequestView.Decode(b.Span)))),
         new("GetReply", r => Bytes(o => GetReply.Encode(o, RandomList(r, 4, RandomReadResult))), b => Bytes(o => GetReply.Encode(o, GetReply.Decode(b.Span)))),
         new("Scan", r => Bytes(RandomScan(r).Encode), b => Bytes(ScanRequest.Decode(b.Span).Encode)),
         new("ScanReply", r => Bytes(o => ScanReply.Encode(o, RandomPage(r))), b => Bytes(o => ScanReply.Encode(o, ScanReply.Decode(b.Span)))),
         new("Export", r => Bytes(new ExportRequest(U16(r), U16(r), U64(r), (uint)r.Next()).Encode), b => Bytes(ExportRequest.Decode(b.Span).Encode)),
-        new("ExportReply", r => Bytes(new ExportReply(U16(r), U64(r), r.Next(2) == 0, U64(r), U64(r), Blob(r, 300)).Encode), b => Bytes(ExportReply.Decode(b.Span).Encode)),
+        new("ExportReply", r => Bytes(new ExportReply(U16(r), U64(r), r.Next(2) == 0, U64(r), U64(r), Blob(r, 300)).Encode),
+            b => Bytes(ExportReply.Decode(b.Span).Encode)),
         new("Conflicts", r => Bytes(new ConflictId(U16(r), U64(r), U16(r)).Encode), b => Bytes(ConflictId.Decode(b.Span).Encode)),
-        new("ConflictsReply", r => Bytes(new ConflictsReply(r.Next(2) == 0, RandomList(r, 3, RandomConflict)).Encode), b => Bytes(ConflictsReply.Decode(b.Span).Encode)),
+        new("ConflictsReply", r => Bytes(new ConflictsReply(r.Next(2) == 0, RandomList(r, 3, RandomConflict)).Encode),
+            b => Bytes(ConflictsReply.Decode(b.Span).Encode)),
         new("Init", r => Bytes(RandomInit(r).Encode), b => Bytes(InitRequest.Decode(b.Span).Encode)),
         new("Join", r => Bytes(RandomJoin(r).Encode), b => Bytes(JoinRequest.Decode(b.Span).Encode)),
         new("Invite", r => Bytes(new InviteRequest { Replaced = Text(r) }.Encode), b => Bytes(InviteRequest.Decode(b.Span).Encode)),
@@ -39,7 +43,10 @@ internal static class RandomMessages
         new("Drain", r => Bytes(new DrainRequest(r.Next(2) == 0).Encode), b => Bytes(DrainRequest.Decode(b.Span).Encode)),
         new("DrainReply", r => Bytes(new DrainReply((uint)r.Next(), U64(r)).Encode), b => Bytes(DrainReply.Decode(b.Span).Encode)),
         new("Repair", r => Bytes(new RepairRequest(U64(r), (ushort)r.Next(65536)).Encode), b => Bytes(RepairRequest.Decode(b.Span).Encode)),
-        new("FloorsReply", r => Bytes(new FloorsReply(RandomList(r, 5, x => new HeldFloor((ushort)x.Next(4096), (FloorObstacle)x.Next(4), (ushort)x.Next(9), U64(x), U64(x)))).Encode), b => Bytes(FloorsReply.Decode(b.Span).Encode)),
+        new("FloorsReply",
+            r => Bytes(new FloorsReply(
+            RandomList(r, 5, x => new HeldFloor((ushort)x.Next(4096), (FloorObstacle)x.Next(4), (ushort)x.Next(9), U64(x), U64(x)))).Encode),
+            b => Bytes(FloorsReply.Decode(b.Span).Encode)),
         new("RepairReply", r => Bytes(new RepairReply(RandomList(r, 5, x => new PartitionRepair((ushort)x.Next(4096), (RepairState)x.Next(1, 7))))
         {
             Events = RandomList(r, 3, x => new RepairEvent((RepairEventKind)x.Next(1, 4), (ushort)x.Next(4096), $"/{x.Next()}.sst", U64(x))),
@@ -50,17 +57,20 @@ internal static class RandomMessages
         new("AcceptReply", r => Bytes(new AcceptReply(RandomList(r, 3, Text)).Encode), b => Bytes(AcceptReply.Decode(b.Span).Encode)),
         new("Times", r => Bytes(new TimesRequest(r.Next(2) == 0, U16(r), U64(r)).Encode), b => Bytes(TimesRequest.Decode(b.Span).Encode)),
         new("TimesReply", r => Bytes(new TimesReply((uint)r.Next(), RandomList(r, 4, RandomTimes)).Encode), b => Bytes(TimesReply.Decode(b.Span).Encode)),
-        new("Recover", r => Bytes(new RecoverRequest { IsPlan = r.Next(2) == 0, Lost = RandomList(r, 3, Text) }.Encode), b => Bytes(RecoverRequest.Decode(b.Span).Encode)),
+        new("Recover", r => Bytes(new RecoverRequest { IsPlan = r.Next(2) == 0, Lost = RandomList(r, 3, Text) }.Encode),
+            b => Bytes(RecoverRequest.Decode(b.Span).Encode)),
         new("RecoverReply", r => Bytes(RandomRecovery(r).Encode), b => Bytes(RecoverReply.Decode(b.Span).Encode)),
         new("ChangeTopology", r => Bytes(RandomChange(r).Encode), b => Bytes(ChangeRequest.Decode(b.Span).Encode)),
         new("ChangeTopologyReply", r => Bytes(RandomChangeReply(r).Encode), b => Bytes(ChangeReply.Decode(b.Span).Encode)),
         new("ExplainReply", r => Bytes(RandomExplain(r).Encode), b => Bytes(ExplainReply.Decode(b.Span).Encode)),
     ];
 
-    /// <summary>They are exact.</summary>
-    public static IEnumerable<MessageCase> Requests => All.Where(message => message.Name is "Write" or "Get" or "Scan" or "Export" or "Conflicts" or "Init" or "Join" or "Invite" or "Recover" or "Explain" or "ChangeTopology" or "Drain" or "Repair" or "ChangeKey" or "Accept" or "Times");
+    /// <summary>The requests, which must have exactly their fields.</summary>
+    public static IEnumerable<MessageCase> Requests => All.Where(message => message.Name is
+        "Write" or "Get" or "Scan" or "Export" or "Conflicts" or "Init" or "Join" or "Invite" or "Recover"
+        or "Explain" or "ChangeTopology" or "Drain" or "Repair" or "ChangeKey" or "Accept" or "Times");
 
-    /// <summary>They are open at their end, and so is the handshake.</summary>
+    /// <summary>The replies and the handshake, which may be shorter or longer than expected.</summary>
     public static IEnumerable<MessageCase> Replies => All.Except(Requests);
 
     public static byte[] Bytes(Action<IBufferWriter<byte>> encode)
@@ -148,7 +158,8 @@ internal static class RandomMessages
             ClusterId = U128(r),
             Version = U64(r),
             PartitionCount = partitions,
-            Members = RandomList(r, 5, m => new TopologyMember(U16(m), Text(m), Text(m), Text(m), (uint)m.Next(), (MemberState)m.Next(1, 4), (Liveness)m.Next(3))),
+            Members = RandomList(
+                r, 5, m => new TopologyMember(U16(m), Text(m), Text(m), Text(m), (uint)m.Next(), (MemberState)m.Next(1, 4), (Liveness)m.Next(3))),
             Replicas = [.. Enumerable.Range(0, partitions * 3).Select(_ => U16(r))],
             Leaders = [.. Enumerable.Range(0, partitions).Select(_ => U16(r))],
             IsPaused = r.Next(2) == 0,
@@ -284,15 +295,15 @@ internal static class RandomMessages
         WeightsBefore = RandomList(r, 3, m => new NodeWeight(U16(m), (uint)m.Next())),
     };
 
-    private static NewMember RandomNewcomer(Random r) => new(Text(r), Text(r), U64(r)) { Zone = Text(r), Weight = (uint)r.Next() };
+    private static NewMember RandomNewMember(Random r) => new(Text(r), Text(r), U64(r)) { Zone = Text(r), Weight = (uint)r.Next() };
 
     private static ChangeRequest RandomChange(Random r)
     {
         ChangeRequest change = r.Next(16) switch
         {
-            0 => new ChangeRequest.Join(RandomNewcomer(r)),
+            0 => new ChangeRequest.Join(RandomNewMember(r)),
             1 => new ChangeRequest.Leave(Text(r)),
-            2 => new ChangeRequest.Replace(Text(r), RandomNewcomer(r)),
+            2 => new ChangeRequest.Replace(Text(r), RandomNewMember(r)),
             3 => new ChangeRequest.Rebalance(RandomList(r, 3, m => (Text(m), (uint)m.Next()))),
             4 => new ChangeRequest.Cancel(U64(r)),
             5 => new ChangeRequest.Pause(),
@@ -459,7 +470,8 @@ internal static class RandomMessages
 
     private static ReadConsistency Reads(Random r) => (ReadConsistency)r.Next(1, 3);
 
-    private static T[] RandomList<T>(Random r, int max, Func<Random, T> make, int min = 0) => [.. Enumerable.Range(0, r.Next(min, max + 1)).Select(_ => make(r))];
+    private static T[] RandomList<T>(Random r, int max, Func<Random, T> make, int min = 0) =>
+        [.. Enumerable.Range(0, r.Next(min, max + 1)).Select(_ => make(r))];
 
     private static T? Maybe<T>(Random r, Func<Random, T> make)
         where T : struct => r.Next(2) == 0 ? null : make(r);

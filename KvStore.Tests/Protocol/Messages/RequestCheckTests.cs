@@ -31,7 +31,8 @@ public sealed class RequestCheckTests
     public void The_operation_at_fault_is_named()
     {
         var body = RandomMessages.Bytes(output => WriteRequest.Encode(
-            output, WriteMode.Fast, [new WriteOperation(WriteKind.Put, Key), new WriteOperation(WriteKind.Put, Key), new WriteOperation(WriteKind.Put, default)]));
+            output, WriteMode.Fast,
+            [new WriteOperation(WriteKind.Put, Key), new WriteOperation(WriteKind.Put, Key), new WriteOperation(WriteKind.Put, default)]));
         WriteRequestView.Decode(body).Check().ShouldBe(new RequestFault(KvError.InvalidRequest, "a key has at least one byte", 2));
     }
 
@@ -56,7 +57,7 @@ public sealed class RequestCheckTests
         CheckWrite(WriteMode.Strong, new WriteOperation(WriteKind.Check, Key, new byte[1])).ShouldBe(KvError.InvalidRequest);
     }
 
-    /// <summary>What a release ignores, it applies without: a guard would be no guard.</summary>
+    /// <summary>A release that ignored an unknown condition would apply the write unconditionally.</summary>
     [TestCase(0, 4, "operation 4")]
     [TestCase(1, 4, "condition 4")]
     [TestCase(2, 16, "operation flag 16")]
@@ -118,7 +119,7 @@ public sealed class RequestCheckTests
     [TestCase(2, 0ul, 0u, KvError.InvalidRequest)]
     [TestCase(0, 7ul, 1u, KvError.InvalidRequest)]
     [TestCase(0, 0ul, 1u, KvError.InvalidRequest)]
-    public void An_export_begins_a_copy_or_names_one(int node, ulong copy, uint number, KvError expected) =>
+    public void An_export_request_begins_an_export_or_names_one(int node, ulong copy, uint number, KvError expected) =>
         (new ExportRequest(1, (ushort)node, copy, number).Check()?.Code ?? KvError.None).ShouldBe(expected);
 
     private static KvError CheckWrite(WriteMode mode, params WriteOperation[] operations)

@@ -11,7 +11,8 @@ namespace KvStore.Tests.Protocol.Snapshots;
 public sealed class SnapshotFileTests
 {
     private static readonly byte[] s_small = SnapshotFiles.Write(
-        [SnapshotFiles.Records(("a"u8.ToArray(), "one"u8.ToArray(), 1_764_000_000_000, 0), ("b"u8.ToArray(), new byte[100], 1_764_000_000_001, 1_764_000_100_000))],
+        [SnapshotFiles.Records(
+            ("a"u8.ToArray(), "one"u8.ToArray(), 1_764_000_000_000, 0), ("b"u8.ToArray(), new byte[100], 1_764_000_000_001, 1_764_000_100_000))],
         [SnapshotFiles.Records(("c"u8.ToArray(), [], 1, 0)), SnapshotFiles.Records(("d"u8.ToArray(), "two"u8.ToArray(), 1, 0))]);
 
     /// <summary>The format is a contract.</summary>
@@ -67,7 +68,8 @@ public sealed class SnapshotFileTests
         var one = SnapshotFiles.Records(("a"u8.ToArray(), [], 1, 0));
         var two = SnapshotFiles.Records(("b"u8.ToArray(), [], 1, 0));
         Verify(SnapshotFiles.Write([one, two])).Tally.Records.ShouldBe(2UL);
-        Should.Throw<SnapshotException>(() => Verify(SnapshotFiles.Write(corruption == "a part twice" ? [one, one] : [two, one]))).Message.ShouldContain("out of order");
+        Should.Throw<SnapshotException>(() => Verify(SnapshotFiles.Write(corruption == "a part twice" ? [one, one] : [two, one])))
+            .Message.ShouldContain("out of order");
     }
 
     /// <summary>A restore would fail at it half-way.</summary>

@@ -163,7 +163,7 @@ public sealed class FrameTests
     }
 
     [Test]
-    public void A_damaged_stream_ends_in_one_exception_and_takes_little_memory()
+    public void A_corrupt_stream_ends_in_one_exception_and_takes_little_memory()
     {
         for (var seed = Seed; seed < Seed + 5000; seed++)
         {
@@ -225,7 +225,7 @@ public sealed class FrameTests
         void Open() => FrameBody.Open(Compressed(length, block)).Dispose();
     }
 
-    /// <summary>The decoder counts 15 literals, and goes on to a match with offset 0.</summary>
+    /// <summary>The decoder counts 15 literals, and continues to a match with offset 0.</summary>
     [Test]
     public void A_length_beyond_32_bits_is_refused()
     {

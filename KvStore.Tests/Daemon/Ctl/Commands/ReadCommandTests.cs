@@ -55,7 +55,7 @@ public sealed class ReadCommandTests
     {
         var run = await CtlRun.OfAsync("get", "k", "--endpoints", "127.0.0.1:1,/nonexistent.sock");
         run.Code.ShouldBe(ExitCode.Unreachable);
-        run.Error.ShouldStartWith("kvctl: k: unreachable: 127.0.0.1:1: Connection refused; /nonexistent.sock: nobody listens there\n");
+        run.Error.ShouldStartWith("kvctl: k: unreachable: 127.0.0.1:1: Connection refused; /nonexistent.sock: no process listens there\n");
     }
 
     [Test]

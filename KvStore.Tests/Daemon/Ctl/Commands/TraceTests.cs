@@ -25,16 +25,16 @@ public sealed class TraceTests
         run.Error.Split('\n')[..^2].ShouldBe([
             "AT MS  TOOK MS  NODE   STEP",
             " 0.00     0.01  n2     search for the primary    #",
-            " 0.01     0.19  n2     way to n1                 #",
+            " 0.01     0.19  n2     hop to n1                 #",
             " 0.20     0.15  n1     queue                     #",
             " 0.35     3.00  n1     fsync of 13 records        ###########",
-            " 0.35     0.25  n1     way to n3                  #",
+            " 0.35     0.25  n1     hop to n3                  #",
             " 0.60     6.50  n3     fsync                       ########################",
             " 7.10     0.30  n1     confirmation                                        #",
             " 7.40     0.40  n1     answer                                               ##",
-            " 7.80     0.20  n1     way to n2                                              #",
+            " 7.80     0.20  n1     hop to n2                                              #",
         ]);
-        run.Error.ShouldEndWith("  kvctl  way to the node and back\n");
+        run.Error.ShouldEndWith("  kvctl  hop to the node and back\n");
         TimesRequest.Decode(node.Only(FrameType.Times)).ShouldBe(TimesRequest.OfWrite(3, 1));
     }
 
@@ -53,7 +53,7 @@ public sealed class TraceTests
     {
         await using var node = Node(new TimesReply(0, []));
         var run = await CtlRun.AtAsync(node, "get", "user/42", "--trace");
-        run.Error.Split('\n')[^2].ShouldEndWith("  kvctl  way to the node and back");
+        run.Error.Split('\n')[^2].ShouldEndWith("  kvctl  hop to the node and back");
         TimesRequest.Decode(node.Only(FrameType.Times)).ShouldBe(TimesRequest.OfGet(0, "user/42"u8));
     }
 
