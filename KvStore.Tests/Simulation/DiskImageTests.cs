@@ -85,6 +85,22 @@ public sealed class DiskImageTests
         cluster[2].Report().RolledBack.ShouldBe(["sim1"]);
     }
 
+    /// <summary>No node has the proof before the forced recovery. Each of n2 and n3 has half of it, and they meet with new ids.</summary>
+    [Test]
+    public void A_rollback_that_is_proved_after_a_forced_recovery_is_reported_and_quarantines_no_node()
+    {
+        var failures = new List<(int Node, Exception Cause)>();
+        using var cluster = Diverged(1, failures);
+        cluster.World.RunFor(3 * Second);
+        foreach (var node in (int[])[1, 3]) cluster.Crash(node);
+
+        cluster.ForceRecovery().Partitions.Length.ShouldBe(16);
+        cluster.World.RunFor(10 * Second);
+        failures.ShouldBeEmpty(cluster.Told);
+        cluster.EveryPartitionIsLed().ShouldBeTrue(cluster.Told);
+        cluster.Running.Select(node => string.Join(' ', node.Report().RolledBack)).ShouldBe(["sim1", "sim1", "sim1"]);
+    }
+
     private static SimCluster Diverged(ulong seed, List<(int Node, Exception Cause)> failures)
     {
         var cluster = new SimCluster(seed).Led();

@@ -4,6 +4,7 @@ using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Cluster.Rollback;
@@ -69,7 +70,7 @@ internal sealed class RollbackDetector(NodeContext context, PeerWatermarks water
         lock (_gate)
         {
             Learn([]);
-            var own = _state.History;
+            var own = StartHistory.Empty.Merge(_state.History.Starts.Where(start => !IsObsolete(start)));
             Learn(other.Starts);
             if (!reachesMajority && own.IsWitnessOf(_state.History)) Set(_state with { Witness = context.Self });
             if (_isQuarantined || _state.Witness != context.Self) return;
@@ -154,6 +155,13 @@ internal sealed class RollbackDetector(NodeContext context, PeerWatermarks water
             && NodeIdentity.StartsOf(mark.Boot) >= NodeIdentity.StartsOf(boot))
             ? $"{context.NameOf(peer)} runs on an old copy of its data directory: another node knows of a start that this copy lacks"
             : null;
+
+    /// <summary>
+    /// Whether a start can no longer make this node a witness. A real witness was away, so its topology still has the member of that start. If the member
+    /// is gone and there was a forced recovery, the operator has decided about this node's data. If it was this node's former self, that data is gone.
+    /// </summary>
+    private bool IsObsolete(AdmittedStart start) =>
+        context.Topology.Find(start.Node) is null && (context.Topology.Version > TopologyReply.VersionsPerRescue || start.Name == context.NameOf(context.Self));
 
     private void Write()
     {
