@@ -17,7 +17,7 @@ namespace KvStore.Core.Node;
 /// <param name="Detached">The writes in the WAL that may exist on no other node.</param>
 internal sealed record NodeData(
     StorageEngine Storage, WriteAheadLog Log, WalRecoveryReport Report,
-    IReadOnlyDictionary<PartitionId, ReplicaRecovery> Replicas, IReadOnlyCollection<PartitionId> Strangers, DetachedRecovery Detached)
+    IReadOnlyDictionary<PartitionId, ReplicaRecovery> Replicas, IReadOnlyCollection<PartitionId> Abandoned, DetachedRecovery Detached)
 {
     /// <summary>Client writes are refused below this much free disk space. The WAL still grows without them, so several segments must fit.</summary>
     private const long MinReservedBytes = 256L << 20;
@@ -38,7 +38,7 @@ internal sealed record NodeData(
             new WalOptions { SegmentBytes = options.WalSegmentBytes, RetentionBytes = options.WalRetentionBytes },
             owner, seams.Random.Fork(), seams.Clock, seams.Scheduler, listener, replay);
         var problem = log is null ? $"its log is damaged: {report.Corruption}" : DescribeStaleStore(replicas, directory);
-        if (problem is null) return new NodeData(storage, log!, report, replicas, replay.Strangers, replay.Detached);
+        if (problem is null) return new NodeData(storage, log!, report, replicas, replay.Abandoned, replay.Detached);
         log?.Dispose();
         storage.Dispose();
         throw new DurableStateLostException(problem) { IsCorruption = log is null };

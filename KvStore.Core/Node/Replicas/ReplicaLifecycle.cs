@@ -76,13 +76,13 @@ internal sealed class ReplicaLifecycle(
     }
 
     /// <summary>Whether an orphaned replica of a partition is here.</summary>
-    public bool HasSpare(PartitionId partition) => replicaMap.Find(partition) is null && storage.Find(partition) is { } store && OrphanedReplica.Is(store);
+    public bool HasOrphan(PartitionId partition) => replicaMap.Find(partition) is null && storage.Find(partition) is { } store && OrphanedReplica.Is(store);
 
     /// <summary>Removes the orphaned replica of a partition that has enough other replicas, if there is one.</summary>
     /// <param name="group">The Raft configuration. It is ignored if it is older than the orphaned data.</param>
-    public void DropSpare(PartitionId partition, RaftConfiguration group) => snapshots.Run(() =>
+    public void DropOrphan(PartitionId partition, RaftConfiguration group) => snapshots.Run(() =>
     {
-        if (HasSpare(partition) && storage.Find(partition)!.Durable.Index < group.Index) storage.DropPartition(partition);
+        if (HasOrphan(partition) && storage.Find(partition)!.Durable.Index < group.Index) storage.DropPartition(partition);
     });
 
     /// <summary>Whether neither this replica nor a later one of the partition was ever on this node, as far as the store knows.</summary>
@@ -150,7 +150,7 @@ internal sealed class ReplicaLifecycle(
         replicaMap.Add(held);
     }
 
-    private bool IsNew(PartitionId id, ReplicaId replica) => (storage.Find(id) is null || HasSpare(id)) && HasNeverHad(id, replica);
+    private bool IsNew(PartitionId id, ReplicaId replica) => (storage.Find(id) is null || HasOrphan(id)) && HasNeverHad(id, replica);
 
     private (LocalReplica Handle, Replica Replica) Create(PartitionStore store, ReplicaRecovery recovery, ReplicaId replica)
     {

@@ -74,7 +74,7 @@ internal sealed class GroupConfigSync(
         foreach (var partition in topology.Partitions)
         {
             var isWanted = topology.ReplicasOf(partition).Contains(context.Self);
-            if (replicaMap.Find(partition) is { } held ? isWanted && !IsOutOfContact(held) : !isWanted && !replicas.HasSpare(partition)) continue;
+            if (replicaMap.Find(partition) is { } held ? isWanted && !IsOutOfContact(held) : !isWanted && !replicas.HasOrphan(partition)) continue;
             var leader = heartbeats.LeaderHint(partition);
             if (!leader.IsNone && leader != context.Self) Send(leader, PeerFrame.GroupConfigWanted, partition, [], _request);
         }
@@ -109,7 +109,7 @@ internal sealed class GroupConfigSync(
         if (group.ReplicaOn(context.Self) is not { } id || group.Find(id)!.Value.Incarnation != incarnation)
         {
             // If the partition is wanted here, its next replica begins with the spare copy.
-            if (group.Voters.Length > 1 && !context.Topology.ReplicasOf(partition).Contains(context.Self)) replicas.DropSpare(partition, group);
+            if (group.Voters.Length > 1 && !context.Topology.ReplicasOf(partition).Contains(context.Self)) replicas.DropOrphan(partition, group);
             return;
         }
 

@@ -7,14 +7,14 @@ namespace KvStore.Core.Node.Replicas.Log;
 /// <summary>Dispatches each record of the WAL to the recovery of its replica.</summary>
 internal sealed class RecoveryReplay(Dictionary<PartitionId, ReplicaRecovery> partitions) : IWalReplay
 {
-    private readonly HashSet<PartitionId> _strangers = [];
+    private readonly HashSet<PartitionId> _abandoned = [];
 
     public DetachedRecovery Detached { get; } = new();
 
     /// <summary>
     /// The partitions that are in the WAL, but have no replica on this node. The node crashed while it closed them, or only an orphaned replica is left.
     /// </summary>
-    public IReadOnlyCollection<PartitionId> Strangers => _strangers;
+    public IReadOnlyCollection<PartitionId> Abandoned => _abandoned;
 
     public void OnRecycled(PartitionId partition, LogIndex through)
     {
@@ -30,7 +30,7 @@ internal sealed class RecoveryReplay(Dictionary<PartitionId, ReplicaRecovery> pa
     {
         Detached.OnHardState(partition, state);
         if (partitions.TryGetValue(partition, out var recovery)) recovery.OnHardState(state);
-        else _strangers.Add(partition);
+        else _abandoned.Add(partition);
     }
 
     public void OnEntry(PartitionId partition, Term term, LogIndex index, Lsn lsn, WalAddress address, ReadOnlySpan<byte> payload)
@@ -42,7 +42,7 @@ internal sealed class RecoveryReplay(Dictionary<PartitionId, ReplicaRecovery> pa
             return;
         }
 
-        _strangers.Add(partition);
+        _abandoned.Add(partition);
         Detached.OnLeftEntry(partition, index, lsn, address, payload);
     }
 
@@ -65,6 +65,6 @@ internal sealed class RecoveryReplay(Dictionary<PartitionId, ReplicaRecovery> pa
         if (type != WalRecordType.PartitionDropped) return;
         Detached.OnLogGone(partition);
         if (partitions.TryGetValue(partition, out var recovery)) recovery.OnDropped();
-        else _strangers.Remove(partition);
+        else _abandoned.Remove(partition);
     }
 }
