@@ -47,11 +47,12 @@ internal static class ReplicaBugs
                     foreach (var op in EntryOperations.Of(payload))
                     {
                         var found = view.TryGet(op.Key, false, out var info, out _) && !info.IsDead((long)(ticks >> 16));
+                        var expected = Transport.WireRevisions.FromWire(op.Condition.Revision);
                         var holds = op.Condition.Kind switch
                         {
                             ConditionKind.IfAbsent => !found,
-                            ConditionKind.IfVersion => found && info.Revision.Version == op.Condition.Revision.FromWire().Version,
-                            ConditionKind.IfRevision => found && info.Revision == op.Condition.Revision.FromWire(),
+                            ConditionKind.IfVersion => found && info.Revision.Version == expected.Version,
+                            ConditionKind.IfRevision => found && info.Revision == expected,
                             _ => true,
                         };
                         if (holds) continue;
