@@ -27,7 +27,7 @@ for architecture in amd64 arm64; do
   apt-ftparchive --arch "$architecture" packages pool > "$index/Packages"
   gzip -9nk "$index/Packages"
 done
-# No Valid-Until: it would stop users when nobody publishes for a while.
+# No Valid-Until: it would block users when no release is published for a while.
 apt-ftparchive -o APT::FTPArchive::Release::Origin=kvd -o APT::FTPArchive::Release::Suite=stable -o APT::FTPArchive::Release::Codename=stable \
   -o APT::FTPArchive::Release::Components=main -o APT::FTPArchive::Release::Architectures='amd64 arm64' release "$next" > Release
 gpg --batch --yes --local-user "$key" --clearsign --output "$next/InRelease" Release

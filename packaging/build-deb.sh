@@ -14,7 +14,7 @@ version=$("$here/packaging/version.sh")
 case $(readelf -h "$binary" | sed -n 's/^ *Machine: *//p') in
   *X86-64) architecture=amd64 ;;
   AArch64) architecture=arm64 ;;
-  *) echo "$binary is for no architecture that kvd supports" >&2; exit 1 ;;
+  *) echo "$binary is built for an unsupported architecture" >&2; exit 1 ;;
 esac
 
 # The package needs the C library whose newest symbol version the binary asks for.

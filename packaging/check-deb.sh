@@ -13,7 +13,7 @@ dpkg-deb --raw-extract "$package" "$unpacked"
 cd "$unpacked"
 
 [[ -x usr/bin/kvd ]] || fail "usr/bin/kvd is not executable"
-[[ $(readlink usr/bin/kvctl) == kvd ]] || fail "usr/bin/kvctl is no link to kvd"
+[[ $(readlink usr/bin/kvctl) == kvd ]] || fail "usr/bin/kvctl is not a link to kvd"
 for file in usr/lib/systemd/system/kvd{,-snapshot}.service usr/lib/systemd/system/kvd-snapshot.timer etc/kvd/kvd.conf usr/share/kvd/{alerts.yml,board.json} \
   usr/share/doc/kvd/{copyright,components,changelog.gz,README.md,docs/operations.md} \
   usr/share/man/man1/kvctl.1.gz usr/share/man/man8/kvd.8.gz usr/share/bash-completion/completions/kvctl \
@@ -24,7 +24,7 @@ done
 while read -r page; do
   [[ -s usr/share/doc/kvd/docs/$page ]] || fail "docs/operations.md links to $page, which is missing"
 done < <(grep -oP '(how-to|runbooks)/[\w-]+\.md' usr/share/doc/kvd/docs/operations.md)
-[[ $(cat DEBIAN/conffiles) == $'/etc/kvd/kvd.conf\n/etc/needrestart/conf.d/kvd.conf' ]] || fail "the configuration is no conffile"
+[[ $(cat DEBIAN/conffiles) == $'/etc/kvd/kvd.conf\n/etc/needrestart/conf.d/kvd.conf' ]] || fail "the configuration is not a conffile"
 for script in postinst prerm postrm; do
   [[ -x DEBIAN/$script ]] || fail "$script is not executable"
   sh -n "DEBIAN/$script"

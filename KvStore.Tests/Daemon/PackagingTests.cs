@@ -79,14 +79,17 @@ public sealed partial class PackagingTests
             Run("packaging/apt-repository.sh", environment, repository, "test@example.org", package);
             Directory.CreateDirectory(Path.Combine(home, "lists/partial"));
             File.WriteAllText(Path.Combine(home, "sources"), $"deb [signed-by={repository}/kvd.gpg] file:{repository} stable main\n");
-            string[] apt = ["-o", $"Dir::Etc::sourcelist={home}/sources", "-o", "Dir::Etc::sourceparts=/none", "-o", $"Dir::State::lists={home}/lists", "-o", $"Dir::Cache={home}", "-o", "APT::Sandbox::User=root"];
+            string[] apt = [
+                "-o", $"Dir::Etc::sourcelist={home}/sources", "-o", "Dir::Etc::sourceparts=/none", "-o", $"Dir::State::lists={home}/lists", "-o",
+                $"Dir::Cache={home}", "-o", "APT::Sandbox::User=root"];
             Should.Throw<ShouldAssertException>(() => Run("packaging/apt-repository.sh", environment, repository, "nobody@example.org", package));
             Run("/usr/bin/apt-get", [.. apt, "-o", "APT::Update::Error-Mode=any", "update"]); // What cannot be signed changes nothing.
             Run("/usr/bin/apt-cache", [.. apt, "show", "kvd"]).ShouldContain("Description: distributed key-value store");
             foreach (var index in Directory.EnumerateFiles(repository, "Packages*", SearchOption.AllDirectories)) File.AppendAllText(index, "\n");
             Directory.Delete(Path.Combine(home, "lists"), recursive: true);
             Directory.CreateDirectory(Path.Combine(home, "lists/partial"));
-            Should.Throw<ShouldAssertException>(() => Run("/usr/bin/apt-get", [.. apt, "-o", "APT::Update::Error-Mode=any", "update"])).Message.ShouldContain("kvd-apt-");
+            Should.Throw<ShouldAssertException>(() => Run("/usr/bin/apt-get", [.. apt, "-o", "APT::Update::Error-Mode=any", "update"]))
+                .Message.ShouldContain("kvd-apt-");
         }
         finally
         {
@@ -119,7 +122,7 @@ public sealed partial class PackagingTests
     public void The_time_of_the_snapshot_exists_in_every_night() =>
         File.ReadAllLines(Path.Combine(Root, "systemd/kvd-snapshot.timer")).ShouldContain("OnCalendar=*-*-* 04:00:00");
 
-    /// <summary>The node gives signs of life only if somebody asks for them.</summary>
+    /// <summary>The node sends watchdog notifications only if the unit enables them.</summary>
     [Test]
     public void The_unit_restarts_a_node_that_hangs()
     {
@@ -149,7 +152,8 @@ public sealed partial class PackagingTests
             var script = File.ReadAllText(Path.Combine(Root, "packaging/debian/postinst"));
             script.ShouldContain("[ -d /run/systemd/system ]");
             File.WriteAllText(Path.Combine(directory, "postinst"), script.Replace("/run/systemd/system", directory));
-            using var process = Process.Start(new ProcessStartInfo("/bin/sh", [Path.Combine(directory, "postinst"), call, version]) { Environment = { ["PATH"] = directory } })!;
+            using var process = Process.Start(
+                new ProcessStartInfo("/bin/sh", [Path.Combine(directory, "postinst"), call, version]) { Environment = { ["PATH"] = directory } })!;
             process.WaitForExit();
             process.ExitCode.ShouldBe(0);
             var calls = File.Exists(Path.Combine(directory, "calls")) ? File.ReadAllLines(Path.Combine(directory, "calls")) : [];

@@ -23,7 +23,7 @@ tests:
               summary: kvd refuses some requests
               action: "Run 'sudo kvctl cluster status' on a node: it says what is refused, why, and what to do."
 
-  - name: one node after the other goes, and at last all are away; in another cluster all stand still
+  - name: the nodes go down one after the other; in another cluster all are quarantined
     interval: 1m
     input_series:
       - series: up{job="kvd", instance="a"}
@@ -143,7 +143,7 @@ tests:
               summary: The disk of a will be full within two days
               action: "Free some disk space or add a node ('sudo kvctl cluster invite'). On a full disk, kvd accepts only deletes."
 
-  - name: a damaged block
+  - name: a corrupt block
     interval: 1m
     input_series:
       - series: kvd_corruptions_total{job="kvd", instance="a"}

@@ -21,12 +21,14 @@ public sealed class SnapshotDirectoryTests
         var now = new DateTime(2026, 12, 18, 12, 0, 0, DateTimeKind.Utc);
         SnapshotDirectory.Newest(Path.Combine(_directory, "absent"), now).ShouldBeNull();
         SnapshotDirectory.Newest(_directory, now).ShouldBeNull();
-        foreach (var name in (string[])["kvd-20261218T030000Z.snapshot", "kvd-20261217T030000Z.snapshot", "kvd-20261218T040000Z.snapshot.part", "kvd-20990101T000000Z.snapshot", "kvd-20261399T030000Z.snapshot", "z"])
+        foreach (var name in (string[])[
+            "kvd-20261218T030000Z.snapshot", "kvd-20261217T030000Z.snapshot", "kvd-20261218T040000Z.snapshot.part", "kvd-20990101T000000Z.snapshot",
+            "kvd-20261399T030000Z.snapshot", "z"])
             File.WriteAllText(Path.Combine(_directory, name), "");
         SnapshotDirectory.Newest(_directory, now).ShouldBe(new DateTime(2026, 12, 18, 3, 0, 0, DateTimeKind.Utc));
     }
 
-    /// <summary>Somebody made it as root, and the nightly job runs as another user: the disk would fill in silence.</summary>
+    /// <summary>Root created the file, and the nightly job runs as another user. Without a warning, the disk would fill unnoticed.</summary>
     [Test]
     public void An_old_snapshot_that_cannot_be_read_is_named()
     {
@@ -38,7 +40,7 @@ public sealed class SnapshotDirectoryTests
     }
 
     [Test]
-    public void What_somebody_writes_now_is_not_taken_for_a_leftover()
+    public void A_file_that_is_being_written_is_not_taken_for_a_leftover()
     {
         var (old, busy) = (Path.Combine(_directory, "kvd-20261217T030000Z.snapshot.part"), Path.Combine(_directory, "kvd-20261218T030000Z.snapshot.part"));
         File.WriteAllText(old, "");

@@ -45,7 +45,8 @@ public sealed class DevCommandTests
             Directory.CreateDirectory(configs[0].DataDirectory);
             new ClusterFile(Topology.Form(1, 16, members), new byte[ClusterFile.SecretBytes]).Write(new OsFileSystem(), configs[0].DataDirectory);
             if (isTheSame) Should.NotThrow(() => DevCommand.RequireMembers(directory, configs));
-            else Should.Throw<UsageException>(() => DevCommand.RequireMembers(directory, configs)).Message.ShouldStartWith($"--nodes {nodes}: the cluster in {directory} consists of n1, n2, n3");
+            else Should.Throw<UsageException>(() => DevCommand.RequireMembers(directory, configs))
+                .Message.ShouldStartWith($"--nodes {nodes}: the cluster in {directory} consists of n1, n2, n3");
         }
         finally
         {

@@ -49,7 +49,7 @@ public sealed class RunCommandTests
         explained.Message.ShouldContain(remedy);
     }
     [Test]
-    public void Only_a_bug_is_logged_with_its_place_in_the_code()
+    public void Only_a_bug_is_logged_with_a_stack_trace()
     {
         DaemonCommands.IsExplained(new DiskException("statvfs", "/data/store", 5, "Input/output error")).ShouldBeTrue();
         DaemonCommands.IsExplained(new ObjectDisposedException("log")).ShouldBeFalse();

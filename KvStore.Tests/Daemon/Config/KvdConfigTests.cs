@@ -52,7 +52,12 @@ public sealed class KvdConfigTests
         var config = KvdConfig.Load(new ConfigSources
         {
             File = ConfigFile,
-            Environment = new Dictionary<string, string> { ["KVD_NODE__NAME"] = "from-environment", ["KVD_NODE__ZONE"] = "from-environment", ["PATH"] = "/bin" },
+            Environment = new Dictionary<string, string>
+            {
+                ["KVD_NODE__NAME"] = "from-environment",
+                ["KVD_NODE__ZONE"] = "from-environment",
+                ["PATH"] = "/bin",
+            },
             Flags = [new("--name", "from-flag")],
         });
         config.NodeName.ShouldBe("from-flag");
@@ -71,7 +76,8 @@ public sealed class KvdConfigTests
         var variables = Path.Combine(_directory, "default");
         File.WriteAllText(variables, "# comment\nKVD_NODE__NAME=n1\n; comment\nKVD_NODE__ZONE = \"rack a\"\nKVD_STORAGE__MEMTABLE='1MiB'\nTZ=UTC\n");
         var sources = new ConfigSources { File = "/dev/null", EnvironmentFile = variables };
-        Should.Throw<ConfigException>(() => KvdConfig.Load(sources)).Message.ShouldContain($"node.zone = \"rack a\" (from KVD_NODE__ZONE in {variables}, line 4)");
+        Should.Throw<ConfigException>(() => KvdConfig.Load(sources))
+            .Message.ShouldContain($"node.zone = \"rack a\" (from KVD_NODE__ZONE in {variables}, line 4)");
         var config = KvdConfig.Load(sources with { Environment = new Dictionary<string, string> { ["KVD_NODE__ZONE"] = "b" } });
         (config.NodeName, config.Zone, config.MemTableBytes).ShouldBe(("n1", "b", 1L << 20));
         KvdConfig.Load(sources with { EnvironmentFile = variables + "-absent" }).Zone.ShouldBe("");
@@ -85,7 +91,8 @@ public sealed class KvdConfigTests
         Refused(text).ShouldBe($"unknown key {key} in {ConfigFile}, line 2; did you mean {nearest}?");
 
     [TestCase("KVD_NETWORK__LISTN", "unknown key network.listn in KVD_NETWORK__LISTN; did you mean network.listen?")]
-    [TestCase("KVD_NODE_NAME", "environment variable KVD_NODE_NAME names no key: section and key are separated by two underscores; did you mean KVD_NODE__NAME?")]
+    [TestCase("KVD_NODE_NAME", "environment variable KVD_NODE_NAME names no key: section and key are separated by two underscores; "
+        + "did you mean KVD_NODE__NAME?")]
     public void An_unknown_variable_is_refused(string name, string message) =>
         Should.Throw<ConfigException>(() => LoadVariable(name, "x")).Message.ShouldBe(message);
 
@@ -96,13 +103,18 @@ public sealed class KvdConfigTests
     [TestCase("[storage]\nmemtable = 3GiB", "storage.memtable = \"3GiB\" (from FILE) cannot be used: it must be a size from 1MiB to 2GiB, such as 64MiB")]
     [TestCase("[storage]\nwal_segment = 1025KiB", "storage.wal_segment = \"1025KiB\" (from FILE) cannot be used: it must be a multiple of 4KiB")]
     [TestCase("[replication]\nheartbeat = 5", "replication.heartbeat = \"5\" (from FILE) cannot be used: it must be a duration from 10ms to 1m, such as 100ms")]
-    [TestCase("[replication]\ntimeout = 250ms", "replication.timeout = \"250ms\" (from FILE) cannot be used: it must be at least three times replication.heartbeat (100ms)")]
-    [TestCase("[storage]\nwal_retention = 100MiB", "storage.wal_retention = \"100MiB\" (from FILE) cannot be used: it must be at least twice storage.wal_segment (64MiB)")]
-    [TestCase("[limits]\nuncommitted = 8MiB", "limits.uncommitted = \"8MiB\" (from FILE) cannot be used: it must be at least limits.uncommitted_per_partition (32MiB)")]
+    [TestCase("[replication]\ntimeout = 250ms", "replication.timeout = \"250ms\" (from FILE) cannot be used: "
+        + "it must be at least three times replication.heartbeat (100ms)")]
+    [TestCase("[storage]\nwal_retention = 100MiB", "storage.wal_retention = \"100MiB\" (from FILE) cannot be used: "
+        + "it must be at least twice storage.wal_segment (64MiB)")]
+    [TestCase("[limits]\nuncommitted = 8MiB", "limits.uncommitted = \"8MiB\" (from FILE) cannot be used: "
+        + "it must be at least limits.uncommitted_per_partition (32MiB)")]
     [TestCase("[network]\nmax_connections = 3", "network.max_connections = \"3\" (from FILE) cannot be used: it must be a whole number from 16 to 1000000")]
     [TestCase("[network]\ninsecure = yes", "network.insecure = \"yes\" (from FILE) cannot be used: it must be true or false")]
-    [TestCase("[network]\nhttp = 127.0.0.1:7400", "network.http = \"127.0.0.1:7400\" (from FILE) cannot be used: it must be another address than network.listen (0.0.0.0:7400)")]
-    [TestCase("[node]\nname = two words", "node.name = \"two words\" (from FILE) cannot be used: it must be 1 to 64 letters, digits, dots, hyphens or underscores")]
+    [TestCase("[network]\nhttp = 127.0.0.1:7400", "network.http = \"127.0.0.1:7400\" (from FILE) cannot be used: "
+        + "it must be another address than network.listen (0.0.0.0:7400)")]
+    [TestCase("[node]\nname = two words", "node.name = \"two words\" (from FILE) cannot be used: it must be 1 to 64 letters, digits, dots, "
+        + "hyphens or underscores")]
     public void A_wrong_value_is_refused_with_key_text_origin_and_remedy(string text, string message) =>
         Refused(text).ShouldBe(message.Replace("FILE", $"{ConfigFile}, line 2"));
 
@@ -117,7 +129,9 @@ public sealed class KvdConfigTests
         report.ToString().ShouldContain("n1.example:7400 (10.0.0.1) ");
     }
 
-    /// <summary>Debian writes a host's own name so into /etc/hosts. But it may also have such an address until the network is up, so systemd has to try again.</summary>
+    /// <summary>
+    /// Debian writes a host's own name so into /etc/hosts. But it may also have such an address until the network is up, so systemd has to try again.
+    /// </summary>
     [TestCase("listen")]
     [TestCase("http")]
     public void A_name_that_only_this_host_reaches_is_no_address_for_others(string key)
@@ -140,7 +154,7 @@ public sealed class KvdConfigTests
     [TestCase("localhost:1", true)]
     [TestCase("0.0.0.0:1", false)]
     [TestCase("10.1.2.3:1", false)]
-    public void Only_a_node_that_others_do_not_reach_may_let_everybody_in(string address, bool mayBeOpen)
+    public void Only_a_node_that_others_do_not_reach_may_run_without_authentication(string address, bool mayBeOpen)
     {
         Load($"[network]\nlisten = {address}").MayBeOpen.ShouldBe(mayBeOpen);
         Load($"[network]\ninsecure = true\nlisten = {address}").MayBeOpen.ShouldBeTrue();
@@ -170,8 +184,10 @@ public sealed class KvdConfigTests
         File.CreateSymbolicLink(closed, closed);
         File.CreateSymbolicLink(ConfigFile, Path.Combine(_directory, "not-mounted"));
         foreach (var path in (string[])[Path.Combine(closed, "kvd.conf"), ConfigFile])
-            Should.Throw<ConfigException>(() => KvdConfig.Load(new ConfigSources { DefaultFile = path })).Message.ShouldStartWith($"configuration file {path} cannot be read: ");
-        Should.Throw<ConfigException>(() => KvdConfig.Load(new ConfigSources { File = "/dev/null", EnvironmentFile = Path.Combine(closed, "default") })).Message.ShouldContain(closed);
+            Should.Throw<ConfigException>(() => KvdConfig.Load(new ConfigSources { DefaultFile = path }))
+                .Message.ShouldStartWith($"configuration file {path} cannot be read: ");
+        Should.Throw<ConfigException>(
+            () => KvdConfig.Load(new ConfigSources { File = "/dev/null", EnvironmentFile = Path.Combine(closed, "default") })).Message.ShouldContain(closed);
         KvdConfig.Load(new ConfigSources { DefaultFile = Path.Combine(_directory, "absent", "kvd.conf") }).Values.ShouldAllBe(v => v.Origin == "default");
     }
 

@@ -7,7 +7,7 @@ namespace KvStore.Tests.Daemon.Ctl;
 /// <summary>The script for bash, run by bash.</summary>
 public sealed class BashCompletionTests
 {
-    /// <summary>Two nodes. Somebody has stored a key that a careless shell would run.</summary>
+    /// <summary>Two nodes. A client has stored a key that a careless shell would run.</summary>
     private const string Cluster = """
         kvctl() {
             case "$*" in
@@ -17,7 +17,8 @@ public sealed class BashCompletionTests
         }
         """;
 
-    [TestCase("", "put get delete scan batch outcome export import conflicts cluster op node repair gc snapshot token explain top doctor check bench help version schema completion")]
+    [TestCase("", "put get delete scan batch outcome export import conflicts cluster op node repair gc snapshot token explain top doctor check bench help "
+        + "version schema completion")]
     [TestCase("cl", "cluster")]
     [TestCase("cluster ", "init join invite replace leave rebalance recover acknowledge rotate-key finalize-upgrade status ring members")]
     [TestCase("cluster status --w", "--watch")]
@@ -34,7 +35,8 @@ public sealed class BashCompletionTests
         var script = (await CtlRun.OfAsync("completion", "bash")).Out;
         // As bash splits what was typed.
         var words = typed.Replace(":", " : ").Split(' ');
-        var test = $"{script}\n{Cluster}\nCOMP_LINE='kvctl {typed}'; COMP_POINT=${{#COMP_LINE}}; COMP_WORDS=(kvctl {string.Join(" ", words.Select(w => $"'{w}'"))}); COMP_CWORD={words.Length}; _kvctl; echo \"${{COMPREPLY[*]}}\"";
+        var test = $"{script}\n{Cluster}\nCOMP_LINE='kvctl {typed}'; COMP_POINT=${{#COMP_LINE}}; "
+            + $"COMP_WORDS=(kvctl {string.Join(" ", words.Select(w => $"'{w}'"))}); COMP_CWORD={words.Length}; _kvctl; echo \"${{COMPREPLY[*]}}\"";
         using var bash = Process.Start(new ProcessStartInfo("bash", ["--norc", "-c", test]) { RedirectStandardOutput = true })!;
         var printed = (await bash.StandardOutput.ReadToEndAsync()).Trim();
         await bash.WaitForExitAsync();

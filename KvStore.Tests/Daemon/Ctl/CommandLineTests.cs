@@ -131,13 +131,13 @@ public sealed class CommandLineTests
     {
         var tree = new CommandTree();
         var parse = tree.Parse(line.Split(' '));
-        var verb = (CtlCommand)parse.CommandResult.Command;
-        var settings = tree.Global.Read(parse, name => name == "KVCTL_ENDPOINTS" ? "host1:7400" : null, verb.IsForOwnNode(parse));
+        var command = (CtlCommand)parse.CommandResult.Command;
+        var settings = tree.Global.Read(parse, name => name == "KVCTL_ENDPOINTS" ? "host1:7400" : null, command.IsForOwnNode(parse));
         settings.Endpoints.ShouldBe([isForOwnNode ? "/run/kvd/kvd.sock" : "host1:7400"]);
     }
 
     [Test]
-    public async Task Help_goes_to_standard_output_and_lists_the_verbs_of_this_build_alone()
+    public async Task Help_goes_to_standard_output_and_lists_the_commands_of_this_build_alone()
     {
         var run = await CtlRun.OfAsync("--help");
         run.Code.ShouldBe(ExitCode.Done);
@@ -171,7 +171,7 @@ public sealed class CommandLineTests
                 var words = example.Split(' ');
                 var parse = new CommandTree().Parse(words[(Array.IndexOf(words, "kvctl") + 1)..]);
                 parse.Errors.ShouldBeEmpty(example);
-                example.ShouldStartWith(parse.CommandResult.Command is CtlCommand verb && verb.IsForOwnNode(parse) ? "sudo kvctl " : "kvctl ");
+                example.ShouldStartWith(parse.CommandResult.Command is CtlCommand leaf && leaf.IsForOwnNode(parse) ? "sudo kvctl " : "kvctl ");
             }
         }
     }

@@ -43,6 +43,7 @@ internal sealed record CtlRun(int Code, byte[] OutBytes, string Error)
     /// <summary>kvctl may wait for minutes before it tries again.</summary>
     private sealed class TimeWithoutPauses : TimeProvider
     {
-        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) => base.CreateTimer(callback, state, TimeSpan.Zero, period);
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
+            base.CreateTimer(callback, state, TimeSpan.Zero, period);
     }
 }

@@ -6,7 +6,7 @@ namespace KvStore.Tests.Daemon.Ctl;
 /// <summary>Checks a value against the part of JSON Schema (draft 2020-12) that kvctl's schemas use; any other word in a schema is an error.</summary>
 internal static class JsonSchemaCheck
 {
-    /// <summary>What is wrong, one sentence each, with the place; empty if all is well. Fields that the schema does not name count as wrong.</summary>
+    /// <summary>Returns one sentence per violation, with its path. A field that the schema does not name is a violation.</summary>
     public static List<string> Errors(JsonElement schema, JsonElement value, string place = "$")
     {
         var errors = new List<string>();

@@ -56,20 +56,20 @@ internal sealed class TypedInputTests
     [TestCase("put", "k", "-----BEGIN PRIVATE KEY-----\nsecret\n")]
     [TestCase("version", "--json", "first line\nsecret")]
     [TestCase("scan", "--limit", "first line\nsecret")]
-    public async Task A_message_repeats_only_the_beginning_of_a_long_word(string verb, string first, string word)
+    public async Task A_message_repeats_only_the_beginning_of_a_long_word(string command, string first, string word)
     {
-        var run = await CtlRun.OfAsync(verb, first, word);
+        var run = await CtlRun.OfAsync(command, first, word);
         run.Error.ShouldContain($"'{word.Split('\n')[0]}...'");
         run.Error.ShouldNotContain("secret");
-        (await CtlRun.OfAsync(verb, first, new string('-', 100_000))).Error.Length.ShouldBeLessThan(300);
+        (await CtlRun.OfAsync(command, first, new string('-', 100_000))).Error.Length.ShouldBeLessThan(300);
     }
 
     [TestCase("get", "4096")]
     [TestCase("scan", "longer than the protocol allows")]
-    public async Task A_huge_key_gets_a_short_refusal(string verb, string cause)
+    public async Task A_huge_key_gets_a_short_refusal(string command, string cause)
     {
         await using var node = new ScriptedNode();
-        var run = await CtlRun.AtAsync(node, verb, new string('k', 100_000));
+        var run = await CtlRun.AtAsync(node, command, new string('k', 100_000));
         run.Code.ShouldBe(ExitCode.Refused);
         run.Error.ShouldContain(cause);
         run.Error.Length.ShouldBeLessThan(300);

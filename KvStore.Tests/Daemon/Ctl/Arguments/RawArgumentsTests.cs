@@ -25,7 +25,7 @@ public sealed class RawArgumentsTests
     }
 
     [Test]
-    public void Damaged_arguments_are_restored_from_the_end_of_the_command_line()
+    public void Mangled_arguments_are_restored_from_the_end_of_the_command_line()
     {
         byte[] commandLine = [.. "kvctl\0put\0a"u8, 0xff, .. "b\0\0"u8];
         var restored = RawArguments.Restore(["put", "a\uFFFDb", ""], () => commandLine);
@@ -33,7 +33,7 @@ public sealed class RawArgumentsTests
     }
 
     [Test]
-    public void The_command_line_is_not_read_for_undamaged_arguments()
+    public void The_command_line_is_not_read_for_intact_arguments()
     {
         string[] arguments = ["put", "é", "v"];
         RawArguments.Restore(arguments, () => throw new InvalidOperationException("read")).ShouldBeSameAs(arguments);

@@ -59,7 +59,7 @@ public sealed class ValueSourceTests
     private static Task<byte[]> ReadAsync(string argument, bool base64 = false, byte[]? input = null, int limit = 1 << 20) =>
         ValueSource.ReadValueAsync(argument, base64, limit, () => new MemoryStream(input ?? []), CancellationToken.None);
 
-    /// <summary>A terminal at which nobody types: its reads ignore cancellation.</summary>
+    /// <summary>An idle terminal, whose reads ignore cancellation.</summary>
     private sealed class BlockedStream(ManualResetEventSlim released) : MemoryStream
     {
         public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>

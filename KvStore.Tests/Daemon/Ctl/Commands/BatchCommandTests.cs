@@ -32,7 +32,9 @@ internal sealed class BatchCommandTests
         (request.Mode, request.PerPartition, request.Count).ShouldBe((WriteMode.Strong, false, 3));
         var operations = new List<string>();
         foreach (var operation in request)
-            operations.Add($"{operation.Kind} {Convert.ToHexString(operation.Key)} {Encoding.UTF8.GetString(operation.Value)} {operation.ExpiryMs} {operation.Condition.Kind}");
+            operations.Add(
+                $"{operation.Kind} {Convert.ToHexString(operation.Key)} {Encoding.UTF8.GetString(operation.Value)} {operation.ExpiryMs} "
+                + $"{operation.Condition.Kind}");
         operations.ShouldBe(["Put 7B617D31 x 120000 IfAbsent", "Put FF \u00e9 0 IfVersion", "Delete 7B617D32  0 None"]);
     }
 
@@ -59,7 +61,7 @@ internal sealed class BatchCommandTests
     [TestCase("{\"op\":\"delete\",\"key\":\"k\",\"value\":\"v\"}", "line 1: a delete has neither")]
     [TestCase("{\"op\":\"put\",\"key\":\"k\",\"key\":\"l\",\"value\":\"v\"}", "line 1: a field appears twice")]
     [TestCase("{\"op\":\"put\",\"key\":\"k\",\"value\":\"v\",\"if_absent\":true,\"if_version\":\"1.1\"}", "cannot be used together")]
-    public async Task A_line_that_cannot_be_meant_is_named_and_nothing_is_sent(string input, string message)
+    public async Task An_invalid_line_is_named_and_nothing_is_sent(string input, string message)
     {
         await using var node = new ScriptedNode();
         var run = await RunAsync(node, input);
@@ -86,7 +88,14 @@ internal sealed class BatchCommandTests
     {
         await using var node = new ScriptedNode();
         WriteResult applied = Samples.StrongWrite;
-        var unknown = new WriteResult { Outcome = Outcome.Unknown, Error = KvError.DeadlineExceeded, Message = "no verdict", Partition = 9, Missing = [new MissingNode(2, "no_answer")] };
+        var unknown = new WriteResult
+        {
+            Outcome = Outcome.Unknown,
+            Error = KvError.DeadlineExceeded,
+            Message = "no verdict",
+            Partition = 9,
+            Missing = [new MissingNode(2, "no_answer")],
+        };
         WriteResult[] answers = [applied, unknown];
         node.On(FrameType.Write, _ => ScriptedReply.Of(FrameType.WriteReply, output => WriteReply.Encode(output, WriteMode.Strong, answers)));
         const string two = "{\"op\":\"delete\",\"key\":\"a\"}\n{\"op\":\"delete\",\"key\":\"b\"}";
@@ -104,10 +113,12 @@ internal sealed class BatchCommandTests
     public async Task An_error_says_the_same_of_a_put_and_of_a_batch()
     {
         const string operation = "{\"op\":\"put\",\"key\":\"k\",\"value\":\"v\"}";
-        await using var node = new ScriptedNode().Refuse(FrameType.Write, ErrorReply.Refusal(KvError.NoQuorum, "1 of 3", isWrite: true) with { Missing = [new MissingNode(2, "down")] });
+        await using var node = new ScriptedNode()
+            .Refuse(FrameType.Write, ErrorReply.Refusal(KvError.NoQuorum, "1 of 3", isWrite: true) with { Missing = [new MissingNode(2, "down")] });
         (await RunAsync(node, operation)).Out.ShouldBe((await CtlRun.AtAsync(node, "put", "k", "v", "--json")).Out);
         string[] nowhere = ["--json", "--endpoints", "127.0.0.1:1"];
-        (await CtlRun.OfAsync(["batch", "-", .. nowhere], [], Encoding.UTF8.GetBytes(operation))).Out.ShouldBe((await CtlRun.OfAsync(["put", "k", "v", .. nowhere])).Out);
+        (await CtlRun.OfAsync(["batch", "-", .. nowhere], [], Encoding.UTF8.GetBytes(operation)))
+            .Out.ShouldBe((await CtlRun.OfAsync(["put", "k", "v", .. nowhere])).Out);
     }
 
     [Test]
@@ -117,7 +128,8 @@ internal sealed class BatchCommandTests
             FrameType.Write, new ErrorReply { Code = KvError.InvalidRequest, Message = "several partitions", Outcome = Outcome.NotApplied });
         var run = await RunAsync(node, "{\"op\":\"delete\",\"key\":\"a\"}\n{\"op\":\"delete\",\"key\":\"b\"}");
         run.Code.ShouldBe(ExitCode.Refused);
-        run.Documents.Select(d => (d.GetProperty("key").GetProperty("utf8").GetString(), d.GetProperty("outcome").GetString())).ShouldBe([("a", "not_applied"), ("b", "not_applied")]);
+        run.Documents.Select(d => (d.GetProperty("key").GetProperty("utf8").GetString(), d.GetProperty("outcome").GetString()))
+            .ShouldBe([("a", "not_applied"), ("b", "not_applied")]);
     }
 
     private static Task<CtlRun> RunAsync(ScriptedNode node, string input, params string[] options) =>

@@ -67,7 +67,8 @@ public sealed class BenchCommandTests
     [Test]
     public async Task Opens_as_many_connections_as_asked_and_says_so()
     {
-        await using var node = ScriptedNode.Whole().On(FrameType.Status, _ => ScriptedReply.Of(FrameType.StatusReply, new StatusReply { State = NodeState.Up }.Encode));
+        await using var node = ScriptedNode.Whole()
+            .On(FrameType.Status, _ => ScriptedReply.Of(FrameType.StatusReply, new StatusReply { State = NodeState.Up }.Encode));
         var run = await BenchAsync(node, "--ops", "50", "--keys", "5", "--mix", "put=1", "--clients", "8", "--connections", "4");
         run.Code.ShouldBe(ExitCode.Done, run.Error);
         run.Document.GetProperty("connections").GetInt32().ShouldBe(4);

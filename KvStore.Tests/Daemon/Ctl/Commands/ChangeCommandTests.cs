@@ -32,17 +32,19 @@ public sealed class ChangeCommandTests
         (await CtlRun.AtAsync(node, "cluster", "leave", "--detach", "--", "n4")).Code.ShouldBe(ExitCode.Done);
         ChangeRequest.Decode(node.Only(FrameType.ChangeTopology)).ShouldBe(new ChangeRequest.Leave("n4"));
         (await CtlRun.AtAsync(node, "op", "wait", "--", "13")).Code.ShouldBe(ExitCode.Done);
-        (await CtlRun.AtAsync(node, "node", "safe-to-stop", "--json", "--", "n1")).Documents.ShouldHaveSingleItem().GetProperty("schema").GetString().ShouldBe("kvd.stop/1");
+        (await CtlRun.AtAsync(node, "node", "safe-to-stop", "--json", "--", "n1")).Documents.ShouldHaveSingleItem().GetProperty("schema").GetString()
+            .ShouldBe("kvd.stop/1");
     }
 
     /// <summary>`cluster leave n4 --json | head -1`</summary>
     [Test]
-    public async Task The_exit_status_tells_how_it_ended_though_nobody_reads_on()
+    public async Task The_exit_status_reports_the_result_even_if_the_output_is_closed()
     {
         await using var node = Changing(OperationResult.Cancelled);
         using var output = new LostStream(new OutputClosedException());
         var streams = new CtlStreams { Out = output, Error = TextWriter.Null, OpenInput = () => Stream.Null, Environment = _ => null };
-        (await CtlMain.RunAsync(["cluster", "leave", "n4", "--json", "--endpoints", node.Address], streams, CancellationToken.None)).ShouldBe(ExitCode.Cancelled);
+        (await CtlMain.RunAsync(["cluster", "leave", "n4", "--json", "--endpoints", node.Address], streams, CancellationToken.None))
+            .ShouldBe(ExitCode.Cancelled);
     }
 
     [Test]
@@ -67,7 +69,7 @@ public sealed class ChangeCommandTests
     }
 
     [Test]
-    public async Task Who_stops_waiting_hears_that_the_operation_goes_on()
+    public async Task An_interrupted_wait_says_that_the_operation_continues()
     {
         await using var node = Changing(OperationResult.Open);
         using var interrupt = new CancellationTokenSource();
@@ -82,10 +84,12 @@ public sealed class ChangeCommandTests
     }
 
     [Test]
-    public async Task What_does_not_exist_is_a_mistake_of_the_caller_whoever_finds_that()
+    public async Task An_unknown_node_or_operation_is_a_usage_error()
     {
-        await using var node = Changing(OperationResult.Open).Refuse(FrameType.ChangeTopology, ErrorReply.Refusal(KvError.NotFound, "there is none", isWrite: true));
-        foreach (var line in (string[])["op show 5", "op wait 5", "op show 77", "op wait 77", "op cancel 5", "cluster leave n9", "node drain n9", "node safe-to-stop n9"])
+        await using var node = Changing(OperationResult.Open)
+            .Refuse(FrameType.ChangeTopology, ErrorReply.Refusal(KvError.NotFound, "there is none", isWrite: true));
+        foreach (var line in (string[])[
+            "op show 5", "op wait 5", "op show 77", "op wait 77", "op cancel 5", "cluster leave n9", "node drain n9", "node safe-to-stop n9"])
         {
             var run = await CtlRun.AtAsync(node, line.Split(' '));
             run.Code.ShouldBe(ExitCode.Usage, $"{line}: {run.Error}");
@@ -114,12 +118,15 @@ public sealed class ChangeCommandTests
     [TestCase("n2", ExitCode.Usage, "--lost", "n2", "--lost", "n3", "--json")]
     [TestCase("yes", ExitCode.Done, "--json")]
     [TestCase("", ExitCode.Usage)]
-    public async Task A_person_is_asked_before_data_is_given_up(string typed, int status, params string[] options)
+    public async Task A_forced_recovery_asks_for_confirmation(string typed, int status, params string[] options)
     {
-        await using var node = Changing(OperationResult.Open).On(FrameType.Recover, _ => ScriptedReply.Of(FrameType.RecoverReply, new RecoverReply { PartitionCount = 16 }.Encode));
-        var run = await CtlRun.OfAsync(["--endpoints", node.Address, "cluster", "recover", .. options], [], Encoding.UTF8.GetBytes($"{typed}\n"), isTerminal: true);
+        await using var node = Changing(OperationResult.Open)
+            .On(FrameType.Recover, _ => ScriptedReply.Of(FrameType.RecoverReply, new RecoverReply { PartitionCount = 16 }.Encode));
+        var run =
+            await CtlRun.OfAsync(["--endpoints", node.Address, "cluster", "recover", .. options], [], Encoding.UTF8.GetBytes($"{typed}\n"), isTerminal: true);
         run.Code.ShouldBe(status, run.Error);
-        run.Error.ReplaceLineEndings(" ").ShouldContain(options.Contains("--lost") ? "whether n2 and n3 still run" : "Writes that it lacks are permanently lost");
+        run.Error.ReplaceLineEndings(" ")
+            .ShouldContain(options.Contains("--lost") ? "whether n2 and n3 still run" : "Writes that it lacks are permanently lost");
         node.Received.Any(request => request.Type == FrameType.Recover).ShouldBe(status == ExitCode.Done);
     }
 
@@ -127,7 +134,8 @@ public sealed class ChangeCommandTests
     [TestCase(0u, 8ul, "n1 has 8 fast writes that are not yet replicated to a quorum")]
     public async Task A_node_that_others_still_need_stays_drained(uint led, ulong atRisk, string what)
     {
-        await using var node = Changing(OperationResult.Open).On(FrameType.Drain, _ => ScriptedReply.Of(FrameType.DrainReply, new DrainReply(led, atRisk).Encode));
+        await using var node = Changing(OperationResult.Open)
+            .On(FrameType.Drain, _ => ScriptedReply.Of(FrameType.DrainReply, new DrainReply(led, atRisk).Encode));
         var run = await CtlRun.OfAsync(["node", "drain", "n1", "--endpoints", node.Address, "--timeout", "1s"], []);
         run.Code.ShouldBe(ExitCode.OutcomeUnknown, run.Error);
         run.Error.ShouldContain(what);
@@ -137,7 +145,8 @@ public sealed class ChangeCommandTests
     [Test]
     public async Task A_refusal_is_said_with_its_reason()
     {
-        await using var node = Changing(OperationResult.Open).Refuse(FrameType.ChangeTopology, new ErrorReply { Code = KvError.InvalidRequest, Message = "n1 cannot leave", Outcome = Outcome.NotApplied });
+        await using var node = Changing(OperationResult.Open)
+            .Refuse(FrameType.ChangeTopology, new ErrorReply { Code = KvError.InvalidRequest, Message = "n1 cannot leave", Outcome = Outcome.NotApplied });
         var run = await CtlRun.AtAsync(node, "cluster", "leave", "n1");
         run.Code.ShouldBe(ExitCode.Refused);
         run.Error.ShouldContain("n1 cannot leave");
@@ -149,7 +158,8 @@ public sealed class ChangeCommandTests
         var pace = new Throughput();
         var progress = new OperationProgress(Samples.Joining with { Bytes = 1 << 30 }, 0.25, []);
         ProgressLine.Text(progress, 0.25, pace, TimeSpan.Zero).ShouldStartWith("n4 joins [######..................] 25.0%  256.0 MiB");
-        ProgressLine.Text(progress with { Done = 0.5 }, 0.25, pace, TimeSpan.FromSeconds(8)).ShouldBe("n4 joins [############............] 50.0%  512.0 MiB, 32.0 MiB/s, 16 s left");
+        ProgressLine.Text(progress with { Done = 0.5 }, 0.25, pace, TimeSpan.FromSeconds(8))
+            .ShouldBe("n4 joins [############............] 50.0%  512.0 MiB, 32.0 MiB/s, 16 s left");
         ProgressLine.Text(progress with { WaitsFor = ["n2 is down"] }, 0.25, pace, TimeSpan.FromSeconds(9)).ShouldBe("n4 joins 25.0%, waiting: n2 is down");
     }
 
@@ -159,7 +169,9 @@ public sealed class ChangeCommandTests
         var node = new ScriptedNode();
         var begun = Samples.Joining with { Id = 13, Kind = OperationKind.Leave };
         var isAsked = false;
-        node.On(FrameType.ChangeTopology, _ => ScriptedReply.Of(FrameType.ChangeTopologyReply, (Samples.Change with { Version = 13, Operation = begun, Ended = [] }).Encode));
+        node.On(
+            FrameType.ChangeTopology,
+            _ => ScriptedReply.Of(FrameType.ChangeTopologyReply, (Samples.Change with { Version = 13, Operation = begun, Ended = [] }).Encode));
         node.On(FrameType.Status, _ =>
         {
             isAsked = true;
@@ -169,7 +181,9 @@ public sealed class ChangeCommandTests
         {
             var topology = Samples.Topology();
             var now = isAsked && end != OperationResult.Open ? begun with { Result = end, EndedMs = begun.StartedMs + 38_000 } : begun;
-            return ScriptedReply.Of(FrameType.TopologyReply, (topology with { Version = 13, Members = [topology.Members[0] with { Address = node.Address }], Operations = [now] }).Encode);
+            return ScriptedReply.Of(
+                FrameType.TopologyReply,
+                (topology with { Version = 13, Members = [topology.Members[0] with { Address = node.Address }], Operations = [now] }).Encode);
         });
         return node;
     }

@@ -24,7 +24,7 @@ public sealed class ClusterCommandTests
 
     [TestCase(true)]
     [TestCase(false)]
-    public async Task Join_takes_the_invitation_as_a_word_or_from_its_input_and_waits_for_the_cluster_when_all_have_come(bool isWord)
+    public async Task Join_takes_the_invitation_as_a_word_or_from_its_input_and_waits_for_the_cluster_when_all_have_joined(bool isWord)
     {
         await using var node = new ScriptedNode();
         node.On(FrameType.Join, _ => Reply(FrameType.JoinReply, Waiting(3) with { IsMember = node.Received.Count(r => r.Type == FrameType.Join) == 3 }));
@@ -36,7 +36,7 @@ public sealed class ClusterCommandTests
     }
 
     [Test]
-    public async Task Join_returns_while_others_have_not_come()
+    public async Task Join_returns_while_others_have_not_joined()
     {
         await using var node = new ScriptedNode().On(FrameType.Join, _ => Reply(FrameType.JoinReply, Waiting(2)));
         (await CtlRun.AtAsync(node, "cluster", "join", "kvd-join:a:1/02")).Code.ShouldBe(ExitCode.Done);
@@ -46,7 +46,8 @@ public sealed class ClusterCommandTests
     [Test]
     public async Task Join_says_who_does_not_reach_whom()
     {
-        await using var node = new ScriptedNode().On(FrameType.Join, _ => Reply(FrameType.JoinReply, Waiting(3) with { Obstacle = "n2 cannot reach n3 at a:3" }));
+        await using var node = new ScriptedNode()
+            .On(FrameType.Join, _ => Reply(FrameType.JoinReply, Waiting(3) with { Obstacle = "n2 cannot reach n3 at a:3" }));
         var run = await CtlRun.OfAsync("cluster", "join", "kvd-join:a:1/02", "--endpoints", node.Address, "--timeout", "200ms");
         run.Code.ShouldBe(ExitCode.OutcomeUnknown);
         run.Error.ShouldContain("n2 cannot reach n3 at a:3");
@@ -74,7 +75,7 @@ public sealed class ClusterCommandTests
     }
 
     [Test]
-    public async Task Watching_goes_on_until_interrupted()
+    public async Task Watching_continues_until_interrupted()
     {
         await using var cluster = new ThreeNodes();
         using var interrupt = new CancellationTokenSource();
@@ -113,7 +114,8 @@ public sealed class ClusterCommandTests
         run.Document.GetProperty("advice").GetString()!.ShouldContain("cluster init");
     }
 
-    private static InitReply Waiting(int nodes) => new() { Size = 3, Nodes = [.. Enumerable.Range(1, nodes).Select(i => new InitMember(0, $"n{i}", $"a:{i}"))] };
+    private static InitReply Waiting(int nodes) =>
+        new() { Size = 3, Nodes = [.. Enumerable.Range(1, nodes).Select(i => new InitMember(0, $"n{i}", $"a:{i}"))] };
 
     private static ScriptedReply Reply(FrameType type, InitReply reply) => ScriptedReply.Of(type, reply.Encode);
 
@@ -123,7 +125,8 @@ public sealed class ClusterCommandTests
         using var interrupted = new CancellationTokenSource(TimeSpan.FromSeconds(20));
         using var output = new WatchedStream(interrupted.Cancel);
         var streams = new CtlStreams { Out = output, Error = TextWriter.Null, OpenInput = () => Stream.Null, Environment = _ => null };
-        (await CtlMain.RunAsync(["cluster", "status", "--watch", "--json", "--endpoints", "127.0.0.1:1"], streams, interrupted.Token)).ShouldBe(ExitCode.Interrupted);
+        (await CtlMain.RunAsync(["cluster", "status", "--watch", "--json", "--endpoints", "127.0.0.1:1"], streams, interrupted.Token))
+            .ShouldBe(ExitCode.Interrupted);
         output.Flushed.ShouldBeGreaterThan(0);
     }
 

@@ -59,7 +59,7 @@ public sealed class ConflictsCommandTests
     }
 
     [Test]
-    public async Task Restore_changes_nothing_if_somebody_has_written_since()
+    public async Task Restore_changes_nothing_if_the_key_was_written_since()
     {
         await using var node = With(Samples.Conflict with { Conflict = Samples.Conflict.Conflict with { Winner = Samples.Revision with { Index = 317 } } });
         (await CtlRun.AtAsync(node, "conflicts", "restore", "5.318.0")).Code.ShouldBe(ExitCode.ConditionFailed);
@@ -87,5 +87,6 @@ public sealed class ConflictsCommandTests
             output.Advance(1);
         }));
 
-    private static ScriptedReply Page(bool more, params KeptConflict[] conflicts) => ScriptedReply.Of(FrameType.ConflictsReply, new ConflictsReply(more, conflicts).Encode);
+    private static ScriptedReply Page(bool more, params KeptConflict[] conflicts) =>
+        ScriptedReply.Of(FrameType.ConflictsReply, new ConflictsReply(more, conflicts).Encode);
 }

@@ -38,7 +38,7 @@ internal sealed class ImportCommandTests
     }
 
     [Test]
-    public async Task A_wrong_line_is_named_and_the_import_goes_on_from_there()
+    public async Task A_wrong_line_is_named_and_the_import_resumes_from_there()
     {
         await using var node = ScriptedNode.Whole();
         const string good = "{\"key\":\"a\",\"value\":\"1\"}\n\n";
@@ -58,7 +58,7 @@ internal sealed class ImportCommandTests
     [TestCase("{\"key\":\"k\",\"value\":\"v\",\"expires\":null}", "unknown field \"expires\"")]
     [TestCase("{\"key\":\"k\",\"value\":\"v\",\"expires_at\":\"soon\"}", "\"expires_at\" must be a time")]
     [TestCase("{\"schema\":\"kvd.write/1\",\"key\":\"k\",\"value\":\"v\"}", "a document of another kind")]
-    public async Task What_cannot_be_meant_is_refused(string line, string message)
+    public async Task An_invalid_record_is_refused(string line, string message)
     {
         await using var node = ScriptedNode.Whole();
         var run = await ImportAsync(node, line);
@@ -81,7 +81,7 @@ internal sealed class ImportCommandTests
         refused.ShouldBe(2);
     }
 
-    /// <summary>Whoever reads the records, such as an import at the other end of a pipe, would take them for all.</summary>
+    /// <summary>The consumer of the records, such as an import at the other end of a pipe, would take them for all.</summary>
     [Test]
     public async Task A_page_that_fails_is_asked_for_again()
     {
@@ -89,7 +89,13 @@ internal sealed class ImportCommandTests
         var failed = false;
         node.On(FrameType.Scan, _ =>
         {
-            if (failed) return ScriptedReply.Of(FrameType.ScanReply, output => ScanReply.Encode(output, new ScanPage { Records = [new ScanRecord("k"u8.ToArray(), "v"u8.ToArray(), Samples.Revision, null)] }));
+            if (failed)
+            {
+                return ScriptedReply.Of(
+                    FrameType.ScanReply,
+                    output => ScanReply.Encode(output, new ScanPage { Records = [new ScanRecord("k"u8.ToArray(), "v"u8.ToArray(), Samples.Revision, null)] }));
+            }
+
             failed = true;
             return ScriptedReply.Of(FrameType.Error, ErrorReply.Refusal(KvError.DeadlineExceeded, "late", isWrite: false).Encode);
         });
@@ -113,7 +119,7 @@ internal sealed class ImportCommandTests
     }
 
     [Test]
-    public async Task An_import_whose_pipe_is_idle_can_be_interrupted_and_says_where_to_go_on()
+    public async Task An_import_whose_pipe_is_idle_can_be_interrupted_and_says_where_to_resume()
     {
         await using var node = ScriptedNode.Whole();
         using var interrupt = new CancellationTokenSource();

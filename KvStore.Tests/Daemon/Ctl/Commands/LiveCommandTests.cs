@@ -40,7 +40,7 @@ public sealed class LiveCommandTests
     }
 
     [Test]
-    public async Task Check_says_critical_when_nobody_answers()
+    public async Task Check_says_critical_when_no_node_responds()
     {
         var run = await CtlRun.OfAsync("check", "--endpoints", "127.0.0.1:1");
         run.Code.ShouldBe(2);
@@ -48,9 +48,10 @@ public sealed class LiveCommandTests
     }
 
     [Test]
-    public async Task Doctor_prints_what_will_do_harm_and_ends_with_10()
+    public async Task Doctor_prints_its_findings_and_ends_with_10()
     {
-        await using var node = ScriptedNode.Whole().On(FrameType.Status, _ => ScriptedReply.Of(FrameType.StatusReply, HealthSamples.Neglected.Members[2].Status!.Encode));
+        await using var node = ScriptedNode.Whole()
+            .On(FrameType.Status, _ => ScriptedReply.Of(FrameType.StatusReply, HealthSamples.Neglected.Members[2].Status!.Encode));
         var run = await CtlRun.AtAsync(node, "doctor", "--json");
         run.Code.ShouldBe(ExitCode.Partial, run.Error);
         run.Document.GetProperty("findings").EnumerateArray().ShouldContain(finding => finding.GetProperty("what").GetString()!.Contains("700.0 MiB"));

@@ -8,7 +8,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Ctl.Commands;
 
-/// <summary>`kvctl repair` asks until all copies are equal.</summary>
+/// <summary>`kvctl repair` asks until all replicas are equal.</summary>
 public sealed class RepairCommandTests
 {
     [Test]
@@ -17,7 +17,8 @@ public sealed class RepairCommandTests
         await using var node = Comparing(RepairState.Waiting, RepairState.Replacing, RepairState.Equal);
         var run = await CtlRun.AtAsync(node, "repair", "--json");
         run.Code.ShouldBe(ExitCode.Done, run.Error);
-        run.Documents.Select(document => (document.GetProperty("matching").GetInt32(), document.GetProperty("replacing").GetInt32())).ShouldBe([(15, 0), (15, 1), (16, 0)]);
+        run.Documents.Select(document => (document.GetProperty("matching").GetInt32(), document.GetProperty("replacing").GetInt32()))
+            .ShouldBe([(15, 0), (15, 1), (16, 0)]);
         var requests = node.Received.Where(r => r.Type == FrameType.Repair).Select(r => RepairRequest.Decode(r.Body)).ToList();
         requests.ShouldAllBe(request => request.Node == 0);
         requests[^1].WithinMs.ShouldBeGreaterThan(requests[0].WithinMs, "what was compared since the beginning counts");
@@ -58,7 +59,7 @@ public sealed class RepairCommandTests
     }
 
     [Test]
-    public async Task Where_nobody_knows_what_is_right_it_says_so()
+    public async Task It_reports_partitions_in_which_no_majority_agrees()
     {
         await using var node = Comparing(RepairState.NoMajority);
         var run = await CtlRun.AtAsync(node, "repair", "n2");
@@ -67,7 +68,7 @@ public sealed class RepairCommandTests
         RepairRequest.Decode(node.Received.First(r => r.Type == FrameType.Repair).Body).Node.ShouldBe((ushort)2);
     }
 
-    /// <summary>Nobody answers for a partition that has no primary.</summary>
+    /// <summary>No node answers for a partition that has no primary.</summary>
     [TestCase(RepairState.Incomplete)]
     [TestCase(default(RepairState))]
     public async Task It_says_what_it_waits_for(RepairState state)
@@ -79,9 +80,9 @@ public sealed class RepairCommandTests
         run.Out.ShouldBe("All replicas of 16 partitions are identical and intact.\n");
     }
 
-    /// <summary>`kvctl repair --json | head -1`: 0 would say that all copies are equal.</summary>
+    /// <summary>`kvctl repair --json | head -1`: 0 would say that all replicas are equal.</summary>
     [Test]
-    public async Task The_exit_status_tells_how_it_ended_though_nobody_reads_on()
+    public async Task The_exit_status_reports_the_result_even_if_the_output_is_closed()
     {
         await using var node = Comparing(RepairState.Waiting, RepairState.NoMajority);
         using var output = new LostStream(new OutputClosedException());
@@ -102,7 +103,11 @@ public sealed class RepairCommandTests
         {
             var round = (Interlocked.Increment(ref asked) - 1) / 3;
             var state = states[Math.Min(round, states.Length - 1)];
-            return ScriptedReply.Of(FrameType.RepairReply, new RepairReply([.. Enumerable.Range(0, 16).Where(p => p != 7 || state != default).Select(p => new PartitionRepair((ushort)p, p == 7 ? state : RepairState.Equal))]).Encode);
+            return ScriptedReply.Of(
+                FrameType.RepairReply,
+                new RepairReply(
+                    [.. Enumerable.Range(0, 16).Where(p => p != 7 || state != default)
+                        .Select(p => new PartitionRepair((ushort)p, p == 7 ? state : RepairState.Equal))]).Encode);
         });
     }
 }

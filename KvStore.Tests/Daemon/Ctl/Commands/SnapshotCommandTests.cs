@@ -24,7 +24,7 @@ internal sealed class SnapshotCommandTests
     public void Delete() => Directory.Delete(_directory, recursive: true);
 
     [Test]
-    public async Task A_partition_whose_copy_is_lost_is_copied_anew()
+    public async Task A_partition_whose_export_is_lost_is_exported_again()
     {
         await using var node = ScriptedNode.Whole();
         var copies = 0;
@@ -33,7 +33,9 @@ internal sealed class SnapshotCommandTests
             var request = ExportRequest.Decode(body);
             if (request.Partition != 3) return Part(request, 1, more: false);
             if (request.Copy == 0) return Part(request, (ulong)Interlocked.Increment(ref copies), more: true);
-            return request.Copy == 1 ? ScriptedReply.Of(FrameType.Error, ErrorReply.Refusal(KvError.NotFound, "gone", isWrite: false).Encode) : Part(request, request.Copy, more: false);
+            return request.Copy == 1
+                ? ScriptedReply.Of(FrameType.Error, ErrorReply.Refusal(KvError.NotFound, "gone", isWrite: false).Encode)
+                : Part(request, request.Copy, more: false);
         });
         var saved = await CtlRun.AtAsync(node, "snapshot", "save", File);
         saved.Code.ShouldBe(ExitCode.Done, saved.Error);
@@ -69,7 +71,8 @@ internal sealed class SnapshotCommandTests
         (await CtlRun.OfAsync("snapshot", "info", File + "s")).Code.ShouldBe(ExitCode.Usage);
         (await CtlRun.OfAsync("snapshot", "save", File, "--keep", "3")).Error.ShouldContain("--keep needs a directory");
         using var pipe = new AnonymousPipeServerStream(PipeDirection.Out);
-        (await CtlRun.OfAsync("snapshot", "verify", $"/proc/self/fd/{pipe.GetClientHandleAsString()}")).Error.ShouldContain("is a pipe, and a snapshot is read from a file: save it first");
+        (await CtlRun.OfAsync("snapshot", "verify", $"/proc/self/fd/{pipe.GetClientHandleAsString()}"))
+            .Error.ShouldContain("is a pipe, and a snapshot is read from a file: save it first");
     }
 
     /// <summary>A lost cluster was replaced by a new one on the same hosts: the old snapshots are all that is left of its data.</summary>
@@ -117,7 +120,7 @@ internal sealed class SnapshotCommandTests
         if (isFile) System.IO.File.ReadAllText(File).ShouldBe("older");
     }
 
-    /// <summary>Nobody types the nightly command again.</summary>
+    /// <summary>The nightly job is unattended.</summary>
     [Test]
     public async Task A_node_that_restarts_when_the_snapshot_begins_is_waited_for()
     {
@@ -147,7 +150,8 @@ internal sealed class SnapshotCommandTests
     [Test]
     public async Task A_snapshot_waits_no_longer_than_allowed()
     {
-        await using var node = ScriptedNode.Whole().Refuse(FrameType.Export, ErrorReply.Refusal(KvError.NoQuorum, "1 of 3 answered", isWrite: false) with { Retryable = false });
+        await using var node = ScriptedNode.Whole()
+            .Refuse(FrameType.Export, ErrorReply.Refusal(KvError.NoQuorum, "1 of 3 answered", isWrite: false) with { Retryable = false });
         var run = await CtlRun.AtAsync(node, "snapshot", "save", File);
         run.Code.ShouldBe(ExitCode.Refused, run.Error);
         run.Error.ShouldContain("retrying for 27 s");
@@ -156,7 +160,8 @@ internal sealed class SnapshotCommandTests
     [Test]
     public async Task An_export_says_what_it_waits_for_and_waits_no_longer_than_allowed()
     {
-        await using var node = ScriptedNode.Whole().Refuse(FrameType.Scan, ErrorReply.Refusal(KvError.NoQuorum, "1 of 3 answered", isWrite: false) with { Retryable = false });
+        await using var node = ScriptedNode.Whole()
+            .Refuse(FrameType.Scan, ErrorReply.Refusal(KvError.NoQuorum, "1 of 3 answered", isWrite: false) with { Retryable = false });
         var run = await CtlRun.AtAsync(node, "export");
         run.Code.ShouldBe(ExitCode.Refused, run.Error);
         run.Error.ShouldMatch(@"^kvctl: 1 of 3 answered; retrying for 2\d s\n.*no_quorum");
@@ -164,7 +169,7 @@ internal sealed class SnapshotCommandTests
     }
 
     [Test]
-    public async Task A_copy_that_is_lost_every_time_is_no_key_that_is_not_found()
+    public async Task An_export_that_is_lost_every_time_is_not_reported_as_a_missing_key()
     {
         await using var node = ScriptedNode.Whole().Refuse(FrameType.Export, ErrorReply.Refusal(KvError.NotFound, "this copy has ended", isWrite: false));
         var run = await CtlRun.AtAsync(node, "snapshot", "save", File);

@@ -40,7 +40,8 @@ public sealed class WriteCommandTests
     {
         await using var node = new ScriptedNode();
         var key = RawArguments.Decode([(byte)'a', 0xff]);
-        (await CtlRun.AtAsync(node, "put", key, RawArguments.Decode([0xfe]), "--json")).Document.GetProperty("key").GetProperty("base64").GetString().ShouldBe("Yf8=");
+        (await CtlRun.AtAsync(node, "put", key, RawArguments.Decode([0xfe]), "--json")).Document.GetProperty("key").GetProperty("base64").GetString()
+            .ShouldBe("Yf8=");
         (await CtlRun.AtAsync(node, "get", key, "--raw")).OutBytes.ShouldBe(new byte[] { 0xfe });
         (await CtlRun.AtAsync(node, "get", "--key-base64", "Yf8=", "--raw")).OutBytes.ShouldBe(new byte[] { 0xfe });
     }
@@ -56,7 +57,7 @@ public sealed class WriteCommandTests
 
     [TestCase(true)]
     [TestCase(false)]
-    public async Task A_refusal_outweighs_an_output_that_nobody_reads(bool buffered)
+    public async Task A_refusal_outweighs_a_closed_output(bool buffered)
     {
         await using var node = new ScriptedNode().Refuse(FrameType.Write, s_noQuorum);
         (await LostAsync(node, new OutputClosedException(), buffered, "put", "k", "v", "--json")).ShouldBe(ExitCode.Refused);
@@ -64,7 +65,7 @@ public sealed class WriteCommandTests
     }
 
     [Test]
-    public async Task All_deletes_are_made_though_nobody_reads_how_they_ended()
+    public async Task All_deletes_are_made_even_if_the_output_is_closed()
     {
         await using var node = new ScriptedNode();
         string[] keys = [.. Enumerable.Range(0, 300).Select(i => $"k{i}")];
@@ -88,7 +89,8 @@ public sealed class WriteCommandTests
         await using var node = new ScriptedNode();
         (await CtlRun.AtAsync(node, "put", "--strong", "true", "--json", "false")).Document.GetProperty("requested").GetString().ShouldBe("strong");
         (await CtlRun.AtAsync(node, "get", "--quorum", "true")).Out.ShouldBe("false\n");
-        (await CtlRun.AtAsync(node, "delete", "k", "--strong", "true", "--json")).Documents.Select(d => d.GetProperty("key").GetProperty("utf8").GetString()).ShouldBe(["k", "true"]);
+        (await CtlRun.AtAsync(node, "delete", "k", "--strong", "true", "--json")).Documents.Select(d => d.GetProperty("key").GetProperty("utf8").GetString())
+            .ShouldBe(["k", "true"]);
         (await CtlRun.AtAsync(node, "get", "k", "--json=true")).Document.GetProperty("found").GetBoolean().ShouldBeFalse();
     }
 
@@ -171,7 +173,8 @@ public sealed class WriteCommandTests
         run.Document.GetProperty("request_id").GetString().ShouldBe("1795360600000:order-7");
         WriteRequestView.Decode(node.Only(FrameType.Write)).RequestId.SequenceEqual(IdempotencyId.Of(1795360600000, "order-7"u8).Encoded.Span).ShouldBeTrue();
         node.Refuse(FrameType.Write, s_noQuorum with { Outcome = Outcome.Unknown });
-        (await CtlRun.AtAsync(node, "put", "k", "v", "--request-id", "1795360600000:order-7")).Error.ShouldContain("kvctl outcome 1795360600000:order-7 --key k");
+        (await CtlRun.AtAsync(node, "put", "k", "v", "--request-id", "1795360600000:order-7"))
+            .Error.ShouldContain("kvctl outcome 1795360600000:order-7 --key k");
     }
 
     [TestCase(KvError.None, Outcome.Applied, ExitCode.Done)]
@@ -202,7 +205,13 @@ public sealed class WriteCommandTests
     [Test]
     public async Task A_failed_condition_ends_with_4_and_shows_the_record()
     {
-        var failed = new ErrorReply { Code = KvError.ConditionFailed, Message = "there is another", Outcome = Outcome.NotApplied, CurrentRevision = new WireRevision(7, 1, 5 << 16, 1) };
+        var failed = new ErrorReply
+        {
+            Code = KvError.ConditionFailed,
+            Message = "there is another",
+            Outcome = Outcome.NotApplied,
+            CurrentRevision = new WireRevision(7, 1, 5 << 16, 1),
+        };
         await using var node = new ScriptedNode().Refuse(FrameType.Write, failed);
         var run = await CtlRun.AtAsync(node, "put", "k", "v", "--if-absent", "--json");
         run.Code.ShouldBe(ExitCode.ConditionFailed);

@@ -20,7 +20,10 @@ public sealed class HostFactsTests
         Write("proc/17/cmdline", "/usr/bin/kvd\0dev\0");
         Write("proc/42/cmdline", "/usr/bin/kvd\0run\0--name\0n1\0");
         Write("proc/42/status", "Name:\tkvd\nVmSwap:\t   12 kB\n");
-        Write("proc/42/limits", "Limit                     Soft Limit           Hard Limit           Units     \nMax open files            1024                 4096                 files     \n");
+        Write(
+            "proc/42/limits",
+            "Limit                     Soft Limit           Hard Limit           Units     \nMax open files            1024                 4096               "
+            + "  files     \n");
     }
 
     [TearDown]

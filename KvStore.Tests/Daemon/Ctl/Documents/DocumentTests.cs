@@ -19,7 +19,12 @@ public sealed class DocumentTests
 {
     private static readonly NodeNames s_names = new(Samples.Topology() with { Former = [new FormerMember(4, "n4", 0)] });
 
-    private static readonly InitReply s_bootstrapped = new() { Size = 3, Nodes = [new InitMember(0, "n1", "10.0.0.1:7400")], Invitation = "kvd-join:10.0.0.1:7400/0102" };
+    private static readonly InitReply s_bootstrapped = new()
+    {
+        Size = 3,
+        Nodes = [new InitMember(0, "n1", "10.0.0.1:7400")],
+        Invitation = "kvd-join:10.0.0.1:7400/0102",
+    };
 
     private static readonly InitReply s_joined = new()
     {
@@ -55,15 +60,33 @@ public sealed class DocumentTests
         ["write-delete"] = () => WriteDocument.Json(
             Samples.Key, WriteKind.Delete, Samples.StrongWrite with { Existed = true, Requested = WriteMode.Fast, Achieved = WriteMode.Fast }, s_names, 812),
         ["write-detached"] = () => WriteDocument.Json(
-            [0xff, 0x00], WriteKind.Put, Samples.StrongWrite with { Primary = 0, Detached = true, Requested = WriteMode.Fast, Achieved = WriteMode.Fast, AckedBy = default(NodeList).With(9) }, s_names, 5),
+            [0xff, 0x00], WriteKind.Put,
+            Samples.StrongWrite with
+            {
+                Primary = 0,
+                Detached = true,
+                Requested = WriteMode.Fast,
+                Achieved = WriteMode.Fast,
+                AckedBy = default(NodeList).With(9),
+            },
+            s_names, 5),
         ["read"] = () => ReadDocument.Json(Samples.Key, Samples.LocalRead, ReadConsistency.Local, s_names, 201),
         ["read-expiring"] = () => ReadDocument.Json(
-            "\"quoted\" \u00e9\n"u8, Samples.LocalRead with { Value = new byte[] { 0x80 }, ExpiresAtMs = Samples.WallMs + 1000, FromPrimary = true, StalenessMs = null, Achieved = ReadConsistency.Quorum },
+            "\"quoted\" \u00e9\n"u8,
+            Samples.LocalRead with
+            {
+                Value = new byte[] { 0x80 },
+                ExpiresAtMs = Samples.WallMs + 1000,
+                FromPrimary = true,
+                StalenessMs = null,
+                Achieved = ReadConsistency.Quorum,
+            },
             ReadConsistency.Quorum, s_names, 201),
         ["read-absent"] = () => ReadDocument.Json(
             "nope"u8, new ReadResult { Found = false, Achieved = ReadConsistency.Local, ServedBy = 3, Detached = true }, ReadConsistency.Local, s_names, 7),
         ["scan"] = () => ScanDocument.Json(Record, Page(more: true), ReadConsistency.Local, withValue: true, isLast: false),
-        ["scan-last"] = () => ScanDocument.Json(Record, Page(more: true) with { Achieved = ReadConsistency.Quorum }, ReadConsistency.Quorum, withValue: false, isLast: true),
+        ["scan-last"] = () =>
+            ScanDocument.Json(Record, Page(more: true) with { Achieved = ReadConsistency.Quorum }, ReadConsistency.Quorum, withValue: false, isLast: true),
         ["scan-end"] = () => ScanDocument.Json(Record, Page(more: false), ReadConsistency.Local, withValue: true, isLast: true),
         ["error"] = () => ErrorDocument.Json(Samples.Key, NoQuorum, "strong", s_names),
         ["error-condition"] = () => ErrorDocument.Json(
@@ -76,7 +99,8 @@ public sealed class DocumentTests
         ["drain"] = () => DrainDocument.Json("n3", isUndone: false),
         ["repair"] = () => RepairDocument.Json(new RepairProgress(64, 60, 2, 1, [7])),
         ["token"] = () => TokenDocument.Json(
-            new AccessToken("shop", AccessRole.Write) { Hash = new byte[32], Prefixes = [System.Text.Encoding.UTF8.GetBytes("shop/")], EndsMs = Samples.WallMs }, new TokenUse("shop", 3, 1), "kvd://shop:00@a:7400/key"),
+            new AccessToken("shop", AccessRole.Write) { Hash = new byte[32], Prefixes = ["shop/"u8.ToArray()], EndsMs = Samples.WallMs },
+            new TokenUse("shop", 3, 1), "kvd://shop:00@a:7400/key"),
         ["key"] = () => KeyDocument.Json(isChanging: true),
         ["gc"] = () => GcDocument.Json(s_collection, s_names, Samples.WallMs),
         ["stop"] = () => StopDocument.Json(StopSafety.Of(HealthSamples.Healthy, [3])),
@@ -114,7 +138,8 @@ public sealed class DocumentTests
     {
         ["write-put"] = () => WriteDocument.Text(Samples.Key, WriteKind.Put, Samples.StrongWrite, s_names, namesKey: false),
         ["write-delete"] = () => WriteDocument.Text(Samples.Key, WriteKind.Delete, Samples.StrongWrite with { Existed = true }, s_names, namesKey: true)
-            + WriteDocument.Text([0xff, 0x0a], WriteKind.Delete, Samples.StrongWrite with { Detached = true, Achieved = WriteMode.Fast }, NodeNames.Numbers, namesKey: true),
+            + WriteDocument.Text(
+                [0xff, 0x0a], WriteKind.Delete, Samples.StrongWrite with { Detached = true, Achieved = WriteMode.Fast }, NodeNames.Numbers, namesKey: true),
         ["error"] = () => ErrorDocument.Text(Samples.Key, NoQuorum, s_names),
         ["error-condition"] = () => ErrorDocument.Text(
             Samples.Key, new CtlError(KvError.ConditionFailed, "there is another", Outcome.NotApplied) { Current = WireRevision.None }, s_names),
@@ -127,19 +152,28 @@ public sealed class DocumentTests
             + RepairDocument.Text(new RepairProgress(64, 62, 0, 0, [7, 12])),
         ["gc"] = () => GcDocument.Text(s_collection, s_names, Samples.WallMs) + GcDocument.Text(new GcReport(64, 0, []), s_names, Samples.WallMs),
         ["stop"] = () => StopDocument.Text(StopSafety.Of(HealthSamples.Healthy, [3])) + StopDocument.Text(StopSafety.Of(HealthSamples.Healthy, [3, 2])),
-        ["stop-refused"] = () => StopDocument.Text(StopSafety.Of(HealthSamples.CatchingUp, [2])) + StopDocument.Text(StopSafety.Of(HealthSamples.Healthy, [1, 2, 3])),
-        ["wipe"] = () => StopDocument.Text(StopSafety.WithoutData(HealthSamples.Healthy, [3])) + StopDocument.Text(StopSafety.WithoutData(HealthSamples.Degraded, [3]))
+        ["stop-refused"] = () =>
+            StopDocument.Text(StopSafety.Of(HealthSamples.CatchingUp, [2])) + StopDocument.Text(StopSafety.Of(HealthSamples.Healthy, [1, 2, 3])),
+        ["wipe"] = () =>
+            StopDocument.Text(StopSafety.WithoutData(HealthSamples.Healthy, [3])) + StopDocument.Text(StopSafety.WithoutData(HealthSamples.Degraded, [3]))
             + StopDocument.Text(StopSafety.WithoutData(HealthSamples.Degraded, [2, 3])),
         ["change"] = () => ChangeDocument.Text(Samples.Change, isPlan: false),
         ["change-repeated"] = () => ChangeDocument.Text(Samples.Change with { Ended = [], Replicas = 0, Bytes = 0 }, isPlan: false),
         ["change-done"] = () => ChangeDocument.Text(new ChangeReply { Version = 12, Operation = Samples.Replaced }, isPlan: true),
-        ["change-plan"] = () => ChangeDocument.Text(Samples.Change with { GivenUp = "n4 cannot be reached. Fast writes that only it has are missing until it starts" }, isPlan: true),
-        ["op"] = () => OperationDocument.Text(OperationProgress.Of(Samples.Joining, HealthSamples.Moving)) + OperationDocument.Text(OperationProgress.Of(Samples.Replaced, HealthSamples.Moving)),
-        ["op-list"] = () => OperationDocument.Table([.. new[] { Samples.Replaced, Samples.Joining }.Select(operation => OperationProgress.Of(operation, HealthSamples.Moving))]),
+        ["change-plan"] = () =>
+            ChangeDocument.Text(
+                Samples.Change with { GivenUp = "n4 cannot be reached. Fast writes that only it has are missing until it starts" }, isPlan: true),
+        ["op"] = () =>
+            OperationDocument.Text(OperationProgress.Of(Samples.Joining, HealthSamples.Moving))
+            + OperationDocument.Text(OperationProgress.Of(Samples.Replaced, HealthSamples.Moving)),
+        ["op-list"] = () =>
+            OperationDocument.Table(
+                [.. new[] { Samples.Replaced, Samples.Joining }.Select(operation => OperationProgress.Of(operation, HealthSamples.Moving))]),
         ["status-moving"] = () => StatusDocument.Text(HealthSamples.Moving, color: false),
         ["conflict"] = () => ConflictDocument.Table([Samples.Conflict], s_names) + ConflictDocument.Text(Samples.Conflict, s_names, Samples.LocalRead),
         ["recover"] = () => RecoverDocument.Text(Samples.Recovery, isPlan: false, ["n2"]),
-        ["recover-plan"] = () => RecoverDocument.Text(Samples.Recovery with { Partitions = [.. Samples.Recovery.Partitions.Take(1)], Vacant = [] }, isPlan: true, ["n2", "n3"]),
+        ["recover-plan"] = () =>
+            RecoverDocument.Text(Samples.Recovery with { Partitions = [.. Samples.Recovery.Partitions.Take(1)], Vacant = [] }, isPlan: true, ["n2", "n3"]),
         ["status-lost"] = () => StatusDocument.Text(HealthSamples.Lost, color: false),
         ["status-standing-still"] = () => StatusDocument.Text(HealthSamples.StandingStill, color: false),
         ["members"] = () => MembersDocument.Text(Samples.Topology(third: Liveness.Down)),
@@ -149,13 +183,21 @@ public sealed class DocumentTests
         ["status-critical"] = () => StatusDocument.Text(HealthSamples.Critical, color: false),
         ["status-catching-up"] = () => StatusDocument.Text(HealthSamples.CatchingUp, color: false),
         ["status-conditions"] = () => string.Join("\n", Enum.GetValues<NodeCondition>().Skip(1).Select(condition =>
-            StatusDocument.Text(HealthSamples.Third(view => view with { Condition = condition, StoresNothing = condition == NodeCondition.DiskFull }), color: false))),
-        ["top"] = () => TopDocument.Text(HealthSamples.Busy(10), HealthSamples.Busy(12), color: false) + "\n" + TopDocument.Text(HealthSamples.Degraded, HealthSamples.Degraded, color: true),
-        ["doctor"] = () => DoctorDocument.Text([.. Diagnosis.Of(HealthSamples.Neglected, s_now), .. Diagnosis.Of(HealthSamples.Degraded, s_now), .. Diagnosis.Of(s_neglected)], ""),
+            StatusDocument.Text(
+                HealthSamples.Third(view => view with { Condition = condition, StoresNothing = condition == NodeCondition.DiskFull }), color: false))),
+        ["top"] = () =>
+            TopDocument.Text(HealthSamples.Busy(10), HealthSamples.Busy(12), color: false) + "\n"
+            + TopDocument.Text(HealthSamples.Degraded, HealthSamples.Degraded, color: true),
+        ["doctor"] = () =>
+            DoctorDocument.Text(
+                [.. Diagnosis.Of(HealthSamples.Neglected, s_now), .. Diagnosis.Of(HealthSamples.Degraded, s_now), .. Diagnosis.Of(s_neglected)], ""),
         ["check"] = () => string.Concat(
-            MonitoringState.Of(HealthSamples.Healthy, null, s_now).Line, MonitoringState.Of(HealthSamples.Degraded, null, s_now).Line, MonitoringState.Of(HealthSamples.Critical, null, s_now).Line,
-            MonitoringState.Of(HealthSamples.Healthy, TimeSpan.FromHours(36), s_now).Line, MonitoringState.Of(HealthSamples.Neglected, TimeSpan.FromHours(36), s_now).Line,
-            MonitoringState.Of(new CtlError(KvError.Unreachable, "a:7400 refuses connections", Outcome.None)).Line, MonitoringState.Of(new CtlError(KvError.NotInitialized, "there is no cluster yet", Outcome.None)).Line),
+            MonitoringState.Of(HealthSamples.Healthy, null, s_now).Line, MonitoringState.Of(HealthSamples.Degraded, null, s_now).Line,
+            MonitoringState.Of(HealthSamples.Critical, null, s_now).Line,
+            MonitoringState.Of(HealthSamples.Healthy, TimeSpan.FromHours(36), s_now).Line,
+            MonitoringState.Of(HealthSamples.Neglected, TimeSpan.FromHours(36), s_now).Line,
+            MonitoringState.Of(new CtlError(KvError.Unreachable, "a:7400 refuses connections", Outcome.None)).Line,
+            MonitoringState.Of(new CtlError(KvError.NotInitialized, "there is no cluster yet", Outcome.None)).Line),
         ["explain"] = () => ExplainDocument.Text(Samples.Key, Samples.Explain),
         ["bench"] = () => BenchDocument.Text(Samples.Bench),
         ["progress"] = () => Progress.Line("saving", 300 << 20, 0.25, Halfway) + "\n" + Progress.Line("exporting", 0, null, new Throughput()) + "\n",
@@ -190,7 +232,9 @@ public sealed class DocumentTests
     private static SnapshotHead Head => new(7, Samples.ClusterId, 2, (ulong)Samples.WallMs, "0.1.0");
 
     private static SnapshotEnd End =>
-        new((ulong)Samples.WallMs + 9_000, [new SnapshotPartition(1, 3, 7, 318, new SnapshotTally(2_000, 500_000, 10, 0xabc)), new SnapshotPartition(1, 0, 7, 9, default)]);
+        new(
+            (ulong)Samples.WallMs + 9_000,
+            [new SnapshotPartition(1, 3, 7, 318, new SnapshotTally(2_000, 500_000, 10, 0xabc)), new SnapshotPartition(1, 0, 7, 9, default)]);
 
     private static RestoreDocument Restored => new(1_989, 1, 10, End.Tally, End.Tally with { Records = 2_001 });
 
@@ -223,7 +267,8 @@ public sealed class DocumentTests
     [Test]
     public void A_field_has_the_same_shape_in_all_documents()
     {
-        var fields = Schemas.Names.SelectMany(name => Fields(JsonDocument.Parse(Schemas.Find(name)!).RootElement)).Where(field => field.Name is not ("schema" or "ok"));
+        var fields = Schemas.Names.SelectMany(name => Fields(JsonDocument.Parse(Schemas.Find(name)!).RootElement))
+            .Where(field => field.Name is not ("schema" or "ok"));
         foreach (var same in fields.GroupBy(field => field.Name)) same.Select(field => field.Shape).Distinct().ShouldHaveSingleItem(same.Key);
     }
 
@@ -233,7 +278,8 @@ public sealed class DocumentTests
         if (schema.TryGetProperty("anyOf", out var either)) return Fields(either[0]);
         if (schema.TryGetProperty("items", out var item)) return Fields(item);
         return schema.TryGetProperty("properties", out var properties)
-            ? properties.EnumerateObject().Where(field => !IsDeprecated(field.Value)).SelectMany(field => Fields(field.Value).Prepend((field.Name, ShapeOf(field.Value))))
+            ? properties.EnumerateObject().Where(field => !IsDeprecated(field.Value))
+                .SelectMany(field => Fields(field.Value).Prepend((field.Name, ShapeOf(field.Value))))
             : [];
     }
 

@@ -30,7 +30,7 @@ internal static class HealthSamples
         }
     }
 
-    /// <summary>The first node goes on alone after a rescue. An empty kvd runs already where one of the lost nodes was.</summary>
+    /// <summary>The first node continues alone after a forced recovery. An empty kvd runs already where one of the lost nodes was.</summary>
     public static ClusterHealth Lost
     {
         get
@@ -38,7 +38,8 @@ internal static class HealthSamples
             var topology = Samples.Topology(Liveness.Down);
             topology = topology with
             {
-                Members = [topology.Members[0], .. topology.Members.Skip(1).Select(member => member with { State = MemberState.Vacant, Liveness = Liveness.Down })],
+                Members =
+                    [topology.Members[0], .. topology.Members.Skip(1).Select(member => member with { State = MemberState.Vacant, Liveness = Liveness.Down })],
                 Leaders = [.. Enumerable.Repeat<ushort>(1, 16)],
             };
             var first = Samples.Answering(topology, 1, [.. Enumerable.Range(0, 16)]);
@@ -47,10 +48,12 @@ internal static class HealthSamples
                 Status = first.Status! with
                 {
                     Undecided = [.. Enumerable.Range(0, 16).Select(i => (ushort)i)],
-                    Moves = [.. Enumerable.Range(0, 16).Select(i => new PartitionMove { Partition = (ushort)i, Voters = [1], Obstacle = MoveObstacle.NodeIsDown, WaitsFor = 2 })],
+                    Moves = [.. Enumerable.Range(0, 16).Select(
+                        i => new PartitionMove { Partition = (ushort)i, Voters = [1], Obstacle = MoveObstacle.NodeIsDown, WaitsFor = 2 })],
                 },
             };
-            return new(topology, [first, new MemberAnswer(topology.Members[1], new StatusReply { State = NodeState.NotInitialized }), Samples.Silent(topology, 3)]);
+            return new(
+                topology, [first, new MemberAnswer(topology.Members[1], new StatusReply { State = NodeState.NotInitialized }), Samples.Silent(topology, 3)]);
         }
     }
 
@@ -95,7 +98,8 @@ internal static class HealthSamples
             });
             var first = Samples.Answering(topology, 1);
             return new(topology, [
-                first with { Status = first.Status! with { Moves = [.. moves] } }, .. new ushort[] { 2, 3, 4 }.Select(node => Samples.Answering(topology, node))]);
+                first with { Status = first.Status! with { Moves = [.. moves] } },
+                .. new ushort[] { 2, 3, 4 }.Select(node => Samples.Answering(topology, node))]);
         }
     }
 
@@ -135,7 +139,7 @@ internal static class HealthSamples
         }
     }
 
-    /// <summary>All nodes live; nobody leads what the third led.</summary>
+    /// <summary>All nodes are up, and the partitions that the third led have no primary.</summary>
     public static ClusterHealth Electing
     {
         get
@@ -146,7 +150,9 @@ internal static class HealthSamples
         }
     }
 
-    /// <summary>All three answer. The first two see the third as <paramref name="seen"/> says, and it says of itself what <paramref name="itself"/> makes of it.</summary>
+    /// <summary>
+    /// All three answer. The first two see the third as <paramref name="seen"/> says, and it says of itself what <paramref name="itself"/> makes of it.
+    /// </summary>
     public static ClusterHealth Third(Func<PeerView, PeerView> seen, Func<StatusReply, StatusReply>? itself = null)
     {
         var topology = Samples.Topology();

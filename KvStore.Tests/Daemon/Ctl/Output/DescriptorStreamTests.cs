@@ -25,7 +25,8 @@ public sealed class DescriptorStreamTests
         await Task.Run(() =>
         {
             using var output = new DescriptorStream(FileDescriptor(pipe));
-            foreach (var (from, to) in ((int, int)[])[(0, 10), (10, 60_000), (60_000, 200_000), (200_000, 200_000), (200_000, 400_000)]) output.Write(sent.AsSpan(from, to - from));
+            foreach (var (from, to) in ((int, int)[])[(0, 10), (10, 60_000), (60_000, 200_000), (200_000, 200_000), (200_000, 400_000)])
+                output.Write(sent.AsSpan(from, to - from));
             output.Flush();
         });
         (await received).ShouldBe(sent);
@@ -57,7 +58,7 @@ public sealed class DescriptorStreamTests
     }
 
     [Test]
-    public void Words_that_cannot_be_written_are_dropped()
+    public void Messages_that_cannot_be_written_are_dropped()
     {
         using var full = new FileStream("/dev/full", FileMode.Open, FileAccess.Write, FileShare.ReadWrite, bufferSize: 0);
         using var error = new StreamWriter(new DescriptorStream((int)full.SafeFileHandle.DangerousGetHandle(), dispensable: true)) { AutoFlush = true };
@@ -80,7 +81,7 @@ public sealed class DescriptorStreamTests
         error.ToString().ShouldContain("cannot write the output");
     }
 
-    /// <summary>Somebody makes room on the disk. What was dropped before is missing all the same.</summary>
+    /// <summary>Disk space is freed, but the output that was dropped before is still missing.</summary>
     [Test]
     public void Nothing_follows_behind_a_gap()
     {

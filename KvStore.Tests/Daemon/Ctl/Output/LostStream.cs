@@ -5,7 +5,7 @@ internal sealed class LostStream(Exception failure, bool buffered = true) : Memo
 {
     private readonly TaskCompletionSource _lost = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Ends when somebody has met the failure.</summary>
+    /// <summary>Ends when a writer has hit the failure.</summary>
     public Task Lost => _lost.Task;
 
     public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));

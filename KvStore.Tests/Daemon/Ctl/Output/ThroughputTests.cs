@@ -14,7 +14,7 @@ public sealed class ThroughputTests
         pace.BytesPerSecond.ShouldBe(100, tolerance: 0.001);
         pace.Remaining!.Value.TotalSeconds.ShouldBe(80, tolerance: 0.001);
 
-        // It stands still.
+        // No more progress is made.
         for (var second = 21; second <= 31; second++) pace.Note(TimeSpan.FromSeconds(second), 2_000, 0.2);
         pace.BytesPerSecond.ShouldBe(0);
         pace.Remaining.ShouldBeNull();
