@@ -44,8 +44,8 @@ internal static class SnapshotDirectory
     /// whatever its name says, because the clock may be wrong.
     /// </summary>
     /// <param name="newest">The file that was just written.</param>
-    /// <param name="clusterId">Of this cluster.</param>
-    /// <param name="keep">How many stay, with the new one.</param>
+    /// <param name="clusterId">The cluster whose snapshots are pruned.</param>
+    /// <param name="keep">The number of snapshots to keep, including the new one.</param>
     /// <param name="warn">Gets what cannot be deleted, and why.</param>
     public static void Thin(string newest, UInt128 clusterId, int keep, Action<string> warn)
     {

@@ -5,7 +5,7 @@ namespace KvStore.Daemon.Config;
 /// <summary>One <c>key = value</c> line of kvd.conf.</summary>
 /// <param name="Key">"section.name".</param>
 /// <param name="Text">The value without its quotes and its comment.</param>
-/// <param name="Written">Everything behind the equals sign.</param>
+/// <param name="Written">The raw text after the equals sign.</param>
 internal sealed record ConfigEntry(int Line, string Key, string Text, string Written);
 
 /// <summary>

@@ -22,7 +22,7 @@ internal static partial class ConfigPath
         return Requirement(value) is { } wanted ? throw ConfigValues.Refuse(value, wanted) : Path.GetFullPath(value.Text);
     }
 
-    /// <summary>What the text must be and is not. Null if it can be used.</summary>
+    /// <summary>Returns the requirement that the text violates, or null if it is valid.</summary>
     private static string? Requirement(ConfigValue value) => value.Text switch
     {
         "" => "a directory",

@@ -24,7 +24,7 @@ internal static class CtlMain
     }
 
     /// <summary>Runs kvctl on the process's own streams.</summary>
-    /// <param name="args">The arguments behind the program's name (and behind `ctl`).</param>
+    /// <param name="args">The arguments after the program's name (and after `ctl`).</param>
     /// <returns>One of <see cref="ExitCode"/>.</returns>
     internal static async Task<int> RunAsync(string[] args)
     {

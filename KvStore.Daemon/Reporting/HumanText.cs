@@ -5,7 +5,7 @@ namespace KvStore.Daemon.Reporting;
 /// <summary>Formats numbers and paragraphs for the terminal.</summary>
 internal static class HumanText
 {
-    /// <summary>Of the narrowest terminal that text is made for.</summary>
+    /// <summary>The width of the narrowest terminal that text is made for.</summary>
     public const int Columns = 80;
 
     /// <summary>Bytes in the largest binary unit that keeps at least one whole: `0 B`, `1.5 KiB`, `12.0 GiB`.</summary>
@@ -29,7 +29,7 @@ internal static class HumanText
     public static string Wrap(string paragraph) => string.Join('\n', Lines(paragraph, Columns)) + '\n';
 
     /// <summary>
-    /// Breaks a paragraph between words into lines of at most so many columns; a longer word has a line of its own. A command in quotation marks is one
+    /// Breaks a paragraph between words into lines of at most the given width; a longer word has a line of its own. A command in quotation marks is one
     /// word, so that it can be copied.
     /// </summary>
     public static IEnumerable<string> Lines(string paragraph, int columns)

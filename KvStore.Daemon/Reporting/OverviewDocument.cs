@@ -72,7 +72,7 @@ internal sealed record OverviewDocument(string Node, string BlockedReason, Clust
                 "samples of the last hour, newest last; null where this node has no data"),
         ]);
 
-    /// <summary>Without its line feed, because a document is one line.</summary>
+    /// <summary>Embeds a document without its line feed, because a document is one line.</summary>
     private static void Append(DocumentWriter document, DocumentWriter part)
     {
         using (part) document.Json.WriteRawValue(part.Finish().Span[..^1]);

@@ -89,7 +89,7 @@ internal static class StatusDocument
     ];
 
     /// <summary>The health in a word and a sentence.</summary>
-    /// <param name="color">As above.</param>
+    /// <param name="color">The reader is a terminal that shows colours.</param>
     public static string Headline(ClusterHealth cluster, bool color)
     {
         var text = HumanText.Wrap($"{cluster.Word}: {cluster.Sentence}.");

@@ -15,7 +15,7 @@ internal static class RawArguments
     private const char Replacement = '\uFFFD';
     private const char EscapeBase = '\uDC00';
 
-    /// <summary>Begins every argument that stood behind `--`. No escaped byte is this character, since bytes below 0x80 are never escaped.</summary>
+    /// <summary>Begins every argument that came after `--`. No escaped byte is this character, since bytes below 0x80 are never escaped.</summary>
     private const char DashesMark = EscapeBase;
 
     /// <summary>Begins other arguments that the library must take as they are.</summary>
@@ -42,8 +42,9 @@ internal static class RawArguments
     }
 
     /// <summary>
-    /// Marks what stands behind the first `--` as no options, and drops the `--`. Before it, the words true and false: the library takes one
-    /// behind a flag for the flag's value, so that `delete k --strong false` would delete one key, fast.
+    /// Marks the arguments after the first `--` as literals, and drops the `--`. It also marks the words true and false before it, because the library takes
+    /// one
+    /// after a flag for the flag's value, so that `delete k --strong false` would delete one key, fast.
     /// </summary>
     public static string[] MarkLiterals(string[] arguments)
     {

@@ -7,7 +7,7 @@ internal static class RequestIds
 {
     public const string Expected = "TIME:NAME, a Unix time in milliseconds and a name of 1 to 56 bytes";
 
-    /// <summary>In seconds, times of this century are less than this.</summary>
+    /// <summary>A smaller time was given in seconds by mistake.</summary>
     private const ulong MinMs = 100_000_000_000;
 
     public static bool TryParse(string word, out IdempotencyId id) => IdempotencyId.TryParse(RawArguments.ToBytes(word), out id) && id.NotAfterMs >= MinMs;

@@ -5,7 +5,7 @@ using KvStore.Daemon.Ctl.Arguments;
 namespace KvStore.Daemon.Ctl.Completion;
 
 /// <summary>One command as a shell completes it.</summary>
-/// <param name="Path">Its words behind `kvctl`, separated by blanks; empty for kvctl itself.</param>
+/// <param name="Path">Its words after `kvctl`, separated by blanks; empty for kvctl itself.</param>
 /// <param name="Operands">The words that may stand as its argument, where they are known.</param>
 /// <param name="Asks">
 /// What to fetch from the cluster to complete the argument: <see cref="CompletionModel.Nodes"/>, <see cref="CompletionModel.Keys"/> or nothing.
@@ -20,7 +20,7 @@ internal sealed record CompletionEntry(
 /// <summary>One option.</summary>
 /// <param name="TakesWord">Whether a word follows it.</param>
 /// <param name="Words">The words that may follow, where they are known.</param>
-/// <param name="Asks">As above, for the word that follows.</param>
+/// <param name="Asks">What to fetch from the cluster to complete the option's value.</param>
 /// <param name="Everywhere">Every command takes it.</param>
 internal sealed record CompletionOption(string Name, string Description, bool TakesWord, string[] Words, string Asks, bool Everywhere);
 

@@ -5,7 +5,7 @@ namespace KvStore.Daemon.Ctl.Doctor;
 
 /// <summary>The process of a node on this host, as the kernel describes it.</summary>
 /// <param name="SwappedBytes">Its memory that is on the disk.</param>
-/// <param name="MaxFiles">That it may have open.</param>
+/// <param name="MaxFiles">Its limit on open files.</param>
 /// <param name="MemoryLimitBytes">The smallest limit of its cgroup and of those above.</param>
 internal sealed record NodeProcess(long SwappedBytes, long MaxFiles, long MemoryLimitBytes = long.MaxValue)
 {

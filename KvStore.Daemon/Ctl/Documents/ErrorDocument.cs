@@ -31,7 +31,7 @@ internal static class ErrorDocument
         return document;
     }
 
-    /// <summary>The same for people, on standard error.</summary>
+    /// <summary>Formats the error as text for standard error.</summary>
     public static string Text(byte[]? key, CtlError error, NodeNames names)
     {
         var text = new StringBuilder("kvctl: ");

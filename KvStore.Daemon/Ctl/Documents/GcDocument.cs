@@ -10,7 +10,7 @@ internal static class GcDocument
 {
     public const string Schema = "kvd.gc/1";
 
-    /// <param name="nowMs">In ms since the Unix epoch.</param>
+    /// <param name="nowMs">The current time, in ms since the Unix epoch.</param>
     public static DocumentWriter Json(GcReport report, NodeNames names, long nowMs) => new DocumentWriter(Schema, ok: true)
         .Number("partitions", report.Partitions)
         .Number("unanswered", report.Unanswered)

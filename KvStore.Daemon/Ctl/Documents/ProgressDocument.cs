@@ -3,7 +3,7 @@ using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Ctl.Documents;
 
-/// <summary>How far a long command is.</summary>
+/// <summary>The progress of a long-running command.</summary>
 internal static class ProgressDocument
 {
     public const string Schema = "kvd.progress/1";

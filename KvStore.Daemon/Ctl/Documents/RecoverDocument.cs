@@ -74,7 +74,7 @@ internal static class RecoverDocument
             new("vacant", Shape.List(Shape.Text), "lost members that new nodes must replace"),
         ]);
 
-    /// <summary>When the partitions were written last: those with the oldest and the newest entry.</summary>
+    /// <summary>Formats the range of the times at which the partitions were last written.</summary>
     private static string Span(IReadOnlyCollection<long> times) =>
         times.Min() == times.Max()
             ? DocumentWriter.MomentText(times.Max())

@@ -4,7 +4,7 @@ using KvStore.Protocol.Snapshots;
 namespace KvStore.Daemon.Ctl.Documents;
 
 /// <summary>What a restore did.</summary>
-/// <param name="Written">Records.</param>
+/// <param name="Written">The number of records written.</param>
 /// <param name="Kept">Records of the cluster whose keys are in the snapshot, too. They stayed as they were.</param>
 /// <param name="Expired">Records skipped because they have expired since the snapshot.</param>
 /// <param name="Snapshot">What the snapshot holds.</param>

@@ -27,7 +27,7 @@ internal static class TopDocument
             .Texts("operations", StatusDocument.OpenOperations(now).Select(operation => operation.Id.ToString(CultureInfo.InvariantCulture)));
     }
 
-    /// <param name="before">As above.</param>
+    /// <param name="before">The previous sample, from which the rates are computed.</param>
     /// <param name="color">The reader is a terminal that shows colours.</param>
     public static string Text(ClusterHealth before, ClusterHealth now, bool color)
     {

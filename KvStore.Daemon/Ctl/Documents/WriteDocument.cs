@@ -9,8 +9,8 @@ internal static class WriteDocument
 {
     public const string Schema = "kvd.write/1";
 
-    /// <param name="elapsedUs">From handing the request over to its answer, in microseconds.</param>
-    /// <param name="id">That the caller gave it.</param>
+    /// <param name="elapsedUs">The latency of the request, in microseconds.</param>
+    /// <param name="id">The idempotency ID that the caller gave.</param>
     public static DocumentWriter Json(
         ReadOnlySpan<byte> key, WriteKind kind, in WriteResult result, NodeNames names, long elapsedUs, IdempotencyId id = default)
     {

@@ -8,7 +8,7 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Input;
 
-/// <summary>Who wrote the input of `import`.</summary>
+/// <summary>The format of the input of `import`.</summary>
 internal enum ImportFormat
 {
     /// <summary>`kvctl export`, `kvctl scan --json`, or the user.</summary>

@@ -4,7 +4,7 @@ namespace KvStore.Daemon.Ctl.Input;
 
 /// <summary>One object of an input. Its syntax has been checked.</summary>
 /// <param name="Text">Valid until the next record is read.</param>
-/// <param name="Line">On which it begins, from 1.</param>
+/// <param name="Line">The line on which it begins, counted from 1.</param>
 /// <param name="IsInEtcdResponse">It is one of the `kvs` of a response of etcd.</param>
 internal readonly record struct JsonRecord(ReadOnlyMemory<byte> Text, long Line, bool IsInEtcdResponse)
 {

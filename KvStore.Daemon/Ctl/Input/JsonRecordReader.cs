@@ -3,24 +3,24 @@ using System.Text;
 namespace KvStore.Daemon.Ctl.Input;
 
 /// <summary>
-/// Reads the JSON objects of an input of any length, and holds one at a time. They may stand one behind the other, on any number of lines, or in arrays, or
+/// Reads the JSON objects of an input of any length, and holds one at a time. They may follow one another, on any number of lines, or in arrays, or
 /// in the `kvs` of a response of etcd. The input may be in any form that <see cref="TextInput"/> knows.
 /// </summary>
-/// <param name="maxBytes">Of one object, and of the whitespace between two.</param>
+/// <param name="maxBytes">The maximum size of one object, and of the whitespace between two.</param>
 /// <param name="example">An object, for messages.</param>
 /// <param name="opensEtcdResponses">Otherwise such a response is an object like any other.</param>
 internal sealed class JsonRecordReader(Stream input, int maxBytes, string example, bool opensEtcdResponses = false)
 {
     private const int End = -1;
 
-    /// <summary>The first field of a response of etcd is looked for in so many bytes.</summary>
+    /// <summary>The number of bytes in which the first field of an etcd response is looked for.</summary>
     private const int LookaheadBytes = 256;
 
     private readonly TextWindow _text = new(input);
     private Place _place;
     private bool _isInResponse;
 
-    /// <summary>Of the record that was returned last. It stays in the window until the next call.</summary>
+    /// <summary>The length of the record that was returned last. It stays in the window until the next call.</summary>
     private int _recordBytes;
 
     private enum Place
@@ -40,7 +40,7 @@ internal sealed class JsonRecordReader(Stream input, int maxBytes, string exampl
 
     private static ReadOnlySpan<byte> ByteOrderMark => [0xEF, 0xBB, 0xBF];
 
-    /// <summary>The first record that begins at or behind an offset; null if there is none. Call it once, before <see cref="NextAsync"/>.</summary>
+    /// <summary>The first record that begins at or after an offset; null if there is none. Call it once, before <see cref="NextAsync"/>.</summary>
     /// <exception cref="FormatException">It names the line and the cause.</exception>
     public async Task<JsonRecord?> FirstAsync(long offset, CancellationToken cancellation)
     {

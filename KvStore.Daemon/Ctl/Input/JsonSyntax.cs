@@ -15,7 +15,7 @@ internal static class JsonSyntax
     public static ReadOnlySpan<byte> Whitespace => " \t\r\n"u8;
 
     /// <summary>The length of the value with which the text begins; 0 if its end is not in the text.</summary>
-    /// <param name="line">On which the text begins.</param>
+    /// <param name="line">The line on which the text begins.</param>
     /// <exception cref="FormatException">It names the line and the cause.</exception>
     public static int LengthOfValue(ReadOnlySpan<byte> text, long line)
     {
@@ -101,7 +101,7 @@ internal static class JsonSyntax
         throw Failure(value[..at], line, $"the byte 0x{value[at]:X2} is not UTF-8; convert the input, for example with 'iconv -f WINDOWS-1252 -t UTF-8'");
     }
 
-    /// <param name="before">From the beginning of the record to the fault.</param>
+    /// <param name="before">The text from the beginning of the record to the fault.</param>
     private static FormatException Failure(ReadOnlySpan<byte> before, long line, string cause) =>
         new(before.Count((byte)'\n') is > 0 and var more ? $"line {line + more}, in the record that begins on line {line}: {cause}" : $"line {line}: {cause}");
 }

@@ -18,7 +18,7 @@ internal sealed class TextWindow(Stream input)
     /// <summary>How many bytes lie before the window.</summary>
     public long Position { get; private set; }
 
-    /// <summary>On which the window begins, from 1.</summary>
+    /// <summary>The line on which the window begins, counted from 1.</summary>
     public long Line { get; private set; } = 1;
 
     public FormatException Failure(string cause) => new($"line {Line}: {cause}");
@@ -36,7 +36,7 @@ internal sealed class TextWindow(Stream input)
         while (Position < position && (_start < _end || await FillAsync(1, cancellation))) Advance((int)Math.Min(_end - _start, position - Position));
     }
 
-    /// <summary>Reads until the window has so many bytes, or the input ends. False if nothing was added.</summary>
+    /// <summary>Reads until the window has the given number of bytes, or the input ends. False if nothing was added.</summary>
     /// <exception cref="FormatException">The input cannot be decompressed or decoded.</exception>
     public async ValueTask<bool> FillAsync(int bytes, CancellationToken cancellation)
     {

@@ -43,7 +43,7 @@ internal sealed class LiveScreen : IDisposable
         _context.Flush();
     }
 
-    /// <summary>What draws a text in place of the last one. What does not fit is left out, and the last line says how much that is.</summary>
+    /// <summary>Returns the output that draws a text over the previous one. Lines that do not fit are dropped, and the last line counts them.</summary>
     public static string Picture(string text, int columns, int rows)
     {
         var lines = text.TrimEnd('\n').Split('\n');

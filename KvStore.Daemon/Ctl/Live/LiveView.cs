@@ -8,7 +8,7 @@ namespace KvStore.Daemon.Ctl.Live;
 
 /// <summary>Shows the cluster every second: on a terminal in place, until the user types q; elsewhere one text or document after the other.</summary>
 /// <param name="json">The document of a moment.</param>
-/// <param name="text">The same for people; true = with colours.</param>
+/// <param name="text">Formats a sample as text, with colours if the second argument is true.</param>
 internal sealed class LiveView(CtlContext context, Func<ClusterHealth, DocumentWriter> json, Func<ClusterHealth, bool, string> text)
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);

@@ -8,7 +8,7 @@ internal sealed record LoadPlan
     /// <summary>Requests in flight at a time, at most.</summary>
     public required int Loops { get; init; }
 
-    /// <summary>To each node; the loops share them.</summary>
+    /// <summary>The number of connections per node. The loops share them.</summary>
     public required int Connections { get; init; }
 
     /// <summary>Operations that are due in a second. Null: each loop begins the next one when its last one is answered.</summary>
@@ -24,7 +24,7 @@ internal sealed record LoadPlan
 
     public required int Keys { get; init; }
 
-    /// <summary>Bytes.</summary>
+    /// <summary>The size of a value in bytes.</summary>
     public required int ValueSize { get; init; }
 
     /// <summary>Exponent of Zipf's law, 0 for all keys alike.</summary>

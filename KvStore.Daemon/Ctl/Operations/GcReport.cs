@@ -9,12 +9,12 @@ namespace KvStore.Daemon.Ctl.Operations;
 internal sealed record GcBlocker(FloorObstacle Why, ushort Node, ulong AwayMs, ulong LeftMs, IReadOnlyList<ushort> Partitions);
 
 /// <summary>What holds back the GC horizon, as the primaries report it.</summary>
-/// <param name="Partitions">How many were asked about.</param>
+/// <param name="Partitions">The number of partitions checked.</param>
 /// <param name="Unanswered">The number of partitions whose primary did not respond.</param>
 internal sealed record GcReport(int Partitions, int Unanswered, IReadOnlyList<GcBlocker> Blockers)
 {
-    /// <param name="partitions">Those that were asked about.</param>
-    /// <param name="answers">Of the nodes that answered.</param>
+    /// <param name="partitions">The partitions to check.</param>
+    /// <param name="answers">The replies of the nodes that answered.</param>
     public static GcReport Of(IReadOnlyCollection<ushort> partitions, IEnumerable<FloorsReply> answers)
     {
         var horizons = answers.SelectMany(answer => answer.Floors).Where(horizon => partitions.Contains(horizon.Partition)).ToList();

@@ -15,7 +15,7 @@ internal static class OperationWait
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(30);
 
     /// <param name="context">If it is interrupted, the operation continues.</param>
-    /// <param name="id">Of the operation.</param>
+    /// <param name="id">The ID of the operation.</param>
     /// <param name="members">The addresses of nodes that are asked if the endpoints do not answer.</param>
     /// <param name="isBegun">Whether there is one, even if the members that answer do not know of it yet.</param>
     /// <exception cref="KvException">No node responds any more, or there is no such operation.</exception>

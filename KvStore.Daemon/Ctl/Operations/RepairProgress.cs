@@ -3,7 +3,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Ctl.Operations;
 
 /// <summary>The progress of a scrub, as the primaries report it.</summary>
-/// <param name="Partitions">How many are compared.</param>
+/// <param name="Partitions">The number of partitions to scrub.</param>
 /// <param name="Equal">Partitions whose replicas are identical and intact.</param>
 /// <param name="Replacing">Partitions in which a corrupt or diverged replica is being replaced.</param>
 /// <param name="Incomplete">Partitions that wait, because a replica is unreachable or moving, or because they have no primary.</param>
@@ -15,14 +15,14 @@ internal sealed record RepairProgress(int Partitions, int Equal, int Replacing, 
 
     public bool IsDone => Equal + WithoutMajority.Count == Partitions;
 
-    /// <summary>From 0 to 1.</summary>
+    /// <summary>The fraction done, from 0 to 1.</summary>
     public double Done => IsDone ? 1 : (double)(Equal + WithoutMajority.Count) / Partitions;
 
     /// <summary>Whether nothing more happens before a node returns or data has moved.</summary>
     public bool IsStuck => Incomplete > 0 && Equal + WithoutMajority.Count + Incomplete == Partitions;
 
-    /// <param name="partitions">Those that are compared.</param>
-    /// <param name="answers">Of the nodes that answered.</param>
+    /// <param name="partitions">The partitions to scrub.</param>
+    /// <param name="answers">The replies of the nodes that answered.</param>
     public static RepairProgress Of(IReadOnlyCollection<int> partitions, IEnumerable<RepairReply> answers)
     {
         var states = new Dictionary<int, RepairState>();

@@ -18,7 +18,7 @@ internal sealed class CtlStreams
 
     public required Func<string, string?> Environment { get; init; }
 
-    /// <summary>For pauses between attempts.</summary>
+    /// <summary>The clock for pauses between attempts.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
     /// <summary>Columns and rows of the terminal.</summary>

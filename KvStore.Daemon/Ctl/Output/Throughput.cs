@@ -12,9 +12,9 @@ internal sealed class Throughput
     /// <summary>Null if nothing was done in that time.</summary>
     public TimeSpan? Remaining { get; private set; }
 
-    /// <param name="at">Since the start.</param>
+    /// <param name="at">The time since the start.</param>
     /// <param name="bytes">Done until then.</param>
-    /// <param name="share">Of the whole that is done, 0 to 1.</param>
+    /// <param name="share">The fraction done, 0 to 1.</param>
     public void Note(TimeSpan at, long bytes, double share)
     {
         var first = _seen.Peek();

@@ -5,7 +5,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Ctl.Snapshots;
 
 /// <summary>Repeats requests of long commands: ten minutes without a majority, or with full disks, must not end hours of work.</summary>
-/// <param name="limit">For how long one request may wait in all.</param>
+/// <param name="limit">The total time for which one request is retried.</param>
 internal sealed class BulkRetry(CtlContext context, TimeSpan limit)
 {
     public static readonly TimeSpan Usual = TimeSpan.FromMinutes(10);

@@ -8,13 +8,15 @@ namespace KvStore.Daemon.Ctl.Snapshots;
 /// Writes many records in concurrent batches. The batches of one partition are applied in order, unless existing records are kept, in which case the order does
 /// not matter.
 /// </summary>
-/// <param name="partitions">Of the cluster.</param>
-/// <param name="mode">Of the writes.</param>
+/// <param name="partitions">The number of partitions of the cluster.</param>
+/// <param name="mode">The mode of the writes.</param>
 /// <param name="keepsExisting">Writes only keys that have no record.</param>
 internal sealed class BulkWriter(
     KvClient client, int partitions, WriteMode mode, bool keepsExisting, BulkRetry retry, CancellationToken interrupted) : IAsyncDisposable
 {
-    /// <summary>Of operations. With all heads, the frame is just not a large one: nodes handle those one by one.</summary>
+    /// <summary>
+    /// The maximum size of a batch's operations. With its headers, the frame stays just below the size at which nodes handle frames one at a time.
+    /// </summary>
     private const int BatchBytes = Limits.LargeFrameBytes - 1024;
 
     private const int MaxInFlight = 8;
@@ -22,7 +24,7 @@ internal sealed class BulkWriter(
     /// <summary>Existing records that are read together: each may have a value of 16 MiB, however small the new one is.</summary>
     private const int ReadAtOnce = 16;
 
-    /// <summary>What may wait until its batch is full, over all partitions.</summary>
+    /// <summary>The maximum size of all batches that are still filling.</summary>
     private const long MaxWaitingBytes = 32L << 20;
 
     private readonly SemaphoreSlim _slots = new(MaxInFlight);
@@ -37,10 +39,10 @@ internal sealed class BulkWriter(
 
     private sealed class Batch(long position)
     {
-        /// <summary>Of the first record.</summary>
+        /// <summary>The position of the first record in the source.</summary>
         public long Position => position;
 
-        /// <summary>Those that may still have to be written.</summary>
+        /// <summary>The operations that may still have to be written.</summary>
         public WriteBatch Operations { get; set; } = new();
 
         public bool HasCapacityFor(in WriteOperation put) =>
@@ -93,7 +95,7 @@ internal sealed class BulkWriter(
     }
 
     /// <summary>Waits until nothing is in flight any more, after a failure too. Every record before the result is written.</summary>
-    /// <param name="end">The position behind the last record that was added.</param>
+    /// <param name="end">The position after the last record that was added.</param>
     public async Task<long> SettleAsync(long end = long.MaxValue)
     {
         for (var i = 0; i < MaxInFlight; i++) await _slots.WaitAsync(CancellationToken.None);

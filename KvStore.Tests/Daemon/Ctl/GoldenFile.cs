@@ -3,7 +3,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Ctl;
 
-/// <summary>What kvctl prints, pinned in Golden/ctl/. KVD_REWRITE_GOLDEN=1 writes the files anew.</summary>
+/// <summary>What kvctl prints, pinned in Golden/ctl/. KVD_REWRITE_GOLDEN=1 rewrites the files.</summary>
 internal static class GoldenFile
 {
     public static void Check(string name, string actual) => CheckAt(Path.Combine(Directory(), name), actual);

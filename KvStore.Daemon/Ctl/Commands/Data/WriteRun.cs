@@ -9,7 +9,7 @@ using KvStore.Protocol.Tracing;
 namespace KvStore.Daemon.Ctl.Commands.Data;
 
 /// <summary>The part that put and delete share: it sends one write per key and prints each outcome.</summary>
-/// <param name="context">From <see cref="CtlContext.ToTheEnd"/>, because all of the writes were asked for.</param>
+/// <param name="context">A context from <see cref="CtlContext.ToTheEnd"/>, because every write must be sent even if the output closes.</param>
 internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions options)
 {
     /// <summary>How many deletes are in flight at once.</summary>

@@ -96,12 +96,13 @@ public sealed class ReadCommandTests
     }
 
     [Test]
-    public async Task A_person_is_told_when_no_primary_answered()
+    public async Task The_user_is_warned_when_no_primary_answered()
     {
         await using var node = new ScriptedNode();
         var answer = Samples.LocalRead with { Achieved = ReadConsistency.Nearest, StalenessMs = 1_200 };
         node.On(FrameType.Get, _ => ScriptedReply.Of(FrameType.GetReply, output => GetReply.Encode(output, [answer])));
-        (await CtlRun.AtAsync(node, "get", "a")).Error.ShouldBe("kvctl: a: the primary cannot be reached, so another replica answered: writes of the last 1200 ms may be missing\n");
+        (await CtlRun.AtAsync(node, "get", "a"))
+            .Error.ShouldBe("kvctl: a: the primary cannot be reached, so another replica answered: writes of the last 1200 ms may be missing\n");
         (await CtlRun.AtAsync(node, "get", "a", "--nearest")).Error.ShouldBeEmpty();
         (await CtlRun.AtAsync(node, "get", "a", "--json")).Error.ShouldBeEmpty();
     }
@@ -167,21 +168,28 @@ public sealed class ReadCommandTests
     }
 
     [Test]
-    public async Task One_old_page_makes_a_scan_old()
+    public async Task One_stale_page_makes_a_scan_stale()
     {
         await using var node = new ScriptedNode();
         var asked = 0;
         node.On(FrameType.Scan, _ =>
         {
             var isFirst = Interlocked.Increment(ref asked) == 1;
-            var page = new ScanPage { Records = [], More = isFirst, Cursor = isFirst ? new byte[] { 1 } : default, Achieved = isFirst ? ReadConsistency.Nearest : ReadConsistency.Local, StalenessMs = isFirst ? 1_200u : 3u };
+            var page = new ScanPage
+            {
+                Records = [],
+                More = isFirst,
+                Cursor = isFirst ? new byte[] { 1 } : default,
+                Achieved = isFirst ? ReadConsistency.Nearest : ReadConsistency.Local,
+                StalenessMs = isFirst ? 1_200u : 3u,
+            };
             return ScriptedReply.Of(FrameType.ScanReply, output => ScanReply.Encode(output, page));
         });
         (await CtlRun.AtAsync(node, "scan")).Error.ShouldContain("writes of the last 1200 ms may be missing");
     }
 
     [Test]
-    public async Task A_limit_ends_with_a_cursor_that_goes_on()
+    public async Task A_limit_ends_with_a_cursor_that_resumes_the_scan()
     {
         await using var node = await FilledAsync("a", "b", "c");
         var first = await CtlRun.AtAsync(node, "scan", "--limit", "2", "--json");

@@ -12,7 +12,18 @@ public sealed class TraceTests
     /// <summary>n2 was asked, n1 is the primary, and n3 had the second copy.</summary>
     private static readonly TimesReply s_put = new(0, [
         new NodeTimes { Node = 2, PassedTo = 1, Arrived = 10_000, Routed = 9_990, Answered = 2_000 },
-        new NodeTimes { Node = 1, Arrived = 9_800, Routed = 9_800, Begun = 9_700, Confirmed = 2_600, Answered = 2_200, Gathered = 9_650, Synced = 6_650, Records = 13 },
+        new NodeTimes
+        {
+            Node = 1,
+            Arrived = 9_800,
+            Routed = 9_800,
+            Begun = 9_700,
+            Confirmed = 2_600,
+            Answered = 2_200,
+            Gathered = 9_650,
+            Synced = 6_650,
+            Records = 13,
+        },
         new NodeTimes { Node = 3, Gathered = 9_400, Synced = 2_900, Records = 1 },
     ]);
 
@@ -60,7 +71,8 @@ public sealed class TraceTests
     [Test]
     public async Task A_node_that_does_not_know_the_question_changes_nothing_of_the_result()
     {
-        await using var node = new ScriptedNode().Refuse(FrameType.Times, ErrorReply.Refusal(KvError.InvalidRequest, "this node answers no frame of type 56", isWrite: false));
+        await using var node = new ScriptedNode()
+            .Refuse(FrameType.Times, ErrorReply.Refusal(KvError.InvalidRequest, "this node answers no frame of type 56", isWrite: false));
         var run = await CtlRun.AtAsync(node, "put", "k", "v", "--trace");
         run.Code.ShouldBe(ExitCode.Done);
         run.Error.ShouldBe("kvctl: no trace: this node answers no frame of type 56\n");
