@@ -95,7 +95,7 @@ public sealed class KvNode : IPeerListener, IDisposable
         _fragments = new FragmentReceiver(seams.Transport, OnLargeFrame);
         _raftInbox = new RaftInbox(_shards);
         _context.LeaderChanged = OnLeaderChanged;
-        _context.Forked = OnForked;
+        _context.LogDiverged = OnLogDiverged;
         _context.LeaderOf = _heartbeats.LeaderHint;
         _context.SystemChanged = _topologyGossip.CheckRecord;
         _context.Fragments.Lost = OnLargeFrameLost;
@@ -439,7 +439,7 @@ public sealed class KvNode : IPeerListener, IDisposable
         if (type == PeerFrame.Forward) Coordinator.OnForwardLost(requestId);
     }
 
-    private void OnForked(PartitionId partition, NodeId other) => _seams.Fatal(new DivergedLogException(
+    private void OnLogDiverged(PartitionId partition, NodeId other) => _seams.Fatal(new DivergedLogException(
         $"this node and {_context.NameOf(other)} have committed different writes in partition {partition.Value}, "
         + "because a member ran on an old copy of its data. Read 'Diverged logs' in docs/operations.md"));
 

@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Runtime;
 using KvStore.Protocol.Wire;
@@ -9,7 +8,7 @@ namespace KvStore.Daemon.Framing;
 /// Receives the clients' large frames, and those that become large when they are decompressed, on one thread and in bounded memory. The thread alternates
 /// between the connections, and the event loops never wait for it. The memory is divided fairly among hosts.
 /// </summary>
-internal sealed class LargeFrames(ILane lane, FairShares? memory = null) : IDisposable
+internal sealed class LargeFrames(IScheduler scheduler, FairShares? memory = null) : IDisposable
 {
     /// <summary>The memory for frames that have begun to arrive and are not handled yet.</summary>
     private const long MemoryBytes = 4L * Limits.FrameBytes;
@@ -17,6 +16,7 @@ internal sealed class LargeFrames(ILane lane, FairShares? memory = null) : IDisp
     /// <summary>How long a frame waits for memory. The connection is not read from meanwhile.</summary>
     private const int TimeoutMs = 1_000;
 
+    private readonly WorkerPool _pool = new(scheduler, "large-requests", threads: 1);
     private readonly Lock _gate = new();
     private readonly List<Reservation> _reservations = [];
 
@@ -28,7 +28,7 @@ internal sealed class LargeFrames(ILane lane, FairShares? memory = null) : IDisp
     public static bool IsLarge(long claim) => claim is > Limits.LargeFrameBytes and <= Limits.FrameBytes;
 
     /// <summary>Continues the awaiting caller on the thread for large frames, behind all others that are queued there.</summary>
-    public NextTurn SwitchToLane() => new(lane);
+    public WorkerPool.ThreadSwitch SwitchToLane() => _pool.SwitchTo();
 
     /// <summary>Reserves the memory for one frame. If there is none within a second, <see cref="Reservation.IsHeld"/> is false.</summary>
     /// <param name="host">The sender's host. Its frames get memory in the order of these calls.</param>
@@ -53,7 +53,7 @@ internal sealed class LargeFrames(ILane lane, FairShares? memory = null) : IDisp
         return reservation;
     }
 
-    public void Dispose() => lane.Dispose();
+    public void Dispose() => _pool.Dispose();
 
     /// <summary>Grants memory round-robin among hosts, and first come, first served within a host. The caller holds the lock.</summary>
     private void Admit()
@@ -137,33 +137,6 @@ internal sealed class LargeFrames(ILane lane, FairShares? memory = null) : IDisp
         {
             _isRevoked = true;
             wake();
-        }
-    }
-
-    /// <summary>See <see cref="SwitchToLane"/>.</summary>
-    internal readonly struct NextTurn(ILane lane) : ICriticalNotifyCompletion
-    {
-        public bool IsCompleted => false;
-
-        public NextTurn GetAwaiter() => this;
-
-        public void GetResult()
-        {
-        }
-
-        public void OnCompleted(Action continuation) => UnsafeOnCompleted(continuation);
-
-        public void UnsafeOnCompleted(Action continuation)
-        {
-            try
-            {
-                lane.Post(new WorkItem(continuation));
-            }
-            catch (ObjectDisposedException)
-            {
-                // The node is stopping. The receive loop will notice that its connection is closed.
-                ThreadPool.UnsafeQueueUserWorkItem(static next => next(), continuation, preferLocal: false);
-            }
         }
     }
 }

@@ -65,7 +65,7 @@ internal sealed class Listener : IDisposable
             throw;
         }
 
-        _large = new LargeFrames(scheduler.CreateLane("large-requests"));
+        _large = new LargeFrames(scheduler);
         _tlsPool = new TlsHandshakePool(scheduler, Math.Clamp(Environment.ProcessorCount / 2, 1, MaxHandshakeThreads));
         _hellos = new HelloHandler(host, limits, _large, clock, log);
         foreach (var socket in _sockets) _ = AcceptLoop.RunAsync(socket, OnAccepted, log, _stop.Token);

@@ -209,7 +209,7 @@ internal sealed class ApplyQueue(
     {
         if (Context.Clock.WallMs - (long)(header.Ticks >> 16) > HashWithinMs) return;
         _hashed = (index, store.Generation);
-        Context.HashWanted?.Invoke(store, header.Origin);
+        Context.ScrubRequested?.Invoke(store, header.Origin);
     }
 
     /// <summary>This only brings the blocks into the cache. The records may change again before the entry is applied.</summary>

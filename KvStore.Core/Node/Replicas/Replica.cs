@@ -167,14 +167,14 @@ internal sealed class Replica : IDisposable
         {
             Leader.TellRaft();
             _raft.Step(message, default, _shard.NowMs);
-            if (_raft.HasForked) Context.Forked?.Invoke(Id, node);
+            if (_raft.HasForked) Context.LogDiverged?.Invoke(Id, node);
             return;
         }
 
         if (!_flowControl.TryRead(entries, message.EntryCount, out var meta, out var capacity)) return;
         Leader.TellRaft();
         var decision = _raft.Step(message, meta, _shard.NowMs, capacity);
-        if (_raft.HasForked) Context.Forked?.Invoke(Id, node);
+        if (_raft.HasForked) Context.LogDiverged?.Invoke(Id, node);
         if (!decision.Accepted) return;
         if (decision.TruncateFrom is { } from) Truncate(from);
         var index = message.Index + (ulong)decision.FirstNew;

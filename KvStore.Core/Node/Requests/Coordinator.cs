@@ -258,7 +258,7 @@ public sealed class Coordinator
     {
         Exports.Tick();
         var now = ThisNode.NowNs;
-        foreach (var reads in (ClientReads[])[ThisNode.ClientReads, ThisNode.LargeReads, ThisNode.Scans]) reads.EndLate(now);
+        foreach (var pool in new[] { ThisNode.ClientReads, ThisNode.LargeReads, ThisNode.Scans }) pool.EndLate(now);
         foreach (var request in _parked.TakeDue(now)) Route(request);
         foreach (var (id, pending) in _forwarded)
         {
@@ -285,7 +285,7 @@ public sealed class Coordinator
     /// and still answer its last writes.
     /// </summary>
     private bool MayBeLost(RoutedRequest request, NodeId to) =>
-        !(request.IsWrite && _leaving) && !(request.IsWrite && !request.HasId ? Heartbeats.IsAlive(to) : Heartbeats.IsInTouch(to));
+        !(request.IsWrite && _leaving) && !(request.IsWrite && !request.HasId ? Heartbeats.IsAlive(to) : Heartbeats.IsConnected(to));
 
     /// <summary>Takes no more requests, and refuses those that wait for a primary: other nodes can do them. What is under way goes on.</summary>
     internal void Leave()

@@ -3,9 +3,9 @@ using System.Net;
 
 namespace KvStore.Core.Node.Runtime;
 
-/// <summary>Where a client is. Its reads take turns with those of others by this (<see cref="FairQueue"/>). The default is the node itself, and all who come through its local socket.</summary>
+/// <summary>A client's position in a <see cref="FairQueue"/>. The default value stands for the node itself and all clients of its local socket.</summary>
 /// <param name="Host">An IPv4 address, or the first half of an IPv6 address, because one host can have all addresses that begin with it.</param>
-/// <param name="Port">Of the connection.</param>
+/// <param name="Port">The remote port, which identifies the connection.</param>
 public readonly record struct ClientAddress(ulong Host, ushort Port)
 {
     /// <param name="remote">Null for the local socket.</param>

@@ -15,7 +15,7 @@ internal sealed class NodeContext
     /// </summary>
     public const int MaxBytesNow = 64 << 10;
 
-    private const long MaxPassedOnBytes = 256L << 20;
+    private const long MaxForwardedBytes = 256L << 20;
 
     public required NodeId Self { get; init; }
 
@@ -61,7 +61,7 @@ internal sealed class NodeContext
     public required FragmentSender Fragments { get; init; }
 
     /// <summary>The memory for forwarded requests until they are answered, shared among the clients' hosts.</summary>
-    public FairShares PassedOn { get; } = new(MaxPassedOnBytes);
+    public FairShares ForwardedMemory { get; } = new(MaxForwardedBytes);
 
     public required NodeCounters Counters { get; init; }
 
@@ -100,7 +100,7 @@ internal sealed class NodeContext
     public Action<PartitionId>? LeaderChanged { get; set; }
 
     /// <summary>Called on the partition's shard, possibly more than once, when the local replica and a peer's have committed different entries.</summary>
-    public Action<PartitionId, NodeId>? Forked { get; set; }
+    public Action<PartitionId, NodeId>? LogDiverged { get; set; }
 
     /// <summary>Returns a partition's leader as far as this node knows. The node need not have a replica. Any thread.</summary>
     public Func<PartitionId, NodeId> LeaderOf { get; set; } = _ => default;
@@ -112,7 +112,7 @@ internal sealed class NodeContext
     public Action? SystemChanged { get; set; }
 
     /// <summary>Called on the shard's thread when a scrub entry is applied. The given node wants the digest of the replica's current state.</summary>
-    public Action<PartitionStore, NodeId>? HashWanted { get; set; }
+    public Action<PartitionStore, NodeId>? ScrubRequested { get; set; }
 
     /// <summary>The shortest recent WAL sync.</summary>
     public WindowedMinimum SyncTimes { get; } = new();

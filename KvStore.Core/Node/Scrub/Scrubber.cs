@@ -77,7 +77,7 @@ internal sealed class Scrubber
     public void Register(NodeServices services)
     {
         var reader = new ReplicaReader(_context, store => _replicaMap.Find(store.Id)?.Store == store, SendReport);
-        _context.HashWanted = reader.Begin;
+        _context.ScrubRequested = reader.Begin;
         services.Every(NodeServices.SecondNs, Tick);
         services.Handle([PeerFrame.Digest, PeerFrame.Different], (from, type, _, body) => Receive(from, type, body));
         services.Own(reader);

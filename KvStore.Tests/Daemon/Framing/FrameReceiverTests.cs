@@ -37,7 +37,7 @@ public sealed class FrameReceiverTests
         await _client.ConnectAsync(listener.LocalEndPoint!);
         _connection = new FrameConnection(await listener.AcceptAsync(), _loops.Serve) { FrameLimit = Limits.FrameBytes };
         _memory = new FairShares(LargeBytes + 100);
-        _large = new LargeFrames(new ThreadPoolScheduler(_ => { }).CreateLane("large"), _memory);
+        _large = new LargeFrames(new ThreadPoolScheduler(_ => { }), _memory);
     }
 
     [TearDown]
@@ -216,7 +216,7 @@ public sealed class FrameReceiverTests
         await _client.SendAsync(FrameOf(FrameType.Write, 4, 100));
         await receiving.WaitAsync(Timeout);
         handled.Select(frame => (frame.Id, frame.Bytes)).ShouldBe([(1UL, 100L), (2UL, LargeBytes), (3UL, LargeBytes), (4UL, 100L)]);
-        handled.Select(frame => frame.Thread == "large").ShouldBe([false, true, true, false]);
+        handled.Select(frame => frame.Thread == "large-requests-0").ShouldBe([false, true, true, false]);
     }
 
     [Test]
@@ -327,7 +327,7 @@ public sealed class FrameReceiverTests
         await Eventually.HoldsAsync(() => _memory.Taken > 0);
         await _client.SendAsync(frame.AsMemory(500));
         await receiving.WaitAsync(Timeout);
-        (kept[0], thread).ShouldBe((500L, "large"));
+        (kept[0], thread).ShouldBe((500L, "large-requests-0"));
     }
 
     private static byte[] FrameOf(FrameType type, ulong id, int bytes, bool compress = false)

@@ -162,10 +162,10 @@ internal sealed class Heartbeats : IDisposable
     /// <summary>
     /// Returns the next hop towards a node: the node itself, or a relay if the link is cut in either direction. Returns none if there is no route. Any thread.
     /// </summary>
-    public NodeId WayTo(NodeId node) => IsInTouch(node) ? node : _relays.To(node);
+    public NodeId NextHopTo(NodeId node) => IsConnected(node) ? node : _relays.To(node);
 
     /// <summary>Whether heartbeats flow in both directions between this node and the given one. Any thread.</summary>
-    public bool IsInTouch(NodeId node) => node == _context.Self || _relays.IsInTouch(node);
+    public bool IsConnected(NodeId node) => node == _context.Self || _relays.IsConnected(node);
 
     /// <summary>Whether this node or a relay receives heartbeats from the node. Any thread.</summary>
     public bool IsReachable(NodeId node) => IsAlive(node) || !_relays.To(node).IsNone;

@@ -10,7 +10,7 @@ internal sealed class RelayRoutes(NodeContext context, PeerTable peers)
     private const int LateBeats = 3;
 
     /// <summary>Whether heartbeats flow in both directions. A node may be alive although they do not.</summary>
-    public bool IsInTouch(NodeId node) => peers.TryGetValue(node, out var peer) && IsInTouch(peer);
+    public bool IsConnected(NodeId node) => peers.TryGetValue(node, out var peer) && IsConnected(peer);
 
     /// <summary>Returns a connected peer that receives heartbeats from <paramref name="node"/>, or none.</summary>
     public NodeId To(NodeId node)
@@ -33,7 +33,7 @@ internal sealed class RelayRoutes(NodeContext context, PeerTable peers)
 
     /// <summary>If the other node is down, older reports do not count, because the peer had not detected the failure yet.</summary>
     private bool Reaches(PeerState peer, PeerState other) =>
-        IsInTouch(peer) && peer.SeesAlive(other.Id, sinceNs: other.DownSinceNs + (LateBeats * context.Options.HeartbeatNs));
+        IsConnected(peer) && peer.SeesAlive(other.Id, sinceNs: other.DownSinceNs + (LateBeats * context.Options.HeartbeatNs));
 
-    private bool IsInTouch(PeerState peer) => peer.Alive && context.Clock.BootTimeNs - peer.LastEchoNs < context.Options.TimeoutNs;
+    private bool IsConnected(PeerState peer) => peer.Alive && context.Clock.BootTimeNs - peer.LastEchoNs < context.Options.TimeoutNs;
 }

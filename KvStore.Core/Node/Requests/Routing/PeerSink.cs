@@ -11,9 +11,9 @@ internal sealed class PeerSink(NodeContext node, NodeId peer, ClientAddress clie
 {
     public int CapacityBytes => node.Fragments.CapacityFor(peer, client);
 
-    public bool TryKeep(int bytes) => node.PassedOn.TryTake(client.Host, bytes);
+    public bool TryKeep(int bytes) => node.ForwardedMemory.TryTake(client.Host, bytes);
 
-    public void Forget(int bytes) => node.PassedOn.Return(client.Host, bytes);
+    public void Forget(int bytes) => node.ForwardedMemory.Return(client.Host, bytes);
 
     /// <summary>
     /// Replies to reads may be large and many, and queue behind those of the same client. All other replies are small, and must not be overtaken: a node that

@@ -31,7 +31,7 @@ internal sealed class RequestToNode(Coordinator coordinator, in RequestContext c
 
     /// <summary>A request that another node sent through this one goes to its target, and nowhere else.</summary>
     public override NodeId NextTo(NodeId target, Heartbeats heartbeats) =>
-        !Forwarded ? base.NextTo(target, heartbeats) : heartbeats.IsInTouch(target) ? target : default;
+        !Forwarded ? base.NextTo(target, heartbeats) : heartbeats.IsConnected(target) ? target : default;
 
     public override void ActAlone() => EndWithError(KvError.Unavailable, "the node that was asked has gone silent");
 

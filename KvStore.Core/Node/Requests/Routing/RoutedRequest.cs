@@ -132,7 +132,7 @@ internal abstract class RoutedRequest
     public virtual NodeId TargetOf(Heartbeats heartbeats) => heartbeats.LeaderHint(Partition);
 
     /// <summary>The next node on the way to the one that must answer. None if there is no way, or if another node has passed the request on already.</summary>
-    public virtual NodeId NextTo(NodeId target, Heartbeats heartbeats) => Forwarded ? default : heartbeats.WayTo(target);
+    public virtual NodeId NextTo(NodeId target, Heartbeats heartbeats) => Forwarded ? default : heartbeats.NextHopTo(target);
 
     /// <summary>Discards the times of this attempt, because another one will follow.</summary>
     public void OnParked() => (RoutedNs, BegunNs, ConfirmedNs) = (0, 0, 0);

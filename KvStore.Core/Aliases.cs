@@ -1,1 +1,0 @@
-global using ClientReads = KvStore.Core.Node.Runtime.WorkerPool;
