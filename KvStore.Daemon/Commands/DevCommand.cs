@@ -144,9 +144,9 @@ internal static class DevCommand
         foreach (var socket in sockets)
         {
             await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [socket], CoordinatorOnly = true, Name = "kvd dev" });
-            if ((await client.StatusAsync(socket)).State != NodeState.NotInitialized) return;
-            if (invitation.Length > 0) await client.JoinAsync(new JoinRequest { Invitation = invitation });
-            else invitation = (await client.InitAsync(new InitRequest { Size = (ushort)sockets.Count })).Invitation;
+            if ((await client.Admin.StatusAsync(socket)).State != NodeState.NotInitialized) return;
+            if (invitation.Length > 0) await client.Admin.JoinAsync(new JoinRequest { Invitation = invitation });
+            else invitation = (await client.Admin.InitAsync(new InitRequest { Size = (ushort)sockets.Count })).Invitation;
         }
     }
 
@@ -161,7 +161,7 @@ internal static class DevCommand
             try
             {
                 await client.GetAsync(key, ReadOptions.Quorum);
-                var topology = await client.TopologyAsync();
+                var topology = await client.Admin.TopologyAsync();
                 if (topology.Leaders.All(l => l != 0)) return;
             }
             catch (KvException e) when ((e.Retryable || e.Code == KvError.DeadlineExceeded) && DateTime.UtcNow < deadline)

@@ -157,7 +157,7 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
             using var limit = new CancellationTokenSource(s_namesTimeout);
             await using var client =
                 await KvClient.ConnectAsync(ClientOptions with { CoordinatorOnly = true, Credentials = settings.Credentials ?? _learned }, limit.Token);
-            return new NodeNames(await client.TopologyAsync(cancellation: limit.Token));
+            return new NodeNames(await client.Admin.TopologyAsync(cancellation: limit.Token));
         }
         catch (KvException)
         {

@@ -29,7 +29,7 @@ internal sealed class NamesRequest : IDisposable
     {
         try
         {
-            return new NodeNames(await client.TopologyAsync(cancellation: cancellation));
+            return new NodeNames(await client.Admin.TopologyAsync(cancellation: cancellation));
         }
         catch (KvException)
         {

@@ -31,7 +31,7 @@ internal static class ClusterSurvey
     /// <exception cref="KvException">As above.</exception>
     public static async Task<ClusterHealth> AskAsync(KvClient client, TimeSpan timeout, CancellationToken interrupted, TimeSpan total = default)
     {
-        var topology = await client.TopologyAsync(cancellation: interrupted);
+        var topology = await client.Admin.TopologyAsync(cancellation: interrupted);
         for (var spent = timeout; ; timeout *= 2, spent += timeout)
         {
             var round = await Task.WhenAll(topology.Members.Select(member => AskAsync(client, member, timeout, interrupted)));
@@ -85,7 +85,7 @@ internal static class ClusterSurvey
         var start = Stopwatch.GetTimestamp();
         try
         {
-            return (new MemberAnswer(member, await client.StatusAsync(member.Address, timeout, interrupted)), false);
+            return (new MemberAnswer(member, await client.Admin.StatusAsync(member.Address, timeout, interrupted)), false);
         }
         catch (KvException e) when (e.Code != KvError.Cancelled)
         {

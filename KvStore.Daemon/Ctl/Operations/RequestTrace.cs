@@ -16,7 +16,7 @@ internal static class RequestTrace
         if (!context.Settings.Trace) return null;
         try
         {
-            var reply = await client.TimesAsync(request, cancellation: context.Interrupted);
+            var reply = await client.Admin.TimesAsync(request, cancellation: context.Interrupted);
             return Timeline.Of(request.IsWrite, reply.Nodes, (long)Stopwatch.GetElapsedTime(start).TotalMicroseconds);
         }
         catch (KvException failure)

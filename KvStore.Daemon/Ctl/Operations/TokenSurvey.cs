@@ -17,8 +17,8 @@ internal sealed record TokenSurvey(TokensReply Known, IReadOnlyDictionary<string
     /// <exception cref="KvException">No node answers, or none that may.</exception>
     public static async Task<TokenSurvey> AskAsync(KvClient client, CancellationToken interrupted)
     {
-        var known = await client.TokensAsync(cancellation: interrupted);
-        var topology = await client.TopologyAsync(cancellation: interrupted);
+        var known = await client.Admin.TokensAsync(cancellation: interrupted);
+        var topology = await client.Admin.TopologyAsync(cancellation: interrupted);
         var answers = await Task.WhenAll(topology.Members.Select(async member => (member.Name, Reply: await AskAsync(client, member.Address, interrupted))));
         var uses = answers.SelectMany(answer => answer.Reply?.Uses ?? []).GroupBy(use => use.Name)
             .ToDictionary(same => same.Key, same => new TokenUse(same.Key, (uint)same.Sum(use => use.Connections), (uint)same.Sum(use => use.Outdated)));
@@ -33,7 +33,7 @@ internal sealed record TokenSurvey(TokensReply Known, IReadOnlyDictionary<string
     {
         try
         {
-            var topology = await client.TopologyAsync(cancellation: interrupted);
+            var topology = await client.Admin.TopologyAsync(cancellation: interrupted);
             for (var left = SpreadPolls; left > 0; left--)
             {
                 var answers = await Task.WhenAll(topology.Members.Select(member => AskAsync(client, member.Address, interrupted)));
@@ -72,7 +72,7 @@ internal sealed record TokenSurvey(TokensReply Known, IReadOnlyDictionary<string
     {
         try
         {
-            return await client.TokensAsync(address, s_timeout, interrupted);
+            return await client.Admin.TokensAsync(address, s_timeout, interrupted);
         }
         catch (KvException e) when (e.Code != KvError.Cancelled)
         {

@@ -53,11 +53,11 @@ internal sealed class ClusterExport(KvClient client, int partitions, BulkRetry r
         var tally = default(SnapshotTally);
         var parts = 0u;
         var request = new ExportRequest(partition);
-        for (var pending = client.ExportAsync(request, cancellation: cancellation).AsTask(); ;)
+        for (var pending = client.Admin.ExportAsync(request, cancellation: cancellation).AsTask(); ;)
         {
             var part = await pending;
             request = request with { Node = part.Node, Copy = part.Copy, Number = request.Number + 1 };
-            if (part.More) pending = client.ExportAsync(request, cancellation: cancellation).AsTask();
+            if (part.More) pending = client.Admin.ExportAsync(request, cancellation: cancellation).AsTask();
             if (part.Records.Length > 0)
             {
                 tally += SnapshotTally.Of(part.Records.Span);

@@ -24,7 +24,7 @@ internal sealed class AcceptCommand(AcceptedRisk risk, string name, string descr
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         await using var client = await context.ConnectAsync();
-        var reply = await client.AcceptAsync(new AcceptRequest(risk), cancellation: context.Interrupted);
+        var reply = await client.Admin.AcceptAsync(new AcceptRequest(risk), cancellation: context.Interrupted);
         context.Print(AcceptDocument.Json(reply), AcceptDocument.Text(risk, reply));
         return ExitCode.Done;
     }

@@ -61,9 +61,9 @@ internal abstract class ChangeCommand : CtlCommand
     private static async Task<(ChangeReply Reply, string[] Members)> AskAsync(CtlContext context, ChangeRequest request)
     {
         await using var client = await context.ConnectAsync();
-        var topology = await client.TopologyAsync(cancellation: context.Interrupted);
+        var topology = await client.Admin.TopologyAsync(cancellation: context.Interrupted);
         context.Names = new NodeNames(topology);
-        var reply = await client.ChangeAsync(request, cancellation: context.Interrupted);
+        var reply = await client.Admin.ChangeAsync(request, cancellation: context.Interrupted);
         context.Print(ChangeDocument.Json(reply, request.IsPlan), ChangeDocument.Text(reply, request.IsPlan));
         return (reply, [.. topology.Members.Select(member => member.Address)]);
     }

@@ -14,7 +14,7 @@ internal sealed class ClusterFinalizeCommand() : OrderCommand("finalize-upgrade"
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         await using var client = await context.ConnectAsync();
-        var reply = await client.ChangeAsync(new ChangeRequest.FinalizeUpgrade(), cancellation: context.Interrupted);
+        var reply = await client.Admin.ChangeAsync(new ChangeRequest.FinalizeUpgrade(), cancellation: context.Interrupted);
         context.Print(ChangeDocument.Json(reply, isPlan: false), "Upgrade finalized: all features of this release are enabled.\n");
         return ExitCode.Done;
     }

@@ -45,7 +45,7 @@ internal sealed class ClusterInitCommand : CtlCommand
             Address = parse.GetValue(_address) ?? "",
             IsSecured = parse.GetValue(_secured),
         };
-        return MembershipCall.RunAsync(context, client => client.InitAsync(request, cancellation: context.Interrupted));
+        return MembershipCall.RunAsync(context, client => client.Admin.InitAsync(request, cancellation: context.Interrupted));
     }
 
     private static bool TryParsePartitions(string word, out long? value)

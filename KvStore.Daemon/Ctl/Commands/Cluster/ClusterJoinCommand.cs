@@ -31,7 +31,7 @@ internal sealed class ClusterJoinCommand : CtlCommand
     {
         var request = new JoinRequest { Invitation = parse.GetValue(_invitation) ?? await ReadAsync(context), Address = parse.GetValue(_address) ?? "" };
         return await MembershipCall.RunAsync(
-            context, client => client.JoinAsync(request, cancellation: context.Interrupted), awaitsData: !parse.GetValue(_detach));
+            context, client => client.Admin.JoinAsync(request, cancellation: context.Interrupted), awaitsData: !parse.GetValue(_detach));
     }
 
     private static async Task<string> ReadAsync(CtlContext context)

@@ -44,7 +44,7 @@ internal sealed class ClusterRecoverCommand : CtlCommand
         try
         {
             await using var client = await context.ConnectAsync();
-            var reply = await client.RecoverAsync(request, context.Settings.IsTimeoutGiven ? context.Settings.Timeout : s_timeout, context.Interrupted);
+            var reply = await client.Admin.RecoverAsync(request, context.Settings.IsTimeoutGiven ? context.Settings.Timeout : s_timeout, context.Interrupted);
             context.Print(RecoverDocument.Json(reply, request.IsPlan), RecoverDocument.Text(reply, request.IsPlan, request.Lost));
             return ExitCode.Done;
         }

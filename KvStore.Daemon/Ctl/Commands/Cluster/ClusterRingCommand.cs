@@ -9,7 +9,7 @@ internal sealed class ClusterRingCommand() : CtlCommand("ring", "show replicas a
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         await using var client = await context.ConnectAsync();
-        var topology = await client.TopologyAsync(cancellation: context.Interrupted);
+        var topology = await client.Admin.TopologyAsync(cancellation: context.Interrupted);
         context.Print(RingDocument.Json(topology), RingDocument.Text(topology));
         return ExitCode.Done;
     }

@@ -31,7 +31,7 @@ internal sealed class ClusterRotateKeyCommand : OrderCommand
         await using var client = await context.ConnectAsync();
         var survey = await TokenSurvey.AskAsync(client, context.Interrupted);
         if (request.EndsOlder && !parse.GetValue(_force)) RequireRotatedTokens(survey);
-        await client.ChangeKeyAsync(request, cancellation: context.Interrupted);
+        await client.Admin.ChangeKeyAsync(request, cancellation: context.Interrupted);
         await TokenSurvey.SpreadAsync(client, known => known.IsChangingKey != request.EndsOlder, context.Interrupted);
         context.Print(
             KeyDocument.Json(isChanging: !request.EndsOlder),

@@ -20,7 +20,7 @@ internal abstract class InvitationCommand : CtlCommand
         if (!parse.GetValue(_plan))
         {
             return MembershipCall.RunAsync(
-                context, client => client.InviteAsync(new InviteRequest { Replaced = replaced }, cancellation: context.Interrupted), text: TextOf);
+                context, client => client.Admin.InviteAsync(new InviteRequest { Replaced = replaced }, cancellation: context.Interrupted), text: TextOf);
         }
 
         // The joining node is not known yet. The plan only needs a name and an address that are unused.

@@ -78,7 +78,7 @@ internal static class MembershipCall
         {
             try
             {
-                var topology = await client.TopologyAsync(cancellation: context.Interrupted);
+                var topology = await client.Admin.TopologyAsync(cancellation: context.Interrupted);
                 if (!topology.Leaders.Contains((ushort)0)) return;
             }
             catch (KvException e) when (e.Code is KvError.Starting or KvError.NotInitialized or KvError.Unavailable)

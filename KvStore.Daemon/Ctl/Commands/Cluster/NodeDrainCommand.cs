@@ -33,10 +33,10 @@ internal sealed class NodeDrainCommand : OrderCommand
         var request = new DrainRequest(parse.GetValue(_undo));
         var timeout = context.Settings.IsTimeoutGiven ? context.Settings.Timeout : s_timeout;
         await using var client = await context.ConnectAsync();
-        var member = ClusterSurvey.Find(await client.TopologyAsync(cancellation: context.Interrupted), parse.GetRequiredValue(_node));
+        var member = ClusterSurvey.Find(await client.Admin.TopologyAsync(cancellation: context.Interrupted), parse.GetRequiredValue(_node));
         for (var start = Stopwatch.GetTimestamp(); ;)
         {
-            var left = await client.DrainAsync(member.Address, request, cancellation: context.Interrupted);
+            var left = await client.Admin.DrainAsync(member.Address, request, cancellation: context.Interrupted);
             if (request.IsUndo || left == default) break;
             if (Stopwatch.GetElapsedTime(start) >= timeout)
                 throw new KvException(KvError.Unavailable, $"{member.Name} {Describe(left)}", Outcome.Unknown)

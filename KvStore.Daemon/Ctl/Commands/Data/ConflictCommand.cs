@@ -19,7 +19,7 @@ internal abstract class ConflictCommand : CtlCommand
         var id = parse.GetValue(_id);
         await using var client = await context.ConnectAsync();
         using var names = new NamesRequest(client);
-        var page = await client.ConflictsAsync(id, cancellation: context.Interrupted);
+        var page = await client.Admin.ConflictsAsync(id, cancellation: context.Interrupted);
         if (page.Conflicts is not [var kept, ..] || kept.Id != id)
             return Missing(context, $"there is no conflict {id}: it was restored, or is older than 30 days");
         var now = await client.GetAsync(kept.Conflict.Key, ReadOptions.Quorum, context.Interrupted);

@@ -57,7 +57,7 @@ internal sealed class ConflictsListCommand : CtlCommand
         var next = new ConflictId(partition, 0, 0);
         while (true)
         {
-            var page = await client.ConflictsAsync(next, cancellation: cancellation);
+            var page = await client.Admin.ConflictsAsync(next, cancellation: cancellation);
             foreach (var kept in page.Conflicts)
                 if (key is null || kept.Conflict.Key.Span.SequenceEqual(key)) found.Add(kept with { Conflict = kept.Conflict with { Value = default } });
             if (!page.More || page.Conflicts.Count == 0) return found;

@@ -39,7 +39,7 @@ internal sealed class ConflictsRestoreCommand() : ConflictCommand("restore", "re
             WriteDocument.Text(key, kind, result, names, namesKey: true));
         try
         {
-            await client.EndConflictAsync(kept.Id);
+            await client.Admin.EndConflictAsync(kept.Id);
         }
         catch (KvException e)
         {

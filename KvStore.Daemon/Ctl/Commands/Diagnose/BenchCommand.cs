@@ -147,7 +147,7 @@ internal sealed class BenchCommand : CtlCommand
             {
                 try
                 {
-                    await client.StatusAsync(address, cancellation: context.Interrupted);
+                    await client.Admin.StatusAsync(address, cancellation: context.Interrupted);
                     return address;
                 }
                 catch (KvException e) when (e.Code != KvError.Cancelled)

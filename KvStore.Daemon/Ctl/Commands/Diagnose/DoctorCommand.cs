@@ -23,7 +23,7 @@ internal sealed class DoctorCommand() : CtlCommand("doctor", "check this host an
 
             // Only operators may see the tokens.
             if (context.Settings.Endpoints.All(NodeAddress.IsPath))
-                findings.AddRange(Diagnosis.Of(await client.TokensAsync(cancellation: context.Interrupted)));
+                findings.AddRange(Diagnosis.Of(await client.Admin.TokensAsync(cancellation: context.Interrupted)));
             seen = $"{cluster.Members.Count} nodes";
         }
         catch (KvException e) when (findings.Count > 0 && !context.Interrupted.IsCancellationRequested)

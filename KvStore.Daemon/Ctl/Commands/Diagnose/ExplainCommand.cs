@@ -23,7 +23,7 @@ internal sealed class ExplainCommand : CtlCommand
         try
         {
             await using var client = await context.ConnectAsync();
-            var reply = await client.ExplainAsync(key, cancellation: context.Interrupted);
+            var reply = await client.Admin.ExplainAsync(key, cancellation: context.Interrupted);
             context.Print(ExplainDocument.Json(key, reply), ExplainDocument.Text(key, reply));
             return ExitCode.Done;
         }

@@ -25,9 +25,9 @@ internal sealed class GcForgetCommand : OrderCommand
     {
         var word = parse.GetRequiredValue(_number);
         await using var client = await context.ConnectAsync();
-        var topology = await client.TopologyAsync(cancellation: context.Interrupted);
+        var topology = await client.Admin.TopologyAsync(cancellation: context.Interrupted);
         var former = topology.Former.FirstOrDefault(former => TextOf(former.Node) == word) ?? throw Unknown(word, topology);
-        var reply = await client.ChangeAsync(new ChangeRequest.Forget(former.Node), cancellation: context.Interrupted);
+        var reply = await client.Admin.ChangeAsync(new ChangeRequest.Forget(former.Node), cancellation: context.Interrupted);
         context.Print(ChangeDocument.Json(reply, isPlan: false), $"Tombstones are no longer kept for {former.Name} (node {former.Node}).\n");
         return ExitCode.Done;
     }

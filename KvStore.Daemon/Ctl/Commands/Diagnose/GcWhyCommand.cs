@@ -30,7 +30,7 @@ internal sealed class GcWhyCommand : CtlCommand
         try
         {
             await using var client = await context.ConnectAsync();
-            var topology = await client.TopologyAsync(cancellation: context.Interrupted);
+            var topology = await client.Admin.TopologyAsync(cancellation: context.Interrupted);
             if (partition >= topology.PartitionCount)
                 throw new UsageException($"there is no partition {partition}: the cluster has {topology.PartitionCount}, numbered from 0");
             ushort[] partitions = key is not null ? [KeyPartition.Of(key, topology.PartitionCount)]
@@ -53,7 +53,7 @@ internal sealed class GcWhyCommand : CtlCommand
     {
         try
         {
-            return await client.FloorsAsync(address, cancellation: interrupted);
+            return await client.Admin.GcHorizonsAsync(address, cancellation: interrupted);
         }
         catch (KvException e) when (e.Code is not (KvError.Cancelled or KvError.Unauthorized))
         {

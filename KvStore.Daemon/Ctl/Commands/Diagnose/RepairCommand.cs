@@ -38,7 +38,7 @@ internal sealed class RepairCommand : CtlCommand
         while (true)
         {
             // Nodes may join, leave or restart meanwhile.
-            var topology = await context.Retry.RunAsync(_ => client.TopologyAsync(cancellation: context.Interrupted).AsTask(), context.Interrupted);
+            var topology = await context.Retry.RunAsync(_ => client.Admin.TopologyAsync(cancellation: context.Interrupted).AsTask(), context.Interrupted);
             var node = name is null ? (ushort)0 : ClusterSurvey.Find(topology, name).Node;
             int[] partitions = [.. Enumerable.Range(0, topology.PartitionCount).Where(partition => node == 0 || topology.ReplicasOf(partition).Contains(node))];
             var request = new RepairRequest((ulong)(Stopwatch.GetElapsedTime(start) + slack).TotalMilliseconds, node);
@@ -79,7 +79,7 @@ internal sealed class RepairCommand : CtlCommand
     {
         try
         {
-            return await client.RepairAsync(address, request, s_interval, interrupted);
+            return await client.Admin.RepairAsync(address, request, s_interval, interrupted);
         }
         catch (KvException e) when (e.Code is not (KvError.Cancelled or KvError.Unauthorized))
         {

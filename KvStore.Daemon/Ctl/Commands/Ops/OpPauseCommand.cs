@@ -13,7 +13,7 @@ internal sealed class OpPauseCommand(bool isPause) : OrderCommand(
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         await using var client = await context.ConnectAsync();
-        var reply = await client.ChangeAsync(isPause ? new ChangeRequest.Pause() : new ChangeRequest.Resume(), cancellation: context.Interrupted);
+        var reply = await client.Admin.ChangeAsync(isPause ? new ChangeRequest.Pause() : new ChangeRequest.Resume(), cancellation: context.Interrupted);
         context.Print(
             ChangeDocument.Json(reply, isPlan: false),
             isPause ? "Paused. Replica moves in flight will finish. To resume, run 'sudo kvctl op resume'.\n" : "Replica moves are resumed.\n");

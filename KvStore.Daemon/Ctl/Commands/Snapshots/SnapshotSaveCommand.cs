@@ -90,7 +90,7 @@ internal sealed class SnapshotSaveCommand : CtlCommand
         if ((context.Settings.Endpoints.FirstOrDefault(NodeAddress.IsPath) ?? OwnNode.Endpoint()) is var node && !NodeAddress.IsPath(node)) return 0;
         try
         {
-            return (await client.StatusAsync(node, s_timeoutWithNode, context.Interrupted)).ReserveBytes;
+            return (await client.Admin.StatusAsync(node, s_timeoutWithNode, context.Interrupted)).ReserveBytes;
         }
         catch (KvException e) when (e.Code != KvError.Cancelled)
         {

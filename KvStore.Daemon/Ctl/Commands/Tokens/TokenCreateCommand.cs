@@ -33,7 +33,7 @@ internal sealed class TokenCreateCommand : OrderCommand
         if (parse.GetValue(_role) == AccessRole.Monitor && parse.GetValue(_prefixes) is [_, ..])
             throw new UsageException("--prefix needs the role read or write, because a monitor reads no keys");
         await using var client = await context.ConnectAsync();
-        var known = await client.TokensAsync(cancellation: context.Interrupted);
+        var known = await client.Admin.TokensAsync(cancellation: context.Interrupted);
         var name = parse.GetRequiredValue(_name);
         if (known.Tokens.Any(token => token.Name == name))
             throw new KvException(KvError.InvalidRequest, $"a token named {name} already exists", Outcome.NotApplied) { Advice = AdviceForExisting(name) };
@@ -58,7 +58,7 @@ internal sealed class TokenCreateCommand : OrderCommand
     /// <summary>Creates the anonymous token. It has no secret, so there is no connection string to print.</summary>
     private static async Task AdmitAnybodyAsync(CtlContext context, KvClient client, AccessToken token, bool wasOpen)
     {
-        await client.ChangeAsync(new ChangeRequest.Admit(token), cancellation: context.Interrupted);
+        await client.Admin.ChangeAsync(new ChangeRequest.Admit(token), cancellation: context.Interrupted);
         await TokenSurvey.SpreadAsync(client, known => known.Tokens.Any(other => other.Name == AccessToken.Anybody), context.Interrupted);
         if (wasOpen)
         {

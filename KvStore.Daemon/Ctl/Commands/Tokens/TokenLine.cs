@@ -21,8 +21,8 @@ internal static class TokenLine
         var token = tokenWith(hash);
 
         // The topology is fetched first: once the cluster has the token, nothing may prevent printing, because only this process knows the secret.
-        var topology = await client.TopologyAsync(cancellation: context.Interrupted);
-        await client.ChangeAsync(new ChangeRequest.Admit(token, before), cancellation: context.Interrupted);
+        var topology = await client.Admin.TopologyAsync(cancellation: context.Interrupted);
+        await client.Admin.ChangeAsync(new ChangeRequest.Admit(token, before), cancellation: context.Interrupted);
         await TokenSurvey.SpreadAsync(client, known => known.Tokens.Any(other => other.Has(hash)), context.Interrupted);
         var line = new ConnectionString(
             token.Name, [.. topology.Members.Select(member => member.Address)], new Credentials(client.Credentials!.Cluster, secret)).Reveal();

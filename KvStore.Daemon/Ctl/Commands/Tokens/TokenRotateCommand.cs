@@ -59,7 +59,7 @@ internal sealed class TokenRotateCommand : OrderCommand
 
         if (!isForced) survey.RequireNoOutdated([token]);
         var next = token.Replaced();
-        await client.ChangeAsync(new ChangeRequest.Admit(next, token.Secrets), cancellation: context.Interrupted);
+        await client.Admin.ChangeAsync(new ChangeRequest.Admit(next, token.Secrets), cancellation: context.Interrupted);
         await TokenSurvey.SpreadAsync(client, known => !known.Tokens.Any(other => other.Name == token.Name && other.IsBeingReplaced), context.Interrupted);
         context.Print(TokenDocument.Json(next, survey.UseOf(next), line: null), $"Only the new connection string of {token.Name} is valid now.\n");
     }
