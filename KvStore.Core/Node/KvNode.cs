@@ -102,7 +102,7 @@ public sealed class KvNode : IPeerListener, IDisposable
         _services = new NodeServices(seams.Clock);
         RegisterServices();
         _heartbeats.Ticked = _services.Tick;
-        foreach (var partition in data.Strangers) _replicas.GiveUpLog(partition, data.Detached);
+        foreach (var partition in data.Abandoned) _replicas.GiveUpLog(partition, data.Detached);
         events.OnOpened(); // From here on, the WAL wakes the shards.
         foreach (var held in _replicaMap.All) _wal.SetApplied(held.Id, held.Store.Durable.Index);
     }

@@ -13,7 +13,7 @@ namespace KvStore.Core.Node;
 /// <summary>A node's store and WAL after recovery.</summary>
 /// <param name="Report">What recovery found in the WAL.</param>
 /// <param name="Replicas">The replicas in the store, each with its state from the WAL.</param>
-/// <param name="Strangers">The partitions that have entries in the WAL but no replica in the store.</param>
+/// <param name="Abandoned">The partitions that have entries in the WAL but no replica in the store.</param>
 /// <param name="Detached">The writes in the WAL that may exist on no other node.</param>
 internal sealed record NodeData(
     StorageEngine Storage, WriteAheadLog Log, WalRecoveryReport Report,
