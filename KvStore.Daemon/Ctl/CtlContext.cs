@@ -175,7 +175,7 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
         }
         catch (Exception lost) when (!endsUnread && lost is OutputClosedException or IOException)
         {
-            // As above.
+            // The final flush reports the failure.
         }
     }
 

@@ -42,9 +42,8 @@ internal static class RawArguments
     }
 
     /// <summary>
-    /// Marks the arguments after the first `--` as literals, and drops the `--`. It also marks the words true and false before it, because the library takes
-    /// one
-    /// after a flag for the flag's value, so that `delete k --strong false` would delete one key, fast.
+    /// Marks the arguments after the first `--` as literals, and drops the `--`. It also marks the words true and false before it. The library would take one
+    /// after a flag for the value of that flag, so that `delete k --strong false` would delete one key with a fast write.
     /// </summary>
     public static string[] MarkLiterals(string[] arguments)
     {

@@ -8,11 +8,11 @@ namespace KvStore.Daemon.Ctl.Operations;
 /// <summary>Queries the status of every member.</summary>
 internal static class ClusterSurvey
 {
-    /// <summary>A member that is silent for so long is shown as not reachable; the others are not held up by it.</summary>
+    /// <summary>A member that is silent for this long is shown as not reachable; the others are not held up by it.</summary>
     private static readonly TimeSpan s_maxTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// A member that is alive gets at least so long in all. It may be far away, its name server may be slow, or this process had no time to listen.
+    /// The minimum total time for a member that may be alive. It may be far away, its DNS may be slow, or this process may have been starved of CPU.
     /// </summary>
     private static readonly TimeSpan s_minTotal = TimeSpan.FromSeconds(5);
 
@@ -22,13 +22,13 @@ internal static class ClusterSurvey
     /// <exception cref="KvException">The node that is asked for the topology does not answer.</exception>
     public static Task<ClusterHealth> AskAsync(KvClient client, CtlContext context) => AskAsync(client, context, context.Interrupted);
 
-    /// <exception cref="KvException">As above.</exception>
+    /// <exception cref="KvException">The node that is asked for the topology does not answer.</exception>
     public static Task<ClusterHealth> AskAsync(KvClient client, CtlContext context, CancellationToken interrupted) =>
         AskAsync(client, context.Settings.Timeout < s_maxTimeout ? context.Settings.Timeout : s_maxTimeout, interrupted, context.Settings.Timeout);
 
-    /// <param name="timeout">With each member, in the first round. It doubles with each round.</param>
+    /// <param name="timeout">The timeout per member in the first round. It doubles with each round.</param>
     /// <param name="total">No round begins after this time, or after five seconds if that is longer.</param>
-    /// <exception cref="KvException">As above.</exception>
+    /// <exception cref="KvException">The node that is asked for the topology does not answer.</exception>
     public static async Task<ClusterHealth> AskAsync(KvClient client, TimeSpan timeout, CancellationToken interrupted, TimeSpan total = default)
     {
         var topology = await client.Admin.TopologyAsync(cancellation: interrupted);

@@ -26,7 +26,7 @@ internal static class RequestTrace
         }
     }
 
-    /// <summary>Prints the answer behind the result, on standard error.</summary>
+    /// <summary>Prints the trace after the result, on standard error.</summary>
     /// <param name="steps">Null without --trace.</param>
     public static void Say(IReadOnlyList<TimelineStep>? steps, NodeNames names, long elapsedUs, CtlContext context)
     {

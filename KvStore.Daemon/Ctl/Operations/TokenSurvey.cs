@@ -6,7 +6,7 @@ namespace KvStore.Daemon.Ctl.Operations;
 
 /// <summary>The tokens and their current connections. Each node knows only its own clients, so all nodes are queried.</summary>
 /// <param name="Known">As one node says.</param>
-/// <param name="Uses">Of all nodes that answered.</param>
+/// <param name="Uses">The connections per token, summed over the nodes that answered.</param>
 /// <param name="Silent">The names of the others.</param>
 internal sealed record TokenSurvey(TokensReply Known, IReadOnlyDictionary<string, TokenUse> Uses, IReadOnlyList<string> Silent)
 {
@@ -47,7 +47,7 @@ internal sealed record TokenSurvey(TokensReply Known, IReadOnlyDictionary<string
         }
     }
 
-    /// <summary>At least so many clients are connected with it: some nodes may be silent.</summary>
+    /// <summary>Returns the connections of a token. This is a lower bound if some nodes did not answer.</summary>
     public TokenUse UseOf(AccessToken token) => Uses.GetValueOrDefault(token.Name) ?? new TokenUse(token.Name, 0, 0);
 
     /// <exception cref="KvException">There is none.</exception>

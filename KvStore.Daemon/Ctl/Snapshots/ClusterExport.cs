@@ -16,7 +16,7 @@ internal sealed class ClusterExport(KvClient client, int partitions, BulkRetry r
     private long _bytes;
     private int _copied;
 
-    /// <summary>How far it is, for <see cref="Output.Progress"/>.</summary>
+    /// <summary>The progress, for <see cref="Output.Progress"/>.</summary>
     public (long Bytes, double Share) Done => (Interlocked.Read(ref _bytes), (double)Volatile.Read(ref _copied) / partitions);
 
     /// <exception cref="KvException">A partition cannot be read.</exception>
@@ -42,7 +42,7 @@ internal sealed class ClusterExport(KvClient client, int partitions, BulkRetry r
         }
         catch (KvException lost) when (lost.Code == KvError.NotFound)
         {
-            // For the user, 'not found' is a key.
+            // NotFound would suggest a missing key to the user.
             throw new KvException(KvError.ConnectionLost, $"partition {partition}: {lost.Message}");
         }
     }

@@ -40,7 +40,7 @@ internal sealed class ClusterJoinCommand : CtlCommand
         using var input = new ShortInput(context, "an invitation from 'kvctl cluster invite'");
         var line = await input.NextLineAsync();
 
-        // All that 'cluster invite' printed may come through a pipe.
+        // A pipe may deliver the whole output of 'cluster invite', so this skips to the line with the invitation.
         while (!context.Streams.InIsTerminal && line?.Contains(JoinRequest.InvitationScheme, StringComparison.Ordinal) == false
             && await input.NextLineAsync() is { } next) line = next;
         return string.IsNullOrWhiteSpace(line)
