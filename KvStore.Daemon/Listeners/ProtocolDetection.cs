@@ -36,11 +36,13 @@ internal static class ProtocolDetection
     /// <summary>Null if more bytes are needed.</summary>
     internal static PortProtocol? Of(in ReadOnlySequence<byte> received)
     {
-        if (received.Length < sizeof(uint)) return null;
-
         // A TLS handshake record begins with 16 03, then 01 or 03. As the length of a frame, that would be more than a Hello may have.
+        Span<byte> first = stackalloc byte[3];
+        if (received.Length < first.Length) return null;
+        received.Slice(0, first.Length).CopyTo(first);
+        if (first is [0x16, 0x03, not 0]) return PortProtocol.Tls;
+        if (received.Length < sizeof(uint)) return null;
         var length = FrameReader.LengthOf(received);
-        if ((ushort)length == 0x0316 && (byte)(length >> 16) != 0) return PortProtocol.Tls;
         if (length is > Limits.HandshakeFrameBytes or < Frame.HeaderSize - sizeof(uint)) return PortProtocol.Native;
         if (received.Length < sizeof(uint) + length) return null;
 

@@ -22,7 +22,7 @@ internal static class LegacyRequests
         if (type != FrameType.Write)
             throw new WireException(WireError.Malformed, $"this client is too old for a request of type {(byte)type}: use the kvctl of the node's release");
 
-        // The translation is never longer, so the buffer need not grow.
+        // The translation has about the same size. A buffer that grew with each value would copy the earlier ones every time.
         _ = buffer.GetSpan(body.Length);
         var reader = new WireReader(body);
         var writer = new WireWriter(buffer);

@@ -50,7 +50,8 @@ public sealed partial class StatusPageTests
             <iframe src="/" width="320"></iframe><iframe src="/" width="420"></iframe><h1></h1>
             <script>
             setTimeout(() => document.querySelector('h1').append([...document.querySelectorAll('iframe')].map(({ contentDocument: page }) =>
-              `${page.querySelectorAll('tbody tr').length} rows, ${page.documentElement.scrollWidth - page.documentElement.clientWidth} px too wide`).join('; ')), 5000);
+              `${page.querySelectorAll('tbody tr').length} rows, ${page.documentElement.scrollWidth - page.documentElement.clientWidth} px too wide`)
+              .join('; ')), 5000);
             </script>
             """;
         foreach (var cluster in (ClusterHealth[])[HealthSamples.Critical, HealthSamples.StandingStill, HealthSamples.CatchingUp])

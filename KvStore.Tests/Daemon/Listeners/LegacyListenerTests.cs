@@ -53,7 +53,7 @@ internal sealed class LegacyListenerTests
         for (var length = 0; length < s_hello.Length; length++) ProtocolDetection.Of(new ReadOnlySequence<byte>(s_hello, 0, length)).ShouldBeNull();
         ProtocolDetection.Of(new ReadOnlySequence<byte>([.. s_hello, 1, 2])).ShouldBe(PortProtocol.Legacy);
         ProtocolDetection.Of(new ReadOnlySequence<byte>(DocumentedExamples.All["hello"])).ShouldBe(PortProtocol.Native);
-        ProtocolDetection.Of(new ReadOnlySequence<byte>([0x16, 0x03, 0x01, 0x02])).ShouldBe(PortProtocol.Tls);
+        ProtocolDetection.Of(new ReadOnlySequence<byte>([0x16, 0x03, 0x01])).ShouldBe(PortProtocol.Tls);
         ProtocolDetection.Of(new ReadOnlySequence<byte>("GET "u8.ToArray())).ShouldBe(PortProtocol.Native);
     }
 
