@@ -16,8 +16,8 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
     private readonly ElectionTimer _timer = new(options, state, random);
     private readonly VoteTally _tally = new();
     private ulong _preVoteRound;
-    private long _patientUntilMs;
-    private bool _hasGivenWay;
+    private long _preVoteWaitEndsMs;
+    private bool _hasYielded;
     private bool _isLeaderHeard;
 
     /// <summary>long.MaxValue while no campaign is planned.</summary>
@@ -91,7 +91,7 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
         _isLeaderHeard = isHeard || (isKnown && _isLeaderHeard);
         state.Leader = leader;
         state.Role = state.RoleAtRest;
-        _hasGivenWay = false;
+        _hasYielded = false;
         _timer.OnLeader();
         _timer.Follow(nowMs);
         return true;
@@ -130,7 +130,7 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
         }
 
         outbox.Grant(request, afterDurable: false);
-        if (isLonger ? !_hasGivenWay : request.From.Value < state.Self.Value) Yield();
+        if (isLonger ? !_hasYielded : request.From.Value < state.Self.Value) Yield();
     }
 
     public void OnVote(in RaftMessage request, long nowMs)
@@ -161,7 +161,7 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
         var granted = reply.Reject == RejectReason.None;
         _tally.Record(reply.From, granted);
         if (!granted) _timer.Retry(nowMs, reply.Reject);
-        if (isPreVote && reply.Reject == RejectReason.LogBehind && !_hasGivenWay) Yield();
+        if (isPreVote && reply.Reject == RejectReason.LogBehind && !_hasYielded) Yield();
         else Decide(nowMs);
     }
 
@@ -180,7 +180,7 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
     private void DenyAndCampaign(in RaftMessage request, long nowMs)
     {
         Deny(request, RejectReason.LogBehind);
-        var hasAskedBefore = state.Role == RaftRole.PreCandidate && nowMs >= _patientUntilMs;
+        var hasAskedBefore = state.Role == RaftRole.PreCandidate && nowMs >= _preVoteWaitEndsMs;
         if (state.Role == RaftRole.Follower || hasAskedBefore || !state.MayLead) ContinueCampaign(nowMs);
     }
 
@@ -189,7 +189,7 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
     // block the others. A tie has no such limit, because on a slow link the pre-votes of each round cross again.
     private void Yield()
     {
-        _hasGivenWay = true;
+        _hasYielded = true;
         state.Role = state.RoleAtRest;
     }
 
@@ -202,14 +202,14 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
         else if (_tally.IsWon(state.Configuration))
         {
             if (state.Role != RaftRole.PreCandidate) BecomeLeader();
-            else if (MustAwaitOthers(nowMs)) _timer.Set(_patientUntilMs);
+            else if (MustAwaitOthers(nowMs)) _timer.Set(_preVoteWaitEndsMs);
             else BecomeCandidate(nowMs, transfer: false);
         }
     }
 
     private bool MustAwaitOthers(long nowMs)
     {
-        if (nowMs >= _patientUntilMs || !state.MayLead || _hasGivenWay) return false;
+        if (nowMs >= _preVoteWaitEndsMs || !state.MayLead || _hasYielded) return false;
         foreach (var voter in state.Configuration.Voters)
             if (!_tally.HasAnswered(voter.Replica)) return true;
         return false;
@@ -237,7 +237,7 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
     {
         state.Role = RaftRole.Leader;
         state.Leader = state.Self;
-        _hasGivenWay = false;
+        _hasYielded = false;
         _timer.OnLeader();
     }
 
@@ -264,7 +264,7 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
     private void AskSilentVoters(long nowMs, bool transfer)
     {
         var isPreVote = state.Role == RaftRole.PreCandidate;
-        if (isPreVote) _patientUntilMs = nowMs + options.PreVoteTimeoutMs;
+        if (isPreVote) _preVoteWaitEndsMs = nowMs + options.PreVoteTimeoutMs;
         var request = isPreVote
             ? new RaftMessage { Type = RaftMessageType.PreVote, Term = state.Term.Next, Context = _preVoteRound }
             : new RaftMessage { Type = RaftMessageType.Vote, Term = state.Term, Context = state.Term.Value, Transfer = transfer };

@@ -14,11 +14,11 @@ internal abstract class BoundedAssignment
     private readonly int _slotsPerItem;
     private readonly int[] _slots;
     private readonly int[] _loads;
-    private readonly int[] _gcHorizons;
+    private readonly int[] _minimums;
     private readonly int[] _caps;
     private readonly FairShare[] _shares;
 
-    protected BoundedAssignment(int itemCount, int slotsPerItem, FairShare[] shares, int[] floors, int[] caps)
+    protected BoundedAssignment(int itemCount, int slotsPerItem, FairShare[] shares, int[] minimums, int[] caps)
     {
         ItemCount = itemCount;
         _slotsPerItem = slotsPerItem;
@@ -26,7 +26,7 @@ internal abstract class BoundedAssignment
         Array.Fill(_slots, Vacant);
         _loads = new int[shares.Length];
         _shares = shares;
-        _gcHorizons = floors;
+        _minimums = minimums;
         _caps = caps;
     }
 
@@ -39,7 +39,7 @@ internal abstract class BoundedAssignment
     protected abstract bool Fits(int item, int node, int leaving);
 
     /// <summary>The nodes that an item may have, the preferred ones first.</summary>
-    protected abstract ReadOnlySpan<int> Wishes(int item);
+    protected abstract ReadOnlySpan<int> Preferences(int item);
 
     /// <summary>The rank of a node in the preferences of an item.</summary>
     protected abstract int RankOf(int item, int node);
@@ -65,7 +65,7 @@ internal abstract class BoundedAssignment
 
         for (var node = 0; node < _loads.Length; node++)
         {
-            while (_loads[node] < _gcHorizons[node]) Raise(node);
+            while (_loads[node] < _minimums[node]) Raise(node);
         }
 
         for (var node = 0; node < _loads.Length; node++)
@@ -76,7 +76,7 @@ internal abstract class BoundedAssignment
 
     private void Fill(int item, int slot)
     {
-        var node = FirstFitting(item, _gcHorizons);
+        var node = FirstFitting(item, _minimums);
         if (node == Vacant) node = FirstFitting(item, _caps);
         if (node == Vacant) node = FreeSlot(item);
         Put(item, slot, node);
@@ -90,7 +90,7 @@ internal abstract class BoundedAssignment
     {
         for (var longestPath = 1; longestPath <= _loads.Length; longestPath++)
         {
-            foreach (var full in Wishes(item))
+            foreach (var full in Preferences(item))
             {
                 if (Fits(item, full, Vacant) && TryPassOn(full, Vacant, longestPath)) return full;
             }
@@ -101,7 +101,7 @@ internal abstract class BoundedAssignment
 
     private int FirstFitting(int item, int[] limits)
     {
-        foreach (var node in Wishes(item))
+        foreach (var node in Preferences(item))
         {
             if (_loads[node] < limits[node] && Fits(item, node, Vacant)) return node;
         }
@@ -112,7 +112,7 @@ internal abstract class BoundedAssignment
     /// <summary>Takes one item from the node that can best spare one. Direct transfers come first, because they move only one item.</summary>
     private void Raise(int node)
     {
-        var donors = Enumerable.Range(0, _loads.Length).Where(donor => _loads[donor] > _gcHorizons[donor]).ToArray();
+        var donors = Enumerable.Range(0, _loads.Length).Where(donor => _loads[donor] > _minimums[donor]).ToArray();
         Array.Sort(donors, ByNeedToGive);
         foreach (var longestPath in (ReadOnlySpan<int>)[1, int.MaxValue])
         {
@@ -167,7 +167,7 @@ internal abstract class BoundedAssignment
         for (var item = 0; item < ItemCount; item++)
         {
             if (!NodesOf(item).Contains(giver)) continue;
-            foreach (var taker in Wishes(item))
+            foreach (var taker in Preferences(item))
             {
                 if (steps[taker].Depth < depth || (steps[taker].Depth == depth && steps[taker].Giver != giver)) continue;
                 if (!Fits(item, taker, giver) || RankOf(item, taker) >= steps[taker].Rank) continue;

@@ -14,7 +14,7 @@ internal sealed class PrimaryAssignment(FairShare[] shares, int[][] preferences)
 
     protected override bool Fits(int item, int node, int leaving) => NodesOf(item)[0] != node && preferences[item].Contains(node);
 
-    protected override ReadOnlySpan<int> Wishes(int item) => preferences[item];
+    protected override ReadOnlySpan<int> Preferences(int item) => preferences[item];
 
     protected override int RankOf(int item, int node) => Array.IndexOf(preferences[item], node);
 }

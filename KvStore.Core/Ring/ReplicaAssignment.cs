@@ -27,7 +27,7 @@ internal sealed class ReplicaAssignment(FairShare[] shares, int[] groups, int[][
         return true;
     }
 
-    protected override ReadOnlySpan<int> Wishes(int item) => ringOrder[item];
+    protected override ReadOnlySpan<int> Preferences(int item) => ringOrder[item];
 
     protected override int RankOf(int item, int node) => _ranks[item][node];
 

@@ -36,7 +36,7 @@ public readonly ref struct RequestFrame
         }
     }
 
-    /// <summary>It looks at all partitions, and many wait for this thread.</summary>
+    /// <summary>Runs the request on another thread, because it visits all partitions, and this thread must not block.</summary>
     private void SubmitApart<TRequest>(Coordinator coordinator)
         where TRequest : IRequest<TRequest>, allows ref struct
     {

@@ -39,10 +39,10 @@ internal sealed unsafe class Arena(ChunkPool pool)
             _nextChunkBytes = Math.Min(_nextChunkBytes * 2, ChunkPool.LargestChunk);
         }
 
-        var piece = _next;
+        var allocation = _next;
         _next += size;
         _left -= size;
-        return piece;
+        return allocation;
     }
 
     /// <summary>Pins an array that no longer changes. Pointers into it are then as stable as those into the arena.</summary>

@@ -206,9 +206,9 @@ internal sealed class TableWriter : IDisposable
 
     private BlockAddress WriteBlock(ReadOnlySpan<byte> content, BlockKind kind, bool compress)
     {
-        var room = BlockCodec.MaxStoredBytes(content.Length);
-        if (_buffer.Length - _buffered < room) FlushBuffer();
-        if (_buffer.Length < room) GrowBuffer(room);
+        var maxBytes = BlockCodec.MaxStoredBytes(content.Length);
+        if (_buffer.Length - _buffered < maxBytes) FlushBuffer();
+        if (_buffer.Length < maxBytes) GrowBuffer(maxBytes);
         var address = BlockCodec.Store(content, kind, compress, FileNumber, _written + _buffered, _buffer.AsSpan(_buffered));
         _buffered += address.Length + TableFormat.TrailerBytes;
         return address;

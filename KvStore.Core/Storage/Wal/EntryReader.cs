@@ -42,12 +42,12 @@ internal static class EntryReader
         return data.Length;
     }
 
-    private static WalRecordHeader CheckHead(ReadOnlySpan<byte> head, long room, in SoughtRecord sought, string path, int offset)
+    private static WalRecordHeader CheckHead(ReadOnlySpan<byte> head, long remainingBytes, in SoughtRecord sought, string path, int offset)
     {
         if (head.Length < WalRecordHeader.Bytes + sought.PrefixBytes) throw new CorruptionException(path, offset, "the file ends within a record");
         var header = WalRecordHeader.Read(head);
         if (header.Type != sought.Type || header.Partition != sought.Partition
-            || header.PayloadBytes < sought.PrefixBytes || header.PayloadBytes > room - WalRecordHeader.Bytes
+            || header.PayloadBytes < sought.PrefixBytes || header.PayloadBytes > remainingBytes - WalRecordHeader.Bytes
             || RecordPayload.Number(head[WalRecordHeader.Bytes..], sought.NumberAt) != sought.Number)
         {
             throw new CorruptionException(path, offset, $"no {sought} is here");

@@ -5,12 +5,12 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Storage.Wal;
 
 /// <summary>
-/// The node's write-ahead log, which is also the Raft log of all its partitions. Any thread may submit records, and one thread writes them. It writes
-/// everything that has gathered as one batch, with one write and one fdatasync, while the next batch gathers. A failed write or sync is final: the
+/// The node's write-ahead log, which is also the Raft log of all its partitions. Any thread may submit records, and one thread writes them by group commit:
+/// everything that is waiting goes to the disk as one batch, with one write and one fdatasync, while the next batch fills. A failed write or sync is final: the
 /// log reports it once, and accepts nothing more.
 /// </summary>
 /// <remarks>
-/// Submission never waits for the disk, and the log sets no limit. So callers must watch <see cref="PendingBytes"/>, and refuse work before they
+/// Submission never waits for the disk, and the log sets no limit. So callers must check <see cref="PendingBytes"/>, and refuse work before they
 /// submit it. docs/reference/storage-format.md, 'Write-ahead log', describes format and recovery.
 /// </remarks>
 public sealed class WriteAheadLog : IDisposable
@@ -51,11 +51,11 @@ public sealed class WriteAheadLog : IDisposable
         get
         {
             var ready = _supply.ReadyBytes;
-            var room = _queue.SpaceInSegment(out var opens);
+            var inSegment = _queue.SpaceInSegment(out var opens);
             return opens switch
             {
-                0 => room + ready,
-                1 when ready > 0 => room,
+                0 => inSegment + ready,
+                1 when ready > 0 => inSegment,
                 _ => 0,
             };
         }
@@ -67,8 +67,8 @@ public sealed class WriteAheadLog : IDisposable
     /// Opens the log in a directory, and replays it. Creates the directory if necessary. Only one process may do this at a time, so the caller holds
     /// the directory's lock. <paramref name="scheduler"/> creates the threads of the log.
     /// </summary>
-    /// <param name="random">The log's alone. Nobody outside the node may be able to guess what it draws (<see cref="SegmentHeader.Salt"/>).</param>
-    /// <returns>The open log, or a report of damage without a log. In the second case no file was changed.</returns>
+    /// <param name="random">A generator that only the log uses. Clients must not be able to guess what it draws (<see cref="SegmentHeader.Salt"/>).</param>
+    /// <returns>The open log, or a report of corruption without a log. In the second case no file was changed.</returns>
     /// <exception cref="WalRefusedException">The files belong to another node or cluster or to a newer release.</exception>
     /// <exception cref="DiskException">The disk failed.</exception>
     public static WalRecovery Open(
@@ -80,7 +80,7 @@ public sealed class WriteAheadLog : IDisposable
     /// Takes over the records of a buffer, and empties it. The records become durable together or not at all, in the order of submission. Any thread.
     /// Allocates nothing.
     /// </summary>
-    /// <param name="buffer">The caller's.</param>
+    /// <param name="buffer">The caller's buffer, which it may reuse at once.</param>
     /// <param name="addresses">Receives the address of each record, where it can be read from now on. At least as long as the buffer has records.</param>
     /// <returns>The LSN of the last record. All are durable when <see cref="Durable"/> reaches it.</returns>
     /// <exception cref="WalFailedException">A write or sync has failed before.</exception>
@@ -96,7 +96,7 @@ public sealed class WriteAheadLog : IDisposable
 
     /// <summary>Appends the data of an entry to <paramref name="destination"/>. Any thread; reads the disk unless the entry is still pending.</summary>
     /// <returns>The size of the data, or -1 if its segment has been recycled.</returns>
-    /// <exception cref="CorruptionException">The entry is not there, or is damaged.</exception>
+    /// <exception cref="CorruptionException">The entry is not there, or is corrupt.</exception>
     public int Read(WalAddress address, PartitionId expectedPartition, LogIndex expectedIndex, IBufferWriter<byte> destination) =>
         Read(address, SoughtRecord.Entry(expectedPartition, expectedIndex), destination);
 

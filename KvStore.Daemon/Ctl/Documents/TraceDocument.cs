@@ -18,12 +18,14 @@ internal static class TraceDocument
         new("node", Shape.Text.OrNull(), "the node that did it"),
         new("to", Shape.Text.OrNull(), "the node to which a way leads, or that had the request; null for other steps"),
         new("at_us", Shape.Integer, "when it began, in microseconds since the request came to the first node"),
-        new("took_us", Shape.Integer, "how long it took; steps of different nodes overlap"))), "with --trace: where the time went; empty if no node had to wait for anything");
+        new("took_us", Shape.Integer, "how long it took; steps of different nodes overlap"))),
+        "with --trace: where the time went; empty if no node had to wait for anything");
 
     /// <param name="steps">Null without --trace.</param>
     public static DocumentWriter Trace(this DocumentWriter document, IReadOnlyList<TimelineStep>? steps, NodeNames names) => steps is null ? document
         : document.List("trace", steps, (item, step) => item
-            .Text("step", NameOf(step.Kind)).Text("node", names[step.Node]).Text("to", names[step.To]).Number("at_us", step.AtUs).Number("took_us", step.TookUs));
+            .Text("step", NameOf(step.Kind)).Text("node", names[step.Node]).Text("to", names[step.To]).Number("at_us", step.AtUs)
+            .Number("took_us", step.TookUs));
 
     /// <param name="elapsedUs">As kvctl measured it.</param>
     public static string Text(IReadOnlyList<TimelineStep> steps, NodeNames names, long elapsedUs)

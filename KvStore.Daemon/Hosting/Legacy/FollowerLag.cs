@@ -6,7 +6,9 @@ using KvStore.Core.Raft;
 
 namespace KvStore.Daemon.Hosting.Legacy;
 
-/// <summary><see cref="Protocol.Messages.StatusReply.LagMs"/> of commit f1293fbd: the largest staleness bound among the partitions that a node follows.</summary>
+/// <summary>
+/// <see cref="Protocol.Messages.StatusReply.LagMs"/> of commit f1293fbd: the largest staleness bound among the partitions that a node follows.
+/// </summary>
 internal static class FollowerLag
 {
     private static readonly SystemClock s_clock = new();
