@@ -23,13 +23,12 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests;
 
 /// <summary>
-/// Takes every request that reaches this node, finds who must answer it, and sees to it that it is answered once.
-/// A get that this node may answer is answered on the caller's thread, if its value is small and in memory. What another node must do, or a primary,
-/// becomes a <see cref="RoutedRequest"/>.
+/// Takes every request that reaches this node, routes it to the node that must answer, and ensures exactly one reply. A get that this node may answer is
+/// answered on the caller's thread, if its value is small and in memory. A request that needs another node, or a leader, becomes a <see cref="RoutedRequest"/>.
 /// </summary>
 public sealed class Coordinator
 {
-    /// <summary>A read that any replica may answer waits this long for the next primary. Most elections take less, even on a busy machine.</summary>
+    /// <summary>A read that any replica may answer waits this long for the next leader. Most elections take less, even on a busy machine.</summary>
     private const long TimeoutNs = 1_000_000_000;
 
     /// <summary>Counts from when a node counts as down, which takes a heartbeat timeout.</summary>
@@ -45,8 +44,11 @@ public sealed class Coordinator
     private volatile bool _leaving;
     private volatile bool _stopped;
 
-    /// <param name="starts">How often the node has started. Replies to requests of an earlier process may still arrive, and must not match a request of this one.</param>
-    internal Coordinator(NodeContext node, ulong starts, ReplicaMap replicaMap, Heartbeats heartbeats, HealthReporter health, Scrubber scrubber, GcHorizonAdvancer gcHorizons)
+    /// <param name="starts">
+    /// How often the node has started. Replies to requests of an earlier process may still arrive, and must not match a request of this one.
+    /// </param>
+    internal Coordinator(NodeContext node, ulong starts, ReplicaMap replicaMap, Heartbeats heartbeats, HealthReporter health, Scrubber scrubber,
+        GcHorizonAdvancer gcHorizons)
     {
         _nextForward = starts << ForwardsPerStartBits;
         ThisNode = node;
@@ -94,22 +96,24 @@ public sealed class Coordinator
     /// </summary>
     public ulong TimeMs => Math.Max(ThisNode.TimeMs, _replicaMap.NewestMs);
 
-    /// <summary>Most members have a key that this node does not know. It takes no fast writes alone, because they could never be merged.</summary>
+    /// <summary>
+    /// Whether a majority uses a cluster key that this node does not know. The node then refuses detached writes, because they could never be merged.
+    /// </summary>
     public bool IsLockedOut { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     /// <summary>Reads must not be answered from now on: the store may be closed, and a closed store looks empty.</summary>
     internal bool IsStopping => _stopped;
 
-    /// <summary>It takes no more requests.</summary>
+    /// <summary>Whether the node is shutting down, and refuses new requests.</summary>
     internal bool IsLeaving => _leaving;
 
     /// <summary>
-    /// Whether a read that began then (ns since boot) has waited long enough for a primary: any replica may answer it now. A node that has just
-    /// started waits longer, because it knows of no primary yet.
+    /// Whether a read that began then (ns since boot) has waited long enough for a leader: any replica may answer it now. A node that has just
+    /// started waits longer, because it knows of no leader yet.
     /// </summary>
     internal bool HasWaitedLong(long startedNs) => Heartbeats.KnowsWhoIsDown && ThisNode.NowNs - startedNs > TimeoutNs;
 
-    /// <summary>When a read that begins now stops waiting for a primary (ns since boot).</summary>
+    /// <summary>When a read that begins now stops waiting for a leader (ns since boot).</summary>
     internal long TimeoutEndsNs => ThisNode.NowNs + TimeoutNs;
 
     /// <summary>Takes a request; every request gets exactly one reply, from any thread. Never blocks.</summary>
@@ -132,13 +136,13 @@ public sealed class Coordinator
         }
         catch (Exception cause)
         {
-            // Parts of a batch may be under way already.
+            // Parts of a batch may be in flight already.
             var fault = Failure.Of(cause, ThisNode.Log, context.Trace);
             Refuse<TRequest>(context, Failure.NoVerdict(fault.Code, fault.Message, TRequest.IsWrite, null));
         }
     }
 
-    /// <summary>Somebody else has refused a client as overloaded. It counts, and the log says so.</summary>
+    /// <summary>Counts and logs that a listener has refused a client as overloaded.</summary>
     /// <param name="reason">Always the same text for the same reason: the log counts by it.</param>
     public void NoteOverload(string reason) => ThisNode.NoteRefusal(KvError.Overloaded, reason);
 
@@ -160,8 +164,8 @@ public sealed class Coordinator
         return false;
     }
 
-    /// <summary>Merges fast writes that somebody hands over for a former member, if this node leads their partition.</summary>
-    /// <param name="author">Acknowledged them. It is no member any more.</param>
+    /// <summary>Merges the detached writes of a previous member that its host hands over, if this node leads their partition.</summary>
+    /// <param name="author">The previous member that acknowledged the writes.</param>
     /// <param name="message">See <see cref="OldWalWrites.Next"/>.</param>
     /// <returns>Says up to which time the partition has merged that node's writes. May wait for the disk.</returns>
     public Func<ulong> MergeFormer(NodeId author, ReadOnlySpan<byte> message)
@@ -171,17 +175,19 @@ public sealed class Coordinator
         return () => MergeMark.Of(held.Store, author);
     }
 
-    /// <summary>A replica learned of a primary: requests that waited for it go on. Any thread.</summary>
+    /// <summary>Retries the requests that waited for a partition's leader. Any thread.</summary>
     internal void OnLeaderChanged(PartitionId partition)
     {
         foreach (var request in _parked.TakeOf(partition)) Route(request);
     }
 
-    /// <summary>A request forwarded by a peer: for this node, or for one that the peer does not hear. Any thread.</summary>
+    /// <summary>Takes a request that a peer has forwarded, for this node or for one that the peer cannot reach. Any thread.</summary>
     internal void OnForwarded(NodeId from, ulong requestId, ReadOnlySpan<byte> body)
     {
         if (!ForwardCodec.TryReadRequest(body, out var to, out var type, out var remainingNs, out var client, out var inner)) return;
-        var context = new RequestContext { Sink = new PeerSink(ThisNode, from, client), Id = requestId, DeadlineNs = ThisNode.NowNs + remainingNs, Principal = Principal.Peer, Client = client };
+        var context =
+            new RequestContext { Sink = new PeerSink(ThisNode, from, client), Id = requestId, DeadlineNs = ThisNode.NowNs + remainingNs,
+            Principal = Principal.Peer, Client = client };
         if (to == ThisNode.Self || _leaving) new RequestFrame { Type = type, Body = inner, Context = context }.SubmitTo(this);
         else Route(new RequestToNode(this, context, type, inner, to, isReplaceable: false));
     }
@@ -190,14 +196,16 @@ public sealed class Coordinator
     {
         if (!_forwarded.TryGetValue(requestId, out var pending) || pending.To != from || !_forwarded.TryRemove(requestId, out _)) return;
         ErrorReply? error = null;
-        if (!ForwardCodec.TryReadReply(body, out var type, out var inner) || (type == FrameType.Error && !PeerBody.TryRead(inner, ErrorReply.Decode, out error)))
+        if (!ForwardCodec.TryReadReply(body, out var type, out var inner)
+            || (type == FrameType.Error && !PeerBody.TryRead(inner, ErrorReply.Decode, out error)))
         {
             pending.Request.EndUnknown(KvError.Internal, "the primary's reply cannot be read");
             return;
         }
 
         if (error is not null) pending.Request.OnAttempt(error.Outcome, error.Code);
-        var isLost = pending.Request.HasId && error is { Outcome: Outcome.Unknown, Code: KvError.NotLeader or KvError.Unavailable or KvError.ShuttingDown or KvError.DeadlineExceeded };
+        var isLost = pending.Request.HasId
+            && error is { Outcome: Outcome.Unknown, Code: KvError.NotLeader or KvError.Unavailable or KvError.ShuttingDown or KvError.DeadlineExceeded };
         var isElsewhere = pending.Request.MayWait && error is { Code: KvError.NotLeader } or { Code: KvError.ShuttingDown, Outcome: not Outcome.Unknown };
         if (isLost) pending.Request.OnLost(error!.Code, error.Message);
         else if (isElsewhere) pending.Request.OnNotPrimary(new NodeId(error!.Leader));
@@ -220,7 +228,9 @@ public sealed class Coordinator
         else WaitForPrimary(pending.Request);
     }
 
-    /// <summary>The peer stops, and has answered everything that it accepted. A request without an answer has no effect, so another node can be asked.</summary>
+    /// <summary>
+    /// The peer stops, and has answered everything that it accepted. A request without an answer has no effect, so another node can be asked.
+    /// </summary>
     internal void OnPeerGoodbye(NodeId peer)
     {
         foreach (var (id, pending) in _forwarded)
@@ -228,8 +238,8 @@ public sealed class Coordinator
     }
 
     /// <summary>
-    /// A request or an answer that came in pieces. Whoever takes it copies it several times. This thread serves the network, so others do that. If too much
-    /// waits for them, the thread pool does it.
+    /// Takes a request or a reply that came in fragments. Handling it copies it several times, so a worker does that instead of this network thread. If the
+    /// workers' queue is full, the thread pool does.
     /// </summary>
     internal void OnLargeFrame(NodeId from, PeerFrame type, ulong requestId, PooledBytes frame)
     {
@@ -253,7 +263,9 @@ public sealed class Coordinator
             if (pending.To == peer && !pending.Request.IsWrite) OnForwardLost(id);
     }
 
-    /// <summary>Time has passed. Requests that wait for a primary are tried again, or refused. Requests that wait for another node, or for the disk, end at their deadline.</summary>
+    /// <summary>
+    /// Retries or refuses the requests that wait for a leader. Ends the requests that wait for another node, or for the disk, at their deadline.
+    /// </summary>
     internal void Tick()
     {
         Exports.Tick();
@@ -280,18 +292,18 @@ public sealed class Coordinator
     }
 
     /// <summary>
-    /// A process that stands still keeps its connections, and so does a link that is cut in one direction: nothing breaks, and nothing comes. What may be sent
-    /// twice goes another way as soon as the node and this one do not both hear each other. But the others also send no heartbeats to a node that was removed,
-    /// and still answer its last writes.
+    /// A paused process keeps its connections, and so does a link that is cut in one direction: nothing breaks, and nothing arrives. A request that may be sent
+    /// twice takes another route as soon as heartbeats stop in either direction. But the others also send no heartbeats to a removed node, and still answer its
+    /// last writes.
     /// </summary>
     private bool MayBeLost(RoutedRequest request, NodeId to) =>
         !(request.IsWrite && _leaving) && !(request.IsWrite && !request.HasId ? Heartbeats.IsAlive(to) : Heartbeats.IsConnected(to));
 
-    /// <summary>Takes no more requests, and refuses those that wait for a primary: other nodes can do them. What is under way goes on.</summary>
+    /// <summary>Refuses new requests, and those that wait for a leader, because other nodes can serve them. Requests in flight continue.</summary>
     internal void Leave()
     {
         _leaving = true;
-        // If ClientSession.DrainAsync does not count a request as pending after this fence, the request sees the flag, and is refused.
+        // If the session does not count a request as pending after this barrier, the request sees the flag, and is refused.
         Interlocked.MemoryBarrier();
         _parked.Close();
         Tick();
@@ -306,7 +318,7 @@ public sealed class Coordinator
             if (_forwarded.TryRemove(id, out _)) pending.Request.EndUnknown(KvError.ShuttingDown, "this node stopped before the primary answered");
     }
 
-    /// <summary>Sends a request where it belongs, or keeps it until a primary is known. Throws nothing: shards and timers call it for any request.</summary>
+    /// <summary>Sends a request where it belongs, or keeps it until a leader is known. Throws nothing: shards and timers call it for any request.</summary>
     internal void Route(RoutedRequest request)
     {
         try
@@ -356,8 +368,9 @@ public sealed class Coordinator
     }
 
     /// <summary>
-    /// The primary is not known, or cannot be reached. A fast write on a node that is cut off goes on at once, and so does a local read whose primary is silent.
-    /// Other requests wait while an election is possible. If it is not, local reads are answered here, and fast writes wait until the node counts as cut off.
+    /// The leader is not known, or cannot be reached. A fast write on a node that is cut off continues at once, and so does a local read whose leader is
+    /// silent. Other requests wait while an election is possible. If it is not, local reads are answered here, and fast writes wait until the node counts as
+    /// cut off.
     /// </summary>
     private void DoWithoutPrimary(RoutedRequest request, NodeId target)
     {
@@ -368,7 +381,10 @@ public sealed class Coordinator
         else RefuseForLackOfPrimary(request, KvError.NoQuorum);
     }
 
-    /// <summary>There is no primary, or it refused. The request waits for the next tick, or for another primary. A read that can do without a primary waits a second at most.</summary>
+    /// <summary>
+    /// There is no leader, or it refused. The request waits for the next tick, or for another leader. A read that can do without a leader waits a second at
+    /// most.
+    /// </summary>
     internal void WaitForPrimary(RoutedRequest request)
     {
         if (!request.IsWrite && HasWaitedLong(request.StartedNs) && request.MayActAlone)
@@ -379,17 +395,19 @@ public sealed class Coordinator
 
         Park(request);
 
-        // The news of another primary may have overtaken the refusal of the old one. Then nobody else would look before the next tick.
+        // The news of another leader may have overtaken the refusal of the old one. The request would then wait until the next tick.
         if (request.TargetOf(Heartbeats) is { IsNone: false } known && known != request.Asked) OnLeaderChanged(request.Partition);
     }
 
-    /// <summary>A node that holds the partition decides whether it can do without the primary. If not, or if it cannot be reached now, the request waits.</summary>
+    /// <summary>
+    /// A node that holds the partition decides whether it can do without the leader. If not, or if it cannot be reached now, the request waits.
+    /// </summary>
     internal void PassTo(NodeId holder, RoutedRequest request)
     {
         if (request.NextTo(holder, Heartbeats) is not { IsNone: false } next || !TryForward(request, holder, next)) Park(request);
     }
 
-    /// <summary>Keeps a request until the next tick, or the news of another primary.</summary>
+    /// <summary>Keeps a request until the next tick, or the news of another leader.</summary>
     internal void Park(RoutedRequest request)
     {
         request.OnParked();
@@ -419,9 +437,8 @@ public sealed class Coordinator
         !Heartbeats.KnowsWhoIsDown || Reads.ReachOf(partition, Heartbeats.IsReachable).IsMajority;
 
     /// <summary>
-    /// Whether this node takes fast writes by itself: it knows no primary of the partition, and has heard no majority of the replicas for a while. That another
-    /// node hears them is no help, because nobody is elected through a third one. Safety does not depend on this. A process that stood still is not cut off
-    /// (<see cref="Heartbeats"/>).
+    /// Whether this node accepts detached writes: it knows no leader of the partition, and has had no heartbeats from a majority of the replicas for a while. A
+    /// relay does not help, because votes are not relayed. Safety does not depend on this. A process that was paused is not cut off (<see cref="Heartbeats"/>).
     /// </summary>
     internal bool IsCutOff(PartitionId partition) =>
         Heartbeats.KnowsWhoIsDown && Heartbeats.LeaderHint(partition).IsNone
@@ -450,7 +467,7 @@ public sealed class Coordinator
         if (!isUndo) new LeaderDrain(ThisNode, _replicaMap, Heartbeats).HandOver();
         var led = _replicaMap.All.Count(held => held.Status.Read().Role == RaftRole.Leader);
 
-        // A write at risk may become a detached one meanwhile. Read in this order, at least one of the two figures has it.
+        // A write at risk may become a detached one meanwhile. Read in this order, at least one of the two counters has it.
         return new DrainReply((uint)led, (ulong)(ThisNode.Counters.AtRiskWrites + ThisNode.Counters.DetachedWrites));
     }
 

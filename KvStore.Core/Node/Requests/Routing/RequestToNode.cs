@@ -8,11 +8,12 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Routing;
 
 /// <summary>
-/// What one certain node answers: its share of a scan page or of a get, what it knows of a key, or the next part
-/// of a copy; or any request of another node, which does not hear the one that must answer.
+/// A request for one particular node: its share of a scan page or of a get, its view of a key, or the next part of an export. It also relays any request of
+/// another node that cannot reach the target itself.
 /// </summary>
 /// <param name="isReplaceable">Whether the caller can ask another node instead. It then gets an error as soon as this node is silent.</param>
-internal sealed class RequestToNode(Coordinator coordinator, in RequestContext context, FrameType type, ReadOnlySpan<byte> body, NodeId node, bool isReplaceable)
+internal sealed class RequestToNode(Coordinator coordinator, in RequestContext context, FrameType type, ReadOnlySpan<byte> body, NodeId node,
+    bool isReplaceable)
     : RoutedRequest(coordinator, context, type, body, default), IReplySink
 {
     public override RequestKind Kind => RequestKind.Scan;
@@ -33,7 +34,7 @@ internal sealed class RequestToNode(Coordinator coordinator, in RequestContext c
     public override NodeId NextTo(NodeId target, Heartbeats heartbeats) =>
         !Forwarded ? base.NextTo(target, heartbeats) : heartbeats.IsConnected(target) ? target : default;
 
-    public override void ActAlone() => EndWithError(KvError.Unavailable, "the node that was asked has gone silent");
+    public override void ActAlone() => EndWithError(KvError.Unavailable, "the node that was asked has stopped responding");
 
     public void Reply(ulong requestId, in Answer answer) => End(answer, KvError.None, Outcome.None);
 
