@@ -47,8 +47,8 @@ public sealed class Coordinator
     /// <param name="starts">
     /// How often the node has started. Replies to requests of an earlier process may still arrive, and must not match a request of this one.
     /// </param>
-    internal Coordinator(NodeContext node, ulong starts, ReplicaMap replicaMap, Heartbeats heartbeats, HealthReporter health, Scrubber scrubber,
-        GcHorizonAdvancer gcHorizons)
+    internal Coordinator(
+        NodeContext node, ulong starts, ReplicaMap replicaMap, Heartbeats heartbeats, HealthReporter health, Scrubber scrubber, GcHorizonAdvancer gcHorizons)
     {
         _nextForward = starts << ForwardsPerStartBits;
         ThisNode = node;
@@ -185,9 +185,14 @@ public sealed class Coordinator
     internal void OnForwarded(NodeId from, ulong requestId, ReadOnlySpan<byte> body)
     {
         if (!ForwardCodec.TryReadRequest(body, out var to, out var type, out var remainingNs, out var client, out var inner)) return;
-        var context =
-            new RequestContext { Sink = new PeerSink(ThisNode, from, client), Id = requestId, DeadlineNs = ThisNode.NowNs + remainingNs,
-            Principal = Principal.Peer, Client = client };
+        var context = new RequestContext
+        {
+            Sink = new PeerSink(ThisNode, from, client),
+            Id = requestId,
+            DeadlineNs = ThisNode.NowNs + remainingNs,
+            Principal = Principal.Peer,
+            Client = client,
+        };
         if (to == ThisNode.Self || _leaving) new RequestFrame { Type = type, Body = inner, Context = context }.SubmitTo(this);
         else Route(new RequestToNode(this, context, type, inner, to, isReplaceable: false));
     }
