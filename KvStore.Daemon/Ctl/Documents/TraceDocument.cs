@@ -14,12 +14,12 @@ internal static class TraceDocument
     private const int MinUs = 10;
 
     public static Field Field => new("trace", Shape.List(Shape.Object(
-        new("step", Shape.OneOf([.. Enum.GetValues<StepKind>().Select(NameOf)]), "what took the time"),
+        new("step", Shape.OneOf([.. Enum.GetValues<StepKind>().Select(NameOf)]), "kind of step"),
         new("node", Shape.Text.OrNull(), "the node that did it"),
-        new("to", Shape.Text.OrNull(), "the node to which a way leads, or that had the request; null for other steps"),
+        new("to", Shape.Text.OrNull(), "destination of a network hop, or the node that had the request; null for other steps"),
         new("at_us", Shape.Integer, "when it began, in microseconds since the request came to the first node"),
         new("took_us", Shape.Integer, "how long it took; steps of different nodes overlap"))),
-        "with --trace: where the time went; empty if no node had to wait for anything");
+        "with --trace: the latency breakdown; empty if no node had to wait");
 
     /// <param name="steps">Null without --trace.</param>
     public static DocumentWriter Trace(this DocumentWriter document, IReadOnlyList<TimelineStep>? steps, NodeNames names) => steps is null ? document
