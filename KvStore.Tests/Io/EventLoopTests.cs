@@ -10,7 +10,7 @@ public sealed class EventLoopTests
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
 
     [Test]
-    public async Task What_others_post_runs_in_order_on_the_loop()
+    public async Task Items_posted_by_other_threads_run_in_order_on_the_loop()
     {
         using var loop = new EventLoop("test", e => throw e);
         var done = new List<(int, string?)>();
@@ -75,7 +75,7 @@ public sealed class EventLoopTests
     }
 
     [Test]
-    public void What_was_posted_before_the_end_runs()
+    public void Items_posted_before_the_stop_still_run()
     {
         var done = 0;
         var loop = new EventLoop("test", e => throw e);

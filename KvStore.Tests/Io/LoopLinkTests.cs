@@ -8,7 +8,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Io;
 
-/// <summary>Both kinds of link, against a plain socket.</summary>
+/// <summary>Tests both kinds of link against a plain socket.</summary>
 [TestFixture(true)]
 [TestFixture(false)]
 public sealed class LoopLinkTests(bool isLocal)
@@ -23,7 +23,8 @@ public sealed class LoopLinkTests(bool isLocal)
     public async Task ConnectAsync()
     {
         _loops = new EventLoops(1, e => throw e);
-        using var listener = isLocal ? new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified) : new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        using var listener = isLocal ? new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified) : new Socket(AddressFamily.InterNetwork,
+            SocketType.Stream, ProtocolType.Tcp);
         var path = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());
         listener.Bind(isLocal ? new UnixDomainSocketEndPoint(path) : new IPEndPoint(IPAddress.Loopback, 0));
         listener.Listen();
@@ -73,7 +74,7 @@ public sealed class LoopLinkTests(bool isLocal)
     }
 
     [Test]
-    public async Task What_the_socket_does_not_take_at_once_leaves_when_there_is_room()
+    public async Task Unsent_bytes_leave_when_the_socket_is_writable_again()
     {
         var bytes = new byte[32 << 20];
         new Random(2).NextBytes(bytes);
@@ -85,7 +86,7 @@ public sealed class LoopLinkTests(bool isLocal)
         _link.BytesSent.ShouldBe(bytes.Length);
     }
 
-    /// <summary>The other side takes little at a time, so the socket is full again and again, and each time somebody else has to go on.</summary>
+    /// <summary>The other side takes little at a time, so the socket is full again and again, and each time another thread has to resume the send.</summary>
     [Test]
     public async Task A_slow_reader_gets_everything()
     {
@@ -109,7 +110,7 @@ public sealed class LoopLinkTests(bool isLocal)
     }
 
     [Test]
-    public async Task A_reader_that_stands_still_is_not_sent_more_than_it_has_room_for()
+    public async Task A_paused_reader_is_not_sent_more_than_its_buffer_holds()
     {
         _other.Blocking = false;
         var sent = 0L;
@@ -170,7 +171,7 @@ public sealed class LoopLinkTests(bool isLocal)
     }
 
     [Test]
-    public async Task Whoever_waits_for_room_hears_that_the_link_was_closed()
+    public async Task A_writer_that_waits_for_capacity_learns_that_the_link_was_closed()
     {
         var sending = _link.SendAsync(new byte[64 << 20]).AsTask();
         sending.IsCompleted.ShouldBeFalse();
@@ -180,7 +181,7 @@ public sealed class LoopLinkTests(bool isLocal)
     }
 
     [Test]
-    public async Task The_reader_hears_that_the_link_was_closed()
+    public async Task The_reader_learns_that_the_link_was_closed()
     {
         var reading = _link.Input.ReadAsync().AsTask();
         _link.Dispose();
@@ -188,7 +189,7 @@ public sealed class LoopLinkTests(bool isLocal)
     }
 
     [Test]
-    public async Task The_reader_hears_that_the_other_side_has_gone()
+    public async Task The_reader_learns_that_the_peer_has_disconnected()
     {
         _other.Send([1, 2, 3]);
         _other.Dispose();

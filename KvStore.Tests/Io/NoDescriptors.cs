@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace KvStore.Tests.Io;
 
-/// <summary>As long as it lives, this process gets no more files and sockets. What is open stays open.</summary>
+/// <summary>Until it is disposed, this process cannot open files or sockets. Open descriptors stay open.</summary>
 internal sealed partial class NoDescriptors : IDisposable
 {
     private const int NumberOfOpenFiles = 7; // RLIMIT_NOFILE

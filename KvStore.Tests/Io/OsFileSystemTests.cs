@@ -37,7 +37,7 @@ public sealed class OsFileSystemTests
     }
 
     [Test]
-    public void A_read_that_may_not_wait_tells_the_same_or_nothing()
+    public void A_non_blocking_read_returns_the_same_bytes_or_nothing()
     {
         using var file = _fileSystem.Open(At("a"), FileOpenMode.CreateNew);
         var written = Enumerable.Range(0, 20_000).Select(i => (byte)(i * 7)).ToArray();

@@ -5,9 +5,9 @@ using KvStore.Core.Raft;
 namespace KvStore.Tests.Raft;
 
 /// <summary>
-/// A group that is to be on other nodes again and again, by the rules of the product: <see cref="MoveStep"/> for its leader, rosters for the nodes. A
-/// roster is what any replica has applied, so it may be old. As soon as the group is where it is wanted, one of its nodes may be lost for ever. In the
-/// end the group must be where it is wanted.
+/// A Raft group that is moved to other nodes repeatedly, by the product's rules: its leader follows <see cref="MoveStep"/>, and nodes receive the configuration
+/// that some replica has applied, which may be stale. Once the group is on its target nodes, one of them may be lost permanently. In the end the group must be
+/// on its target nodes.
 /// </summary>
 internal sealed class MovingGroup : RaftSimulation
 {
@@ -27,7 +27,7 @@ internal sealed class MovingGroup : RaftSimulation
 
     public int LostNodes { get; private set; }
 
-    /// <summary>Faults as in every simulation, and a change after some of them each time.</summary>
+    /// <summary>Injects the usual faults, and moves the group after each batch of them.</summary>
     public void Play(int changes)
     {
         for (; changes > 0; changes--)
@@ -55,7 +55,8 @@ internal sealed class MovingGroup : RaftSimulation
         SendGroupConfig();
         var (node, group) = (leader.Node, leader.Node.Configuration);
         if (!node.HasCommittedInTerm || group.Find(node.Self) is not { } self) return;
-        var health = new GroupHealth(self.Node, _alive.Contains, learner => node.TryGetProgress(learner, out var progress) && progress.Match > LogIndex.Zero && progress.Match + 5 >= node.Log.LastIndex);
+        var health = new GroupHealth(self.Node, _alive.Contains,
+            learner => node.TryGetProgress(learner, out var progress) && progress.Match > LogIndex.Zero && progress.Match + 5 >= node.Log.LastIndex);
         switch (MoveStep.Next(group, _wanted, health))
         {
             case MoveStep.Change change:
@@ -90,7 +91,7 @@ internal sealed class MovingGroup : RaftSimulation
         Want();
     }
 
-    /// <summary>What a replica has applied reaches a node.</summary>
+    /// <summary>Delivers the configuration that a replica has applied to a node.</summary>
     private void SendGroupConfig()
     {
         var group = Replicas[Random.Next(Replicas.Count)].Node.Configuration;

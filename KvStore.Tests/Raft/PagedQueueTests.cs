@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Raft;
 
-/// <summary>Against a plain list.</summary>
+/// <summary>Compares the queue with a plain list.</summary>
 internal sealed class PagedQueueTests
 {
     [Test]

@@ -14,7 +14,8 @@ public sealed class PreVoteLivenessTests
     public void A_rival_that_keeps_asking_does_not_postpone_a_won_pre_vote()
     {
         var group = new RaftScript();
-        group.RunAll("options patience=30\nadd-nodes 3\ncampaign 1\nstabilize\npropose 1 10\ndeliver drop=2\ndurable 1\nstep-down 1\ncampaign 1\nstabilize 1 2");
+        group.RunAll(
+            "options patience=30\nadd-nodes 3\ncampaign 1\nstabilize\npropose 1 10\ndeliver drop=2\ndurable 1\nstep-down 1\ncampaign 1\nstabilize 1 2");
         var (longer, rival) = (group[1].Node, group[2].Node);
         longer.Role.ShouldBe(RaftRole.PreCandidate);
         var preVote = new RaftMessage

@@ -11,7 +11,8 @@ namespace KvStore.Tests.Raft;
 public sealed class RaftConfigurationTests
 {
     private static readonly Gen<Member> AnyMember =
-        Gen.Select(Gen.UShort[1, 9], Gen.ULong, Gen.ULong[1, 30]).Select((node, incarnation, replica) => new Member(new NodeId(node), incarnation, new ReplicaId(replica)));
+        Gen.Select(Gen.UShort[1, 9], Gen.ULong, Gen.ULong[1, 30])
+            .Select((node, incarnation, replica) => new Member(new NodeId(node), incarnation, new ReplicaId(replica)));
 
     private static readonly Gen<RaftConfiguration> AnyConfiguration =
         Gen.Select(AnyMember.Array[1, 6], AnyMember.Array[0, 4], AnyMember.Array[0, 3], Gen.ULong)
@@ -83,7 +84,8 @@ public sealed class RaftConfigurationTests
     }
 
     [Test]
-    public void Majorities_before_and_after_a_step_always_meet() => Gen.Select(Gen.Int[1, 5], Gen.Int[0, 2], Gen.Int[0, 4], Gen.Int[1, 127]).Sample((voters, learners, kind, set) =>
+    public void Majorities_before_and_after_a_step_always_meet() =>
+        Gen.Select(Gen.Int[1, 5], Gen.Int[0, 2], Gen.Int[0, 4], Gen.Int[1, 127]).Sample((voters, learners, kind, set) =>
     {
         var members = Enumerable.Range(1, voters + learners).Select(i => M((ulong)i)).ToImmutableArray();
         var before = new RaftConfiguration(members[..voters], [], members[voters..], LogIndex.Zero);

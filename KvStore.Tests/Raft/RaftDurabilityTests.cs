@@ -5,13 +5,13 @@ using Shouldly;
 
 namespace KvStore.Tests.Raft;
 
-/// <summary>Nothing is promised before the disk holds it, and no report of the disk is taken for more than it says.</summary>
+/// <summary>A replica acknowledges nothing before it is durable, and a durability notice covers only what it names.</summary>
 public sealed class RaftDurabilityTests
 {
     private static readonly ReplicaId Self = new(1);
 
     [Test]
-    public void A_notice_from_before_a_cut_does_not_vouch_for_what_looks_the_same_after_it()
+    public void A_notice_from_before_a_truncation_does_not_cover_an_equal_entry_appended_after_it()
     {
         var node = Follower();
 
@@ -32,7 +32,7 @@ public sealed class RaftDurabilityTests
     }
 
     [Test]
-    public void A_notice_from_before_a_cut_counts_below_it()
+    public void A_notice_from_before_a_truncation_covers_the_entries_below_it()
     {
         var node = Follower();
         Append(node, leader: 2, term: 1, previous: 0, previousTerm: 0, entryTerms: [1, 1, 1]);
@@ -42,7 +42,7 @@ public sealed class RaftDurabilityTests
     }
 
     [Test]
-    public void A_notice_from_an_earlier_term_counts_if_nothing_was_cut()
+    public void A_notice_from_an_earlier_term_counts_if_nothing_was_truncated()
     {
         var node = Follower();
         Append(node, leader: 2, term: 1, previous: 0, previousTerm: 0, entryTerms: [1, 1]);

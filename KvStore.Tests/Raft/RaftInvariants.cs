@@ -3,7 +3,7 @@ using KvStore.Core.Raft;
 
 namespace KvStore.Tests.Raft;
 
-/// <summary>The promises of Raft, checked over all replicas from outside (Raft paper, figure 3, and linearizable reads).</summary>
+/// <summary>Checks the safety properties of Raft across all replicas (Raft paper, figure 3, and linearizable reads).</summary>
 internal sealed class RaftInvariants
 {
     private readonly Dictionary<Term, ReplicaId> _leaders = [];
@@ -19,7 +19,7 @@ internal sealed class RaftInvariants
 
     public bool IsApplied(ulong payload) => _payloads.Contains(payload);
 
-    /// <summary>State machine safety: what is applied at an index is the same everywhere and for ever.</summary>
+    /// <summary>State machine safety: what is applied at an index is the same everywhere and forever.</summary>
     public void OnApply(RaftReplica replica, LogIndex index, TestEntry entry)
     {
         var at = (int)index.Value - 1;
@@ -67,7 +67,7 @@ internal sealed class RaftInvariants
     public void OnRead(RaftReplica replica, ulong round) =>
         _reads.Add(new PendingRead(replica.Id, round, replica.Node.Commit, _applied.Count));
 
-    /// <summary>A confirmed read sees every entry that anybody had applied, and so may have acknowledged, when the read began.</summary>
+    /// <summary>A confirmed read sees every entry that any replica had applied, and so may have acknowledged, when the read began.</summary>
     public void CheckReads(RaftReplica replica)
     {
         foreach (var round in replica.ConfirmedReads)

@@ -44,7 +44,7 @@ public sealed class RaftLogTests
     }
 
     [Test]
-    public void Asking_outside_the_log_is_a_bug_of_the_asker()
+    public void An_index_outside_the_log_is_a_bug_of_the_caller()
     {
         var log = new RaftLog(new LogIndex(3), new Term(1));
         log.Append(new Term(1), 5);

@@ -55,7 +55,8 @@ public sealed class RaftPaperTests
     {
         _group.RunAll("transfer 1 2\ndeliver to=2\ndeliver drop=9\ndurable 2");
         _group[2].Node.Role.ShouldBe(RaftRole.Candidate);
-        Step(2, new RaftMessage { Type = RaftMessageType.Append, From = Id(3), To = Id(2), Term = new Term(2), Index = new LogIndex(1), LogTerm = new Term(1) });
+        Step(2, new RaftMessage { Type = RaftMessageType.Append, From = Id(3), To = Id(2), Term = new Term(2), Index = new LogIndex(1),
+            LogTerm = new Term(1) });
         _group[2].Node.Role.ShouldBe(RaftRole.Follower);
         _group[2].Node.Leader.ShouldBe(Id(3));
     }
@@ -161,7 +162,8 @@ public sealed class RaftPaperTests
     public void Thesis_6_4_No_read_before_an_entry_of_the_own_term_is_committed()
     {
         var group = new RaftScript();
-        group.RunAll("add-nodes 3\ncampaign 1\ndeliver type=PreVote\ndeliver type=PreVoteReply\ndurable 1\ndeliver type=Vote\ndurable 2\ndeliver type=VoteReply");
+        group.RunAll(
+            "add-nodes 3\ncampaign 1\ndeliver type=PreVote\ndeliver type=PreVoteReply\ndurable 1\ndeliver type=Vote\ndurable 2\ndeliver type=VoteReply");
         group[1].Node.Role.ShouldBe(RaftRole.Leader);
         group[1].Node.RequestRead().ShouldBeNull();
         group.Run("stabilize");

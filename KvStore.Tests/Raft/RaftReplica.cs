@@ -52,10 +52,10 @@ internal sealed class RaftReplica
     /// <summary>Called for every entry applied.</summary>
     public Action<RaftReplica, LogIndex, TestEntry> OnApply { get; set; } = static (_, _, _) => { };
 
-    /// <summary>Called for every piece of work, in words.</summary>
+    /// <summary>Receives a description of each work item.</summary>
     public Action<string> Trace { get; set; } = static _ => { };
 
-    /// <summary>Entries that it can take from one message.</summary>
+    /// <summary>The number of entries that the replica accepts from one message.</summary>
     public int Room { get; set; } = int.MaxValue;
 
     public LogIndex LastIndex => _logStart + (ulong)_log.Count;
@@ -160,7 +160,7 @@ internal sealed class RaftReplica
         _logStart = through;
     }
 
-    /// <summary>Power loss and restart; the first <paramref name="survivors"/> queued writes made it to the disk unreported.</summary>
+    /// <summary>Simulates a power loss and a restart. The first <paramref name="survivors"/> queued writes made it to the disk unreported.</summary>
     public void Crash(int survivors)
     {
         _disk.Lose(survivors);

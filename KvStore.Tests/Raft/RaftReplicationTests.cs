@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Raft;
 
-/// <summary>Sending, silence, nonsense, membership at the edges.</summary>
+/// <summary>Tests replication, silent followers, invalid messages and edge cases of membership changes.</summary>
 public sealed class RaftReplicationTests
 {
     private RaftScript _group = new();
@@ -18,7 +18,7 @@ public sealed class RaftReplicationTests
     }
 
     [Test]
-    public void A_group_at_rest_sends_nothing_and_needs_no_timer()
+    public void An_idle_group_sends_nothing_and_needs_no_timer()
     {
         _group.RunAll("propose 1 10 count=5\nstabilize\ntime 100000");
         _group.Network.ShouldBeEmpty();
@@ -46,7 +46,7 @@ public sealed class RaftReplicationTests
     }
 
     [Test]
-    public void A_restarted_follower_learns_the_commit_index_when_the_way_is_open_again()
+    public void A_restarted_follower_learns_the_commit_index_when_it_is_reachable_again()
     {
         _group.RunAll("propose 1 10\nstabilize 1 2\ndeliver to=3 count=1\ndurable 3\ndeliver to=1\ndeliver to=3\ndeliver to=1");
         _group[3].Node.Commit.ShouldBe(_group[1].Node.Commit);
@@ -70,7 +70,7 @@ public sealed class RaftReplicationTests
     }
 
     [Test]
-    public void What_is_not_answered_is_sent_again_after_the_retransmit_time_and_then_less_and_less_often()
+    public void An_unanswered_append_is_retransmitted_with_exponential_backoff()
     {
         _group.RunAll("time 700\nstabilize\npropose 1 10\ndeliver to=3 drop=9\nstabilize 1 2\ndeliver to=3 drop=9");
         var asked = new List<long>();
@@ -108,12 +108,12 @@ public sealed class RaftReplicationTests
     [TestCase("2 3 4 5")]
     [TestCase("3 2 4 5")]
     [TestCase("5 4 3 2")]
-    public void A_candidate_behind_and_one_ahead_do_not_take_turns(string order)
+    public void A_lagging_candidate_and_an_up_to_date_one_do_not_depose_each_other(string order)
     {
         var group = new RaftScript();
         group.RunAll("add-nodes 5\ncampaign 1\nstabilize\npropose 1 10\ndeliver to=2\ndurable 2\ndeliver drop=99\ncrash 1");
 
-        // 3, 4, 5 miss an entry that 2 has. 3 asks; 2 denies and asks at once; whoever wins stays.
+        // 3, 4, 5 miss an entry that 2 has. 3 campaigns; 2 denies and campaigns at once; the winner stays leader.
         group.RunAll($"campaign 3\ndeliver to=1 drop=9\nstabilize {order}\ndeliver to=1 drop=99");
         var leader = new ulong[] { 2, 3, 4, 5 }.Single(id => group[id].Node.Role == RaftRole.Leader);
         var term = group[leader].Node.Term;
@@ -154,7 +154,8 @@ public sealed class RaftReplicationTests
     {
         var group = new RaftScript();
         group.RunAll("add-nodes 3 empty=1");
-        var vote = new RaftMessage { Type = RaftMessageType.Vote, From = new ReplicaId(1), To = new ReplicaId(3), Term = new Term(3), Index = new LogIndex(9), LogTerm = new Term(2), Context = 3 };
+        var vote = new RaftMessage { Type = RaftMessageType.Vote, From = new ReplicaId(1), To = new ReplicaId(3), Term = new Term(3), Index = new LogIndex(9),
+            LogTerm = new Term(2), Context = 3 };
         group[3].Deliver(new Packet(vote, []), 0);
         group.Run("durable 3");
         group.Network.ShouldBeEmpty();
@@ -197,7 +198,7 @@ public sealed class RaftReplicationTests
     }
 
     [Test]
-    public void Only_one_configuration_is_under_way()
+    public void Only_one_configuration_is_in_flight()
     {
         _group.Run("change 1 add-learner 4").ShouldContain("proposed 2");
         _group.Run("change 1 add-learner 5").ShouldBe("1: ConfigurationPending\n");

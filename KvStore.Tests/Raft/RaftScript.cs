@@ -12,7 +12,7 @@ namespace KvStore.Tests.Raft;
 ///   options NAME=VALUE ...                      before add-nodes: inflight, append-bytes, append-entries, uncommitted, commit-notice, patience, replay
 ///   campaign N [transfer] | step-down N | crash N [survivors=K] | durable N [writes=K] | leader-alive N true|false
 ///   propose N SIZE [count=K] | change N add-learner|remove-learner M | change N joint A B C | change N leave
-///   deliver [to=N] [from=N] [type=T] [count=K] [drop=K] [duplicate]    messages under way, oldest first
+///   deliver [to=N] [from=N] [type=T] [count=K] [drop=K] [duplicate]    messages in flight, oldest first
 ///   stabilize [N ...]                           deliver and sync until nothing moves (among the named only)
 ///   time MS                                     advances the clock; replicas that are due tick
 ///   read N | transfer N M | check-quorum N [M ...] | compact N INDEX | resume N M | returned N M | unreachable N M | snapshot-failed N M
@@ -29,7 +29,7 @@ internal sealed class RaftScript
     private long _nowMs = 1000;
     private ulong _nextPayload = 1;
 
-    /// <summary>Messages under way, oldest first.</summary>
+    /// <summary>Messages in flight, oldest first.</summary>
     public IReadOnlyList<Packet> Network => _network;
 
     public long NowMs => _nowMs;
@@ -209,7 +209,7 @@ internal sealed class RaftScript
             }
         }
 
-        throw new InvalidOperationException("the group does not come to rest");
+        throw new InvalidOperationException("the group does not become idle");
     }
 
     private void Advance(long ms)
@@ -243,7 +243,9 @@ internal sealed class RaftScript
     private void Status(RaftReplica replica)
     {
         var node = replica.Node;
-        Say($"{replica.Id.Value}", $"{node.Role} term={node.Term} vote={node.HardState.Vote.Value} leader={node.Leader.Value} last={node.Log.LastIndex} durable={node.Durable} commit={node.Commit} applied={node.Applied}");
+        Say($"{replica.Id.Value}",
+            $"{node.Role} term={node.Term} vote={node.HardState.Vote.Value} leader={node.Leader.Value} last={node.Log.LastIndex} durable={node.Durable} "
+            + $"commit={node.Commit} applied={node.Applied}");
     }
 
     private void Log(RaftReplica replica)

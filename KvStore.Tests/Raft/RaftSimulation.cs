@@ -8,7 +8,7 @@ namespace KvStore.Tests.Raft;
 /// <summary>
 /// A group under random faults from one seed: messages lost, reordered, repeated and cut off; disks that lag and report late; crashes
 /// that forget what was not durable; compaction, snapshots, transfers and, if asked for, changes of membership. After every step the
-/// promises of Raft (paper, figure 3) are checked; in the end the faults stop and the group has to come to rest.
+/// promises of Raft (paper, figure 3) are checked; in the end the faults stop and the group has to become idle.
 /// </summary>
 internal class RaftSimulation
 {
@@ -70,14 +70,14 @@ internal class RaftSimulation
         _cut.Clear();
         foreach (var replica in Replicas) replica.Room = int.MaxValue;
 
-        // Where it is the only voter, nobody else can.
+        // If it is the only voter, no other replica can.
         if (_membership || Replicas.Count == 1 || Random.Chance(1, 2)) _mayNotLead?.Node.AllowLeading();
         (ulong Payload, Term Term) marker = default;
         for (var round = 0; round < 4000; round++)
         {
             _nowMs += 10;
             Exchange();
-            foreach (var replica in Replicas) Hear(replica);
+            foreach (var replica in Replicas) DeliverHeartbeats(replica);
             foreach (var replica in Replicas) Tick(replica);
             if (Leader() is not { } leader || !leader.Node.HasCommittedInTerm) continue;
             if (!IsSettled(leader)) TakeStep(leader);
@@ -85,19 +85,23 @@ internal class RaftSimulation
             else if (IsAtRest(leader, marker.Payload)) return;
         }
 
-        throw new InvalidOperationException("the group did not come to rest: " + $"{_network.Count} under way, marker {marker} {_invariants.IsApplied(marker.Payload)}, due {Leader()?.Node.NextDeadlineMs} at {_nowMs}; " + string.Join("; ", Replicas.Select(Describe)));
+        throw new InvalidOperationException(
+            "the group did not become idle: "
+            + $"{_network.Count} under way, marker {marker} {_invariants.IsApplied(marker.Payload)}, due {Leader()?.Node.NextDeadlineMs} at {_nowMs}; "
+            + string.Join("; ", Replicas.Select(Describe)));
     }
 
     /// <summary>Whether the group has the members that it is to have in the end.</summary>
     protected virtual bool IsSettled(RaftReplica leader) => !leader.Node.Configuration.IsJoint;
 
-    /// <summary>Brings the group nearer to that.</summary>
+    /// <summary>Moves the group one step towards its final members.</summary>
     protected virtual void TakeStep(RaftReplica leader) => leader.Propose(ConfigurationChange.LeaveJoint(), out _);
 
     private static Member MemberOf(ulong id) => new(new NodeId((ushort)id), id, new ReplicaId(id));
 
     private static string Describe(RaftReplica r) =>
-        $"{r.Id} {r.Node.Role} term {r.Node.Term} leader {r.Node.Leader} last {r.Node.Log.LastIndex} durable {r.Node.Durable} commit {r.Node.Commit} applied {r.Node.Applied} {r.Node.Configuration}";
+        $"{r.Id} {r.Node.Role} term {r.Node.Term} leader {r.Node.Leader} last {r.Node.Log.LastIndex} durable {r.Node.Durable} commit {r.Node.Commit} applied "
+            + $"{r.Node.Applied} {r.Node.Configuration}";
 
     private (ulong Payload, Term Term) Mark(RaftReplica leader) =>
         leader.Propose(++_payload, 10, out _) == ProposeResult.Accepted ? (_payload, leader.Node.Term) : default;
@@ -133,7 +137,7 @@ internal class RaftSimulation
             case < 994: Any().Node.StepDown(); break;
             case < 995: ForbidOrAllowLeading(Any()); break;
             case < 996: SetCapacity(Any()); break;
-            case < 997: Hear(Any()); break;
+            case < 997: DeliverHeartbeats(Any()); break;
             default: if (_membership) ChangeMembership(); break;
         }
     }
@@ -144,7 +148,7 @@ internal class RaftSimulation
         if (replica.Room > 0) replica.Node.ReportCapacity();
     }
 
-    /// <summary>At most one replica may not lead at a time, as after damage.</summary>
+    /// <summary>At most one replica may not lead at a time, as after corruption.</summary>
     private void ForbidOrAllowLeading(RaftReplica replica)
     {
         var before = _mayNotLead;
@@ -157,7 +161,8 @@ internal class RaftSimulation
 
     protected void Add(ulong id, RaftConfiguration configuration)
     {
-        var replica = new RaftReplica(new ReplicaId(id), configuration, _options, Random.NextUInt64(), syncDelayMs: id % 2 == 0 ? 50 : 0) { OnApply = _invariants.OnApply };
+        var replica = new RaftReplica(new ReplicaId(id), configuration, _options, Random.NextUInt64(),
+            syncDelayMs: id % 2 == 0 ? 50 : 0) { OnApply = _invariants.OnApply };
         _notices[replica.Id] = [];
         Replicas.Add(replica);
     }
@@ -273,7 +278,7 @@ internal class RaftSimulation
 
     private void Compact(RaftReplica replica)
     {
-        // The disk's report of what is written comes with it, so nothing older is under way.
+        // The disk's report of what is written comes with it, so nothing older is in flight.
         while (_notices[replica.Id].TryDequeue(out var notice)) replica.Report(notice);
         foreach (var notice in replica.SyncSilently()) replica.Report(notice);
         replica.ReleaseHeld();
@@ -284,8 +289,8 @@ internal class RaftSimulation
         leader.Node.Role == RaftRole.Leader && follower.Node.Term == leader.Node.Term && follower != leader
         && !_cut.Contains((leader.Id, follower.Id)) && !_cut.Contains((follower.Id, leader.Id));
 
-    /// <summary>What node-level heartbeats would tell the replica now.</summary>
-    private void Hear(RaftReplica replica)
+    /// <summary>Tells the replica what node-level heartbeats would say now.</summary>
+    private void DeliverHeartbeats(RaftReplica replica)
     {
         replica.Node.LeaderAlive = Replicas.Exists(l => Follows(replica, l));
         foreach (var leader in Replicas)

@@ -13,7 +13,7 @@ public sealed class RaftSimulationTests
     [TestCase(5, false)]
     [TestCase(3, true)]
     [TestCase(5, true)]
-    public void Keeps_its_promises_under_faults_and_comes_to_rest_after(int voters, bool membership)
+    public void Stays_safe_under_faults_and_becomes_idle_afterwards(int voters, bool membership)
     {
         long commits = 0;
         long reads = 0;
@@ -41,7 +41,7 @@ public sealed class RaftSimulationTests
     }
 
     [Test]
-    public void A_group_that_moves_again_and_again_and_loses_nodes_ends_where_it_is_wanted()
+    public void A_group_that_moves_repeatedly_and_loses_nodes_ends_on_its_target_nodes()
     {
         var (moves, lost) = (0, 0);
         for (ulong seed = 1; seed <= (ulong)Seeds; seed++)

@@ -28,7 +28,9 @@ internal sealed class TestDisk(TestSnapshot initial)
 
     public void Save(HardState hardState) => Queue(new Write(default, default, null, hardState));
 
-    /// <summary>Replaces the state by a snapshot; with <paramref name="keepLog"/> the log after it stays. Durable with everything before it on return.</summary>
+    /// <summary>
+    /// Replaces the state by a snapshot; with <paramref name="keepLog"/> the log after it stays. Durable with everything before it on return.
+    /// </summary>
     public void Install(TestSnapshot snapshot, bool keepLog)
     {
         Sync(int.MaxValue);
@@ -37,7 +39,9 @@ internal sealed class TestDisk(TestSnapshot initial)
         Snapshot = snapshot;
     }
 
-    /// <summary>Makes the oldest <paramref name="writes"/> durable and returns what to report: the newest appended (term, index) of each stamp, and saved terms.</summary>
+    /// <summary>
+    /// Makes the oldest <paramref name="writes"/> durable and returns what to report: the newest appended (term, index) of each stamp, and saved terms.
+    /// </summary>
     public List<Notice> Sync(int writes)
     {
         var notices = new List<Notice>();

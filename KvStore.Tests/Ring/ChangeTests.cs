@@ -56,7 +56,7 @@ public sealed class ChangeTests
         ended.Operations.ShouldBe([leaving.Operation! with { Result = OperationResult.Done, EndedMs = 5_000 }]);
         Change.Finish(ended, AllIsWell).ShouldBeSameAs(ended);
 
-        // The answer was lost, and somebody repeats the command.
+        // The answer was lost, and the operator repeats the command.
         Change.Apply(ended, new ChangeRequest.Leave("n2"), AllIsWell).ShouldBe(new ChangeResult(ended, ended.Operations[0]));
 
         // A dead node need not say that it holds nothing.
@@ -70,9 +70,9 @@ public sealed class ChangeTests
                 .Members.Length.ShouldBe(isGone ? 3 : 4, $"{silentMs}");
     }
 
-    /// <summary>With dead_node_timeout=0, nobody else would ever end it.</summary>
+    /// <summary>With dead_node_timeout=0, only the operator can end the operation.</summary>
     [Test]
-    public void Whoever_repeats_the_command_does_not_wait_for_a_node_that_fell_silent()
+    public void A_repeated_command_does_not_wait_for_a_node_that_fell_silent()
     {
         var leaving = Change.Apply(Form(4), new ChangeRequest.Leave("n2"), AllIsWell);
         var sight =
@@ -86,9 +86,9 @@ public sealed class ChangeTests
             done => done.Members.Length.ShouldBe(3), done => done.Operations.Single().Result.ShouldBe(OperationResult.Done));
     }
 
-    /// <summary>It may have fast writes that nobody else has, and deleted records wait for them.</summary>
+    /// <summary>It may have fast writes that no other node has, and deleted records wait for them.</summary>
     [Test]
-    public void A_node_that_goes_without_a_word_is_remembered()
+    public void A_node_that_is_removed_while_unreachable_is_remembered()
     {
         var four = Form(4);
         var isAway =
@@ -99,7 +99,7 @@ public sealed class ChangeTests
         var renewed = Change.Apply(retired, new ChangeRequest.Replace("n3", new NewMember("n3", "10.0.0.3:7400", 77)), isAway with { Down = [] }).Topology;
         renewed.Former.ShouldBe([.. retired.Former, new FormerMember(3, "n3", 100_000)]);
 
-        // It hands its writes over, or somebody says that it never returns.
+        // It hands its writes over, or an operator declares that it never returns.
         Change.Apply(renewed, new ChangeRequest.Forget(3), isAway).Topology.Former.ShouldBe(retired.Former);
         Change.Apply(renewed, new ChangeRequest.Forget(9), isAway).Topology.ShouldBeSameAs(renewed);
         Refused(renewed, new ChangeRequest.Forget(1), isAway).ShouldBe("n1 is a member, and only removed nodes can be forgotten");
@@ -109,7 +109,7 @@ public sealed class ChangeTests
     }
 
     [Test]
-    public void A_node_takes_the_places_of_another_one()
+    public void A_replacement_takes_the_replicas_of_the_old_node()
     {
         var four = Form(4);
         var replaced = Change.Apply(four, new ChangeRequest.Replace("n3", Newcomer("n5")), AllIsWell);
@@ -139,7 +139,7 @@ public sealed class ChangeTests
         Change.Finish(ended, AllIsWell).Operations.ShouldAllBe(operation => !operation.IsOpen);
     }
 
-    /// <summary>Some of its places have gone to others already, which keep them.</summary>
+    /// <summary>Some of its replicas have moved to other nodes already, which keep them.</summary>
     [Test]
     public void A_node_that_leaves_is_replaced_where_it_still_is()
     {
@@ -157,7 +157,7 @@ public sealed class ChangeTests
         replaced.Topology.Operations.Select(operation => operation.Result).ShouldBe([OperationResult.Cancelled, OperationResult.Open]);
     }
 
-    /// <summary>The partition was moving away from n3 when its last primary went. So n3 may vote there, although the document wants others.</summary>
+    /// <summary>The partition was moving away from n3 when its last primary went. So n3 may vote there, although the topology wants others.</summary>
     [Test]
     public void A_node_keeps_its_data_while_a_partition_has_no_primary()
     {
@@ -172,7 +172,7 @@ public sealed class ChangeTests
     }
 
     [Test]
-    public void A_host_with_an_empty_disk_replaces_itself_if_nobody_needs_what_it_had()
+    public void A_host_with_an_empty_disk_replaces_itself_if_no_partition_needs_its_old_data()
     {
         var three = Form(3);
         var request = new ChangeRequest.Replace("n3", new NewMember("n3", "10.0.0.3:7400", 77));
@@ -233,9 +233,9 @@ public sealed class ChangeTests
         Change.Apply(heavy, new ChangeRequest.Replace("n4", Newcomer("n5")), AllIsWell).Topology.Members[^1].Weight.ShouldBe(4);
     }
 
-    /// <summary>The old voters are not heard any more, and those that take their places have nothing yet.</summary>
+    /// <summary>The old voters send no heartbeats any more, and their replacements have no data yet.</summary>
     [Test]
-    public void A_second_host_begins_anew_only_when_the_first_has_its_data()
+    public void A_second_host_rejoins_only_when_the_first_has_its_data()
     {
         var three = Form(3);
         var replaced = Change.Apply(three, new ChangeRequest.Replace("n3", new NewMember("n3", "10.0.0.3:7400", 77)), AllIsWell).Topology;
@@ -245,7 +245,7 @@ public sealed class ChangeTests
         Change.Apply(replaced, next, AllIsWell).Replicas.ShouldBe(Partitions);
     }
 
-    /// <summary>n4 is about to take the place of n1, which has begun anew. Until that is committed, n2 needs n3 for a majority of the old voters.</summary>
+    /// <summary>n4 is about to take the place of n1, which has rejoined. Until that is committed, n2 needs n3 for a majority of the old voters.</summary>
     [Test]
     public void A_node_keeps_its_data_while_the_old_voters_of_a_partition_need_it()
     {
@@ -283,13 +283,13 @@ public sealed class ChangeTests
         var typo = Topology.Decode(Change.Apply(four, new ChangeRequest.Rebalance([("n4", 20)]), AllIsWell).Topology.Encode());
         Weights(Change.Apply(typo, new ChangeRequest.Cancel(2), Moving(four)).Topology).ShouldBe([1, 1, 1, 1]);
 
-        // The next one goes on from there, and ends the first.
+        // The next rebalance starts from there, and ends the first.
         var more = Change.Apply(typo, new ChangeRequest.Rebalance([("n2", 3), ("n4", 2)]), Moving(four)).Topology;
         Weights(more).ShouldBe([1, 3, 1, 2]);
         Weights(Change.Apply(more, new ChangeRequest.Cancel(3), Moving(four)).Topology).ShouldBe([1, 1, 1, 1]);
     }
 
-    /// <summary>Nobody would take the data, and the operation would keep the others from taking that of the dead node.</summary>
+    /// <summary>No node could take the data, and the operation would block the re-replication of the dead node's data.</summary>
     [Test]
     public void A_node_leaves_only_if_three_live_ones_remain()
     {
@@ -313,7 +313,7 @@ public sealed class ChangeTests
     }
 
     [Test]
-    public void What_cannot_be_is_refused_with_the_next_step()
+    public void An_impossible_change_is_refused_with_the_next_step()
     {
         var three = Form(3);
         Refused(three, new ChangeRequest.Leave("n3"), AllIsWell).ShouldEndWith("'sudo kvctl cluster replace n3'");
@@ -329,7 +329,7 @@ public sealed class ChangeTests
         Refused(Form(100), new ChangeRequest.Join(Newcomer("n101")), AllIsWell).ShouldContain("100 members");
     }
 
-    /// <summary>Whatever operators want, in whatever order: the documents are valid, and who changes his mind at once copies nothing.</summary>
+    /// <summary>Any sequence of changes yields valid topologies, and a change that is cancelled at once copies nothing.</summary>
     [Test]
     public void Any_change_can_be_cancelled([Range(1, 20)] int seed)
     {
@@ -386,12 +386,12 @@ public sealed class ChangeTests
             }
             catch (ChangeRefusedException)
             {
-                // With a reason. Any other exception would be a mistake.
+                // The change was refused with a reason. Any other exception would be a bug.
             }
 
             topology.Wanted.Nodes.ToArray().ShouldAllBe(node => topology.Find(node)!.TakesReplicas);
 
-            // Whoever leaves can still be kept.
+            // Any leave can still be cancelled.
             foreach (var leaving in topology.Members.Where(member => !member.TakesReplicas))
                 topology.Operations.ShouldContain(operation => operation.IsOpen && operation.Node == leaving.Id.Value,
                     $"step {step}, {request}: {leaving.Name}");
@@ -418,7 +418,7 @@ public sealed class ChangeTests
 
     private static NewMember Newcomer(string name) => new(name, $"{name}:7400", ulong.Parse(name[1..]) * 1_000);
 
-    /// <summary>The partitions from one on are still where a document wanted them.</summary>
+    /// <summary>The partitions from one on are still where a topology wanted them.</summary>
     private static ClusterView Moving(Topology there, int from = 0) => new()
     {
         NowMs = 2_000,

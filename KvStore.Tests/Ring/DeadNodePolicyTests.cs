@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Ring;
 
-/// <summary>What the cluster does by itself about members that stay away.</summary>
+/// <summary>Tests how the cluster re-replicates the data of members that stay down.</summary>
 public sealed class DeadNodePolicyTests
 {
     private const ulong Timeout = 1_000;
@@ -15,24 +15,25 @@ public sealed class DeadNodePolicyTests
     private static readonly ClusterView s_n2IsAway = new() { NowMs = Now, Down = [s_n2] };
 
     [Test]
-    public void Others_take_the_places_of_a_member_that_stays_away()
+    public void Other_nodes_take_the_replicas_of_a_member_that_stays_down()
     {
         var four = Form(4);
         Next(four, Timeout - 1).ShouldBeNull();
         Next(four, Timeout).ShouldBe(new ChangeRequest.Retire("n2"));
         DeadNodePolicy.Next(four, s_n2IsAway, Away(Timeout), timeoutMs: 0).ShouldBeNull("it is switched off");
-        Next(Form(3), Timeout).ShouldBeNull("nobody is left to take them");
+        Next(Form(3), Timeout).ShouldBeNull("no node is left to take them");
         Next(Change.Apply(four, new ChangeRequest.Pause(), s_n2IsAway).Topology, Timeout).ShouldBeNull("an operator wants no moves now");
-        DeadNodePolicy.Next(four, s_n2IsAway, new Dictionary<NodeId, ulong> { [s_n2] = Timeout, [new NodeId(3)] = 0 }, Timeout).ShouldBeNull("it looks like the network");
+        DeadNodePolicy.Next(four, s_n2IsAway, new Dictionary<NodeId, ulong> { [s_n2] = Timeout, [new NodeId(3)] = 0 }, Timeout)
+            .ShouldBeNull("it looks like the network");
     }
 
     [Test]
-    public void A_member_that_returns_keeps_its_places()
+    public void A_member_that_returns_keeps_its_replicas()
     {
         var four = Form(4);
         var retired = Change.Apply(four, new ChangeRequest.Retire("n2"), s_n2IsAway);
         retired.Operation!.Title.ShouldBe("n2 is away, so others take its data");
-        Next(retired.Topology, Timeout).ShouldBeNull("it is under way");
+        Next(retired.Topology, Timeout).ShouldBeNull("it is in progress");
 
         // Nothing has been copied yet.
         var isBack = new ClusterView

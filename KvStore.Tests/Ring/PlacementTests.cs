@@ -36,7 +36,7 @@ public sealed class PlacementTests
     }
 
     [Test]
-    public void Growing_one_by_one_to_fifty_nodes_keeps_the_figures_at_every_step()
+    public void Growing_one_by_one_to_fifty_nodes_stays_within_the_bounds_at_every_step()
     {
         var placement = Placement.Place(Clusters.Of(3), 1024);
         for (var nodes = 4; nodes <= 50; nodes++)
@@ -71,7 +71,8 @@ public sealed class PlacementTests
         iter: 30, print: Print);
 
     [Test]
-    public void A_leaver_is_drained_and_nothing_else_moves_when_the_rest_has_room() => AnyCluster.Where(c => c.Members.Length > 3 && NoZones(c.Members)).Sample(
+    public void A_leaving_node_is_drained_and_nothing_else_moves_when_the_rest_has_capacity() =>
+        AnyCluster.Where(c => c.Members.Length > 3 && NoZones(c.Members)).Sample(
         cluster =>
         {
             var before = Placement.Place(cluster.Members, cluster.Partitions);
@@ -125,7 +126,7 @@ public sealed class PlacementTests
         var before = Placement.Place(Clusters.Of(9), 256);
         var after = Placement.Place(Clusters.Of(10), 256, before);
         var changed = Partitions(256).Count(p => before.NodesOf(p)[0] != after.NodesOf(p)[0]);
-        // The newcomer must become first for at least 0.85 of its share of 25.6.
+        // The new node must become first for at least 0.85 of its share of 25.6.
         changed.ShouldBeInRange(21, 40);
     }
 
@@ -213,7 +214,7 @@ public sealed class PlacementTests
         }
     }
 
-    /// <summary>Every replica that moved left a node above its new cap or was needed to bring the newcomer to its floor.</summary>
+    /// <summary>Every replica that moved left a node above its new cap or was needed to bring the new node to its minimum share.</summary>
     private static void AssertNothingMovedNeedlessly(Placement before, Placement after, ClusterMember[] members, int partitions)
     {
         var share = 3.0m * partitions / members.Length;

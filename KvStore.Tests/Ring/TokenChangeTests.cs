@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Ring;
 
-/// <summary>Who changes a token must have seen what it is now.</summary>
+/// <summary>An operator can change a token only after seeing its current state.</summary>
 public sealed class TokenChangeTests
 {
     private static readonly AccessToken s_shop = new("shop", AccessRole.Write) { Hash = AccessToken.HashOf([1]) };

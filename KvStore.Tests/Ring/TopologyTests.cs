@@ -12,9 +12,10 @@ public sealed class TopologyTests
     private static readonly UInt128 ClusterId = new(0x0123456789ABCDEF, 0xFEDCBA9876543210);
 
     [Test]
-    public void What_is_written_is_read()
+    public void A_topology_round_trips()
     {
-        ClusterMember[] members = [Clusters.Member(3, "zone/ä", 64), Clusters.Member(1), Clusters.Member(2, state: MemberState.Vacant), Clusters.Member(9, state: MemberState.Leaving)];
+        ClusterMember[] members = [Clusters.Member(3, "zone/ä", 64), Clusters.Member(1), Clusters.Member(2, state: MemberState.Vacant),
+            Clusters.Member(9, state: MemberState.Leaving)];
         var topology = Topology.Form(ClusterId, 64, members);
         var read = Topology.Decode(topology.Encode());
         read.ClusterId.ShouldBe(ClusterId);
@@ -27,7 +28,7 @@ public sealed class TopologyTests
     }
 
     [Test]
-    public void Former_members_stay_until_somebody_says_otherwise()
+    public void Former_members_stay_until_an_operator_forgets_them()
     {
         var three = Topology.Form(ClusterId, 16, Clusters.Of(3)).Next(Clusters.Of(4)).Next(Clusters.Of(3), former: [new FormerMember(4, "n4", 1_000)]);
         var read = Topology.Decode(three.Next(Clusters.Of(3)).Encode());
@@ -47,7 +48,7 @@ public sealed class TopologyTests
         text[^(2 * (7 + 8))..].ShouldStartWith("0802000000" + "0400");
     }
 
-    /// <summary>Whatever else is in the document then, an older release names the one to install.</summary>
+    /// <summary>Whatever else is in the topology then, an older release names the one to install.</summary>
     [Test]
     public void A_newer_feature_level_says_which_release_it_needs()
     {
@@ -60,7 +61,7 @@ public sealed class TopologyTests
         needed.IsOfNewerLevel.ShouldBeTrue();
     }
 
-    /// <summary>What a later release adds is kept if it need not be understood; else this one says so, and does not speak of damage.</summary>
+    /// <summary>Optional fields of a later release are kept. A required field is reported as unknown, not as corruption.</summary>
     [Test]
     public void Fields_of_later_releases_are_kept_or_refused()
     {
@@ -93,7 +94,7 @@ public sealed class TopologyTests
     }
 
     [Test]
-    public void Nonsense_with_a_right_checksum_is_refused_without_another_exception()
+    public void Garbage_with_a_valid_checksum_is_refused_without_another_exception()
     {
         var original = Topology.Form(ClusterId, 16, Clusters.Of(4)).Encode();
         const ulong seed = 20261122;
@@ -119,7 +120,7 @@ public sealed class TopologyTests
     }
 
     [Test]
-    public void Lookups_find_what_the_document_says()
+    public void Lookups_find_what_the_topology_says()
     {
         var topology = Topology.Form(ClusterId, 256, Clusters.Of(5));
         var partition = topology.PartitionOf("user{7}"u8);
@@ -130,7 +131,7 @@ public sealed class TopologyTests
     }
 
     [Test]
-    public void A_document_that_no_cluster_can_be_is_refused()
+    public void An_inconsistent_topology_is_refused()
     {
         var good = Clusters.Of(3);
         Refused(() => Topology.Form(0, 16, good), "cluster id");
@@ -146,7 +147,7 @@ public sealed class TopologyTests
     }
 
     [Test]
-    public void A_document_takes_the_place_of_an_older_one_of_its_cluster()
+    public void A_topology_replaces_an_older_one_of_its_cluster()
     {
         var three = Topology.Form(ClusterId, 16, Clusters.Of(3));
         var four = three.Next(Clusters.Of(4));

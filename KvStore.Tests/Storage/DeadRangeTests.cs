@@ -115,7 +115,7 @@ internal sealed class DeadRangeTests
     }
 
     [Test]
-    public void What_had_expired_is_seen_when_the_clock_is_set_back()
+    public void Expired_records_are_seen_again_when_the_clock_is_set_back()
     {
         Delete(0, 50);
         Put(20, expiresAtMs: NowMs);
@@ -124,7 +124,7 @@ internal sealed class DeadRangeTests
     }
 
     [Test]
-    public void Scans_agree_with_a_model_while_writes_and_other_scans_go_on([Range(1, 8)] int seed)
+    public void Scans_agree_with_a_model_during_writes_and_other_scans([Range(1, 8)] int seed)
     {
         const int Keys = 600;
         var random = new Prng((ulong)seed);

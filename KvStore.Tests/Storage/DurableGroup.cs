@@ -6,7 +6,10 @@ using KvStore.Tests.Storage.Wal;
 
 namespace KvStore.Tests.Storage;
 
-/// <summary>One partition of a <see cref="DurableStory"/> as its replica knows it: its log, of which the first part is committed, and where each entry stands in the WAL.</summary>
+/// <summary>
+/// One partition of a <see cref="DurableStory"/> as its replica knows it: its log, of which the first part is committed, and where each entry stands in the
+/// WAL.
+/// </summary>
 internal sealed class DurableGroup
 {
     public static readonly ReplicaId Self = new(1);

@@ -5,7 +5,7 @@ using KvStore.Core.Storage.Wal;
 
 namespace KvStore.Tests.Storage;
 
-/// <summary>Carries the notices of engine and WAL to each other as a node does, and remembers what was promised.</summary>
+/// <summary>Carries the notices of engine and WAL to each other as a node does, and remembers what was reported durable.</summary>
 internal sealed class DurableListener : IStorageListener, IWalListener
 {
     public StorageEngine? Engine { get; set; }

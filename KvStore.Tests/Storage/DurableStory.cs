@@ -196,7 +196,7 @@ internal sealed class DurableStory(ulong seed) : IDisposable
         _engine!.FlushAll();
         _log!.Stop();
         foreach (var group in _groups) Store(group).Durable.ShouldBe(Store(group).Applied);
-        NotePromises();
+        NoteDurable();
         _promised.Value.ShouldBe((ulong)_history.Count);
         _log.Dispose();
         _engine.Dispose();
@@ -206,10 +206,10 @@ internal sealed class DurableStory(ulong seed) : IDisposable
         OpenUntilItWorks();
     }
 
-    /// <summary>Power cut or kill: what is left of the process is put away.</summary>
+    /// <summary>Simulates a power cut or a kill, and releases what is left of the process.</summary>
     private void Lose()
     {
-        NotePromises();
+        NoteDurable();
         var after = _random.Chance(1, 4) ? _disk.Kill() : _disk.Crash();
         _disk.SwitchOff();
         PutAway();
@@ -226,7 +226,7 @@ internal sealed class DurableStory(ulong seed) : IDisposable
         (_log, _engine) = (null, null);
     }
 
-    private void NotePromises()
+    private void NoteDurable()
     {
         if (_listener.Durable > _promised) _promised = _listener.Durable;
         foreach (var (id, state) in _listener.Flushed) _groups[id.Value].Model.Durable = state.Index.Value;
@@ -257,8 +257,9 @@ internal sealed class DurableStory(ulong seed) : IDisposable
         _listener = new DurableListener();
         _engine = _listener.Engine = StorageEngine.Open(_disk, SimEngine.Directory, SimEngine.SmallOptions, _scheduler, _scheduler, _listener);
         var recoveries = _groups.ToDictionary(group => group.Model.Id, group => new ReplicaRecovery((Store(group) ?? Create(group)).Durable));
-        var recovery = WriteAheadLog.Open(_disk, WalDirectory, WalOptions, WalHarness.Identity, _random.Fork(), _scheduler, _scheduler, _listener, new DurableReplay(recoveries));
-        _log = _listener.Log = recovery.Log ?? throw new ShouldAssertException($"taken for damaged: {recovery.Report.Corruption}");
+        var recovery = WriteAheadLog.Open(_disk, WalDirectory, WalOptions, WalHarness.Identity, _random.Fork(), _scheduler, _scheduler, _listener,
+            new DurableReplay(recoveries));
+        _log = _listener.Log = recovery.Log ?? throw new ShouldAssertException($"reported as corrupt: {recovery.Report.Corruption}");
         var last = recovery.Report.LastLsn;
         last.ShouldBeInRange(_promised, new Lsn((ulong)_history.Count));
         Tally.RecordsLost += _history.Count - (int)last.Value;
@@ -304,7 +305,8 @@ internal sealed class DurableStory(ulong seed) : IDisposable
             CheckEntry(group, recovery, raft, index);
         }
 
-        for (var i = 0; i < committed.Count; i++) ReferenceEquals(group.Model.EntryAt((ulong)i + 1), committed[i]).ShouldBeTrue($"{group.Model.Id}: committed entry {i + 1} is another one");
+        for (var i = 0; i < committed.Count; i++)
+            ReferenceEquals(group.Model.EntryAt((ulong)i + 1), committed[i]).ShouldBeTrue($"{group.Model.Id}: committed entry {i + 1} is another one");
         _log!.SetApplied(group.Model.Id, applied.Index);
         if (!recovery.MustRestartLog) return;
         Tally.LogsRestarted++;

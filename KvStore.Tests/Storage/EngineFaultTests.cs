@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Storage;
 
-/// <summary>A disk that is full, and tables that are damaged or missing. Whatever was said to be durable stays, and nothing else is ever shown.</summary>
+/// <summary>Tests a full disk, and corrupt or missing tables. Whatever was said to be durable stays, and nothing else is ever shown.</summary>
 [NonParallelizable]
 public sealed class EngineFaultTests
 {
@@ -17,7 +17,7 @@ public sealed class EngineFaultTests
 
     /// <summary>The ballast may be used up already.</summary>
     [Test]
-    public void A_start_needs_little_more_room_than_it_writes()
+    public void A_start_needs_little_more_disk_space_than_it_writes()
     {
         var (disk, models) = WorkAndClose(6);
         disk.CapacityBytes = disk.UsedBytes + (32 << 10);
@@ -30,7 +30,7 @@ public sealed class EngineFaultTests
 
     /// <summary>The thread that sends the heartbeats reads them. If it waited for a slow disk, the node would lose everything that it leads.</summary>
     [Test]
-    public void Figures_are_read_while_the_manifest_is_being_synced()
+    public void Statistics_are_read_while_the_manifest_is_being_synced()
     {
         using var sim = new SimEngine(1);
         var model = new EngineModel(Ids[0]);
@@ -84,7 +84,8 @@ public sealed class EngineFaultTests
     public void A_flush_that_finds_no_space_fails_whatever_else_runs()
     {
         var disk = new SimDisk(1);
-        using var engine = StorageEngine.Open(disk, SimEngine.Directory, SimEngine.SmallOptions, new ThreadPoolScheduler(_ => { }), new SystemClock(), new RecordingListener());
+        using var engine = StorageEngine.Open(disk, SimEngine.Directory, SimEngine.SmallOptions, new ThreadPoolScheduler(_ => { }), new SystemClock(),
+            new RecordingListener());
         engine.CreatePartition(Ids[0], "c"u8).Put(1, "key", "v");
         disk.Fault = (call, _, path) =>
         {
@@ -99,9 +100,9 @@ public sealed class EngineFaultTests
         }
     }
 
-    /// <summary>There is not enough to take writes again, but enough to go on, and to come by more.</summary>
+    /// <summary>The free space is not enough to accept writes again, but enough for flushes and compactions, which free more.</summary>
     [Test]
-    public void With_a_little_space_flushes_and_merges_go_on_and_make_more_of_it()
+    public void With_a_little_space_flushes_and_compactions_continue_and_free_more()
     {
         const long Reserve = 1 << 20;
         var disk = new SimDisk(1) { CapacityBytes = 16 << 20 };
@@ -158,7 +159,7 @@ public sealed class EngineFaultTests
         ballast.Dispose();
     }
 
-    /// <summary>More than the reserve, and less than the flush needs: it waits, and nobody else will write and wake it.</summary>
+    /// <summary>The free space is above the reserve but less than the flush needs. The flush waits, and no later write will wake it.</summary>
     [Test]
     public void A_flush_larger_than_the_reserve_is_done_when_there_is_space_for_it()
     {
@@ -205,9 +206,9 @@ public sealed class EngineFaultTests
         sim.Listener.Failures.ShouldBeEmpty();
     }
 
-    /// <summary>Reading a record whose table is damaged is an error that names the file; all others are read as ever.</summary>
+    /// <summary>Reading a record whose table is corrupt is an error that names the file; all others are read as ever.</summary>
     [Test]
-    public void A_damaged_table_is_never_read_as_absence([Range(1, 3)] int seed)
+    public void A_corrupt_table_is_never_read_as_absence([Range(1, 3)] int seed)
     {
         var random = new Prng((ulong)seed);
         var (disk, models) = WorkAndClose((ulong)seed);
@@ -229,7 +230,7 @@ public sealed class EngineFaultTests
     }
 
     [Test]
-    public void Compaction_leaves_a_damaged_table_and_its_data_alone()
+    public void Compaction_leaves_a_corrupt_table_and_its_data_alone()
     {
         var (disk, models) = WorkAndClose(3);
         var path = $"{SimEngine.Directory}/{disk.List(SimEngine.Directory).Last(name => name.EndsWith(".sst", StringComparison.Ordinal))}";
@@ -253,7 +254,7 @@ public sealed class EngineFaultTests
     [TestCase(DiskCall.Open, 5)]
     [TestCase(DiskCall.FileExists, 5)]
     [TestCase(DiskCall.Read, 5)]
-    public void A_table_that_cannot_be_opened_or_read_is_as_good_as_damaged(DiskCall failing, int errno)
+    public void A_table_that_cannot_be_opened_or_read_counts_as_corrupt(DiskCall failing, int errno)
     {
         var (disk, models) = WorkAndClose(3);
         using var sim = new SimEngine(3, disk);
@@ -274,7 +275,7 @@ public sealed class EngineFaultTests
         sim.Listener.Corruptions.ShouldNotBeEmpty();
     }
 
-    /// <summary>Too few descriptors is no damage: the reader is told, and leaves nothing pinned.</summary>
+    /// <summary>Too few descriptors is not corruption: the reader is told, and leaves nothing pinned.</summary>
     [Test]
     public void A_scan_that_cannot_begin_pins_nothing()
     {
@@ -300,7 +301,7 @@ public sealed class EngineFaultTests
     }
 
     [Test]
-    public void Without_CURRENT_the_tables_are_not_taken_for_rubbish()
+    public void Without_CURRENT_the_tables_are_not_deleted_as_garbage()
     {
         var (disk, _) = WorkAndClose(5);
         disk.Delete($"{SimEngine.Directory}/CURRENT");

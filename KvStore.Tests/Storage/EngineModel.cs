@@ -94,7 +94,7 @@ internal sealed class EngineModel(PartitionId id, Func<ulong, byte[]>? configura
     }
 
     /// <summary>
-    /// The newest record of each key that entries up to <paramref name="index"/> wrote, without what is dead at or below the floor. Valid
+    /// The newest record of each key that entries up to <paramref name="index"/> wrote, without what is dead at or below the GC horizon. Valid
     /// until the next call.
     /// </summary>
     /// <param name="logTime">Of the last applied entry. It decides what has expired.</param>
@@ -146,7 +146,8 @@ internal sealed class EngineModel(PartitionId id, Func<ulong, byte[]>? configura
         var expected = StateAt(index, view.LogTime);
         var lookup = view.FindInMemory(Records.Key(key), overlay, out var info, out var value);
         if (lookup == Lookup.Found) CheckRecord(expected[key], info, value, index);
-        if (lookup == Lookup.Absent && expected.ContainsKey(key)) throw new ShouldAssertException($"{Id}: {key} at {index} was said to be absent from memory alone");
+        if (lookup == Lookup.Absent && expected.ContainsKey(key))
+            throw new ShouldAssertException($"{Id}: {key} at {index} was said to be absent from memory alone");
         var found = view.TryGet(Records.Key(key), overlay, out info, out value);
         if (found != expected.ContainsKey(key)) throw new ShouldAssertException($"{Id}: {key} at {index} was {(found ? "" : "not ")}found");
         if (found) CheckRecord(expected[key], info, value, index);

@@ -7,7 +7,9 @@ using Shouldly;
 
 namespace KvStore.Tests.Storage;
 
-/// <summary>One random history of an engine with three partitions, from a seed. The model stands for the log as well: what is not in tables is replayed from it.</summary>
+/// <summary>
+/// One random history of an engine with three partitions, from a seed. The model stands for the log as well: what is not in tables is replayed from it.
+/// </summary>
 internal sealed class EngineStory(ulong seed, bool crashes, EngineTally tally) : IDisposable
 {
     private readonly Prng _random = new(seed);
@@ -149,7 +151,8 @@ internal sealed class EngineStory(ulong seed, bool crashes, EngineTally tally) :
     private void BeginScan(EngineModel model)
     {
         var (start, end) = _random.Chance(1, 2) ? ("", "") : (AnyKey(), AnyKey());
-        _scans.Add(new OpenScan(Store(model).OpenScan(Records.Key(start), Records.Key(end), false, nowMs: 0), model, Store(model).Applied.Index.Value, start, end));
+        _scans.Add(new OpenScan(Store(model).OpenScan(Records.Key(start), Records.Key(end), false, nowMs: 0), model, Store(model).Applied.Index.Value, start,
+            end));
     }
 
     private void EndScan(int position)
@@ -173,7 +176,9 @@ internal sealed class EngineStory(ulong seed, bool crashes, EngineTally tally) :
         _dropping = null;
     }
 
-    /// <summary>An export is what the partition was when it began, whatever happened since; now and then it is put in the place of another partition's data.</summary>
+    /// <summary>
+    /// An export is what the partition was when it began, whatever happened since; now and then it is put in the place of another partition's data.
+    /// </summary>
     private void ReadExport(int position)
     {
         var (export, model, index) = _exports[position];
@@ -261,7 +266,8 @@ internal sealed class EngineStory(ulong seed, bool crashes, EngineTally tally) :
             Create(id);
         }
 
-        if (_installing is { } install && Store(install.Target).Applied == install.Source.AppliedAt(install.Index)) TakeOver(install.Target, install.Source, install.Index);
+        if (_installing is { } install && Store(install.Target).Applied == install.Source.AppliedAt(install.Index))
+            TakeOver(install.Target, install.Source, install.Index);
         _installing = null;
         Recover();
     }

@@ -30,7 +30,8 @@ public sealed class EngineStressTests
     public void Readers_see_only_states_that_existed() => Run(SimEngine.SmallOptions, engine =>
     {
         var stores = Enumerable.Range(0, 3).Select(id => engine.CreatePartition(new PartitionId((ushort)id), "c"u8)).ToArray();
-        var readers = Enumerable.Range(10, 3).Select(seed => new Prng((ulong)seed)).Select(random => (Action)(() => ReadOnce(stores[random.Next(stores.Length)], random)));
+        var readers = Enumerable.Range(10, 3).Select(seed => new Prng((ulong)seed))
+            .Select(random => (Action)(() => ReadOnce(stores[random.Next(stores.Length)], random)));
         return [new Writer(engine, stores, new Prng(1)).WriteEntry, .. readers];
     });
 
@@ -69,14 +70,16 @@ public sealed class EngineStressTests
         foreach (var thread in threads) thread.Start();
         var until = Environment.TickCount64 + DurationMs;
         // On a busy machine the time may pass before much has happened, and then nothing was tested.
-        Eventually.Holds(() => (Environment.TickCount64 >= until && HasWorked(engine.ReadStatistics())) || fatal.Count > 0, TimeSpan.FromMilliseconds(DurationMs) + Timeout);
+        Eventually.Holds(() => (Environment.TickCount64 >= until && HasWorked(engine.ReadStatistics())) || fatal.Count > 0,
+            TimeSpan.FromMilliseconds(DurationMs) + Timeout);
         stop.Cancel();
         foreach (var thread in threads) thread.Join();
         fatal.ShouldBeEmpty();
         listener.Failures.ShouldBeEmpty();
         listener.Corruptions.ShouldBeEmpty();
         var statistics = engine.ReadStatistics();
-        TestContext.Out.WriteLine($"{engine.Partitions.Sum(store => (long)store.Applied.Index.Value)} entries, {statistics.Flushes} flushes, {statistics.Compactions} compactions");
+        TestContext.Out.WriteLine(
+            $"{engine.Partitions.Sum(store => (long)store.Applied.Index.Value)} entries, {statistics.Flushes} flushes, {statistics.Compactions} compactions");
         HasWorked(statistics).ShouldBeTrue();
     }
 
@@ -115,7 +118,9 @@ public sealed class EngineStressTests
         }
     }
 
-    /// <summary>Entry after entry writes the next key, in an order that is not that of the keys, and then all again. So the state at each index is known.</summary>
+    /// <summary>
+    /// Entry after entry writes the next key, in an order that is not that of the keys, and then all again. So the state at each index is known.
+    /// </summary>
     private sealed class WriteRounds(StorageEngine engine, PartitionStore store, int count)
     {
         /// <summary>A prime, so that each key comes once in a round.</summary>

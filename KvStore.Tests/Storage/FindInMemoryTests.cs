@@ -14,7 +14,7 @@ public sealed class FindInMemoryTests
     private static readonly PartitionId Id = new(1);
 
     [Test]
-    public void What_is_in_memtables_is_found_and_what_they_do_not_hold_is_absent_while_there_are_no_tables()
+    public void Memtables_decide_every_lookup_while_there_are_no_tables()
     {
         using var sim = new SimEngine(1);
         var store = sim.Engine.CreatePartition(Id, "c"u8);
@@ -26,7 +26,7 @@ public sealed class FindInMemoryTests
     }
 
     [Test]
-    public void What_is_in_tables_needs_the_disk_until_its_blocks_are_in_the_cache()
+    public void A_record_in_a_table_needs_the_disk_until_its_block_is_cached()
     {
         using var sim = new SimEngine(1);
         var store = Flushed(sim);
@@ -42,12 +42,15 @@ public sealed class FindInMemoryTests
         sim.Disk.Count(DiskCall.Read).ShouldBe(reads);
     }
 
-    /// <summary>Values so large that there are many blocks, and none of them stays in the cache: of those of a table that is open, the page cache holds about half.</summary>
+    /// <summary>
+    /// Values so large that there are many blocks, and none of them stays in the cache: of those of a table that is open, the page cache holds about half.
+    /// </summary>
     [Test]
-    public void What_the_page_cache_holds_needs_no_disk()
+    public void A_record_in_the_page_cache_needs_no_disk()
     {
         const int Keys = 100;
-        using var sim = new SimEngine(1, new SimDisk(1) { HoldsPages = true }, new StorageOptions { ReservedSpaceBytes = 0, BallastBytes = 0, BlockCacheBytes = 40 << 10 });
+        using var sim =
+            new SimEngine(1, new SimDisk(1) { HoldsPages = true }, new StorageOptions { ReservedSpaceBytes = 0, BallastBytes = 0, BlockCacheBytes = 40 << 10 });
         var store = sim.Engine.CreatePartition(Id, "c"u8);
         for (var i = 0; i < Keys; i++)
         {
@@ -98,13 +101,14 @@ public sealed class FindInMemoryTests
         Find(store, "a").ShouldBe(Lookup.NeedsDisk);
     }
 
-    /// <summary>Each byte of a table flipped once: whatever a search in memory says afterwards, a damaged table never makes it "absent".</summary>
+    /// <summary>Each byte of a table flipped once: whatever a search in memory says afterwards, a corrupt table never makes it "absent".</summary>
     [Test]
-    public void Damage_never_means_absent([Values] bool holdsPages)
+    public void Corruption_never_means_absent([Values] bool holdsPages)
     {
         using var whole = new SimEngine(1, new SimDisk(1) { HoldsPages = holdsPages });
         Flushed(whole);
-        var path = whole.Disk.List(SimEngine.Directory).Select(name => $"{SimEngine.Directory}/{name}").Single(name => name.EndsWith(".sst", StringComparison.Ordinal));
+        var path = whole.Disk.List(SimEngine.Directory).Select(name => $"{SimEngine.Directory}/{name}")
+            .Single(name => name.EndsWith(".sst", StringComparison.Ordinal));
         var corrupt = 0;
         for (var at = 0; at < whole.Disk.Content(path).Length; at++)
         {

@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Storage;
 
-/// <summary>Large values are read when somebody asks for them, and at no other time.</summary>
+/// <summary>A large value is read only when a request asks for it.</summary>
 public sealed class LargeValueTests
 {
     private const int ValueBytes = 2 << 20;
@@ -13,7 +13,7 @@ public sealed class LargeValueTests
 
     /// <summary>Every partition's neighbour in the table is a large value, and none of the blocks is in the cache.</summary>
     [Test]
-    public void Whoever_does_not_ask_for_a_large_value_does_not_read_it()
+    public void A_request_that_does_not_ask_for_a_large_value_does_not_read_it()
     {
         using var sim = Fill();
         Read(sim, store => Count(store, "nothing/", "nothing0")).ShouldBe((0, 0));
@@ -26,7 +26,7 @@ public sealed class LargeValueTests
     }
 
     [Test]
-    public void Whoever_asks_for_a_large_value_reads_it_once()
+    public void A_request_for_a_large_value_reads_it_once()
     {
         using var sim = Fill();
         var (found, read) = Read(sim, store =>

@@ -6,12 +6,12 @@ namespace KvStore.Tests.Storage;
 internal sealed record ModelOperation(string Key, byte[]? Value, long ExpiresAtMs);
 
 /// <summary>One entry of a partition's log, drawn at random.</summary>
-/// <param name="GcHorizon">The partition's floor from this entry on.</param>
+/// <param name="GcHorizon">The partition's GC horizon from this entry on.</param>
 internal sealed record ModelEntry(ulong Term, IReadOnlyList<ModelOperation> Operations, ulong GcHorizon)
 {
     public const int Keys = 60;
 
-    /// <summary>Up to four operations; now and then the floor is raised, to <paramref name="highestGcHorizon"/> at most.</summary>
+    /// <summary>Up to four operations; now and then the GC horizon is raised, to <paramref name="highestGcHorizon"/> at most.</summary>
     public static ModelEntry Draw(Prng random, ulong term, ulong gcHorizon, ulong highestGcHorizon)
     {
         var operations = new List<ModelOperation>();

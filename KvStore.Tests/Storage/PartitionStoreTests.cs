@@ -111,7 +111,7 @@ public sealed class PartitionStoreTests
     }
 
     [Test]
-    public void Below_the_floor_what_is_dead_counts_as_absent_stored_or_not()
+    public void Dead_records_below_the_GC_horizon_count_as_absent_stored_or_not()
     {
         _store.Put(1, "a", "1");
         _store.Delete(2, "a");
@@ -157,7 +157,7 @@ public sealed class PartitionStoreTests
     }
 
     [Test]
-    public void Entries_cut_from_the_log_vanish_from_the_overlay_and_may_come_again()
+    public void Entries_truncated_from_the_log_vanish_from_the_overlay_and_may_be_appended_again()
     {
         for (ulong index = 1; index <= 4; index++)
             _store.OverlayPut(new LogIndex(index), Records.Key($"k{index}"), Records.Key($"old{index}"), Records.Info(index));
@@ -209,13 +209,13 @@ public sealed class PartitionStoreTests
     }
 
     [Test]
-    public void An_overlay_under_constant_use_does_not_grow_for_ever()
+    public void An_overlay_under_constant_use_does_not_grow_forever()
     {
         var value = new byte[1000];
         ulong written = 0;
         for (ulong applied = 1; applied <= 2000; applied++)
         {
-            // A hundred entries are always on their way.
+            // A hundred entries are always in flight.
             for (; written < applied + 100; written++)
             {
                 _store.OverlayPut(new LogIndex(written + 1), Records.Key($"k{written % 50}"), value, Records.Info(written + 1));

@@ -5,14 +5,14 @@ using Shouldly;
 
 namespace KvStore.Tests.Storage;
 
-/// <summary>Records of later releases: what this one may pass over, and what it must not.</summary>
+/// <summary>Tests which fields of a later release's records this release may skip.</summary>
 public sealed class RecordHeaderTests
 {
     private const byte Extension = 16;
     private const byte MoreFlags = 128;
 
     [Test]
-    public void Fields_that_need_not_be_understood_are_passed_over()
+    public void Unknown_optional_fields_are_skipped()
     {
         var info = Records.Info(300, expiresAtMs: 5);
         Read(With(info, Extension, [])).ShouldBe((info, true));
@@ -41,7 +41,7 @@ public sealed class RecordHeaderTests
     }
 
     [Test]
-    public void A_field_that_must_be_understood_is_refused()
+    public void An_unknown_required_field_is_refused()
     {
         Read(With(Records.Info(1), Extension, [3, 1, 9])).ShouldBeNull();
         Read(With(Records.Info(1), Extension, [128, 0, 127, 0])).ShouldBeNull();

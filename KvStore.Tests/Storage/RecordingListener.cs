@@ -4,7 +4,7 @@ using KvStore.Core.Storage;
 
 namespace KvStore.Tests.Storage;
 
-/// <summary>Remembers what the engine reported.</summary>
+/// <summary>Records what the engine reported.</summary>
 internal sealed class RecordingListener : IStorageListener
 {
     private readonly Lock _lock = new();

@@ -10,7 +10,8 @@ internal static class Records
     public static byte[] Key(string text) => Encoding.UTF8.GetBytes(text);
 
     public static RecordInfo Info(ulong index, long expiresAtMs = 0, ulong term = 1) => new(
-        new Revision(new KvStore.Core.Primitives.Version(new Term(term), new LogIndex(index)), new HybridTimestamp(((1_000_000 + index) << 16) | 7, new NodeId(2))),
+        new Revision(new KvStore.Core.Primitives.Version(new Term(term), new LogIndex(index)),
+            new HybridTimestamp(((1_000_000 + index) << 16) | 7, new NodeId(2))),
         expiresAtMs, false);
 
     public static AppliedState State(ulong index, ulong term = 1) => new(new LogIndex(index), new Term(term), (1_000_000 + index) << 16);

@@ -41,11 +41,11 @@ internal sealed class SimEngine : IDisposable
 
     public StorageEngine Engine { get; }
 
-    /// <summary>Closes the engine; whoever pinned something of it has let go by then.</summary>
+    /// <summary>Closes the engine. Readers must have released their pins by then.</summary>
     public void Dispose()
     {
         Engine.Dispose();
-        Engine.Chunks.UsedBytes.ShouldBe(0, "memory that nobody gave back");
+        Engine.Chunks.UsedBytes.ShouldBe(0, "memory was leaked");
     }
 
     /// <summary>The process is gone: nothing of it runs any more, nothing reaches the disk. Only memory is given back.</summary>

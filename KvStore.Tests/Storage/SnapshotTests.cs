@@ -75,7 +75,7 @@ public sealed class SnapshotTests
         CheckEqual(source, target);
     }
 
-    /// <summary>A queue that was emptied. Whoever waits for the next chunk takes a long silence for the end of the stream.</summary>
+    /// <summary>The partition holds a queue that was emptied. The receiver takes a long silence for the end of the stream.</summary>
     [Test]
     public void A_chunk_ends_after_many_records_that_are_gone()
     {
@@ -92,7 +92,7 @@ public sealed class SnapshotTests
     }
 
     [Test]
-    public void A_damaged_or_misplaced_chunk_is_refused_and_the_partition_stays_as_it_is()
+    public void A_corrupt_or_misplaced_chunk_is_refused_and_the_partition_stays_as_it_is()
     {
         using var sim = new SimEngine(1);
         var chunks = ExportOf(Fill(sim, 100), 1000);
@@ -125,7 +125,7 @@ public sealed class SnapshotTests
     }
 
     [Test]
-    public void An_export_that_waits_for_the_disk_does_not_hold_up_whoever_applies()
+    public void An_export_that_waits_for_the_disk_does_not_block_the_apply_thread()
     {
         using var sim = new SimEngine(1);
         var source = Fill(sim, 100);
@@ -142,7 +142,7 @@ public sealed class SnapshotTests
         target.Get("later").ShouldBeNull();
     }
 
-    /// <summary>A copy may take minutes. Meanwhile merges replace most tables of a busy node.</summary>
+    /// <summary>A snapshot transfer may take minutes. Meanwhile compactions replace most tables of a busy node.</summary>
     [Test]
     public void An_open_export_keeps_no_tables_that_only_others_need()
     {
@@ -174,7 +174,7 @@ public sealed class SnapshotTests
     }
 
     [Test]
-    public void A_flush_that_was_under_way_does_not_undo_an_installation()
+    public void A_flush_in_progress_does_not_undo_an_installation()
     {
         using var sim = new SimEngine(1);
         var source = Fill(sim, 100);

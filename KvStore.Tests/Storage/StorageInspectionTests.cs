@@ -8,11 +8,11 @@ using Shouldly;
 
 namespace KvStore.Tests.Storage;
 
-/// <summary>Looking at a directory without an engine.</summary>
+/// <summary>Inspects a directory without an engine.</summary>
 public sealed class StorageInspectionTests
 {
     [Test]
-    public void A_sound_directory_has_no_problems_and_is_described()
+    public void A_healthy_directory_has_no_problems_and_is_described()
     {
         var disk = Filled();
         StorageInspection.Verify(disk, SimEngine.Directory, problem => Assert.Fail(problem.ToString())).ShouldBe(0);
@@ -22,7 +22,8 @@ public sealed class StorageInspectionTests
         partition.Applied.ShouldBe(Records.State(300));
         partition.ConfigurationBytes.ShouldBe(6);
         report.Tables.ShouldNotBeEmpty();
-        report.Tables.Sum(table => table.Bytes).ShouldBe(disk.List(SimEngine.Directory).Where(IsTable).Sum(name => (long)disk.Content($"{SimEngine.Directory}/{name}").Length));
+        report.Tables.Sum(table => table.Bytes)
+            .ShouldBe(disk.List(SimEngine.Directory).Where(IsTable).Sum(name => (long)disk.Content($"{SimEngine.Directory}/{name}").Length));
         report.Tables.ShouldAllBe(table => table.Records > 0 && table.DataBlocks > 0 && table.FirstPartition == partition.Id);
     }
 
@@ -43,7 +44,7 @@ public sealed class StorageInspectionTests
     }
 
     [Test]
-    public void A_damaged_manifest_is_a_problem_of_its_own()
+    public void A_corrupt_manifest_is_a_problem_of_its_own()
     {
         var disk = Filled();
         var path = $"{SimEngine.Directory}/{disk.List(SimEngine.Directory).Single(name => name.StartsWith("MANIFEST", StringComparison.Ordinal))}";
@@ -51,12 +52,13 @@ public sealed class StorageInspectionTests
         var problems = new List<StorageProblem>();
         StorageInspection.Verify(disk, SimEngine.Directory, problems.Add).ShouldBe(1);
         problems[0].Path.ShouldBe(path);
-        Should.Throw<CorruptionException>(() => StorageInspection.Inspect(disk, SimEngine.Directory, static problem => throw new AssertionException(problem.ToString())));
+        Should.Throw<CorruptionException>(
+            () => StorageInspection.Inspect(disk, SimEngine.Directory, static problem => throw new AssertionException(problem.ToString())));
     }
 
-    /// <summary>Reads do without the filter. So its damage must not hide that of a record.</summary>
+    /// <summary>Reads do without the filter. So its corruption must not hide that of a record.</summary>
     [Test]
-    public void A_damaged_filter_hides_no_damaged_block()
+    public void A_corrupt_filter_hides_no_corrupt_block()
     {
         using var sim = new SimEngine(1);
         var store = sim.Engine.CreatePartition(new PartitionId(3), "config"u8);

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Storage.Compaction;
 
-/// <summary>What compaction keeps, drops and makes room for.</summary>
+/// <summary>Tests what compaction keeps and drops, and how it frees disk space.</summary>
 public sealed class CompactionTests
 {
     private SimEngine _sim = null!;
@@ -25,7 +25,7 @@ public sealed class CompactionTests
     public void Close() => _sim.Dispose();
 
     [Test]
-    public void Overwritten_data_is_given_up()
+    public void Overwritten_data_is_reclaimed()
     {
         for (var round = 0; round < 30; round++) Fill(_store, 100, 500);
         Settle();
@@ -56,9 +56,9 @@ public sealed class CompactionTests
         for (var i = 0; i < 1_000; i += 17) _store.Get($"key{i:D4}").ShouldNotBeNull();
     }
 
-    [TestCase(0, TestName = "A table damaged in level 0 does not hold up level 0, and nothing older comes to light")]
-    [TestCase(5, TestName = "A table damaged in a deep level does not hold up level 0, and nothing older comes to light")]
-    public void Damage_holds_up_nothing(int rounds)
+    [TestCase(0, TestName = "A corrupt table in level 0 does not block level 0, and no older record reappears")]
+    [TestCase(5, TestName = "A corrupt table in a deep level does not block level 0, and no older record reappears")]
+    public void Corruption_does_not_block_compaction(int rounds)
     {
         for (var round = 0; round < rounds; round++) Fill(_store, 100, 500);
         Settle();
@@ -84,7 +84,7 @@ public sealed class CompactionTests
 
     /// <summary>Of the whole key range each, so that nothing passes them: each takes a level for itself, and what is newer another.</summary>
     [Test]
-    public void Five_damaged_tables_hold_up_nothing()
+    public void Five_corrupt_tables_do_not_block_compaction()
     {
         for (var round = 0; round < 55; round++)
         {
@@ -104,7 +104,7 @@ public sealed class CompactionTests
     }
 
     [Test]
-    public void What_could_not_be_read_for_a_moment_is_merged_later()
+    public void A_table_that_was_briefly_unreadable_is_compacted_later()
     {
         for (var round = 0; round < 4; round++) Fill(_store, 100, 500);
         Settle();
@@ -124,9 +124,9 @@ public sealed class CompactionTests
         TableBytes().ShouldBeLessThan(100 * 600 * 2, "all that was quarantined has been merged");
     }
 
-    /// <summary>Whoever writes has descriptors of his own.</summary>
+    /// <summary>Flushes have reserved file descriptors.</summary>
     [Test]
-    public void Without_descriptors_to_read_tables_flushes_go_on_and_merges_wait()
+    public void Without_descriptors_to_read_tables_flushes_continue_and_compactions_wait()
     {
         const int TooManyFiles = 24;
         Fill(_store, 100, 500);
@@ -151,7 +151,7 @@ public sealed class CompactionTests
         [.. _sim.Disk.List(SimEngine.Directory).Where(name => name.EndsWith(".sst", StringComparison.Ordinal)).Select(name => $"{SimEngine.Directory}/{name}")];
 
     [Test]
-    public void A_tombstone_stays_until_the_floor_has_passed_it()
+    public void A_tombstone_stays_until_the_GC_horizon_has_passed_it()
     {
         Fill(_store, 100, 100);
         for (var i = 0; i < 100; i++) _store.Delete(++_index, $"key{i:D4}");
@@ -166,14 +166,15 @@ public sealed class CompactionTests
         view.TryGet("key0001"u8, false, out _, out _).ShouldBeFalse();
     }
 
-    /// <summary>Nobody writes any more, so no level grows, and there would be no reason to merge anything.</summary>
+    /// <summary>No client writes any more, so no level grows, and there would be no reason to merge anything.</summary>
     [TestCase(false)]
     [TestCase(true)]
-    public void What_is_gone_gives_its_space_back_without_further_writes(bool expires)
+    public void Dead_records_free_their_disk_space_without_further_writes(bool expires)
     {
         for (var i = 0; i < 600; i++)
         {
-            _store.Put(new LogIndex(++_index), Records.Key($"key{i:D4}"), Records.Value(new Prng((ulong)i), 500), Records.Info(_index, expires ? 1_000_900 : 0));
+            _store.Put(new LogIndex(++_index), Records.Key($"key{i:D4}"), Records.Value(new Prng((ulong)i), 500),
+                Records.Info(_index, expires ? 1_000_900 : 0));
             _store.Publish(Records.State(_index));
         }
 
@@ -191,7 +192,7 @@ public sealed class CompactionTests
 
     /// <summary>Otherwise each of a few short-lived records would cost as much as all others together.</summary>
     [Test]
-    public void A_few_gone_records_do_not_rewrite_everything_below_them()
+    public void A_few_dead_records_do_not_rewrite_everything_below_them()
     {
         for (var round = 0; round < 10; round++) Fill(_store, 1_000, 300);
         Settle();
@@ -208,7 +209,7 @@ public sealed class CompactionTests
     }
 
     [Test]
-    public void The_value_of_an_expired_record_is_given_up_and_the_record_stays()
+    public void The_value_of_an_expired_record_is_reclaimed_and_the_record_stays()
     {
         for (var i = 0; i < 50; i++)
         {
@@ -241,7 +242,7 @@ public sealed class CompactionTests
     }
 
     [Test]
-    public void What_was_dropped_before_a_restart_is_given_up_after_it()
+    public void A_partition_dropped_before_a_restart_is_reclaimed_after_it()
     {
         Fill(_store, 300, 500);
         Settle();
@@ -254,7 +255,7 @@ public sealed class CompactionTests
     }
 
     [Test]
-    public void Writers_are_slowed_then_stalled_while_compaction_is_behind_and_go_on_after_it()
+    public void Writers_are_throttled_then_stalled_while_compaction_is_behind_and_resume_after_it()
     {
         var seen = new List<WritePressure>();
         for (var round = 0; round < 10 * SimEngine.SmallOptions.Level0CompactionTables; round++)
@@ -272,7 +273,7 @@ public sealed class CompactionTests
     }
 
     [Test]
-    public void Memory_holds_writers_up_while_a_flush_is_behind()
+    public void Writers_stall_at_the_memory_limit_while_a_flush_is_behind()
     {
         var value = new byte[1000];
         while (_sim.Engine.Pressure != WritePressure.Stall)
@@ -360,5 +361,6 @@ public sealed class CompactionTests
 
     private long TableBytes() => _sim.Engine.ReadStatistics().Levels.Sum(level => level.Bytes);
 
-    private long TombstonesStored() => StorageInspection.Inspect(_sim.Disk, SimEngine.Directory, static problem => throw new AssertionException(problem.ToString())).Tables.Sum(table => table.Tombstones);
+    private long TombstonesStored() => StorageInspection.Inspect(_sim.Disk, SimEngine.Directory,
+        static problem => throw new AssertionException(problem.ToString())).Tables.Sum(table => table.Tombstones);
 }

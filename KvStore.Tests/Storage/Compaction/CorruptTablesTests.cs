@@ -9,7 +9,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Storage.Compaction;
 
-/// <summary>Damage in a table goes away: what is lost is copied from a sound store, the rest is written again.</summary>
+/// <summary>Corruption in a table is repaired: lost records are copied from a healthy store, and the rest is rewritten.</summary>
 public sealed class CorruptTablesTests
 {
     private static readonly PartitionId[] Ids = [new(1), new(2), new(3)];
@@ -34,7 +34,7 @@ public sealed class CorruptTablesTests
         replaced.Count(count => count == 1).ShouldBeGreaterThan(replaced.Count / 2, "other partitions in the table keep their records");
     }
 
-    /// <summary>It only spares reads.</summary>
+    /// <summary>The filter only saves reads.</summary>
     [Test]
     public void Records_are_found_without_the_filter_until_it_is_written_again()
     {
@@ -75,7 +75,7 @@ public sealed class CorruptTablesTests
 
     /// <summary>Until all three are replaced, the table with the old records is still there.</summary>
     [Test]
-    public void A_replaced_partition_no_longer_suffers_from_the_damage_of_its_neighbours()
+    public void A_replaced_partition_no_longer_suffers_from_the_corruption_of_its_neighbours()
     {
         var (disk, path) = Stored(merges: 0);
         using var sound = new SimEngine(1, disk.Clone());
@@ -126,7 +126,7 @@ public sealed class CorruptTablesTests
         StorageInspection.Verify(sim.Disk, SimEngine.Directory, problem => throw new AssertionException($"{what}: {problem}")).ShouldBe(0);
     }
 
-    /// <summary>As whoever looks for damage does it.</summary>
+    /// <summary>Reads everything, as the scrub does.</summary>
     private static void Read(SimEngine sim)
     {
         foreach (var id in Ids)

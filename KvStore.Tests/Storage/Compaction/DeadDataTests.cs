@@ -11,7 +11,7 @@ namespace KvStore.Tests.Storage.Compaction;
 public sealed class DeadDataTests
 {
     [Test]
-    public void What_was_being_flushed_when_a_snapshot_was_installed_is_given_up([Range(1, 8)] int seed)
+    public void Data_that_was_being_flushed_when_a_snapshot_was_installed_is_reclaimed([Range(1, 8)] int seed)
     {
         using var sim = new SimEngine((ulong)seed);
         var store = sim.Engine.CreatePartition(new PartitionId(1), "c"u8);
@@ -22,7 +22,7 @@ public sealed class DeadDataTests
     }
 
     [Test]
-    public void What_was_being_merged_when_a_snapshot_was_installed_is_given_up([Range(1, 8)] int seed)
+    public void Data_that_was_being_compacted_when_a_snapshot_was_installed_is_reclaimed([Range(1, 8)] int seed)
     {
         using var sim = new SimEngine((ulong)seed);
         var store = sim.Engine.CreatePartition(new PartitionId(1), "c"u8);
@@ -36,9 +36,9 @@ public sealed class DeadDataTests
         TablesOf(sim).ShouldBeEmpty();
     }
 
-    /// <summary>Nobody knows how much of a table is dead before it is opened.</summary>
+    /// <summary>The engine does not know how much of a table is dead before it is opened.</summary>
     [Test]
-    public void What_could_not_be_examined_for_want_of_descriptors_is_examined_later()
+    public void A_table_that_could_not_be_examined_for_lack_of_descriptors_is_examined_later()
     {
         const int TooManyFiles = 24;
         using var sim = new SimEngine(1);
@@ -62,7 +62,8 @@ public sealed class DeadDataTests
     }
 
     private static long RecordsInTables(SimEngine sim) =>
-        StorageInspection.Inspect(sim.Disk, SimEngine.Directory, static problem => throw new AssertionException(problem.ToString())).Tables.Sum(table => table.Records);
+        StorageInspection.Inspect(sim.Disk, SimEngine.Directory, static problem => throw new AssertionException(problem.ToString()))
+            .Tables.Sum(table => table.Records);
 
     private static void InstallNothingWhileWriting(SimEngine sim, PartitionStore store)
     {

@@ -53,7 +53,7 @@ public sealed class WriteControllerTests
     }
 
     [Test]
-    public void Nobody_waits_while_flush_and_compaction_keep_up()
+    public void No_writer_waits_while_flush_and_compaction_keep_up()
     {
         var controller = new WriteController(_time, _options);
         controller.OnFlushBegun(64 << 20);

@@ -49,7 +49,10 @@ public sealed class BitFlipTests
         flips.ShouldBeGreaterThan(2_000);
     }
 
-    /// <summary>Not covered: the zeros behind each record up to the next multiple of 4 KiB, what is reserved behind the last, and the last mark, which no record follows.</summary>
+    /// <summary>
+    /// Not covered: the zeros behind each record up to the next multiple of 4 KiB, what is reserved behind the last, and the last mark, which no record
+    /// follows.
+    /// </summary>
     [Test]
     public void Manifest()
     {
@@ -90,7 +93,10 @@ public sealed class BitFlipTests
         Should.Throw<CorruptionException>(() => new SimEngine(1, disk)).Path.ShouldBe(path);
     }
 
-    /// <summary>Not covered: zeros behind the header up to 4 KiB belong to the header; those behind the states and behind each batch do not, nor does what stands behind the end, nor the last mark.</summary>
+    /// <summary>
+    /// Not covered: zeros behind the header up to 4 KiB belong to the header; those behind the states and behind each batch do not, nor does what stands behind
+    /// the end, nor the last mark.
+    /// </summary>
     [Test]
     public void Segments()
     {
@@ -127,7 +133,8 @@ public sealed class BitFlipTests
             for (var at = addresses[i].Offset; at < addresses[i].Offset + length; at++)
             {
                 wal.Disk.FlipBit(path, at, at % 8);
-                var corruption = Should.Throw<CorruptionException>(() => wal.Log!.Read(addresses[i], new PartitionId(1), new LogIndex((ulong)i + 1), new ArrayBufferWriter<byte>()), $"byte {at}");
+                var corruption = Should.Throw<CorruptionException>(
+                    () => wal.Log!.Read(addresses[i], new PartitionId(1), new LogIndex((ulong)i + 1), new ArrayBufferWriter<byte>()), $"byte {at}");
                 corruption.Path.ShouldBe(path);
                 corruption.Offset.ShouldBe(addresses[i].Offset);
                 wal.Disk.FlipBit(path, at, at % 8);
@@ -293,7 +300,8 @@ public sealed class BitFlipTests
             wal.Open();
             for (var i = 0; i < 3; i++)
             {
-                wal.Submit(WalHarness.Entry(1, 1, (ulong)((start * 3) + i + 1), new string('E', 400)), WalHarness.HardState(2, (ulong)wal.History.Count + 1, 1, 0));
+                wal.Submit(WalHarness.Entry(1, 1, (ulong)((start * 3) + i + 1), new string('E', 400)),
+                    WalHarness.HardState(2, (ulong)wal.History.Count + 1, 1, 0));
                 wal.Scheduler.RunUntilIdle();
             }
 

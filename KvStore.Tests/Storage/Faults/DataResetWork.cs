@@ -14,8 +14,8 @@ using Shouldly;
 namespace KvStore.Tests.Storage.Faults;
 
 /// <summary>
-/// The three lives of a host. A cluster goes on from the data of one member, which is another member then. Later it begins anew with nothing. A start
-/// after a crash ends what was begun, and never finds parts of two lives.
+/// A host that is three members in turn. A forced recovery makes it a new member with its old data; later it rejoins with an empty store. A start after a crash
+/// completes the reset, and never finds files of two members.
 /// </summary>
 internal sealed class DataResetWork : FaultWork
 {
@@ -26,15 +26,18 @@ internal sealed class DataResetWork : FaultWork
     private static readonly PartitionId Partition = new(3);
     private static readonly byte[] Secret = new byte[ClusterFile.SecretBytes];
 
-    /// <summary>Without compactions: if one fails, it is done later, and nobody needs to know.</summary>
-    private static readonly NodeOptions Options = new() { Storage = SimEngine.SmallOptions with { Level0CompactionTables = 100 }, MemTableBytes = 48 << 10, BlockCacheBytes = 256 << 10 };
+    /// <summary>Compactions are off, because a failed one is retried later without a report.</summary>
+    private static readonly NodeOptions Options =
+        new() { Storage = SimEngine.SmallOptions with { Level0CompactionTables = 100 }, MemTableBytes = 48 << 10, BlockCacheBytes = 256 << 10 };
 
-    private static readonly Survivor Left = new(MemberOf(SmallFileWork.Topology).Incarnation, SmallFileWork.Topology, IsQuarantined: true, [new SurvivingReplica(Partition, new Term(TermOf(Entries)), new LogIndex(Entries), TimeMs: 1)]);
+    private static readonly Survivor Left = new(MemberOf(SmallFileWork.Topology).Incarnation, SmallFileWork.Topology, IsQuarantined: true,
+        [new SurvivingReplica(Partition, new Term(TermOf(Entries)), new LogIndex(Entries), TimeMs: 1)]);
     private static readonly ForcedRecoveryPlan ForceRecovery = PlanForcedRecovery();
     private static readonly Topology Renewed = Change.Apply(
         ForceRecovery.Topology, new ChangeRequest.Replace(Host, new NewMember(Host, "h1:1", 77)), new ClusterView { NowMs = 1_000 }).Topology;
 
-    private static readonly ulong[] Incarnations = [.. new[] { SmallFileWork.Topology, ForceRecovery.Topology, Renewed }.Select(document => MemberOf(document).Incarnation)];
+    private static readonly ulong[] Incarnations =
+        [.. new[] { SmallFileWork.Topology, ForceRecovery.Topology, Renewed }.Select(document => MemberOf(document).Incarnation)];
     private readonly SimScheduler _scheduler = new(3);
     private int _life;
 
@@ -44,7 +47,8 @@ internal sealed class DataResetWork : FaultWork
         new NodeIdentity(Incarnations[0], Boot: 1).WithData(Disk, Directory);
         new ClusterFile(SmallFileWork.Topology, Secret).Write(Disk, Directory);
         var scheduler = new SimScheduler(1);
-        using (var engine = StorageEngine.Open(Disk, $"{Directory}/{DataDirectoryInspection.StoreName}", SimEngine.SmallOptions, scheduler, scheduler, new RecordingListener()))
+        using (var engine =
+            StorageEngine.Open(Disk, $"{Directory}/{DataDirectoryInspection.StoreName}", SimEngine.SmallOptions, scheduler, scheduler, new RecordingListener()))
         {
             var store = engine.CreatePartition(Partition, "c"u8);
             for (ulong index = 1; index <= Flushed; index++) store.Put(index, $"key{index}", "value");
@@ -96,7 +100,9 @@ internal sealed class DataResetWork : FaultWork
         return Convert.ToHexString(entry.Written);
     }
 
-    /// <summary>Does what a node does before it reads its directory. Returns the number of the life that the directory is in, which has all that belongs to it.</summary>
+    /// <summary>
+    /// Does what a node does before it reads its directory. Returns the number of the life that the directory is in, which has all that belongs to it.
+    /// </summary>
     private int Start()
     {
         DataReset.Finish(Disk, Directory);
@@ -107,14 +113,16 @@ internal sealed class DataResetWork : FaultWork
         MemberOf(ClusterFile.Read(Disk, Directory)!.Topology).Incarnation.ShouldBe(incarnation);
         var copies = OfflineReplicas.LookAt(Disk, Directory).Where(replica => replica.Partition == Partition).ToList();
         if (life == 2) copies.ShouldBeEmpty();
-        else if (life == 0) copies.ShouldHaveSingleItem().ShouldSatisfyAllConditions(copy => copy.Term.ShouldBe(new Term(TermOf(Entries))), copy => copy.Last.ShouldBe(new LogIndex(Entries)));
-        else copies.ShouldHaveSingleItem().ShouldSatisfyAllConditions(copy => copy.Term.Value.ShouldBeGreaterThan(TermOf(Entries)), copy => copy.Last.ShouldBe(ForceRecovery.Partitions[Partition.Value].From));
+        else if (life == 0) copies.ShouldHaveSingleItem()
+            .ShouldSatisfyAllConditions(copy => copy.Term.ShouldBe(new Term(TermOf(Entries))), copy => copy.Last.ShouldBe(new LogIndex(Entries)));
+        else copies.ShouldHaveSingleItem().ShouldSatisfyAllConditions(copy => copy.Term.Value.ShouldBeGreaterThan(TermOf(Entries)),
+            copy => copy.Last.ShouldBe(ForceRecovery.Partitions[Partition.Value].From));
         return _life = life;
     }
 
     private OfflineReplicas Open() => new(Disk, Directory, Options, _scheduler, _scheduler);
 
-    /// <summary>While there is room, the old files stay until the new member has its data.</summary>
+    /// <summary>While there is disk space, the old files stay until the new member has its data.</summary>
     private void Tidy()
     {
         var old = OldFiles();
@@ -128,5 +136,6 @@ internal sealed class DataResetWork : FaultWork
     }
 
     private List<string> OldFiles() =>
-        [.. new[] { DataDirectoryInspection.LogName, DataDirectoryInspection.StoreName }.SelectMany(part => Disk.List($"{Directory}/{part}")).Where(name => name.StartsWith("old-", StringComparison.Ordinal))];
+        [.. new[] { DataDirectoryInspection.LogName, DataDirectoryInspection.StoreName }.SelectMany(part => Disk.List($"{Directory}/{part}"))
+            .Where(name => name.StartsWith("old-", StringComparison.Ordinal))];
 }

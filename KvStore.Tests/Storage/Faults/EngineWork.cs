@@ -60,7 +60,8 @@ internal sealed class EngineWork : FaultWork
         using var sim = new SimEngine(9, Disk, Options);
         foreach (var id in _created) sim.Engine.Find(id).ShouldNotBeNull($"{id} was created");
         if (_isDropped) sim.Engine.Find(Dropped.Id).ShouldBeNull();
-        foreach (var (id, index) in _durable.Where(state => _created.Contains(state.Key))) sim.Engine.Find(id)!.Durable.Index.Value.ShouldBeGreaterThanOrEqualTo(index);
+        foreach (var (id, index) in _durable.Where(state => _created.Contains(state.Key)))
+            sim.Engine.Find(id)!.Durable.Index.Value.ShouldBeGreaterThanOrEqualTo(index);
         foreach (var store in sim.Engine.Partitions.Where(store => store.Id.Value < _models.Length)) Resume(sim, store);
         sim.Engine.FlushAll();
         sim.Scheduler.RunUntilIdle();
@@ -81,7 +82,7 @@ internal sealed class EngineWork : FaultWork
         foreach (var listener in _listeners) Told.AddRange(listener.Failures.Concat(listener.Corruptions.Select(report => report.Error)));
     }
 
-    /// <summary>When the ballast is to come back, there is suddenly no room for it.</summary>
+    /// <summary>When the ballast is to come back, there is suddenly no disk space for it.</summary>
     protected override int ScriptedFault(DiskCall call, string path)
     {
         if (!_failsBallast || call != DiskCall.Allocate || !path.EndsWith(StorageEngine.BallastName, StringComparison.Ordinal)) return 0;
@@ -109,7 +110,7 @@ internal sealed class EngineWork : FaultWork
 
     private void Open()
     {
-        // The listener is known before the engine is: what it hears while the engine opens counts.
+        // The listener is known before the engine is: what it is told while the engine opens counts.
         var listener = new RecordingListener();
         _listeners.Add(listener);
         _sim = new SimEngine(7, Disk, Options, listener);

@@ -5,14 +5,16 @@ namespace KvStore.Tests.Storage.Faults;
 
 /// <summary>
 /// Every place in the product that calls the disk is reached and made to fail, with EIO and with ENOSPC, the first time it is reached, the last,
-/// and in between. The failure is told or is one of the harmless ones; then the power goes off, and everything that was promised is there.
+/// and in between. The failure is reported or is one of the harmless ones; then the power goes off, and everything that was reported durable is there.
 /// </summary>
 public sealed class EveryCallFailsTests
 {
     private const int Eio = 5;
     private const int NoSpace = 28;
 
-    /// <summary>A file that no manifest names is deleted at the next start; edits are durable without the mark behind them; what is not read now is read later.</summary>
+    /// <summary>
+    /// A file that no manifest names is deleted at the next start; edits are durable without the mark behind them; what is not read now is read later.
+    /// </summary>
     private static readonly string[] Harmless =
     [
         "TableFile.Retire FileExists", "TableFile.Retire Delete", "TableWriter.Dispose Delete", "TableSequence.Abandon Delete", "ManifestLog.SyncMark DataSync",
@@ -22,8 +24,10 @@ public sealed class EveryCallFailsTests
     /// <summary>Reserves that come when there is space again, and tables that are written again then.</summary>
     private static readonly string[] HarmlessWithoutSpace =
     [
-        "ManifestLog.Reserve Allocate", "Ballast.Restore Open", "Ballast.Restore Allocate", "TableWriter.ctor Open", "TableWriter.FlushBuffer Write", "TableWriter.GiveName Rename",
-        "LogOpening.Allocate Allocate", "SegmentSupply.TryFill FileExists", "SegmentSupply.TryFill Delete", "SegmentSupply.TryFill FreeBytes", "SegmentSupply.TryFill Open", "SegmentSupply.TryFill Allocate", "SegmentSupply.FillWithZeros Write", "SegmentSupply.FillWithZeros DataSync",
+        "ManifestLog.Reserve Allocate", "Ballast.Restore Open", "Ballast.Restore Allocate", "TableWriter.ctor Open", "TableWriter.FlushBuffer Write",
+        "TableWriter.GiveName Rename",
+        "LogOpening.Allocate Allocate", "SegmentSupply.TryFill FileExists", "SegmentSupply.TryFill Delete", "SegmentSupply.TryFill FreeBytes",
+        "SegmentSupply.TryFill Open", "SegmentSupply.TryFill Allocate", "SegmentSupply.FillWithZeros Write", "SegmentSupply.FillWithZeros DataSync",
     ];
 
     [Test]
@@ -59,7 +63,8 @@ public sealed class EveryCallFailsTests
 
     private static void FailEverySite(IReadOnlyList<string> sites, int errno, Func<int, FaultWork> workWith, int maxPerSite = 3)
     {
-        var calls = sites.Select((site, i) => (Site: site, Call: i + 1)).Where(entry => entry.Site.Length > 0).GroupBy(entry => entry.Site, entry => entry.Call).ToList();
+        var calls = sites.Select((site, i) => (Site: site, Call: i + 1)).Where(entry => entry.Site.Length > 0).GroupBy(entry => entry.Site, entry => entry.Call)
+            .ToList();
         var runs = 0;
         foreach (var site in calls)
         {
@@ -72,7 +77,7 @@ public sealed class EveryCallFailsTests
                     using var work = workWith(call);
                     work.Run();
                     runs++;
-                    if (work.Told.Count == 0) IsHarmless(site.Key, errno).ShouldBeTrue("nobody was told");
+                    if (work.Told.Count == 0) IsHarmless(site.Key, errno).ShouldBeTrue("the failure was not reported");
                     work.CheckAfterPowerCut();
                 }
                 catch (Exception e)

@@ -14,7 +14,7 @@ internal abstract class FaultWork : IDisposable
 
     public int Errno { get; init; }
 
-    /// <summary>What anybody was told of the failure: callers by exceptions, the node by its listeners.</summary>
+    /// <summary>The reports of the failure: exceptions for callers, and listener events for the node.</summary>
     public List<Exception> Told { get; } = [];
 
     protected SimDisk Disk { get; set; } = new(7) { CapacityBytes = 64 << 20, HoldsPages = true };
@@ -48,12 +48,12 @@ internal abstract class FaultWork : IDisposable
     /// <summary>The power goes off where the work stopped: whatever was said to be durable is there, and the rest of the work can be done.</summary>
     public abstract void CheckAfterPowerCut();
 
-    /// <summary>Puts away what was not closed; nothing reaches the disk any more.</summary>
+    /// <summary>Releases what was not closed; nothing reaches the disk any more.</summary>
     public virtual void Dispose() => Disk.SwitchOff();
 
     protected abstract void Work();
 
-    /// <summary>Adds what listeners heard to <see cref="Told"/>.</summary>
+    /// <summary>Adds the listeners' events to <see cref="Told"/>.</summary>
     protected abstract void NoteReports();
 
     /// <summary>Failures that belong to the work itself.</summary>

@@ -9,7 +9,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Storage.Faults;
 
-/// <summary>Looking at the data directory of a node that does not run: what cannot be read is told, nothing is changed.</summary>
+/// <summary>Inspects the data directory of a stopped node: unreadable files are reported, and nothing is changed.</summary>
 internal sealed class InspectionWork : FaultWork
 {
     private const string Directory = "/data";
@@ -22,7 +22,8 @@ internal sealed class InspectionWork : FaultWork
         NodeIdentity.Open(Disk, Directory, new Prng(5)).WithData(Disk, Directory);
         new ClusterFile(SmallFileWork.Topology, new byte[ClusterFile.SecretBytes]).Write(Disk, Directory);
         var scheduler = new SimScheduler(1);
-        using (var engine = StorageEngine.Open(Disk, $"{Directory}/{DataDirectoryInspection.StoreName}", SimEngine.SmallOptions, scheduler, scheduler, new RecordingListener()))
+        using (var engine =
+            StorageEngine.Open(Disk, $"{Directory}/{DataDirectoryInspection.StoreName}", SimEngine.SmallOptions, scheduler, scheduler, new RecordingListener()))
         {
             var store = engine.CreatePartition(new PartitionId(1), "c"u8);
             for (ulong index = 1; index <= 100; index++)
@@ -62,7 +63,8 @@ internal sealed class InspectionWork : FaultWork
         report.Store!.Tables.Sum(table => table.Records).ShouldBe(100);
         WalInspection.Inspect(Disk, CorruptLog).Problems.Count.ShouldBe(1);
         var entry = new ByteBuffer();
-        WalInspection.Read(Disk, $"{Directory}/{DataDirectoryInspection.LogName}", "", _entry.Address, SoughtRecord.Entry(new PartitionId(1), new LogIndex(1)), entry);
+        WalInspection.Read(Disk, $"{Directory}/{DataDirectoryInspection.LogName}", "", _entry.Address, SoughtRecord.Entry(new PartitionId(1), new LogIndex(1)),
+            entry);
         Convert.ToHexString(entry.Written).ShouldBe(new string('7', 2000));
     }
 

@@ -8,10 +8,13 @@ using KvStore.Tests.Simulation;
 
 namespace KvStore.Tests.Storage.Faults;
 
-/// <summary>Finds the places in KvStore.Core that call <see cref="IFileSystem"/> or <see cref="IFile"/>: all of them in its code, and the one that is calling now.</summary>
+/// <summary>
+/// Finds the places in KvStore.Core that call <see cref="IFileSystem"/> or <see cref="IFile"/>: all of them in its code, and the one that is calling now.
+/// </summary>
 internal static class IoCallSites
 {
-    private const BindingFlags Everything = BindingFlags.DeclaredOnly | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Static | BindingFlags.Instance;
+    private const BindingFlags Everything =
+        BindingFlags.DeclaredOnly | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Static | BindingFlags.Instance;
     private static readonly Assembly Core = typeof(IFileSystem).Assembly;
     private static readonly Dictionary<short, OpCode> OpCodesByValue =
         typeof(OpCodes).GetFields(BindingFlags.Public | BindingFlags.Static).Select(field => (OpCode)field.GetValue(null)!).ToDictionary(code => code.Value);
@@ -74,7 +77,9 @@ internal static class IoCallSites
         var called = method.Module.ResolveMethod(token, types, method.IsGenericMethod ? method.GetGenericArguments() : null)!;
         if (called.DeclaringType != typeof(IFileSystem) && called.DeclaringType != typeof(IFile)) return null;
         if (called.Name == nameof(IFile.DropCached)) return null; // advice to the kernel, which cannot fail
-        return Enum.TryParse<DiskCall>(called.Name, out var call) ? call : called.IsSpecialName ? null : throw new InvalidOperationException($"{called.Name} is no call that the simulated disk counts");
+        return Enum.TryParse<DiskCall>(called.Name, out var call) ? call : called.IsSpecialName
+            ? null
+            : throw new InvalidOperationException($"{called.Name} is no call that the simulated disk counts");
     }
 
     private static (string File, int Line) LineOf(MethodBase method, int offset, MetadataReader symbols)

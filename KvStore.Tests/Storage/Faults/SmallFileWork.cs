@@ -27,7 +27,8 @@ internal sealed class SmallFileWork : FaultWork
         Plan = new BootstrapPlan(9, 16, 3, false, new byte[ClusterFile.SecretBytes]),
     };
 
-    public static Topology Topology => Topology.Form(1, 16, [.. Enumerable.Range(1, 3).Select(i => new ClusterMember { Id = new NodeId((ushort)i), Name = $"n{i}", Address = $"h{i}:1", Incarnation = (ulong)i })]);
+    public static Topology Topology => Topology.Form(1, 16,
+        [.. Enumerable.Range(1, 3).Select(i => new ClusterMember { Id = new NodeId((ushort)i), Name = $"n{i}", Address = $"h{i}:1", Incarnation = (ulong)i })]);
 
     public override void CheckAfterPowerCut()
     {

@@ -24,7 +24,7 @@ internal sealed class WalWork : FaultWork
     public override void CheckAfterPowerCut()
     {
         if (_wal.Log is { } log && _wal.Listener.Failure is not null) CheckStopped(log);
-        _wal.NotePromises();
+        _wal.NoteDurable();
         _wal.Disk = Disk.Crash();
         _wal.Open();
         _wal.Log.ShouldNotBeNull($"{_wal.Report!.Corruption}");
@@ -123,7 +123,7 @@ internal sealed class WalWork : FaultWork
         _wal.Scheduler.RunUntilIdle();
     }
 
-    /// <summary>After it found no room for a spare, the log waits for a second before it tries again.</summary>
+    /// <summary>After it found no disk space for a spare, the log waits for a second before it tries again.</summary>
     private void LookForSpace()
     {
         _wal.Scheduler.Advance(1_000_000_000);
@@ -142,14 +142,14 @@ internal sealed class WalWork : FaultWork
     private void Stop()
     {
         _wal.Log!.Stop();
-        _wal.NotePromises();
+        _wal.NoteDurable();
         if (_wal.Listener.Failure is { } failure) throw new WalFailedException(failure);
     }
 
     /// <summary>The process dies and is started again: the last batches are copied.</summary>
     private void Reopen()
     {
-        _wal.NotePromises();
+        _wal.NoteDurable();
         Open();
     }
 
@@ -161,7 +161,8 @@ internal sealed class WalWork : FaultWork
     /// <summary>A spare of several megabytes is synced in steps; on a full disk a start takes what it gets.</summary>
     private void FillLargeSegment()
     {
-        var large = new WalHarness(12) { Disk = Disk, Directory = "/data/large", Options = new WalOptions { SegmentBytes = 4 << 20, RetentionBytes = 16 << 20 } };
+        var large =
+            new WalHarness(12) { Disk = Disk, Directory = "/data/large", Options = new WalOptions { SegmentBytes = 4 << 20, RetentionBytes = 16 << 20 } };
         Cycle(large);
         Disk.Delete($"{large.Directory}/{WalFormat.SpareName}");
         Disk.CapacityBytes = Disk.UsedBytes + (2 << 20);
@@ -182,7 +183,7 @@ internal sealed class WalWork : FaultWork
         if (log.Listener.Failure is { } failure) throw new WalFailedException(failure);
     }
 
-    /// <summary>A log that failed accepts nothing, promises nothing more, and repeats no sync.</summary>
+    /// <summary>A log that failed accepts nothing, reports nothing more as durable, and repeats no sync.</summary>
     private void CheckStopped(WriteAheadLog log)
     {
         _wal.Listener.Failures.ShouldBe(1);

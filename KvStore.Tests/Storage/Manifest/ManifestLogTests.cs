@@ -8,7 +8,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Storage.Manifest;
 
-/// <summary>The manifest: what was synced is read back, what was not may be cut, what is damaged is said to be.</summary>
+/// <summary>Synced manifest edits are read back, unsynced ones may be truncated, and corruption is reported.</summary>
 public sealed class ManifestLogTests
 {
     private const string Directory = "/m";
@@ -106,7 +106,7 @@ public sealed class ManifestLogTests
     }
 
     [Test]
-    public void An_edit_that_does_not_fit_is_damage()
+    public void An_edit_that_does_not_fit_is_corruption()
     {
         var disk = NewDisk(1);
         using (var log = ManifestLog.Create(disk, Directory, 1, new ManifestState()))
@@ -122,7 +122,7 @@ public sealed class ManifestLogTests
     [TestCase("aaaaaaaa", "zzzzzzzz", "bbbbbbbb", "cccccccc", TestName = "Tables_of_a_level_that_overlap_are_damage")]
     [TestCase("aaaaaaaa", "cccccccc", "zzzzzzzz", "xxxxxxxx", TestName = "A_table_that_ends_before_it_begins_is_damage")]
     [TestCase("aaaaaaaa", "cccccccc", "d", "e", TestName = "A_table_without_whole_keys_is_damage")]
-    public void A_state_that_no_engine_comes_to_is_damage(string smallest, string largest, string nextSmallest, string nextLargest)
+    public void A_state_that_no_engine_can_reach_is_corruption(string smallest, string largest, string nextSmallest, string nextLargest)
     {
         var disk = NewDisk(1);
         var edit = new VersionEdit { NextFileNumber = 3 };
@@ -149,7 +149,8 @@ public sealed class ManifestLogTests
         if (state.Tables.Count > 2) edit.Removed.Add(state.Tables.Keys.ElementAt(random.Next(state.Tables.Count)));
         var id = new PartitionId((ushort)random.Next(4));
         var configuration = state.Partitions.ContainsKey(id) && random.Chance(1, 2) ? null : Records.Value(random, random.Next(5_000));
-        edit.Partitions.Add(new PartitionRecord(id, state.NextGeneration, Records.State((ulong)random.Next(1000)), new LogIndex((ulong)random.Next(9)), configuration) { IsDifferent = random.Chance(1, 5) });
+        edit.Partitions.Add(new PartitionRecord(id, state.NextGeneration, Records.State((ulong)random.Next(1000)), new LogIndex((ulong)random.Next(9)),
+            configuration) { IsDifferent = random.Chance(1, 5) });
         if (random.Chance(1, 2)) edit.Replicas.Add((id, new ReplicaId(state.Replicas.GetValueOrDefault(id).Value + (ulong)random.Next(1, 9))));
         if (state.Partitions.Count > 2) edit.Dropped.Add(state.Partitions.Keys.First(other => other != id));
 

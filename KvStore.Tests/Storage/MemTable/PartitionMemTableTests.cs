@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Storage.MemTable;
 
-/// <summary>Keys that are found by their hash, and sorted when somebody asks.</summary>
+/// <summary>The memtable finds keys by their hash, and sorts them only when a scan needs the order.</summary>
 public sealed unsafe class PartitionMemTableTests
 {
     private readonly ChunkPool _pool = new(1 << 20, poison: true);
@@ -112,7 +112,9 @@ public sealed unsafe class PartitionMemTableTests
         table.Release();
     }
 
-    /// <summary>All slots together take 2 MiB in the end. Keys move to new slots, so the memory that an insert takes shows how many it can have moved.</summary>
+    /// <summary>
+    /// All slots together take 2 MiB in the end. Keys move to new slots, so the memory that an insert takes shows how many it can have moved.
+    /// </summary>
     [Test]
     public void No_insert_moves_more_than_a_small_part_of_the_keys()
     {

@@ -11,7 +11,7 @@ public sealed unsafe class BlockCacheTests
     private const int BlockBytes = 4000;
 
     [Test]
-    public void The_budget_holds_and_what_is_held_stays()
+    public void The_budget_holds_and_pinned_blocks_stay()
     {
         using var cache = new BlockCache(200_000, poison: true);
         var held = Load(cache, 1, 0, counts: true);
@@ -51,7 +51,7 @@ public sealed unsafe class BlockCacheTests
     }
 
     [Test]
-    public void What_is_wanted_again_and_again_survives_a_scan()
+    public void A_frequently_read_block_survives_a_scan()
     {
         using var cache = new BlockCache(400_000, poison: true);
         for (var round = 0; round < 4; round++)
@@ -69,7 +69,7 @@ public sealed unsafe class BlockCacheTests
     }
 
     [Test]
-    public void What_is_used_often_is_hit_more_than_its_share([Values(1, 2, 3)] int seed)
+    public void Hot_blocks_are_hit_more_than_their_share([Values(1, 2, 3)] int seed)
     {
         // Four fifths of the reads go to a fifth of the blocks; a tenth of all fit.
         var random = new Prng((ulong)seed);
@@ -104,7 +104,7 @@ public sealed unsafe class BlockCacheTests
     }
 
     [Test]
-    public void What_is_held_outlives_the_cache()
+    public void A_pinned_block_outlives_the_cache()
     {
         var cache = new BlockCache(100_000, poison: true);
         var held = Load(cache, 1, 1, counts: true);
@@ -115,7 +115,7 @@ public sealed unsafe class BlockCacheTests
     }
 
     [Test]
-    public void No_more_than_half_is_given_away_for_good()
+    public void At_most_half_of_the_budget_is_reserved_permanently()
     {
         using var cache = new BlockCache(100_000, poison: true);
         var kept = new List<BlockRef>();
@@ -134,7 +134,7 @@ public sealed unsafe class BlockCacheTests
 
     /// <summary>As filters do, while what is read again and again fills the rest.</summary>
     [Test]
-    public void What_is_given_away_for_good_takes_its_part_of_the_budget([Values(1, 2, 3)] int seed)
+    public void A_permanent_reservation_counts_against_the_budget([Values(1, 2, 3)] int seed)
     {
         var random = new Prng((ulong)seed);
         using var cache = new BlockCache(32 << 20, poison: true);
@@ -151,9 +151,9 @@ public sealed unsafe class BlockCacheTests
         foreach (var block in kept) cache.EndKeeping(block);
     }
 
-    /// <summary>Many readers that hold what nobody else wants must not keep the main queue from being asked for room.</summary>
+    /// <summary>Many readers that pin cold blocks must not prevent eviction from the main queue.</summary>
     [Test]
-    public void What_is_held_long_takes_no_more_than_its_own_size([Values(1, 2, 3)] int seed)
+    public void A_block_that_is_pinned_for_long_takes_no_more_than_its_own_size([Values(1, 2, 3)] int seed)
     {
         var random = new Prng((ulong)seed);
         using var cache = new BlockCache(4 << 20, poison: true);

@@ -62,7 +62,7 @@ public sealed class BlockTests
 
     /// <summary>Behind a checksum this cannot happen by accident; it must not lead out of bounds all the same.</summary>
     [Test]
-    public void Nonsense_is_refused_or_read_within_bounds([Range(1, 20)] int seed)
+    public void Garbage_is_refused_or_read_within_bounds([Range(1, 20)] int seed)
     {
         var random = new Prng((ulong)seed);
         var keys = Keys(random, 50);

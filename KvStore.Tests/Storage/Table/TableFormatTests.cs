@@ -23,7 +23,9 @@ public sealed class TableFormatTests
         Example(out var table);
         var disk = new SimDisk(1);
         disk.CreateDirectory("/t");
-        disk.SetContent(Path, Convert.FromHexString(string.Concat(DocumentedFormat.Example("Example of a table").Split('\n').Where(line => line.Length > 0).Select(line => line[6..])).Replace(" ", "", StringComparison.Ordinal)));
+        disk.SetContent(Path,
+            Convert.FromHexString(string.Concat(DocumentedFormat.Example("Example of a table").Split('\n').Where(line => line.Length > 0)
+            .Select(line => line[6..])).Replace(" ", "", StringComparison.Ordinal)));
         using var cache = new BlockCache(1 << 20, poison: true);
         using var reader = TableReader.Open(disk, Path, table, cache);
         var key = Key('b');

@@ -8,7 +8,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Storage.Table;
 
-/// <summary>Table files: written, read back, damaged.</summary>
+/// <summary>Writes table files, reads them back, and corrupts them.</summary>
 public sealed class TableTests
 {
     private const string Directory = "/t";
@@ -50,7 +50,7 @@ public sealed class TableTests
     }
 
     [Test]
-    public void Values_that_repeat_take_less_room_than_they_have()
+    public void Repetitive_values_are_compressed()
     {
         var disk = NewDisk();
         var records = DrawRecords(new Prng(4), 1);

@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Storage.Wal;
 
-/// <summary>Bit flips: a torn tail is cut, damage of anything that was known to be durable is reported and nothing is touched.</summary>
+/// <summary>Bit flips: a torn tail is cut, corruption of anything that was known to be durable is reported and nothing is touched.</summary>
 [TestFixture]
 public sealed class WalCorruptionTests
 {
@@ -19,7 +19,7 @@ public sealed class WalCorruptionTests
     }
 
     [Test]
-    public void A_flip_in_the_last_batch_is_damage_once_a_mark_says_that_it_was_durable()
+    public void A_flip_in_the_last_batch_is_corruption_once_a_mark_says_that_it_was_durable()
     {
         var wal = ThreeBatches();
         // The timer that the first batch set finds that others followed, and waits once more.
@@ -34,7 +34,7 @@ public sealed class WalCorruptionTests
     }
 
     [Test]
-    public void A_flip_in_an_earlier_batch_is_damage()
+    public void A_flip_in_an_earlier_batch_is_corruption()
     {
         var wal = ThreeBatches();
         foreach (var offset in Interesting(Page, 1_500)) ShouldBeCorrupt(Flip(wal, 1, offset), 1, 2);
@@ -42,7 +42,7 @@ public sealed class WalCorruptionTests
     }
 
     [Test]
-    public void A_flip_behind_a_batch_is_nothing()
+    public void A_flip_behind_a_batch_is_harmless()
     {
         var wal = ThreeBatches();
         Flip(wal, 1, 3 * Page + 3_000).Report!.LastLsn.ShouldBe(new Lsn(3));
@@ -50,7 +50,7 @@ public sealed class WalCorruptionTests
     }
 
     [Test]
-    public void A_flip_in_a_segment_header_or_its_group_states_is_damage_or_refused()
+    public void A_flip_in_a_segment_header_or_its_group_states_is_corruption_or_refused()
     {
         var wal = ThreeBatches();
         wal.Log!.Stop();
@@ -58,7 +58,8 @@ public sealed class WalCorruptionTests
         wal.Log!.Stop();
         for (ulong segment = 1; segment <= 2; segment++)
         {
-            foreach (var offset in Enumerable.Range(0, 120).Where(i => i is < 8 or > 11).Append(Page - 1)) Flip(wal, segment, offset).Report!.Corruption.ShouldNotBeNull($"segment {segment} offset {offset}");
+            foreach (var offset in Enumerable.Range(0, 120).Where(i => i is < 8 or > 11).Append(Page - 1))
+                Flip(wal, segment, offset).Report!.Corruption.ShouldNotBeNull($"segment {segment} offset {offset}");
             for (var offset = 8; offset < 12; offset++)
                 Should.Throw<WalRefusedException>(() => Flip(wal, segment, offset)).Message.ShouldContain("version");
         }
@@ -67,7 +68,7 @@ public sealed class WalCorruptionTests
     }
 
     [Test]
-    public void A_flip_in_a_batch_of_an_older_segment_is_damage()
+    public void A_flip_in_a_batch_of_an_older_segment_is_corruption()
     {
         var wal = ThreeBatches();
         wal.Log!.Stop();
@@ -76,7 +77,7 @@ public sealed class WalCorruptionTests
     }
 
     [Test]
-    public void A_missing_segment_is_damage_unless_it_is_the_oldest()
+    public void A_missing_segment_is_corruption_unless_it_is_the_oldest()
     {
         var wal = ThreeBatches();
         for (var i = 0; i < 3; i++)
@@ -105,7 +106,7 @@ public sealed class WalCorruptionTests
     /// <summary>It may be the last acknowledged write. Behind the end, it may be what says so.</summary>
     [TestCase(3 * Page + 600, 3)]
     [TestCase(9 * Page, 4)]
-    public void What_the_disk_does_not_give_is_not_taken_for_a_torn_end(int offset, int from)
+    public void An_unreadable_sector_is_not_taken_for_a_torn_tail(int offset, int from)
     {
         var wal = ThreeBatches();
         wal.Disk.LoseSector(WriteAheadLogTests.SegmentPath(1), offset);
@@ -117,7 +118,7 @@ public sealed class WalCorruptionTests
 
     /// <summary>A client can guess everything that a batch of this node would say there, but not the salt of the file.</summary>
     [Test]
-    public void What_would_be_valid_in_another_file_means_nothing()
+    public void A_batch_that_is_valid_in_another_file_is_ignored()
     {
         var wal = ThreeBatches();
         var other = new WalHarness(9);

@@ -3,13 +3,15 @@ using Shouldly;
 
 namespace KvStore.Tests.Storage.Wal;
 
-/// <summary>Random histories of submissions, syncs, power cuts and kills, recovery included; what was promised must come back, and nothing else.</summary>
+/// <summary>
+/// Random histories of submissions, syncs, power cuts and kills, recovery included; what was reported durable must come back, and nothing else.
+/// </summary>
 [TestFixture]
 public sealed class WalCrashTests
 {
     /// <summary>Together the stories must meet what they are for.</summary>
     [TestCaseSource(typeof(StorageSeeds), nameof(StorageSeeds.Counts))]
-    public void What_was_durable_comes_back_after_any_power_cut(int seeds)
+    public void Durable_records_are_recovered_after_any_power_cut(int seeds)
     {
         long cuts = 0, recoveryCuts = 0, torn = 0, recycled = 0, lost = 0;
         for (var seed = StorageSeeds.First; seed < StorageSeeds.First + (ulong)seeds; seed++)
@@ -31,7 +33,8 @@ public sealed class WalCrashTests
             lost += story.LostRecords;
         }
 
-        TestContext.Out.WriteLine($"{seeds} seeds: {cuts} power cuts, {recoveryCuts} in recovery, {torn} torn tails, {recycled} segments recycled, {lost} records lost");
+        TestContext.Out.WriteLine(
+            $"{seeds} seeds: {cuts} power cuts, {recoveryCuts} in recovery, {torn} torn tails, {recycled} segments recycled, {lost} records lost");
         cuts.ShouldBeGreaterThan(seeds);
         recoveryCuts.ShouldBeGreaterThan(seeds / 3);
         torn.ShouldBeGreaterThan(seeds / 12);

@@ -9,7 +9,9 @@ namespace KvStore.Tests.Storage.Wal;
 [TestFixture]
 public sealed class WalFaultTests
 {
-    /// <summary>The crash came while a spare that had been taken had no name of its own yet: on a full disk there is no other file for the first segment.</summary>
+    /// <summary>
+    /// The crash came while a spare that had been taken had no name of its own yet: on a full disk there is no other file for the first segment.
+    /// </summary>
     [Test]
     public void A_start_on_a_full_disk_uses_what_a_crash_left_of_the_segment_to_come()
     {

@@ -11,7 +11,8 @@ namespace KvStore.Tests.Storage.Wal;
 [TestFixture]
 public sealed class WalFormatTests
 {
-    private static readonly WalIdentity Identity = new(UInt128.Parse("000102030405060708090a0b0c0d0e0f", System.Globalization.NumberStyles.HexNumber), new NodeId(7), 0x1122334455667788);
+    private static readonly WalIdentity Identity =
+        new(UInt128.Parse("000102030405060708090a0b0c0d0e0f", System.Globalization.NumberStyles.HexNumber), new NodeId(7), 0x1122334455667788);
 
     [Test]
     public void The_documented_example_is_what_is_written()
@@ -28,7 +29,8 @@ public sealed class WalFormatTests
         disk.SetContent(WriteAheadLogTests.SegmentPath(1), Parse(DocumentedFormat.Example("Write-ahead log"), 64 << 10));
         var scheduler = new SimScheduler(1);
         var replay = new WalModel();
-        var recovery = WriteAheadLog.Open(disk, WalHarness.UsualDirectory, Options(), Identity, new Prng(1), scheduler, scheduler, new WalListenerLog(), replay);
+        var recovery =
+            WriteAheadLog.Open(disk, WalHarness.UsualDirectory, Options(), Identity, new Prng(1), scheduler, scheduler, new WalListenerLog(), replay);
         recovery.Report.LastLsn.ShouldBe(new Lsn(2));
         replay.Groups[3].Log[1].Data.ShouldBe(Convert.ToHexString("hello"u8));
         replay.Groups[3].HardState.ShouldBe(new HardStateRecord(new Term(2), 9, LogIndex.Zero));
@@ -55,7 +57,8 @@ public sealed class WalFormatTests
     {
         var disk = new SimDisk(1);
         var scheduler = new SimScheduler(1);
-        var log = WriteAheadLog.Open(disk, WalHarness.UsualDirectory, Options(), Identity, new Prng(1), scheduler, scheduler, new WalListenerLog(), new WalModel()).Log!;
+        var log = WriteAheadLog.Open(disk, WalHarness.UsualDirectory, Options(), Identity, new Prng(1), scheduler, scheduler, new WalListenerLog(),
+            new WalModel()).Log!;
         var buffer = new WalWriteBuffer();
         buffer.AddEntry(new PartitionId(3), new Term(2), new LogIndex(1), "hello"u8);
         buffer.AddHardState(new PartitionId(3), new HardStateRecord(new Term(2), 9, LogIndex.Zero));

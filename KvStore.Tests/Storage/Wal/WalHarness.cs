@@ -5,7 +5,7 @@ using NUnit.Framework;
 
 namespace KvStore.Tests.Storage.Wal;
 
-/// <summary>A log on a simulated disk, and beside it the plain truth: every record that was submitted, at its LSN.</summary>
+/// <summary>A log on a simulated disk, and a model of it: every record that was submitted, at its LSN.</summary>
 internal sealed class WalHarness(ulong seed)
 {
     public const string UsualDirectory = "/data/wal";
@@ -37,8 +37,8 @@ internal sealed class WalHarness(ulong seed)
     /// <summary>The last LSN of each submission.</summary>
     public SortedSet<ulong> SubmissionEnds { get; } = [0];
 
-    /// <summary>The highest LSN that was ever reported durable and not cut by an accepted damage.</summary>
-    public Lsn Promised { get; private set; }
+    /// <summary>The highest LSN that was ever reported durable and not truncated at an accepted corruption.</summary>
+    public Lsn ReportedDurable { get; private set; }
 
     public Dictionary<PartitionId, LogIndex> Applied { get; } = [];
 
@@ -65,9 +65,11 @@ internal sealed class WalHarness(ulong seed)
         return (last, addresses);
     }
 
-    public static WalRecord Entry(int partition, ulong term, ulong index, string hex) => new(WalRecordType.Entry, new PartitionId((ushort)partition), [term, index], hex);
+    public static WalRecord Entry(int partition, ulong term, ulong index, string hex) =>
+        new(WalRecordType.Entry, new PartitionId((ushort)partition), [term, index], hex);
 
-    public static WalRecord HardState(int partition, ulong term, ulong vote, ulong commit) => new(WalRecordType.HardState, new PartitionId((ushort)partition), [term, vote, commit], "");
+    public static WalRecord HardState(int partition, ulong term, ulong vote, ulong commit) =>
+        new(WalRecordType.HardState, new PartitionId((ushort)partition), [term, vote, commit], "");
 
     public void SetApplied(PartitionId partition, LogIndex through)
     {
@@ -75,14 +77,14 @@ internal sealed class WalHarness(ulong seed)
         Log!.SetApplied(partition, through);
     }
 
-    /// <summary>Takes over what the listener heard. Called before the disk crashes.</summary>
-    public void NotePromises() => Promised = new Lsn(Math.Max(Promised.Value, Listener.Durable.Value));
+    /// <summary>Records the durable LSN that the listener was told. Called before the disk crashes.</summary>
+    public void NoteDurable() => ReportedDurable = new Lsn(Math.Max(ReportedDurable.Value, Listener.Durable.Value));
 
-    /// <summary>After a successful opening: checks it against the truth, which is then cut to what was recovered.</summary>
+    /// <summary>After a successful opening: checks it against the model, which is then cut to what was recovered.</summary>
     public void CheckRecovery()
     {
         var last = Report!.LastLsn;
-        if (last < Promised) Fail($"recovered to LSN {last}, promised {Promised}");
+        if (last < ReportedDurable) Fail($"recovered to LSN {last}, reported durable {ReportedDurable}");
         if (last.Value > (ulong)History.Count) Fail($"recovered to LSN {last}, submitted {History.Count}");
         if (!SubmissionEnds.Contains(last.Value)) Fail($"recovered to LSN {last}, which is within a submission");
         for (var lsn = Report.FirstLsn.Value; lsn <= last.Value; lsn++)
@@ -95,20 +97,22 @@ internal sealed class WalHarness(ulong seed)
 
         History.RemoveRange((int)last.Value, History.Count - (int)last.Value);
         SubmissionEnds.RemoveWhere(end => end > last.Value);
-        Promised = last;
+        ReportedDurable = last;
         CheckGroups(WalModel.Of(History));
     }
 
     private void CheckGroups(WalModel truth)
     {
-        if (!truth.Groups.Keys.SequenceEqual(Replayed.Groups.Keys)) Fail($"groups {string.Join(",", Replayed.Groups.Keys)}, were {string.Join(",", truth.Groups.Keys)}");
+        if (!truth.Groups.Keys.SequenceEqual(Replayed.Groups.Keys))
+            Fail($"groups {string.Join(",", Replayed.Groups.Keys)}, were {string.Join(",", truth.Groups.Keys)}");
         foreach (var (number, group) in truth.Groups)
         {
             var replayed = Replayed.Groups[number];
             if (group.HardState != replayed.HardState) Fail($"p{number} has {replayed.HardState}, had {group.HardState}");
             var applied = Applied.GetValueOrDefault(new PartitionId(number)).Value;
             foreach (var (index, data) in group.Log)
-                if (index > applied && !data.Same(replayed.Log.GetValueOrDefault(index))) Fail($"p{number} entry {index} is {replayed.Log.GetValueOrDefault(index)}, was {data}");
+                if (index > applied && !data.Same(replayed.Log.GetValueOrDefault(index)))
+                    Fail($"p{number} entry {index} is {replayed.Log.GetValueOrDefault(index)}, was {data}");
             foreach (var (index, data) in replayed.Log)
                 if (!data.Same(group.Log.GetValueOrDefault(index))) Fail($"p{number} has entry {index} = {data}, had {group.Log.GetValueOrDefault(index)}");
             foreach (var (index, address) in replayed.Addresses) CheckRead(number, index, address, replayed.Log[index]);

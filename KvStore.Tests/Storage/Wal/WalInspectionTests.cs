@@ -10,7 +10,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Storage.Wal;
 
-/// <summary>Looking at a log without opening it.</summary>
+/// <summary>Inspects a WAL without opening it.</summary>
 public sealed class WalInspectionTests
 {
     [Test]
@@ -28,7 +28,7 @@ public sealed class WalInspectionTests
     }
 
     [Test]
-    public void A_torn_tail_is_told_and_is_no_damage([Range(1, 20)] int seed)
+    public void A_torn_tail_is_reported_and_is_not_corruption([Range(1, 20)] int seed)
     {
         var wal = Filled((ulong)seed, stopped: false);
         wal.Submit(WalHarness.Entry(2, 3, 61, new string('A', 20_000)));
@@ -40,7 +40,7 @@ public sealed class WalInspectionTests
     }
 
     [Test]
-    public void Damage_is_found_where_recovery_finds_it_and_nothing_is_changed([Range(1, 40)] int seed)
+    public void Corruption_is_found_where_recovery_finds_it_and_nothing_is_changed([Range(1, 40)] int seed)
     {
         var wal = Filled((ulong)seed);
         var random = new Prng((ulong)seed);
@@ -55,7 +55,7 @@ public sealed class WalInspectionTests
     }
 
     [Test]
-    public void Damage_behind_damage_is_named_with_what_is_lost()
+    public void A_second_corruption_is_reported_with_the_lost_records()
     {
         var wal = ThreeByThree();
         FlipEntry(wal, 2);
@@ -73,7 +73,7 @@ public sealed class WalInspectionTests
     }
 
     [Test]
-    public void Damage_of_the_oldest_header_hides_nothing_behind_it()
+    public void Corruption_of_the_oldest_header_hides_nothing_behind_it()
     {
         var wal = ThreeByThree();
         wal.Disk.FlipBit(WriteAheadLogTests.SegmentPath(1), 40, 3); // the incarnation
@@ -89,7 +89,7 @@ public sealed class WalInspectionTests
     }
 
     [Test]
-    public void Missing_segments_and_those_of_others_are_named_behind_damage()
+    public void Missing_segments_and_those_of_others_are_named_behind_corruption()
     {
         var wal = ThreeByThree();
         FlipEntry(wal, 1);
@@ -105,7 +105,7 @@ public sealed class WalInspectionTests
 
     /// <summary>The newest segment, of which nothing says where it ends: a batch behind a torn one says only what it knows to be durable.</summary>
     [Test]
-    public void Damage_behind_damage_in_the_newest_segment_is_told_from_its_torn_end()
+    public void A_second_corruption_in_the_newest_segment_is_distinguished_from_a_torn_tail()
     {
         var wal = new WalHarness(7);
         wal.Open();
@@ -141,14 +141,15 @@ public sealed class WalInspectionTests
     /// <summary>After a restart, the newest segment has little but its header, and the one before has what was written last.</summary>
     [TestCase(4, 9)]
     [TestCase(2, 3)]
-    public void A_damaged_header_hides_nothing_before_it(int segment, int readable)
+    public void A_corrupt_header_hides_nothing_before_it(int segment, int readable)
     {
         var wal = ThreeByThree();
         wal.Disk.FlipBit(WriteAheadLogTests.SegmentPath((ulong)segment), 100, 0);
         var replayed = new WalModel();
         var corruption = WalInspection.Replay(wal.Disk, wal.Directory, replayed).Corruption.ShouldNotBeNull();
         replayed.Groups[1].Log.Count.ShouldBe(readable);
-        $"{corruption}".ShouldBe($"{WriteAheadLogTests.SegmentPath((ulong)segment)} at 0: the segment header's checksum is wrong; records from LSN {readable + 1} on may be lost");
+        $"{corruption}".ShouldBe(
+            $"{WriteAheadLogTests.SegmentPath((ulong)segment)} at 0: the segment header's checksum is wrong; records from LSN {readable + 1} on may be lost");
         WalInspection.Inspect(wal.Disk, wal.Directory).Groups.ShouldHaveSingleItem().Last.Value.ShouldBe((ulong)readable);
     }
 
@@ -170,9 +171,9 @@ public sealed class WalInspectionTests
     [Test]
     public void An_empty_directory_is_an_empty_log() => WalInspection.Inspect(new SimDisk(1), "/nowhere").ShouldBe(WalReport.Empty);
 
-    /// <summary>Whatever a power cut leaves of whole nodes can be read: what recovery mends is no problem.</summary>
+    /// <summary>Whatever a power cut leaves of whole nodes can be read: what recovery repairs is no problem.</summary>
     [Test]
-    public void After_a_power_cut_nothing_is_damaged([Range(1, 10)] int seed)
+    public void After_a_power_cut_nothing_is_corrupt([Range(1, 10)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed).Led();
         var value = new string('v', 4000);

@@ -3,7 +3,7 @@ using KvStore.Core.Storage.Wal;
 
 namespace KvStore.Tests.Storage.Wal;
 
-/// <summary>Remembers what the log told.</summary>
+/// <summary>Records the events of the WAL.</summary>
 internal sealed class WalListenerLog : IWalListener
 {
     private readonly Lock _lock = new();

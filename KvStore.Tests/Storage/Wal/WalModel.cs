@@ -73,7 +73,7 @@ internal sealed class GroupModel
 
     public void Append(WalRecord entry, WalAddress address)
     {
-        // Behind a snapshot that the log was never told of, it begins anew.
+        // Behind a snapshot that the log was never told of, it starts again.
         if (entry.Numbers[1] > LastIndex + 1) CutFrom(0);
         if (Log.Count == 0 && entry.Numbers[1] != LastIndex + 1) _base = (entry.Numbers[1] - 1, null);
         LastIndex = entry.Numbers[1];

@@ -6,7 +6,7 @@ using NUnit.Framework;
 
 namespace KvStore.Tests.Storage.Wal;
 
-/// <summary>Figures, not verdicts: run it in a Release build on the disk of interest (TMPDIR).</summary>
+/// <summary>Measures, and asserts nothing. Run it in a Release build on the disk of interest (TMPDIR).</summary>
 [TestFixture]
 [Explicit("Measures; asserts nothing about time.")]
 public sealed class WalSpeed
@@ -73,7 +73,9 @@ public sealed class WalSpeed
         var allocated = GC.GetAllocatedBytesForCurrentThread() - before;
         while (log.Durable < log.LastSubmitted) Thread.Yield();
         var seconds = Stopwatch.GetElapsedTime(start).TotalSeconds;
-        TestContext.Out.WriteLine($"append: {TotalBytes / seconds / 1e6:F0} MB/s, {index / seconds:F0} records/s, {log.Statistics.Batches} batches, {(double)allocated / index:F2} bytes allocated per record by the submitter");
+        TestContext.Out.WriteLine(
+            $"append: {TotalBytes / seconds / 1e6:F0} MB/s, {index / seconds:F0} records/s, {log.Statistics.Batches} batches, "
+            + $"{(double)allocated / index:F2} bytes allocated per record by the submitter");
         return index;
     }
 
@@ -83,7 +85,8 @@ public sealed class WalSpeed
         var start = Stopwatch.GetTimestamp();
         using var log = Open(directory, counter);
         var seconds = Stopwatch.GetElapsedTime(start).TotalSeconds;
-        TestContext.Out.WriteLine($"recover: {counter.Records} of {records} records, {counter.Bytes / seconds / 1e6:F0} MB/s of payload, {seconds * 1000:F0} ms");
+        TestContext.Out.WriteLine(
+            $"recover: {counter.Records} of {records} records, {counter.Bytes / seconds / 1e6:F0} MB/s of payload, {seconds * 1000:F0} ms");
     }
 
     private static WriteAheadLog Open(string directory, Counter counter) => WriteAheadLog.Open(

@@ -52,7 +52,7 @@ internal sealed class WalStory
                 PowerCuts++;
             }
 
-            _harness.NotePromises();
+            _harness.NoteDurable();
             RecycledSegments += (int)_harness.Log!.Statistics.SegmentsRecycled;
             _harness.Disk = _random.Chance(1, 3) ? _harness.Disk.Kill() : _harness.Disk.Crash();
         }
@@ -69,7 +69,7 @@ internal sealed class WalStory
             {
                 var submitted = _harness.History.Count;
                 _harness.Open();
-                if (_harness.Log is null) throw new AssertionException($"taken for damaged: {_harness.Report!.Corruption}");
+                if (_harness.Log is null) throw new AssertionException($"reported as corrupt: {_harness.Report!.Corruption}");
                 _harness.CheckRecovery();
                 if (_harness.Report!.TornBytes > 0) TornTails++;
                 LostRecords += submitted - _harness.History.Count;
@@ -85,7 +85,7 @@ internal sealed class WalStory
         }
     }
 
-    /// <summary>Goes on where the recovered log ends.</summary>
+    /// <summary>Continues where the recovered log ends.</summary>
     private void TakeOver()
     {
         _durable = WalModel.Of(_harness.History);

@@ -64,14 +64,15 @@ public sealed class WriteAheadLogTests
     }
 
     [Test]
-    public void A_damaged_record_is_never_returned()
+    public void A_corrupt_record_is_never_returned()
     {
         var wal = Opened();
         var (_, addresses) = wal.Submit(WalHarness.Entry(1, 3, 1, new string('A', 6_000)));
         wal.Scheduler.RunUntilIdle();
         for (var at = 0; at < WalRecordHeader.Bytes + WalRecordHeader.EntryPrefixBytes + 3_000; at++)
         {
-            if (at is >= WalRecordHeader.Bytes and < WalRecordHeader.Bytes + 8) at += 8; // Damage of the term shows only in the checksum, as the data's does.
+            // Corruption of the term shows only in the checksum, as the data's does.
+            if (at is >= WalRecordHeader.Bytes and < WalRecordHeader.Bytes + 8) at += 8;
             wal.Disk.FlipBit(SegmentPath(1), addresses[0].Offset + at, at % 8);
             Should.Throw<CorruptionException>(() => Read(wal, addresses[0], 1, 1), $"byte {at}");
             wal.Disk.FlipBit(SegmentPath(1), addresses[0].Offset + at, at % 8);
@@ -92,9 +93,9 @@ public sealed class WriteAheadLogTests
         Reopened(wal).Replayed.Groups[1].Log.Count.ShouldBe(4);
     }
 
-    /// <summary>Whoever keeps the data of a large entry has the log's own copy: what is logged before and after it must leave that alone.</summary>
+    /// <summary>A caller that keeps the data of a large entry has the log's own copy: what is logged before and after it must leave that alone.</summary>
     [Test]
-    public void The_data_of_a_large_entry_stays_as_it_is_while_the_log_goes_on([Values(20_000, 3 << 20)] int bytes)
+    public void The_data_of_a_large_entry_is_unchanged_by_later_appends([Values(20_000, 3 << 20)] int bytes)
     {
         var wal = new WalHarness(1) { Options = new WalOptions { SegmentBytes = 4 << 20 } };
         wal.Open();
@@ -192,7 +193,7 @@ public sealed class WriteAheadLogTests
         wal.Listener.Failure.ShouldBeNull();
     }
 
-    /// <summary>The budget says how much may be kept for others, not how much must be: on a small disk nobody could write again.</summary>
+    /// <summary>The budget says how much may be kept for others, not how much must be: on a small disk no write would succeed again.</summary>
     [Test]
     public void While_the_disk_lacks_space_the_log_gives_up_as_much_as_is_missing()
     {
@@ -251,7 +252,8 @@ public sealed class WriteAheadLogTests
         wal.Listener.PinnedBy.ShouldContain(new PartitionId(2));
 
         var (_, addresses) = wal.Submit(
-            [new WalRecord(WalRecordType.Truncate, new PartitionId(2), [5], ""), .. Enumerable.Range(5, 6).Select(i => WalHarness.Entry(2, 1, (ulong)i, $"{i:X2}"))]);
+            [new WalRecord(WalRecordType.Truncate, new PartitionId(2), [5], ""),
+                .. Enumerable.Range(5, 6).Select(i => WalHarness.Entry(2, 1, (ulong)i, $"{i:X2}"))]);
         wal.Scheduler.RunUntilIdle();
         wal.SetApplied(P1, new LogIndex(1001));
         wal.Scheduler.RunUntilIdle();
@@ -306,7 +308,7 @@ public sealed class WriteAheadLogTests
     }
 
     [Test]
-    public void What_may_live_only_in_the_page_cache_is_written_again_before_the_log_is_open()
+    public void Batches_that_may_be_only_in_the_page_cache_are_rewritten_before_the_log_opens()
     {
         var wal = Opened();
         wal.Submit(WalHarness.Entry(1, 1, 1, "01"));
@@ -319,7 +321,7 @@ public sealed class WriteAheadLogTests
     }
 
     [Test]
-    public void A_cut_tail_never_comes_back()
+    public void A_truncated_tail_never_comes_back()
     {
         var wal = Opened();
         wal.Submit(WalHarness.Entry(1, 1, 1, "01"));
@@ -377,7 +379,7 @@ public sealed class WriteAheadLogTests
         Should.Throw<WalRefusedException>(wal.Open).Message.ShouldContain("version 3; this release knows version 1");
     }
 
-    /// <summary>A record that nobody understands would be lost by a start: here the effect of an entry.</summary>
+    /// <summary>A record that this release does not understand would be lost by a start: here the effect of an entry.</summary>
     [Test]
     public void A_record_of_unknown_type_refuses_the_start_and_changes_nothing()
     {
@@ -402,7 +404,8 @@ public sealed class WriteAheadLogTests
             var data = new System.Buffers.ArrayBufferWriter<byte>();
             wal.Log.ReadDetachedWrite(addresses[0], P1, 7, data).ShouldBe(3);
             data.WrittenSpan.ToArray().ShouldBe([1, 2, 3]);
-            Should.Throw<KvStore.Core.Io.CorruptionException>(() => wal.Log.ReadDetachedWrite(addresses[0], P1, 8, data)).Message.ShouldContain("detached write 8 of p1");
+            Should.Throw<KvStore.Core.Io.CorruptionException>(() => wal.Log.ReadDetachedWrite(addresses[0], P1, 8, data))
+                .Message.ShouldContain("detached write 8 of p1");
             wal.Scheduler.RunUntilIdle(); // the second time from the disk
         }
     }
@@ -432,7 +435,8 @@ public sealed class WriteAheadLogTests
     {
         var names = disk.List(WalHarness.UsualDirectory);
         names.ShouldBe(before.List(WalHarness.UsualDirectory));
-        foreach (var path in names.Select(name => $"{WalHarness.UsualDirectory}/{name}")) disk.Content(path).AsSpan().SequenceEqual(before.Content(path)).ShouldBeTrue(path);
+        foreach (var path in names.Select(name => $"{WalHarness.UsualDirectory}/{name}"))
+            disk.Content(path).AsSpan().SequenceEqual(before.Content(path)).ShouldBeTrue(path);
     }
 
     internal static string SegmentPath(ulong number) => $"{WalHarness.UsualDirectory}/{WalFormat.SegmentName(number)}";
@@ -446,7 +450,7 @@ public sealed class WriteAheadLogTests
 
     private static WalHarness Reopened(WalHarness wal)
     {
-        wal.NotePromises();
+        wal.NoteDurable();
         wal.Disk = wal.Disk.Crash();
         wal.Open();
         wal.CheckRecovery();
