@@ -13,22 +13,24 @@ internal sealed class ChaosTests
 {
     private const string SeedVariable = "KVD_CHAOS_SEED";
 
-    /// <summary>The kinds that say most in a short time. How long each lasts the seed decides.</summary>
+    /// <summary>These fault kinds find the most in a short run. The seed decides how long each lasts.</summary>
     [Test]
-    public void Real_processes_keep_their_promises_under_faults() => Check(
-        "--seconds 40", ChaosFaultKind.KillPrimary, ChaosFaultKind.IsolateFromPeers, ChaosFaultKind.PausePrimary, ChaosFaultKind.PowerCut, ChaosFaultKind.Deafen, ChaosFaultKind.DiskFull);
+    public void Real_processes_keep_their_guarantees_under_faults() => Check(
+        "--seconds 40", ChaosFaultKind.KillPrimary, ChaosFaultKind.IsolateFromPeers, ChaosFaultKind.PausePrimary, ChaosFaultKind.PowerCut,
+        ChaosFaultKind.Deafen, ChaosFaultKind.DiskFull);
 
     [Test]
-    public void Nobody_notices_that_nodes_come_and_go() => Check("--seconds 20 --partitions 64", ChaosFaultKind.Join, ChaosFaultKind.Leave, ChaosFaultKind.ReplaceDead);
+    public void Clients_do_not_notice_membership_changes() =>
+        Check("--seconds 20 --partitions 64", ChaosFaultKind.Join, ChaosFaultKind.Leave, ChaosFaultKind.ReplaceDead);
 
-    /// <summary>Long enough for nodes to take writes by themselves, which they do after three seconds.</summary>
+    /// <summary>The split lasts long enough for detached writes, which nodes accept after three seconds.</summary>
     [Test]
     public void Writes_on_both_sides_of_a_split_leave_a_trace() => Check("--sequence splits --seconds 8", ["isolate-from-peers", "isolate-all-from-peers"]);
 
     private static void Check(string options, params ChaosFaultKind[] kinds) =>
         Check($"{options} --nodes 3 --faults {string.Join(',', kinds.Select(ChaosFault.NameOf))} --in-order", [.. kinds.Take(2).Select(ChaosFault.NameOf)]);
 
-    /// <param name="faults">Must have come.</param>
+    /// <param name="faults">The faults that the run must have injected.</param>
     private static void Check(string options, string[] faults)
     {
         if (ChaosSandbox.BlockedReason() is { } blockedReason) Assert.Ignore(blockedReason);

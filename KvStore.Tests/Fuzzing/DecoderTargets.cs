@@ -2,7 +2,7 @@ using KvStore.Tests.Fuzzing.Targets;
 
 namespace KvStore.Tests.Fuzzing;
 
-/// <summary>Everything that is attacked.</summary>
+/// <summary>All fuzz targets.</summary>
 internal static class DecoderTargets
 {
     public static IReadOnlyList<IDecoderTarget> All { get; } =

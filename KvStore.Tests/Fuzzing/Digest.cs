@@ -5,7 +5,7 @@ using KvStore.Core.Primitives;
 
 namespace KvStore.Tests.Fuzzing;
 
-/// <summary>Gathers what a decoder gave that has no encoder: numbers and bytes, in order.</summary>
+/// <summary>Collects the output of a decoder that has no encoder: numbers and bytes, in order.</summary>
 internal sealed class Digest
 {
     private readonly ArrayBufferWriter<byte> _bytes = new();

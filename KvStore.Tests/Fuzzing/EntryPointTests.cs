@@ -17,7 +17,7 @@ namespace KvStore.Tests.Fuzzing;
 public sealed partial class EntryPointTests
 {
     /// <summary>"Type.Method" or "Type" for all of a type.</summary>
-    private static readonly Dictionary<string, string> NotAttacked = new()
+    private static readonly Dictionary<string, string> NotFuzzed = new()
     {
         ["PeerProof.Matches"] = "compares two byte strings of any length and decodes nothing",
         ["WalInspection.Replay"] = "reads as WalInspection.Inspect does, which is a target",
@@ -60,15 +60,16 @@ public sealed partial class EntryPointTests
 
     private static readonly HashSet<Type> Sources =
     [
-        typeof(ReadOnlySpan<byte>), typeof(ReadOnlySpan<char>), typeof(ReadOnlyMemory<byte>), typeof(ReadOnlySequence<byte>), typeof(byte[]), typeof(string), typeof(string[]),
+        typeof(ReadOnlySpan<byte>), typeof(ReadOnlySpan<char>), typeof(ReadOnlyMemory<byte>), typeof(ReadOnlySequence<byte>), typeof(byte[]), typeof(string),
+        typeof(string[]),
         typeof(WireReader), typeof(Frame), typeof(IFile), typeof(IFileSystem), typeof(ConfigSources),
     ];
 
     [Test]
-    public void Every_decoder_is_attacked()
+    public void Every_decoder_is_fuzzed()
     {
         var covered = DecoderTargets.All.SelectMany(target => target.Covers).ToHashSet();
-        var forgotten = Decoders().Where(method => !NamesOf(method).Any(name => covered.Contains(name) || NotAttacked.ContainsKey(name)));
+        var forgotten = Decoders().Where(method => !NamesOf(method).Any(name => covered.Contains(name) || NotFuzzed.ContainsKey(name)));
         forgotten.Select(method => NamesOf(method)[0]).Distinct().Order(StringComparer.Ordinal).ShouldBeEmpty();
     }
 
@@ -77,7 +78,8 @@ public sealed partial class EntryPointTests
     public void Every_name_is_that_of_a_type_or_a_method()
     {
         var types = Types().ToLookup(type => type.Name);
-        var names = DecoderTargets.All.SelectMany(target => target.Covers.Select(name => (target.Name, Covered: name))).Concat(NotAttacked.Keys.Select(name => (Name: "exception", Covered: name)));
+        var names = DecoderTargets.All.SelectMany(target => target.Covers.Select(name => (target.Name, Covered: name)))
+            .Concat(NotFuzzed.Keys.Select(name => (Name: "exception", Covered: name)));
         names.Where(n => !Exists(types, n.Covered)).ShouldBeEmpty();
     }
 
@@ -88,7 +90,8 @@ public sealed partial class EntryPointTests
     public void A_decoder_is_known_by_its_name(string name, bool isDecoder) => DecoderName().IsMatch(name).ShouldBe(isDecoder);
 
     private static IEnumerable<Type> Types() =>
-        ((Type[])[typeof(Frame), typeof(WriteAheadLog), typeof(KvdConfig)]).SelectMany(type => type.Assembly.GetTypes()).Where(type => type.Namespace?.StartsWith("KvStore", StringComparison.Ordinal) == true);
+        ((Type[])[typeof(Frame), typeof(WriteAheadLog), typeof(KvdConfig)]).SelectMany(type => type.Assembly.GetTypes())
+            .Where(type => type.Namespace?.StartsWith("KvStore", StringComparison.Ordinal) == true);
 
     private static IEnumerable<MethodInfo> Decoders() =>
         from type in Types()
@@ -110,6 +113,7 @@ public sealed partial class EntryPointTests
 
     private static Type Plain(Type type) => type.IsByRef ? type.GetElementType()! : type;
 
-    [GeneratedRegex("^(Try)?(Decode|Decompress|Read|Parse|Open|Load|Take|Recover|Inspect|Verify|Peek|Check|Ingest|Restore|MayContain|AddressIn|EntryAt|Receive)(?![a-z])")]
+    [GeneratedRegex(
+        "^(Try)?(Decode|Decompress|Read|Parse|Open|Load|Take|Recover|Inspect|Verify|Peek|Check|Ingest|Restore|MayContain|AddressIn|EntryAt|Receive)(?![a-z])")]
     private static partial Regex DecoderName();
 }

@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace KvStore.Tests.Fuzzing;
 
-/// <summary>An input that breaks a promise.</summary>
+/// <summary>An input that violates an invariant.</summary>
 internal sealed record Finding(string Target, int Seed, long Iteration, byte[] Input, string Problem)
 {
     public override string ToString() =>
@@ -14,7 +14,7 @@ internal sealed record Finding(string Target, int Seed, long Iteration, byte[] I
 internal sealed record FuzzReport(long Inputs, int Features, int CorpusInputs, Finding? Finding);
 
 /// <summary>
-/// Attacks one target for a time. The corpus begins with valid inputs and grows by every input whose feature was not met before: coverage
+/// Fuzzes one target for a time. The corpus begins with valid inputs and grows by every input whose feature was not met before: coverage
 /// without instrumented code, and the same from a seed on every machine. The inputs follow from the seed alone; the time says how many.
 /// </summary>
 internal sealed class FuzzRun(IDecoderTarget target, int seed)
@@ -89,6 +89,6 @@ internal sealed class FuzzRun(IDecoderTarget target, int seed)
         return null;
     }
 
-    /// <summary>What came last is what the target has not been asked much about.</summary>
+    /// <summary>The newest inputs are preferred, because they have been mutated least.</summary>
     private byte[] Pick() => _random.Next(3) == 0 ? _corpus[^(1 + _random.Next(Math.Min(16, _corpus.Count)))] : _corpus[_random.Next(_corpus.Count)];
 }

@@ -5,8 +5,8 @@ using Shouldly;
 namespace KvStore.Tests.Fuzzing;
 
 /// <summary>
-/// Every decoder under attack for its share of <c>KVD_FUZZ_SECONDS</c> (30 for all of them together), from the seed <c>KVD_FUZZ_SEED</c>
-/// (1 if not given; `./build.sh fuzz` draws one); <c>KVD_FUZZ_TARGET</c> names those to attack, separated by commas, instead of all.
+/// Fuzzes every decoder for its share of <c>KVD_FUZZ_SECONDS</c> (30 for all of them together), from the seed <c>KVD_FUZZ_SEED</c>
+/// (1 if not given; `./build.sh fuzz` draws one); <c>KVD_FUZZ_TARGET</c> names the targets to fuzz, separated by commas, instead of all.
 /// </summary>
 public sealed class FuzzTests
 {
@@ -25,7 +25,7 @@ public sealed class FuzzTests
 
     [TestCaseSource(nameof(Attacked))]
     [Slow]
-    public void A_decoder_keeps_its_promises(string name)
+    public void A_decoder_keeps_its_invariants(string name)
     {
         var target = DecoderTargets.All.Single(t => t.Name == name);
         var report = new FuzzRun(target, Seed).Run(TimeSpan.FromSeconds(Seconds / Attacked.Count()));
@@ -34,7 +34,7 @@ public sealed class FuzzTests
     }
 
     [TestCaseSource(nameof(Names))]
-    public void What_the_encoder_writes_is_read(string name)
+    public void Valid_inputs_are_decoded(string name)
     {
         var target = DecoderTargets.All.Single(t => t.Name == name);
         var random = new Random(Seed);
@@ -50,7 +50,7 @@ public sealed class FuzzTests
     }
 
     [TestCaseSource(typeof(KeptInputs), nameof(KeptInputs.All))]
-    public void What_broke_a_promise_once_does_not_again(string name, string line)
+    public void Inputs_that_once_found_a_bug_pass(string name, string line)
     {
         var target = DecoderTargets.All.Single(t => t.Name == name);
         if (Trial.Run(target, KeptInputs.BytesOf(line)).Problem is { } problem) Assert.Fail($"{name}: {line}\n{problem}");

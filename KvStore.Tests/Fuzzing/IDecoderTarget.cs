@@ -1,11 +1,11 @@
 namespace KvStore.Tests.Fuzzing;
 
-/// <summary>A decoder under attack: where valid inputs come from, what decoding means, and what the decoder promises.</summary>
+/// <summary>A fuzz target: where valid inputs come from, what decoding means, and which invariants the decoder keeps.</summary>
 internal interface IDecoderTarget
 {
     string Name { get; }
 
-    /// <summary>The methods that it attacks, as "Type.Method": see <see cref="EntryPointTests"/>.</summary>
+    /// <summary>The methods that it covers, as "Type.Method": see <see cref="EntryPointTests"/>.</summary>
     IReadOnlyList<string> Covers { get; }
 
     /// <summary>What was decoded can be encoded again: decoding <see cref="Decoded.Meaning"/> must give the same meaning.</summary>
@@ -29,7 +29,9 @@ internal interface IDecoderTarget
 
 /// <summary>What an input meant.</summary>
 /// <param name="Shape">Coarse: an input of a shape that was not met before is worth changing further.</param>
-/// <param name="Meaning">All that was decoded, encoded again where there is an encoder; else a digest. Null if the decoder refused without an exception.</param>
+/// <param name="Meaning">
+/// All that was decoded, encoded again where there is an encoder; else a digest. Null if the decoder refused without an exception.
+/// </param>
 internal readonly record struct Decoded(string Shape, byte[]? Meaning)
 {
     public static readonly Decoded Refused = new("refused", null);

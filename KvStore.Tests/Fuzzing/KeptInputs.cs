@@ -3,7 +3,7 @@ using NUnit.Framework;
 
 namespace KvStore.Tests.Fuzzing;
 
-/// <summary>Inputs that once broke a promise, one a line in Golden/fuzz/TARGET.txt: the bytes as text, then what it was about.</summary>
+/// <summary>Inputs that once found a bug, one a line in Golden/fuzz/TARGET.txt: the bytes as text, then what it was about.</summary>
 internal static class KeptInputs
 {
     private const string Packed = "gz:";
@@ -14,7 +14,8 @@ internal static class KeptInputs
     public static IEnumerable<TestCaseData> All =>
         System.IO.Directory.EnumerateFiles(Directory, "*.txt").Order(StringComparer.Ordinal).SelectMany(path => File.ReadLines(path)
             .Where(line => line.Length > 0)
-            .Select((line, number) => new TestCaseData(Path.GetFileNameWithoutExtension(path), line).SetArgDisplayNames(Path.GetFileNameWithoutExtension(path), $"{number + 1}")));
+            .Select((line, number) => new TestCaseData(Path.GetFileNameWithoutExtension(path), line)
+            .SetArgDisplayNames(Path.GetFileNameWithoutExtension(path), $"{number + 1}")));
 
     /// <summary>Hexadecimal digits, or for what is long base64 of its gzip.</summary>
     public static string TextOf(byte[] input)

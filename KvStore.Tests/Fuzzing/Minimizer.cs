@@ -2,7 +2,10 @@ using System.Diagnostics;
 
 namespace KvStore.Tests.Fuzzing;
 
-/// <summary>Makes an input that breaks a promise shorter and plainer while it still does (Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input", 2002, without its recombination).</summary>
+/// <summary>
+/// Makes a failing input shorter and simpler while it still fails (Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input", 2002, without
+/// its recombination).
+/// </summary>
 internal sealed class Minimizer(IDecoderTarget target)
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);

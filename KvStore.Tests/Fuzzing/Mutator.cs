@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 
 namespace KvStore.Tests.Fuzzing;
 
-/// <summary>Changes inputs as damage and malice do. Everything follows from the generator that it is given.</summary>
+/// <summary>Mutates inputs as corruption or a hostile peer would. Everything follows from the generator that it is given.</summary>
 internal sealed class Mutator(Random random)
 {
     private const int LongestInput = 64 << 10;
@@ -119,7 +119,7 @@ internal sealed class Mutator(Random random)
         return bytes;
     }
 
-    /// <summary>Half of the time where something stands: files are mostly zeros.</summary>
+    /// <summary>Prefers a non-zero byte half of the time, because files are mostly zeros.</summary>
     private int At(byte[] bytes)
     {
         var at = random.Next(bytes.Length);

@@ -5,7 +5,7 @@ namespace KvStore.Tests.Fuzzing;
 
 /// <summary>What became of one input.</summary>
 /// <param name="Feature">Inputs with the same feature did the same: the shape that was decoded, or how the input was refused.</param>
-/// <param name="Problem">Which promise was broken; null if none.</param>
+/// <param name="Problem">Which invariant was violated; null if none.</param>
 internal readonly record struct Verdict(string Feature, string? Problem);
 
 /// <summary>

@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Ring;
 
-/// <summary>When a cluster begins to use what a newer release can do. Here, the older one has level 0.</summary>
+/// <summary>Tests when a cluster raises its feature level. The older release has level 0 here.</summary>
 public sealed class UpgradeTests
 {
     private const long HourMs = 3_600_000;
@@ -15,7 +15,7 @@ public sealed class UpgradeTests
     private static readonly Topology s_old = Topology.Form(1, 16, Clusters.Of(3), level: new FeatureLevel(0, "0.0"));
 
     [Test]
-    public void An_operator_ends_the_way_back_when_all_members_run_the_newer_release()
+    public void An_operator_can_finalize_when_all_members_run_the_newer_release()
     {
         Refused(Sight(1, 1, 0)).ShouldBe("n3 runs an older release than other members. Upgrade it first");
         Refused(Sight(1, 0, 1) with { Down = [new NodeId(3)] }).ShouldBe("n3 cannot be reached, and may still have the older release. Start it first");
@@ -24,12 +24,12 @@ public sealed class UpgradeTests
         var raised = Upgrade.Finalize(s_old, Sight(1, 1, 1));
         raised.Level.ShouldBe(FeatureLevel.Newest);
         Upgrade.Finalize(raised, Sight(1, 1, 1)).ShouldBeSameAs(raised);
-        Upgrade.Finalize(s_old, Sight(0, 0, 0)).ShouldBeSameAs(s_old, "nobody can do more");
+        Upgrade.Finalize(s_old, Sight(0, 0, 0)).ShouldBeSameAs(s_old, "no member supports a higher level");
         raised.Next(Clusters.Of(4)).Level.ShouldBe(FeatureLevel.Newest, "it never falls");
     }
 
     [Test]
-    public void The_way_back_ends_by_itself_after_a_week_of_full_hours()
+    public void An_upgrade_is_finalized_automatically_after_a_week_of_full_hours()
     {
         var topology = s_old;
         HasNews(topology, 1, 1, 0).ShouldBeFalse("one is older");
@@ -47,7 +47,7 @@ public sealed class UpgradeTests
 
         Upgrade.Count(topology, Sight(1, 1, 1)).Level.ShouldBe(FeatureLevel.Newest);
 
-        // Somebody installs the older release again.
+        // An operator installs the older release again.
         HasNews(topology, 0, 1, 1).ShouldBeTrue();
         Upgrade.Count(topology, Sight(0, 1, 1)).Level.ShouldBe(s_old.Level);
     }

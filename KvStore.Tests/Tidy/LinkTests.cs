@@ -35,7 +35,8 @@ public sealed partial class LinkTests
             var (path, anchor) = target.IndexOf('#') is var at && at >= 0 ? (target[..at], target[(at + 1)..]) : (target, "");
             var file = path.Length == 0 ? page : Path.Combine(Path.GetDirectoryName(page)!, path);
             var isFile = path.Length == 0 || File.Exists(file);
-            if ((isFile || Directory.Exists(file)) && (anchor.Length == 0 || isFile && Anchors(path.Length == 0 ? text : File.ReadAllText(file)).Contains(anchor))) continue;
+            if ((isFile || Directory.Exists(file))
+                && (anchor.Length == 0 || isFile && Anchors(path.Length == 0 ? text : File.ReadAllText(file)).Contains(anchor))) continue;
             yield return $"{Path.GetRelativePath(SourceFiles.Root, page)}: {target}";
         }
     }

@@ -4,11 +4,12 @@ using Shouldly;
 
 namespace KvStore.Tests.Tidy;
 
-/// <summary>An alert on a metric that does not exist never rings.</summary>
+/// <summary>An alert on a metric that does not exist never fires.</summary>
 public sealed partial class MetricNameTests
 {
     private static readonly HashSet<string> s_exported =
-        [.. SourceFiles.With(".cs").Where(file => file.Path.StartsWith("KvStore.Daemon/Diagnostics/", StringComparison.Ordinal)).SelectMany(file => Quoted().Matches(file.Text)).Select(match => match.Groups[1].Value)];
+        [.. SourceFiles.With(".cs").Where(file => file.Path.StartsWith("KvStore.Daemon/Diagnostics/", StringComparison.Ordinal))
+            .SelectMany(file => Quoted().Matches(file.Text)).Select(match => match.Groups[1].Value)];
 
     [TestCase("packaging/monitoring/alerts.yml")]
     [TestCase("packaging/monitoring/alerts-test.yml")]
@@ -36,7 +37,8 @@ public sealed partial class MetricNameTests
 
     /// <summary>A histogram has three series for each name.</summary>
     private static IEnumerable<string> Unknown(string text) =>
-        Name().Matches(text).Select(match => match.Value).Distinct().Where(name => !s_exported.Contains(name) && !s_exported.Contains(OfHistogram().Replace(name, "_seconds")));
+        Name().Matches(text).Select(match => match.Value).Distinct()
+            .Where(name => !s_exported.Contains(name) && !s_exported.Contains(OfHistogram().Replace(name, "_seconds")));
 
     [GeneratedRegex("\"(kvd_[a-z_]+)\"")]
     private static partial Regex Quoted();

@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Tidy;
 
-/// <summary>The hunt for planted bugs takes long, and would say it late.</summary>
+/// <summary>Checks the planted bugs' source text quickly, because the full search would report a mismatch late.</summary>
 public sealed class PlantedBugTests
 {
     [Test]

@@ -9,7 +9,9 @@ internal static class SourceFiles
 
     public static string Root => RootDirectory.Value;
 
-    /// <summary>Every file of the given extension under the project directories, in ordinal order, without build output. Paths use '/' and begin with the project.</summary>
+    /// <summary>
+    /// Every file of the given extension under the project directories, in ordinal order, without build output. Paths use '/' and begin with the project.
+    /// </summary>
     public static IReadOnlyList<SourceFile> With(string extension) =>
     [
         .. Directory.GetDirectories(Root, "KvStore.*")

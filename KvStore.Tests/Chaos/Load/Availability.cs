@@ -8,7 +8,7 @@ internal readonly record struct Gap(int Partition, long FromNs, long UntilNs)
     public double Seconds => (UntilNs - FromNs) / 1e9;
 }
 
-/// <summary>When strong writes succeeded, partition by partition. Any thread.</summary>
+/// <summary>Records when strong writes succeeded on each partition. Thread-safe.</summary>
 internal sealed class Availability
 {
     /// <summary>Shorter pauses than this are not worth keeping.</summary>
@@ -26,7 +26,7 @@ internal sealed class Availability
         Array.Fill(_lastNs, nowNs);
     }
 
-    /// <param name="nowNs">Those that are open are counted until now.</param>
+    /// <param name="nowNs">The time at which open gaps are cut off.</param>
     public IReadOnlyList<Gap> GapsUntil(long nowNs)
     {
         lock (_gate) return [.. _gaps, .. _lastNs.Select((last, partition) => new Gap(partition, last, nowNs)).Where(gap => nowNs - gap.FromNs >= MinGapNs)];

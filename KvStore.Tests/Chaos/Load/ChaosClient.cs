@@ -9,7 +9,7 @@ using KvStore.Tests.Simulation.Runs;
 
 namespace KvStore.Tests.Chaos.Load;
 
-/// <summary>How a client asks.</summary>
+/// <summary>How a client paces its requests.</summary>
 internal enum Temper
 {
     Patient,
@@ -18,9 +18,9 @@ internal enum Temper
 }
 
 /// <summary>
-/// A client that asks, waits for the answer, pauses and asks again, through <see cref="KvClient"/>; a hasty one asks again without waiting, and
-/// has little patience: who waits has nothing under way while leadership changes but what hangs. A steady one waits for as long as the cluster
-/// may need, so none of its requests may fail without a reason. Its choices follow from its stream of randomness.
+/// A client that sends a request through <see cref="KvClient"/>, waits for the answer, pauses and repeats. A hasty client does not wait, and has a short
+/// timeout, so that it has fresh requests in flight while leadership changes. A steady client waits as long as the cluster may need, so none of its requests
+/// may fail without a fault. Its choices follow from its random stream.
 /// </summary>
 internal sealed class ChaosClient(int number, Temper temper, KvClient client, KeySpace keys, ChaosHistory history, ChaosJournal journal, Prng random)
 {
@@ -32,7 +32,7 @@ internal sealed class ChaosClient(int number, Temper temper, KvClient client, Ke
 
     private bool IsHasty => temper == Temper.Hasty;
 
-    /// <summary>Until <paramref name="stop"/>; what has been asked then is waited for.</summary>
+    /// <summary>Runs until <paramref name="stop"/>; requests that are in flight then are awaited.</summary>
     /// <param name="thinkMs">Between an answer and the next request.</param>
     public async Task RunAsync(int thinkMs, CancellationToken stop)
     {
@@ -64,7 +64,7 @@ internal sealed class ChaosClient(int number, Temper temper, KvClient client, Ke
 
     private Task AskAsync()
     {
-        // What everybody must agree on is asked most.
+        // Linearizable operations are the most frequent.
         var operation = random.Next(10) switch
         {
             < 2 => Operation.StrongPut,
@@ -74,7 +74,9 @@ internal sealed class ChaosClient(int number, Temper temper, KvClient client, Ke
             _ when IsHasty => random.Next(4) switch { 0 => Operation.QuorumGet, 1 => Operation.LocalGet, _ => Operation.FastPut },
             _ => Operations[random.Next(Operations.Length)],
         };
-        var timeout = TimeSpan.FromMilliseconds(temper == Temper.Steady ? AmpleMs : IsHasty ? random.Next(50, 500) : random.Chance(1, 10) ? random.Next(5, 200) : random.Next(500, 5_000));
+        var timeout = TimeSpan.FromMilliseconds(temper == Temper.Steady ? AmpleMs : IsHasty ? random.Next(50, 500) : random.Chance(1, 10)
+            ? random.Next(5, 200)
+            : random.Next(500, 5_000));
         var key = keys.Draw(operation, random);
         return operation switch
         {
@@ -105,7 +107,8 @@ internal sealed class ChaosClient(int number, Temper temper, KvClient client, Ke
             Outcome = Outcome.Unknown,
             InvokedNs = invokedNs,
         }).ToList();
-        var operations = writes.Select(w => new WriteOperation(WriteKind.Put, Encoding.UTF8.GetBytes(w.Key), Valued(w.Value!), Condition: w.Condition)).ToArray();
+        var operations = writes.Select(w => new WriteOperation(WriteKind.Put, Encoding.UTF8.GetBytes(w.Key), Valued(w.Value!), Condition: w.Condition))
+            .ToArray();
         try
         {
             var results = await client.BatchAsync(operations, new WriteOptions(mode, Timeout: timeout), perPartition: true);
@@ -117,14 +120,15 @@ internal sealed class ChaosClient(int number, Temper temper, KvClient client, Ke
         }
     }
 
-    /// <summary>Who asks so often must not fill slow links by itself.</summary>
+    /// <summary>A hasty client sends so often that padded values would saturate slow links.</summary>
     private byte[] Valued(string value) => IsHasty ? TaggedValue.Of(value, []) : keys.Padded(value, random);
 
     private void Add(ObservedWrite write)
     {
         Learn(write.Key, write.Revision);
         history.Add(write);
-        if (temper == Temper.Steady && write.Error is not (KvError.None or KvError.ConditionFailed)) history.Add(new FailedRequest($"{write.Error.Name()}: {write}", write.InvokedNs, write.CompletedNs));
+        if (temper == Temper.Steady && write.Error is not (KvError.None or KvError.ConditionFailed))
+            history.Add(new FailedRequest($"{write.Error.Name()}: {write}", write.InvokedNs, write.CompletedNs));
     }
 
     private void AddReadError(string read, long invokedNs, KvError error, Outcome outcome, string message)
@@ -193,7 +197,8 @@ internal sealed class ChaosClient(int number, Temper temper, KvClient client, Ke
         var consistency = operation == Operation.QuorumGetOfMany ? ReadConsistency.Quorum : ReadConsistency.Local;
         var names = Enumerable.Range(0, 4).Select(_ => keys.Draw(operation, random)).Prepend(key).ToList();
         var invokedNs = journal.NowNs;
-        var results = await client.GetManyAsync([.. names.Select(name => (ReadOnlyMemory<byte>)Encoding.UTF8.GetBytes(name))], new ReadOptions(consistency, Timeout: timeout));
+        var results = await client.GetManyAsync([.. names.Select(name => (ReadOnlyMemory<byte>)Encoding.UTF8.GetBytes(name))],
+            new ReadOptions(consistency, Timeout: timeout));
         foreach (var (name, result) in names.Zip(results))
         {
             if (result.Error == KvError.None) history.Add(history.Answered(number, name, consistency, result, invokedNs, journal.NowNs));

@@ -6,8 +6,8 @@ using KvStore.Tests.Simulation.Runs;
 
 namespace KvStore.Tests.Chaos.Load;
 
-/// <summary>What all clients of a run have seen, in the form that the checkers of the simulation judge. Any thread.</summary>
-/// <param name="partitions">Of the cluster.</param>
+/// <summary>What all clients of a run have seen, in the form that the checkers of the simulation judge. Thread-safe.</summary>
+/// <param name="partitions">The cluster's number of partitions.</param>
 internal sealed class ChaosHistory(int partitions)
 {
     private readonly SeenHistory _seen = new();
@@ -21,7 +21,7 @@ internal sealed class ChaosHistory(int partitions)
         }
     }
 
-    /// <summary>All that anybody tried to write.</summary>
+    /// <summary>All keys that any client tried to write.</summary>
     public IReadOnlyCollection<string> Keys
     {
         get
@@ -59,7 +59,7 @@ internal sealed class ChaosHistory(int partitions)
         lock (_seen) _failures.Add(failure);
     }
 
-    /// <summary>Once nobody adds any more.</summary>
+    /// <summary>Returns the history. Call it after all clients have stopped.</summary>
     /// <param name="replicas">What they hold in the end.</param>
     /// <param name="survivors">See <see cref="ObservedHistory.Survivors"/>.</param>
     /// <param name="absences">See <see cref="ObservedHistory.Absences"/>.</param>

@@ -24,7 +24,8 @@ internal sealed class ChaosLoad(ChaosCluster cluster, ChaosHistory history, Chao
     public async Task StartAsync(Availability availability)
     {
         Begin(new StrongProbe(await ConnectAsync(cluster.Endpoints), cluster.Partitions, availability, journal).RunAsync(_stop.Token));
-        var (routed, session, steady) = (await ConnectAsync(cluster.Endpoints), await ConnectAsync(cluster.Endpoints, session: true), await ConnectAsync(cluster.Endpoints));
+        var (routed, session, steady) =
+            (await ConnectAsync(cluster.Endpoints), await ConnectAsync(cluster.Endpoints, session: true), await ConnectAsync(cluster.Endpoints));
         for (var i = 0; i < Routed; i++) Begin(routed, Temper.Patient);
         for (var i = 0; i < InSession; i++) Begin(session, Temper.Patient);
         for (var i = 0; i < Steady; i++) Begin(steady, Temper.Steady);
@@ -33,7 +34,7 @@ internal sealed class ChaosLoad(ChaosCluster cluster, ChaosHistory history, Chao
         Begin(new KvctlClient(Interlocked.Increment(ref _number), cluster, _keys, history, journal, Fork()).RunAsync(KvctlThinkMs, _stop.Token));
     }
 
-    /// <summary>From now on, two clients use this node alone. Any thread.</summary>
+    /// <summary>From now on, two clients use this node alone. Thread-safe.</summary>
     public async Task UseAsync(ChaosNode node)
     {
         var alone = await ConnectAsync([node.Endpoint], coordinatorOnly: true);
@@ -43,12 +44,13 @@ internal sealed class ChaosLoad(ChaosCluster cluster, ChaosHistory history, Chao
 
     public async Task<KvClient> ConnectAsync(string[] endpoints, bool session = false, bool coordinatorOnly = false)
     {
-        var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = endpoints, SessionConsistency = session, CoordinatorOnly = coordinatorOnly, Name = "chaos" });
+        var client = await KvClient.ConnectAsync(
+            new KvClientOptions { Endpoints = endpoints, SessionConsistency = session, CoordinatorOnly = coordinatorOnly, Name = "chaos" });
         lock (_gate) _clients.Add(client);
         return client;
     }
 
-    /// <summary>Ends it, and waits for what is under way.</summary>
+    /// <summary>Stops the clients, and waits for the requests in flight.</summary>
     public async Task StopAsync()
     {
         await _stop.CancelAsync();
@@ -62,7 +64,8 @@ internal sealed class ChaosLoad(ChaosCluster cluster, ChaosHistory history, Chao
     }
 
     private void Begin(KvClient client, Temper temper) => Begin(
-        new ChaosClient(Interlocked.Increment(ref _number), temper, client, _keys, history, journal, Fork()).RunAsync(temper == Temper.Hasty ? HastyPauseMs : ThinkMs, _stop.Token));
+        new ChaosClient(Interlocked.Increment(ref _number), temper, client, _keys, history, journal, Fork())
+            .RunAsync(temper == Temper.Hasty ? HastyPauseMs : ThinkMs, _stop.Token));
 
     private void Begin(Task loop)
     {

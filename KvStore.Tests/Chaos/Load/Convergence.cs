@@ -6,7 +6,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Tests.Chaos.Load;
 
-/// <summary>Waits until every replica has what was written before, while clients go on.</summary>
+/// <summary>Waits until every replica has what was written before, while clients continue.</summary>
 internal sealed class Convergence(KvClient client, int partitions)
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(1);
@@ -20,7 +20,7 @@ internal sealed class Convergence(KvClient client, int partitions)
         var (trouble, watch) = ("nobody has looked", Stopwatch.StartNew());
         try
         {
-            // Logs give way to that of the primary first. Only then are all writes in the lists that have to be merged.
+            // Followers first adopt the primary's log. Only then are all writes in the lists that have to be merged.
             foreach (var look in (Func<Task<string?>>[])[CatchingUp(), UnmergedAsync, CatchingUp()])
                 await Eventually.HoldsAsync(async () => (trouble = await AskAsync(look)) is null, timeout - watch.Elapsed);
             return null;
@@ -60,7 +60,8 @@ internal sealed class Convergence(KvClient client, int partitions)
     private async Task<string?> LateAsync(int partition, ulong[] due)
     {
         var replicas = (await client.ExplainAsync(Encoding.UTF8.GetBytes(StrongProbe.KeyOf(partition, partitions)), s_timeout)).Replicas;
-        if (replicas.Where(replica => replica.Role == ReplicaRole.Primary).MaxBy(replica => replica.Term) is not { } primary) return $"partition {partition} has no primary";
+        if (replicas.Where(replica => replica.Role == ReplicaRole.Primary).MaxBy(replica => replica.Term) is not { } primary)
+            return $"partition {partition} has no primary";
         if (due[partition] == 0) due[partition] = primary.LastIndex;
         return replicas.FirstOrDefault(replica => replica.Term != primary.Term || replica.AppliedIndex < due[partition]) is { } late
             ? $"{late.Name} has applied {late.AppliedIndex} of {due[partition]} in partition {partition}"
@@ -71,7 +72,9 @@ internal sealed class Convergence(KvClient client, int partitions)
     {
         var members = (await ClusterSurvey.AskAsync(client, s_timeout, CancellationToken.None)).Members;
         if (members.FirstOrDefault(member => member.Status is not { DetachedWrites: 0 }) is { } late)
-            return late.Status is { } status ? $"{late.Member.Name} has {status.DetachedWrites} writes that are not merged" : $"{late.Member.Name} does not answer";
+            return late.Status is { } status
+                ? $"{late.Member.Name} has {status.DetachedWrites} writes that are not merged"
+                : $"{late.Member.Name} does not answer";
         StoredBytes = members.Max(member => member.Status!.DataBytes + member.Status.WalBytes);
         return null;
     }

@@ -17,7 +17,7 @@ internal sealed class FinalContents(KvClient client, TopologyReply topology)
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(20);
 
     /// <summary>
-    /// What each replica had applied when its partition was at rest. Later answers may differ from each other, because the cluster goes on to log entries of
+    /// What each replica had applied when its partition was at rest. Later answers may differ from each other, because the cluster continues to log entries of
     /// its own, for example when a primary hands over.
     /// </summary>
     private readonly Dictionary<(ushort Partition, ushort Node), RecordVersion> _appliedAtRest = [];
@@ -42,27 +42,31 @@ internal sealed class FinalContents(KvClient client, TopologyReply topology)
     public async Task<List<ReplicaContent>> ReadAsync(IReadOnlyCollection<string> keys)
     {
         var values = await ValuesAsync();
-        var contents = new ConcurrentDictionary<(ushort Partition, ushort Node), (RecordVersion Applied, ConcurrentDictionary<string, ReplicaRecord> Records)>();
+        var contents =
+            new ConcurrentDictionary<(ushort Partition, ushort Node), (RecordVersion Applied, ConcurrentDictionary<string, ReplicaRecord> Records)>();
         var all = keys.Concat(values.Keys.Select(v => v.Key)).Distinct().ToList();
         await Parallel.ForEachAsync(all, new ParallelOptions { MaxDegreeOfParallelism = AtOnce }, async (key, cancellation) =>
         {
             var reply = await client.ExplainAsync(Encoding.UTF8.GetBytes(key), s_timeout, cancellation);
             foreach (var replica in reply.Replicas)
             {
-                var content = contents.GetOrAdd((reply.Partition, replica.Node), place => (_appliedAtRest.GetValueOrDefault(place, new RecordVersion(replica.Term, replica.AppliedIndex)), new()));
+                var content = contents.GetOrAdd((reply.Partition, replica.Node),
+                    place => (_appliedAtRest.GetValueOrDefault(place, new RecordVersion(replica.Term, replica.AppliedIndex)), new()));
                 if (replica.Revision.IsNone) continue;
 
                 // An expired record is explained as a deleted one that has an expiry.
                 var value = replica.Found ? values.GetValueOrDefault((replica.Node, key), "(not in a scan)") : "";
-                content.Records[key] = new ReplicaRecord(replica.ExpiresAtMs is null ? value : "", replica.Revision, (long)(replica.ExpiresAtMs ?? 0), replica is { Tombstone: true, ExpiresAtMs: null });
+                content.Records[key] = new ReplicaRecord(replica.ExpiresAtMs is null ? value : "", replica.Revision, (long)(replica.ExpiresAtMs ?? 0),
+                    replica is { Tombstone: true, ExpiresAtMs: null });
             }
         });
         var journals = new Dictionary<ushort, HashSet<LostWrite>>();
         foreach (var partition in contents.Keys.Select(c => c.Partition).Distinct()) journals.Add(partition, await JournalAsync(partition));
-        return [.. contents.OrderBy(c => c.Key).Select(c => new ReplicaContent(c.Key.Partition, c.Key.Node, c.Value.Applied, c.Value.Records) { Journal = journals[c.Key.Partition] })];
+        return [.. contents.OrderBy(c => c.Key)
+            .Select(c => new ReplicaContent(c.Key.Partition, c.Key.Node, c.Value.Applied, c.Value.Records) { Journal = journals[c.Key.Partition] })];
     }
 
-    /// <summary>Of conflicts, as the primary has it.</summary>
+    /// <summary>Reads the primary's conflict journal.</summary>
     private async Task<HashSet<LostWrite>> JournalAsync(ushort partition)
     {
         var journal = new HashSet<LostWrite>();

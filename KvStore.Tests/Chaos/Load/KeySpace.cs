@@ -8,8 +8,8 @@ using KvStore.Tests.Simulation.Runs;
 namespace KvStore.Tests.Chaos.Load;
 
 /// <summary>
-/// Which keys are used when. Every so often all clients go over to fresh keys: the history of a key stays short enough to be decided, and the
-/// old ones lie still, to be found again in the end. Classes: s is only written strongly, m either way, t expires.
+/// Chooses the keys. All clients move to fresh keys periodically, so that a key's history stays short enough to check; the old keys stay unchanged and are
+/// verified at the end. Classes: s is only written strongly, m either way, t expires.
 /// </summary>
 internal sealed class KeySpace(ChaosJournal journal, ulong seed)
 {
@@ -53,7 +53,7 @@ internal sealed class KeySpace(ChaosJournal journal, ulong seed)
 
     private static string PrefixOf(char letter, int epoch) => string.Create(CultureInfo.InvariantCulture, $"{letter}{epoch}.");
 
-    /// <summary>Of capital letters, so that it passes for text.</summary>
+    /// <summary>Returns random capital letters, so that the value counts as text.</summary>
     private static byte[] Noise(ulong seed)
     {
         var (random, noise) = (new Prng(seed), new byte[60_000]);

@@ -11,7 +11,7 @@ namespace KvStore.Tests.Chaos.Load;
 
 /// <summary>
 /// A client that runs the real kvctl for each request and believes its JSON. The exit status must go with it: 5 if and only if a write was
-/// not applied, 6 if and only if nobody knows.
+/// not applied, 6 if and only if the outcome is unknown.
 /// </summary>
 internal sealed class KvctlClient(int number, ChaosCluster cluster, KeySpace keys, ChaosHistory history, ChaosJournal journal, Prng random)
 {

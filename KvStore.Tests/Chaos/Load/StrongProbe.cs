@@ -7,10 +7,10 @@ using KvStore.Tests.Chaos.Nodes;
 namespace KvStore.Tests.Chaos.Load;
 
 /// <summary>
-/// Strong writes to every partition at a steady pace, whatever becomes of those before, so that a hole in what succeeds is as long as the
-/// store took and not as long as a client's patience.
+/// Sends strong writes to every partition at a steady rate, without waiting for earlier ones, so that a gap between successes measures the store's outage and
+/// not a client's timeout.
 /// </summary>
-/// <param name="partitions">Of the cluster. If there are many, only some are written to.</param>
+/// <param name="partitions">The cluster's number of partitions. If there are many, only some are written to.</param>
 internal sealed class StrongProbe(KvClient client, int partitions, Availability availability, ChaosJournal journal)
 {
     /// <summary>Keys that begin with this are no part of the history.</summary>
@@ -54,7 +54,7 @@ internal sealed class StrongProbe(KvClient client, int partitions, Availability 
         }
         catch (KvException)
         {
-            // The hole that this leaves is what is measured.
+            // The gap that this leaves is what is measured.
         }
     }
 

@@ -1,6 +1,6 @@
 namespace KvStore.Tests.Chaos.Network;
 
-/// <summary>Packets that are under way for a while, delivered by a thread of its own when their time has come.</summary>
+/// <summary>Packets that are in flight for a while, delivered by a thread of its own when their time has come.</summary>
 internal sealed class LatePackets
 {
     private const long NsPerMs = 1_000_000;

@@ -8,8 +8,8 @@ namespace KvStore.Tests.Chaos.Network;
 internal readonly record struct LinkWeather(int DelayMs = 0, int JitterMs = 0, int LostPermille = 0, int TwicePermille = 0);
 
 /// <summary>
-/// Who reaches whom, and how well. A link is an ordered pair of participants: 0 is the clients, 1 and up are the nodes. Cuts of a link count,
-/// so that two faults can cut the same link and each mend its own. Set by the faults' thread, read by those that carry packets.
+/// The state of every link. A link is an ordered pair of participants: 0 is the clients, 1 and up are the nodes. Cuts are counted, so that two faults can cut
+/// the same link and each undo its own cut. The faults' thread writes it, and the packet threads read it.
 /// </summary>
 internal sealed class LinkConditions(int participants)
 {
@@ -18,7 +18,7 @@ internal sealed class LinkConditions(int participants)
     private readonly int[] _delaysMs = new int[participants];
     private volatile object _weather = default(LinkWeather);
 
-    /// <summary>Of all links.</summary>
+    /// <summary>The delay, loss and duplication on all links.</summary>
     public LinkWeather Weather
     {
         get => (LinkWeather)_weather;

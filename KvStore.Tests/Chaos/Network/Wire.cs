@@ -16,7 +16,7 @@ internal sealed class Wire
     private const string Subnet = "10.99.0.";
     private const int ClientsHost = 100;
 
-    /// <summary>Of all nodes that there ever are in a run.</summary>
+    /// <summary>The limit on the number of nodes over a whole run.</summary>
     public const int MaxNodes = ClientsHost - 1;
 
     private const int DestinationAt = 19; // the last byte of the receiver in an IPv4 header
@@ -45,7 +45,7 @@ internal sealed class Wire
         new Thread(() => Carry(participant, device, random)) { IsBackground = true, Name = $"wire {participant}" }.Start();
     }
 
-    /// <summary>Of a node, from 1.</summary>
+    /// <summary>Returns the address of a node. Nodes are numbered from 1.</summary>
     public static string AddressOf(int node) => $"{Subnet}{node}";
 
     public static string NamespaceOf(int node) => $"n{node}";

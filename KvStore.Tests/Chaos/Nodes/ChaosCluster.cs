@@ -7,7 +7,9 @@ namespace KvStore.Tests.Chaos.Nodes;
 /// <summary>Nodes in namespaces, the wire between them, and the cluster that they form.</summary>
 internal sealed class ChaosCluster : IDisposable
 {
-    /// <summary>Small, so that logs turn over, tables are made and merged, and a node that was away for long needs a copy.</summary>
+    /// <summary>
+    /// Sets small limits, so that WAL segments are recycled, tables are flushed and compacted, and a node that was down for long needs a snapshot.
+    /// </summary>
     public static readonly IReadOnlyDictionary<string, string> NodeEnvironment = new Dictionary<string, string>
     {
         ["KVD_NETWORK__INSECURE"] = "true",
@@ -38,7 +40,7 @@ internal sealed class ChaosCluster : IDisposable
 
     public Wire Wire { get; }
 
-    /// <summary>The members, and those that are about to join. Any thread.</summary>
+    /// <summary>The members, and those that are about to join. Thread-safe.</summary>
     public IReadOnlyList<ChaosNode> Nodes => _nodes;
 
     public string[] Endpoints => [.. Nodes.Select(n => n.Endpoint)];
@@ -68,7 +70,7 @@ internal sealed class ChaosCluster : IDisposable
         }
     }
 
-    /// <summary>It is no member any more.</summary>
+    /// <summary>Forgets a node that has left the cluster.</summary>
     public void Remove(ChaosNode node)
     {
         lock (_all) _nodes = [.. _nodes.Where(each => each != node)];
@@ -82,7 +84,8 @@ internal sealed class ChaosCluster : IDisposable
         var endpoints = string.Join(',', Endpoints);
         KvdCluster.Form([.. Nodes.Select(node => node.LocalSocket)], Partitions);
         KvdCluster.Within(
-            FormWithinSeconds, () => Kvctl.Run(endpoints, "cluster", "status", "--json"), r => r.ExitCode == 0 && r.Json.GetProperty("without_primary").GetInt32() == 0);
+            FormWithinSeconds, () => Kvctl.Run(endpoints, "cluster", "status", "--json"), r =>
+                r.ExitCode == 0 && r.Json.GetProperty("without_primary").GetInt32() == 0);
     }
 
     public void Dispose()

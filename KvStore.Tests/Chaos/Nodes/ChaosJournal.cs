@@ -5,7 +5,7 @@ using KvStore.Tests.Simulation.Runs;
 
 namespace KvStore.Tests.Chaos.Nodes;
 
-/// <summary>The clock of a run, what happens in it line by line, and what went wrong beside the answers that clients got. Any thread.</summary>
+/// <summary>The clock of a run, what happens in it line by line, and what went wrong beside the answers that clients got. Thread-safe.</summary>
 /// <param name="file">Gets the same lines.</param>
 internal sealed class ChaosJournal(TextWriter output, TextWriter file)
 {
@@ -30,7 +30,7 @@ internal sealed class ChaosJournal(TextWriter output, TextWriter file)
         }
     }
 
-    /// <param name="check">By whose judgement.</param>
+    /// <param name="check">The name of the check that failed.</param>
     public void Problem(string check, string text)
     {
         _problems.Enqueue(new Violation(check, $"at {Seconds.TrimStart()}: {text}"));

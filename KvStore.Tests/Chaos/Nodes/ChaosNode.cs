@@ -7,7 +7,7 @@ namespace KvStore.Tests.Chaos.Nodes;
 
 /// <summary>
 /// The real kvd in a network namespace, on a disk and with a clock of its own. If it ends by itself it is started again as the unit file in
-/// systemd/ says. Any thread.
+/// systemd/ says. Thread-safe.
 /// </summary>
 internal sealed partial class ChaosNode : IDisposable
 {
@@ -109,7 +109,7 @@ internal sealed partial class ChaosNode : IDisposable
         }
     }
 
-    /// <summary>SIGTERM, for good.</summary>
+    /// <summary>Stops the node permanently with SIGTERM.</summary>
     public void Stop()
     {
         lock (_gate)
@@ -190,7 +190,8 @@ internal sealed partial class ChaosNode : IDisposable
         process.OutputDataReceived += (_, line) => Log(line.Data);
         process.ErrorDataReceived += (_, line) => Log(line.Data);
 
-        // Not here: the event is raised under a lock of the process, which whoever ends it takes under the gate.
+        // The handler runs on another thread: the event is raised under a lock of the process, which the code that ends the process takes while it holds
+        // <c>_gate</c>.
         process.Exited += (_, _) => ThreadPool.QueueUserWorkItem(OnExited, process, preferLocal: false);
         _process?.Dispose();
         _process = process;
@@ -208,7 +209,7 @@ internal sealed partial class ChaosNode : IDisposable
         var hadEnded = process.HasExited;
         if (hadEnded && HasLeft(process))
         {
-            // As it should.
+            // The process has exited, as expected.
         }
         else if (hadEnded)
         {
@@ -262,7 +263,7 @@ internal sealed partial class ChaosNode : IDisposable
         if (line is null) return;
         if (!_hasFoundCorruption && line.Contains("is corrupt at offset", StringComparison.Ordinal))
         {
-            // No fault here damages anything.
+            // No fault of a chaos run corrupts data.
             _hasFoundCorruption = true;
             _journal.Problem("damage", $"{Name} has found damage: {line}");
         }

@@ -4,7 +4,7 @@ using Microsoft.Win32.SafeHandles;
 namespace KvStore.Tests.Chaos.Nodes;
 
 /// <summary>
-/// A small ext4 filesystem of a node's own, on a loop device: fdatasync is real, and filling it troubles nobody else. It is unmounted with the
+/// A small ext4 filesystem of a node's own, on a loop device: fdatasync is real, and filling it affects no other node. It is unmounted with the
 /// mount namespace of the run at the latest.
 /// </summary>
 internal sealed partial class NodeDisk : IDisposable
@@ -24,7 +24,7 @@ internal sealed partial class NodeDisk : IDisposable
     private readonly string _filler;
     private readonly Lock _gate = new();
 
-    /// <summary>Taken after <see cref="_gate"/>, which somebody who fills a frozen disk holds until it is thawed.</summary>
+    /// <summary>Taken after <see cref="_gate"/>, which a thread that fills a frozen disk holds until it is thawed.</summary>
     private readonly object _power = new();
     private int _fills;
     private bool _isFrozen;
@@ -38,7 +38,7 @@ internal sealed partial class NodeDisk : IDisposable
         SystemTool.Run("mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0", _image);
         Directory.CreateDirectory(_mount);
 
-        // Nobody must meet the disk of the machine here while this one is away.
+        // The node must not reach the host's disk at this path while its own is unmounted.
         SystemTool.Run("mount", "-t", "tmpfs", "tmpfs", _mount);
         Mount();
     }
@@ -66,7 +66,7 @@ internal sealed partial class NodeDisk : IDisposable
         lock (_gate) Directory.Delete(DataDirectory, recursive: true);
     }
 
-    /// <summary>Until <see cref="Thaw"/> whoever writes or syncs waits; reads go on.</summary>
+    /// <summary>Blocks writes and syncs until <see cref="Thaw"/>. Reads continue.</summary>
     public void Freeze()
     {
         lock (_power)
@@ -86,7 +86,7 @@ internal sealed partial class NodeDisk : IDisposable
         }
     }
 
-    /// <summary>What nobody has synced is gone, unless the kernel happens to have written it. No process may use the disk meanwhile.</summary>
+    /// <summary>Drops unsynced data, unless the kernel happens to have written it. No process may use the disk meanwhile.</summary>
     public void LosePower()
     {
         lock (_gate)
@@ -95,14 +95,17 @@ internal sealed partial class NodeDisk : IDisposable
             {
                 while (_isFrozen) Monitor.Wait(_power);
                 using (var any = File.OpenHandle(Path.Combine(_mount, "power"), FileMode.Create, FileAccess.Write))
-                    if (Control(any, Shutdown, WithoutJournal) < 0) throw new InvalidOperationException($"a filesystem cannot be shut down: {Marshal.GetLastPInvokeErrorMessage()}");
+                    if (Control(any, Shutdown, WithoutJournal) < 0)
+                        throw new InvalidOperationException($"a filesystem cannot be shut down: {Marshal.GetLastPInvokeErrorMessage()}");
                 Eventually.Holds(TryUnmount);
                 Mount();
             }
         }
     }
 
-    /// <summary>A process that another thread begins has all open files of this one, until it runs its own program. So the disk may be busy for a moment.</summary>
+    /// <summary>
+    /// A process that another thread begins has all open files of this one, until it runs its own program. So the disk may be busy for a moment.
+    /// </summary>
     private bool TryUnmount()
     {
         try

@@ -2,13 +2,13 @@ using System.Globalization;
 
 namespace KvStore.Tests.Chaos.Runs;
 
-/// <summary>What goes wrong.</summary>
+/// <summary>The kinds of fault.</summary>
 internal enum ChaosFaultKind
 {
     /// <summary>kill -9 of a node, <see cref="ChaosFault.Amount"/> ms after what begins together with it; it starts again at the end.</summary>
     Kill,
 
-    /// <summary>The same of the node that leads most partitions.</summary>
+    /// <summary>The same for the node that leads most partitions.</summary>
     KillPrimary,
 
     /// <summary>kill -9 of two nodes at once.</summary>
@@ -29,28 +29,28 @@ internal enum ChaosFaultKind
     /// <summary>SIGSTOP, and SIGCONT at the end.</summary>
     Pause,
 
-    /// <summary>The same of the node that leads most partitions.</summary>
+    /// <summary>The same for the node that leads most partitions.</summary>
     PausePrimary,
 
-    /// <summary>A node hears and is heard by nobody, clients included.</summary>
+    /// <summary>A node is cut off in both directions from all nodes and clients.</summary>
     Isolate,
 
-    /// <summary>A node hears and is heard by no other node; clients still reach it.</summary>
+    /// <summary>A node is cut off in both directions from the other nodes; clients still reach it.</summary>
     IsolateFromPeers,
 
-    /// <summary>No node hears another one; clients still reach all.</summary>
+    /// <summary>Every node is cut off from the others; clients still reach all.</summary>
     IsolateAllFromPeers,
 
-    /// <summary>No other node hears a node.</summary>
+    /// <summary>A node's packets to other nodes are dropped.</summary>
     Mute,
 
-    /// <summary>A node hears no other node.</summary>
+    /// <summary>Packets from other nodes to a node are dropped.</summary>
     Deafen,
 
     /// <summary>Two nodes do not reach each other; others reach both.</summary>
     Bridge,
 
-    /// <summary>The two who lead most fall out with each other and are mended, every <see cref="ChaosFault.Amount"/> ms.</summary>
+    /// <summary>The link between the two nodes that lead most is cut and restored, every <see cref="ChaosFault.Amount"/> ms.</summary>
     Flap,
 
     /// <summary>Every packet is late by 50 to 150 ms, on every link.</summary>
@@ -65,19 +65,21 @@ internal enum ChaosFaultKind
     /// <summary>A node receives 1 Mbit/s.</summary>
     SlowLink,
 
-    /// <summary>The node that leads most hears each other node <see cref="ChaosFault.Amount"/> ms late; they hear it at once.</summary>
+    /// <summary>The node that leads most receives packets from other nodes <see cref="ChaosFault.Amount"/> ms late. Its own packets are not delayed.</summary>
     HearsLate,
 
-    /// <summary>The disk of the node that leads most stands still for <see cref="ChaosFault.Amount"/> ms again and again: so long a sync takes.</summary>
+    /// <summary>The disk of the node that leads most freezes repeatedly for <see cref="ChaosFault.Amount"/> ms, so that a sync takes that long.</summary>
     SlowDisk,
 
-    /// <summary>The process of the node that leads most gets to run for a tenth of a second, then not for <see cref="ChaosFault.Amount"/> ms, and so on.</summary>
+    /// <summary>
+    /// The process of the node that leads most gets to run for a tenth of a second, then not for <see cref="ChaosFault.Amount"/> ms, and so on.
+    /// </summary>
     Stutter,
 
     /// <summary>The disk of a node has <see cref="ChaosFault.Amount"/> MiB left.</summary>
     DiskFull,
 
-    /// <summary>The disks of all nodes.</summary>
+    /// <summary>The same for the disks of all nodes.</summary>
     DiskFullOnAll,
 
     /// <summary>The wall clock of a node is off by <see cref="ChaosFault.Amount"/> ms.</summary>
@@ -101,13 +103,13 @@ internal enum ChaosFaultKind
     /// <summary>kill -9 of a node that gives up a replica, when <see cref="ChaosFault.Amount"/> permille of a change are done.</summary>
     KillSource,
 
-    /// <summary>The same of a node that gets a replica.</summary>
+    /// <summary>The same for a node that gets a replica.</summary>
     KillTarget,
 
-    /// <summary>The same of the primary of a partition that moves.</summary>
+    /// <summary>The same for the primary of a partition that moves.</summary>
     KillMover,
 
-    /// <summary>The same of the primary of partition 0, which holds the topology.</summary>
+    /// <summary>The same for the primary of partition 0, which holds the topology.</summary>
     KillSteward,
 }
 
@@ -123,13 +125,16 @@ internal readonly record struct ChaosFault(ChaosFaultKind Kind, int DurationMs, 
     public const int Newest = -1;
 
     /// <summary>Whether it changes who belongs to the cluster, or who has the data. It lasts until that is done.</summary>
-    public bool IsChange => Kind is ChaosFaultKind.Join or ChaosFaultKind.Leave or ChaosFaultKind.Replace or ChaosFaultKind.ReplaceDead or ChaosFaultKind.Rebalance;
+    public bool IsChange =>
+        Kind is ChaosFaultKind.Join or ChaosFaultKind.Leave or ChaosFaultKind.Replace or ChaosFaultKind.ReplaceDead or ChaosFaultKind.Rebalance;
 
-    /// <summary>Whether it hits a change that is under way.</summary>
+    /// <summary>Whether it hits a change in progress.</summary>
     public bool IsStrike => Kind is ChaosFaultKind.KillSource or ChaosFaultKind.KillTarget or ChaosFaultKind.KillMover or ChaosFaultKind.KillSteward;
 
-    public bool IsOfOneNode => Kind is ChaosFaultKind.Leave or ChaosFaultKind.Replace or ChaosFaultKind.ReplaceDead or ChaosFaultKind.Kill or ChaosFaultKind.Restart or ChaosFaultKind.Pause or ChaosFaultKind.Isolate or ChaosFaultKind.IsolateFromPeers
-        or ChaosFaultKind.Mute or ChaosFaultKind.Deafen or ChaosFaultKind.SlowLink or ChaosFaultKind.HearsLate or ChaosFaultKind.SlowDisk or ChaosFaultKind.Stutter or ChaosFaultKind.DiskFull or ChaosFaultKind.WallClock;
+    public bool IsOfOneNode => Kind is ChaosFaultKind.Leave or ChaosFaultKind.Replace or ChaosFaultKind.ReplaceDead or ChaosFaultKind.Kill
+        or ChaosFaultKind.Restart or ChaosFaultKind.Pause or ChaosFaultKind.Isolate or ChaosFaultKind.IsolateFromPeers
+        or ChaosFaultKind.Mute or ChaosFaultKind.Deafen or ChaosFaultKind.SlowLink or ChaosFaultKind.HearsLate or ChaosFaultKind.SlowDisk
+            or ChaosFaultKind.Stutter or ChaosFaultKind.DiskFull or ChaosFaultKind.WallClock;
 
     /// <summary>Lower case, with dashes.</summary>
     public static string NameOf(ChaosFaultKind kind) =>
@@ -139,7 +144,8 @@ internal readonly record struct ChaosFault(ChaosFaultKind Kind, int DurationMs, 
     {
         var who = Kind switch
         {
-            ChaosFaultKind.KillAll or ChaosFaultKind.PowerCut or ChaosFaultKind.IsolateAllFromPeers or ChaosFaultKind.RestartStorm or ChaosFaultKind.Delay or ChaosFaultKind.Loss or ChaosFaultKind.Disorder or ChaosFaultKind.DiskFullOnAll => "",
+            ChaosFaultKind.KillAll or ChaosFaultKind.PowerCut or ChaosFaultKind.IsolateAllFromPeers or ChaosFaultKind.RestartStorm or ChaosFaultKind.Delay
+                or ChaosFaultKind.Loss or ChaosFaultKind.Disorder or ChaosFaultKind.DiskFullOnAll => "",
             ChaosFaultKind.KillPrimary or ChaosFaultKind.PausePrimary or ChaosFaultKind.Join => "",
             _ when IsStrike => "",
             ChaosFaultKind.KillTwo or ChaosFaultKind.Bridge or ChaosFaultKind.Flap => $" n{Node} n{Other}",

@@ -7,15 +7,18 @@ using KvStore.Tests.Simulation.Checkers;
 
 namespace KvStore.Tests.Chaos.Runs;
 
-/// <summary>Brings faults upon a cluster, one or two at a time, ends them, and waits until strong writes succeed everywhere again.</summary>
-internal sealed class ChaosNemesis(ChaosCluster cluster, ChaosPlan plan, KvClient client, Membership membership, Availability availability, ChaosJournal journal)
+/// <summary>Injects faults into a cluster, one or two at a time, ends them, and waits until strong writes succeed everywhere again.</summary>
+internal sealed class ChaosNemesis(ChaosCluster cluster, ChaosPlan plan, KvClient client, Membership membership, Availability availability,
+    ChaosJournal journal)
 {
     private const long NsPerMs = 1_000_000;
     private const int RecoverWithinMs = 15_000;
     private static readonly TimeSpan s_convergesWithin = TimeSpan.FromSeconds(30);
 
-    /// <summary>Everybody can write, but a node that was cut off may not hear all others yet: TCP may wait as long as the cut has lasted.</summary>
-    private const long HearsAgainNs = 1_000_000_000;
+    /// <summary>
+    /// Writes succeed, but a node that was cut off may not receive heartbeats from all others yet: TCP may wait as long as the cut has lasted.
+    /// </summary>
+    private const long ReconnectNs = 1_000_000_000;
 
     private const int LookEveryMs = 20;
     private const int OneMegabitPerMs = 125;
@@ -32,7 +35,7 @@ internal sealed class ChaosNemesis(ChaosCluster cluster, ChaosPlan plan, KvClien
 
     public IReadOnlyList<FaultSpan> Spans => _spans;
 
-    /// <summary>As far as faults that cut off or kill nodes make them.</summary>
+    /// <summary>The periods in which faults cut off or killed nodes.</summary>
     public IReadOnlyList<Absence> Absences => _absences;
 
     public IReadOnlyList<Healing> Healings => _healings;
@@ -50,10 +53,11 @@ internal sealed class ChaosNemesis(ChaosCluster cluster, ChaosPlan plan, KvClien
     }
 
     /// <summary>
-    /// Whether a request may have failed that was under way from one moment to another: something was wrong meanwhile, or a node died. That members
+    /// Whether a request may have failed that was in flight from one moment to another: something was wrong meanwhile, or a node died. That members
     /// come and go is no excuse.
     /// </summary>
-    public bool Excuses(long fromNs, long untilNs) => _troubles.Concat(membership.Deaths).Any(trouble => trouble.FromNs <= untilNs && fromNs <= trouble.UntilNs);
+    public bool Excuses(long fromNs, long untilNs) =>
+        _troubles.Concat(membership.Deaths).Any(trouble => trouble.FromNs <= untilNs && fromNs <= trouble.UntilNs);
 
     /// <summary>When the last fault was over.</summary>
     public long EndNs { get; private set; }
@@ -81,12 +85,12 @@ internal sealed class ChaosNemesis(ChaosCluster cluster, ChaosPlan plan, KvClien
         var span = new FaultSpan(faults, beginNs, journal.NowNs);
         _spans.Add(span);
         AwaitRecovery(span);
-        if (!faults.All(fault => fault.IsChange || fault.IsStrike)) _troubles.Add((beginNs, journal.NowNs + Math.Max(HearsAgainNs, span.EndNs - beginNs)));
+        if (!faults.All(fault => fault.IsChange || fault.IsStrike)) _troubles.Add((beginNs, journal.NowNs + Math.Max(ReconnectNs, span.EndNs - beginNs)));
         if (plan.AwaitsConvergence) AwaitConvergence(span);
         if (faults.Any(fault => fault.IsChange)) membership.CheckPlaces();
     }
 
-    /// <summary>Numbers in a plan are places among those who are members now.</summary>
+    /// <summary>Node numbers in a plan are indexes into the current members.</summary>
     private ChaosFault Aim(ChaosFault drawn)
     {
         var nodes = cluster.Nodes;
@@ -108,7 +112,9 @@ internal sealed class ChaosNemesis(ChaosCluster cluster, ChaosPlan plan, KvClien
         {
             if (journal.NowNs > deadlineNs)
             {
-                journal.Problem("recovery", $"no strong writes {RecoverWithinMs} ms after the end of {span.Kind}, on partitions {string.Join(", ", without.Select(probe => StrongProbe.PartitionOf(probe, cluster.Partitions)))}");
+                journal.Problem("recovery",
+                    $"no strong writes {RecoverWithinMs} ms after the end of {span.Kind}, on partitions "
+                    + $"{string.Join(", ", without.Select(probe => StrongProbe.PartitionOf(probe, cluster.Partitions)))}");
                 return;
             }
 
@@ -141,7 +147,8 @@ internal sealed class ChaosNemesis(ChaosCluster cluster, ChaosPlan plan, KvClien
         var node = cluster[fault.Node];
         if (fault.IsChange)
         {
-            var change = _change = Task.Factory.StartNew(() => membership.Make(fault), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+            var change = _change =
+                Task.Factory.StartNew(() => membership.Make(fault), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
             return () => change.GetAwaiter().GetResult();
         }
 

@@ -6,16 +6,18 @@ namespace KvStore.Tests.Chaos.Runs;
 /// <summary>What the chaos command was asked for.</summary>
 internal sealed record ChaosOptions
 {
-    public const string Usage = "usage: chaos [--minutes N | --seconds N] [--seed S] [--nodes 3..5] [--faults KIND[:AMOUNT],... [--in-order]] [--sequence NAME [--rounds N]] [--partitions P] [--keep]";
+    public const string Usage =
+        "usage: chaos [--minutes N | --seconds N] [--seed S] [--nodes 3..5] [--faults KIND[:AMOUNT],... "
+        + "[--in-order]] [--sequence NAME [--rounds N]] [--partitions P] [--keep]";
 
     private const int FewPartitions = 16;
 
-    /// <summary>How long faults go on, or each split of a sequence.</summary>
+    /// <summary>The duration of the faults, or of each split of a sequence.</summary>
     public int Seconds { get; init; } = 300;
 
     public ulong Seed { get; init; } = 1;
 
-    /// <summary>0: the seed decides.</summary>
+    /// <summary>The number of nodes. With 0, the seed decides.</summary>
     public int Nodes { get; init; }
 
     public IReadOnlyList<ChaosCard> Faults { get; init; } = ChaosCard.All;
@@ -26,7 +28,7 @@ internal sealed record ChaosOptions
     /// <summary>Comes instead of drawn faults.</summary>
     public ChaosSequence? Sequence { get; init; }
 
-    /// <summary>Of the sequence.</summary>
+    /// <summary>The number of rounds of the sequence.</summary>
     public int Rounds { get; init; }
 
     public int Partitions { get; init; }
@@ -53,7 +55,8 @@ internal sealed record ChaosOptions
                 continue;
             }
 
-            if (name is not ("--minutes" or "--seconds" or "--seed" or "--nodes" or "--faults" or "--sequence" or "--rounds" or "--partitions")) return $"{name} is no option";
+            if (name is not ("--minutes" or "--seconds" or "--seed" or "--nodes" or "--faults" or "--sequence" or "--rounds" or "--partitions"))
+                return $"{name} is no option";
             if (i + 1 == arguments.Length) return $"{name} wants a value";
             if (Set(name, arguments[++i], ref options) is { } trouble) return trouble;
         }
@@ -61,7 +64,8 @@ internal sealed record ChaosOptions
         if (options.Sequence is { } sequence)
         {
             if (options.Nodes != 0) return "a sequence always begins with three nodes";
-            if (!sequence.IsOfSplits && (arguments.Contains("--seconds") || arguments.Contains("--minutes"))) return $"{sequence.Name} goes on until all of its faults have come; --rounds changes how many there are";
+            if (!sequence.IsOfSplits && (arguments.Contains("--seconds") || arguments.Contains("--minutes")))
+                return $"{sequence.Name} goes on until all of its faults have come; --rounds changes how many there are";
             options = options with { Nodes = Limits.MinNodes, Rounds = options.Rounds == 0 ? sequence.Rounds : options.Rounds };
         }
         else if (options.Rounds != 0)
@@ -76,10 +80,14 @@ internal sealed record ChaosOptions
     /// <summary>The command that does the same again.</summary>
     public string Command()
     {
-        if (Sequence is not null) return string.Create(CultureInfo.InvariantCulture, $"./build.sh chaos --sequence {Sequence.Name} --rounds {Rounds} --partitions {Partitions} --seed {Seed}{(Sequence.IsOfSplits ? $" --seconds {Seconds}" : "")}");
+        if (Sequence is not null)
+            return string.Create(CultureInfo.InvariantCulture,
+                $"./build.sh chaos --sequence {Sequence.Name} --rounds {Rounds} --partitions {Partitions} --seed "
+                + $"{Seed}{(Sequence.IsOfSplits ? $" --seconds {Seconds}" : "")}");
         var nodes = Nodes == 0 ? "" : $" --nodes {Nodes}";
         var faults = Faults == ChaosCard.All ? "" : $" --faults {string.Join(',', Faults)}";
-        return string.Create(CultureInfo.InvariantCulture, $"./build.sh chaos --seconds {Seconds} --seed {Seed}{nodes}{faults}{(InOrder ? " --in-order" : "")}");
+        return string.Create(CultureInfo.InvariantCulture,
+            $"./build.sh chaos --seconds {Seconds} --seed {Seed}{nodes}{faults}{(InOrder ? " --in-order" : "")}");
     }
 
     private static string? Set(string name, string value, ref ChaosOptions options)
@@ -100,12 +108,15 @@ internal sealed record ChaosOptions
         if (name == "--sequence")
         {
             options = options with { Sequence = ChaosSequence.All.FirstOrDefault(sequence => sequence.Name == value) };
-            return options.Sequence is null ? $"{value} is no sequence; there are {string.Join(", ", ChaosSequence.All.Select(sequence => sequence.Name))}" : null;
+            return options.Sequence is null
+                ? $"{value} is no sequence; there are {string.Join(", ", ChaosSequence.All.Select(sequence => sequence.Name))}"
+                : null;
         }
 
         if (!ulong.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out var number)) return $"{name} wants a number";
         if (name == "--nodes" && number is < 3 or > 5) return "--nodes must be from 3 to 5";
-        if (name == "--partitions" && (number is < Limits.MinPartitions or > Limits.MaxPartitions || !ulong.IsPow2(number))) return $"--partitions must be a power of two from {Limits.MinPartitions} to {Limits.MaxPartitions}";
+        if (name == "--partitions" && (number is < Limits.MinPartitions or > Limits.MaxPartitions || !ulong.IsPow2(number)))
+            return $"--partitions must be a power of two from {Limits.MinPartitions} to {Limits.MaxPartitions}";
         if (name is "--minutes" or "--seconds" or "--rounds" && number is 0 or > 10_000) return $"{name} must be from 1 to 10000";
         options = name switch
         {

@@ -23,5 +23,6 @@ internal sealed class ChaosOptionsTests
     [TestCase("--rounds 3", "--sequence")]
     [TestCase("--sequence splits --nodes 3", "three nodes")]
     [TestCase("--sequence nothing", "there are members, interrupted-moves, splits, restarts")]
-    public void What_would_do_nothing_is_refused(string arguments, string reason) => ChaosOptions.TryParse(arguments.Split(' '), out _)!.ShouldContain(reason);
+    public void Options_that_would_have_no_effect_are_refused(string arguments, string reason) =>
+        ChaosOptions.TryParse(arguments.Split(' '), out _)!.ShouldContain(reason);
 }

@@ -4,7 +4,7 @@ namespace KvStore.Tests.Chaos.Runs;
 
 /// <summary>
 /// Draws fault after fault. Kinds come as cards from a shuffled pack, so that each comes once before any comes twice. The seed decides them;
-/// what the cluster makes of them is not in its hand.
+/// it does not determine how the cluster reacts.
 /// </summary>
 internal sealed class ChaosPlan(ChaosOptions options, int nodes, Prng random)
 {
@@ -22,7 +22,7 @@ internal sealed class ChaosPlan(ChaosOptions options, int nodes, Prng random)
         while (true) yield return options.Faults.Count > 1 && !options.InOrder && random.Chance(1, 6) ? [Draw(), Draw()] : [Draw()];
     }
 
-    /// <summary>How long all is well before the next.</summary>
+    /// <summary>Returns the fault-free time before the next fault.</summary>
     public int NextPauseMs() => random.Next(1_000, 4_000);
 
     private ChaosFault Draw()
@@ -44,27 +44,30 @@ internal sealed class ChaosPlan(ChaosOptions options, int nodes, Prng random)
             ChaosFaultKind.KillTwo or ChaosFaultKind.KillAll or ChaosFaultKind.PowerCut => fault with { DurationMs = random.Next(50, 4_000) },
             ChaosFaultKind.Restart => fault with { DurationMs = 0 },
             ChaosFaultKind.RestartStorm => fault with { DurationMs = random.Next(8_000, 20_000), Amount = random.Next(1_000, 5_000) },
-            ChaosFaultKind.Pause or ChaosFaultKind.PausePrimary => fault with { DurationMs = random.Next(6) switch { 0 => 30_000, < 3 => random.Next(100, 1_500), _ => fault.DurationMs } },
+            ChaosFaultKind.Pause or ChaosFaultKind.PausePrimary =>
+                fault with { DurationMs = random.Next(6) switch { 0 => 30_000, < 3 => random.Next(100, 1_500), _ => fault.DurationMs } },
             ChaosFaultKind.Flap => fault with { DurationMs = random.Next(8_000, 20_000), Amount = random.Next(300, 2_000) },
             ChaosFaultKind.Loss => fault with { Amount = random.Next(20, 200) },
-            ChaosFaultKind.DiskFull or ChaosFaultKind.DiskFullOnAll => fault with { Node = random.Chance(2, 3) ? ChaosFault.WhoLeadsMost : node, Amount = random.Chance(1, 2) ? 0 : random.Next(1, 240), DurationMs = random.Next(4_000, 12_000) },
+            ChaosFaultKind.DiskFull or ChaosFaultKind.DiskFullOnAll =>
+                fault with { Node = random.Chance(2, 3) ? ChaosFault.WhoLeadsMost : node, Amount = random.Chance(1, 2) ? 0 : random.Next(1, 240),
+                    DurationMs = random.Next(4_000, 12_000) },
             ChaosFaultKind.Isolate or ChaosFaultKind.IsolateFromPeers or ChaosFaultKind.Mute or ChaosFaultKind.Deafen =>
                 fault with { Node = random.Chance(2, 3) ? ChaosFault.WhoLeadsMost : node },
             ChaosFaultKind.WallClock => fault with { Amount = (random.Chance(1, 2) ? 1 : -1) * random.Next(1_000, 3_600_000) },
-            ChaosFaultKind.SlowDisk => SickPrimary(random.Chance(1, 2) ? 1_500 : 4_000),
-            ChaosFaultKind.HearsLate => SickPrimary(random.Chance(1, 2) ? 350 : 700),
-            ChaosFaultKind.Stutter => SickPrimary(random.Next(200, 900)),
+            ChaosFaultKind.SlowDisk => UnhealthyPrimary(random.Chance(1, 2) ? 1_500 : 4_000),
+            ChaosFaultKind.HearsLate => UnhealthyPrimary(random.Chance(1, 2) ? 350 : 700),
+            ChaosFaultKind.Stutter => UnhealthyPrimary(random.Next(200, 900)),
             _ when fault.IsChange => Change(),
             _ => fault,
         };
 
         ChaosFault Change() => fault with { DurationMs = 0, Node = random.Chance(1, 3) ? ChaosFault.WhoLeadsMost : node };
 
-        // For long enough that a cluster which bears it badly shows it again and again.
-        ChaosFault SickPrimary(int amount) => fault with { Node = ChaosFault.WhoLeadsMost, DurationMs = random.Next(10_000, 20_000), Amount = amount };
+        // The fault lasts long enough that a cluster which handles it badly fails repeatedly.
+        ChaosFault UnhealthyPrimary(int amount) => fault with { Node = ChaosFault.WhoLeadsMost, DurationMs = random.Next(10_000, 20_000), Amount = amount };
     }
 
-    /// <summary>Fisher and Yates.</summary>
+    /// <summary>Shuffles with the Fisher-Yates algorithm.</summary>
     private void Fill()
     {
         var pack = options.Faults.Reverse().ToArray();

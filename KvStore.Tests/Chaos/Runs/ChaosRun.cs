@@ -73,7 +73,8 @@ internal sealed class ChaosRun : IAsyncDisposable
         var availability = new Availability(StrongProbe.Probes, _journal.NowNs);
         await _load.StartAsync(availability);
         var membership = new Membership(_cluster, operatorClient, _journal, joined: node => _load.UseAsync(node).GetAwaiter().GetResult());
-        var nemesis = new ChaosNemesis(_cluster, new ChaosPlan(_options, _cluster.Nodes.Count, _random.Fork()), operatorClient, membership, availability, _journal);
+        var nemesis =
+            new ChaosNemesis(_cluster, new ChaosPlan(_options, _cluster.Nodes.Count, _random.Fork()), operatorClient, membership, availability, _journal);
         var untilNs = _options.Sequence is null ? _options.Seconds * 1_000_000_000L : long.MaxValue;
         await Task.Factory.StartNew(() => nemesis.Run(untilNs, stop), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
         await _load.StopAsync();
@@ -92,7 +93,8 @@ internal sealed class ChaosRun : IAsyncDisposable
         try
         {
             var contents = new FinalContents(client, await client.TopologyAsync(TimeSpan.FromSeconds(20)));
-            if (await contents.RestAsync(RestWithin) is { } trouble) _journal.Problem("rest", $"the replicas differ {RestWithin.TotalSeconds} s after all was healed: {trouble}");
+            if (await contents.RestAsync(RestWithin) is { } trouble)
+                _journal.Problem("rest", $"the replicas differ {RestWithin.TotalSeconds} s after all was healed: {trouble}");
             _journal.Say("the replicas are at rest; reading what they hold");
             return await contents.ReadAsync([.. _history.Keys]);
         }
@@ -105,14 +107,15 @@ internal sealed class ChaosRun : IAsyncDisposable
 
     /// <summary>
     /// At rest every key can be read by a quorum, which the checks look at like at any other read, and every replica soon knows that it is not
-    /// stale: one that holds all again hears so from the primaries with one of the next heartbeats.
+    /// stale: one that has caught up learns that from the primaries with one of the next heartbeats.
     /// </summary>
     private async Task LastReadsAsync(KvClient client)
     {
         await Parallel.ForEachAsync(_history.Keys, async (key, _) =>
         {
             var invokedNs = _journal.NowNs;
-            if (await LastReadAsync(client, key, ReadConsistency.Quorum) is { } read) _history.Add(_history.Answered(0, key, ReadConsistency.Quorum, read, invokedNs, _journal.NowNs));
+            if (await LastReadAsync(client, key, ReadConsistency.Quorum) is { } read)
+                _history.Add(_history.Answered(0, key, ReadConsistency.Quorum, read, invokedNs, _journal.NowNs));
         });
         foreach (var endpoint in _cluster.Endpoints)
         {
@@ -120,7 +123,10 @@ internal sealed class ChaosRun : IAsyncDisposable
             for (var partition = 0; partition < _cluster.Partitions; partition++)
             {
                 var read = await FreshReadAsync(alone, StrongProbe.KeyOf(partition, _cluster.Partitions));
-                if (IsStale(read)) _journal.Problem("rest", $"{endpoint} answers a local read of partition {partition} with the bound {read!.Value.StalenessMs} ms, {FreshWithin.TotalSeconds} s after the replicas were at rest");
+                if (IsStale(read))
+                    _journal.Problem("rest",
+                        $"{endpoint} answers a local read of partition {partition} with the bound {read!.Value.StalenessMs} ms, "
+                        + $"{FreshWithin.TotalSeconds} s after the replicas were at rest");
             }
         }
     }
@@ -137,7 +143,7 @@ internal sealed class ChaosRun : IAsyncDisposable
         }
         catch (TimeoutException)
         {
-            // The caller tells of it.
+            // The caller reports it.
         }
 
         return read;
@@ -160,31 +166,40 @@ internal sealed class ChaosRun : IAsyncDisposable
     private void InspectDisks(TopologyReply topology) => Parallel.ForEach(_cluster.Nodes, node =>
     {
         node.Stop();
-        var report = DataDirectoryInspection.Inspect(new OsFileSystem(), node.Disk.DataDirectory, everything: false, problem => _journal.Problem("damage", $"{node.Name}: {problem}"));
+        var report = DataDirectoryInspection.Inspect(new OsFileSystem(), node.Disk.DataDirectory, everything: false,
+            problem => _journal.Problem("damage", $"{node.Name}: {problem}"));
         var held = report.Store?.Partitions.Select(partition => (int)partition.Id.Value).Order().ToList() ?? [];
         var wanted = Enumerable.Range(0, topology.PartitionCount).Where(partition => topology.ReplicasOf(partition).Contains((ushort)node.Number)).ToList();
-        if (!held.SequenceEqual(wanted)) _journal.Problem("places", $"the disk of {node.Name} has replicas of {string.Join(' ', held.Except(wanted))} that do not belong there, and lacks {string.Join(' ', wanted.Except(held))}");
+        if (!held.SequenceEqual(wanted))
+            _journal.Problem("places",
+                $"the disk of {node.Name} has replicas of {string.Join(' ', held.Except(wanted))} that do not belong there, "
+                + $"and lacks {string.Join(' ', wanted.Except(held))}");
     });
 
     private ChaosReport Judge(ObservedHistory history, ChaosNemesis nemesis, IReadOnlyList<FaultFigures> faults, double seconds)
     {
-        IHistoryCheck[] checks = [new LinearizabilityCheck(), new DurabilityCheck(), new DivergenceCheck(), new ConvergenceCheck(), new VersionOrderCheck(), new OutcomeCheck(), new StalenessCheck(), new AtomicityCheck()];
+        IHistoryCheck[] checks = [new LinearizabilityCheck(), new DurabilityCheck(), new DivergenceCheck(), new ConvergenceCheck(), new VersionOrderCheck(),
+            new OutcomeCheck(), new StalenessCheck(), new AtomicityCheck()];
         var violations = _journal.Problems.ToList();
         foreach (var check in checks)
             foreach (var problem in check.Check(history).Take(MaxToldOfEach)) violations.Add(new Violation(check.Name, problem));
         foreach (var failure in _history.Failures.Where(failure => !nemesis.Excuses(failure.InvokedNs, failure.CompletedNs)).Take(MaxToldOfEach))
-            violations.Add(new Violation("requests", string.Create(CultureInfo.InvariantCulture, $"failed after {(failure.CompletedNs - failure.InvokedNs) / 1e9:F1} s, though nothing was wrong: {failure.Text}")));
+            violations.Add(
+                new Violation("requests", string.Create(CultureInfo.InvariantCulture,
+                $"failed after {(failure.CompletedNs - failure.InvokedNs) / 1e9:F1} s, though nothing was wrong: {failure.Text}")));
         var cut = DurabilityCheck.CutFastWrites(history).ToList();
         foreach (var write in cut.Where(write => !nemesis.Excuses(write.InvokedNs, write.CompletedNs + FastWriteSpreadsNs)).Take(MaxToldOfEach))
             violations.Add(new Violation("fast-writes", $"acknowledged and cut by a new leader, though nothing was wrong: {write}"));
         WriteHistory(history);
         return new ChaosReport(
-            _options, _cluster.Nodes.Count, seconds, history, faults, [.. checks.Select(c => c.Name), "exit-status", "clients", "nodes", "damage", "recovery", "rest", "requests", "fast-writes", "moves", "places"], violations, cut.Count, nemesis.Healings);
+            _options, _cluster.Nodes.Count, seconds, history, faults, [.. checks.Select(c => c.Name), "exit-status", "clients", "nodes", "damage", "recovery",
+                "rest", "requests", "fast-writes", "moves", "places"], violations, cut.Count, nemesis.Healings);
     }
 
     private void WriteHistory(ObservedHistory history)
     {
-        var lines = history.Writes.Select(w => (w.InvokedNs, Text: w.ToString())).Concat(history.Reads.Select(r => (r.InvokedNs, Text: r.ToString()))).OrderBy(l => l.InvokedNs);
+        var lines = history.Writes.Select(w => (w.InvokedNs, Text: w.ToString())).Concat(history.Reads.Select(r => (r.InvokedNs, Text: r.ToString())))
+            .OrderBy(l => l.InvokedNs);
         File.WriteAllLines(Path.Combine(_directory, "logs", "history.txt"), lines.Select(l => l.Text));
     }
 }

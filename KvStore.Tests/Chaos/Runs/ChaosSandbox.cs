@@ -60,7 +60,8 @@ internal static class ChaosSandbox
         string[] self = Path.GetFileNameWithoutExtension(program) == "dotnet" ? [program, typeof(ChaosSandbox).Assembly.Location] : [program];
         // Ctrl-C at a terminal goes to all of a session: in one of their own, the nodes do not get it.
         var start = new ProcessStartInfo("setsid") { RedirectStandardInput = true };
-        foreach (var argument in (string[])["--wait", "unshare", "--net", "--mount", "--pid", "--fork", "--kill-child=KILL", "--mount-proc", "--", .. self, "chaos", .. arguments])
+        foreach (var argument in
+            (string[])["--wait", "unshare", "--net", "--mount", "--pid", "--fork", "--kill-child=KILL", "--mount-proc", "--", .. self, "chaos", .. arguments])
             start.ArgumentList.Add(argument);
         start.Environment[InsideVariable] = directory;
         using var process = Process.Start(start)!;

@@ -3,20 +3,22 @@ namespace KvStore.Tests.Chaos.Runs;
 /// <summary>Faults in a fixed order, in one round or more.</summary>
 /// <param name="Name">As the command knows it.</param>
 /// <param name="Partitions">Of the cluster, which begins with three nodes.</param>
-/// <param name="Rounds">How many, unless somebody asks for another number.</param>
+/// <param name="Rounds">How many, unless the command line gives another number.</param>
 /// <param name="Round">The faults of a round, by its number from 0 and by how many seconds a split lasts.</param>
 internal sealed record ChaosSequence(string Name, int Partitions, int Rounds, Func<int, int, IEnumerable<ChaosFault[]>> Round)
 {
     private const int DownMs = 1_000;
 
-    private static readonly ChaosFaultKind[] s_members = [ChaosFaultKind.Join, ChaosFaultKind.Join, ChaosFaultKind.Leave, ChaosFaultKind.Leave, ChaosFaultKind.ReplaceDead];
+    private static readonly ChaosFaultKind[] s_members =
+        [ChaosFaultKind.Join, ChaosFaultKind.Join, ChaosFaultKind.Leave, ChaosFaultKind.Leave, ChaosFaultKind.ReplaceDead];
     private static readonly ChaosFaultKind[] s_changes = [ChaosFaultKind.Join, ChaosFaultKind.Rebalance, ChaosFaultKind.Replace, ChaosFaultKind.Leave];
-    private static readonly ChaosFaultKind[] s_victims = [ChaosFaultKind.KillSource, ChaosFaultKind.KillTarget, ChaosFaultKind.KillMover, ChaosFaultKind.KillSteward];
+    private static readonly ChaosFaultKind[] s_victims =
+        [ChaosFaultKind.KillSource, ChaosFaultKind.KillTarget, ChaosFaultKind.KillMover, ChaosFaultKind.KillSteward];
 
     /// <summary>How much of a change is done when a node is killed, in permille.</summary>
     private static readonly int[] s_moments = [0, 250, 500, 750, 950];
 
-    /// <summary>For how long a primary takes fast writes that nobody else gets, before it is killed: as primary, and then without one.</summary>
+    /// <summary>For how long a primary takes fast writes that no other node receives, before it is killed: as primary, and then without one.</summary>
     private static readonly int[] s_aloneMs = [700, 5_000];
 
     public static IReadOnlyList<ChaosSequence> All { get; } =
@@ -31,14 +33,17 @@ internal sealed record ChaosSequence(string Name, int Partitions, int Rounds, Fu
     /// <summary>Its faults last as long as the command says. Soon after each one, all replicas must have everything.</summary>
     public bool IsOfSplits { get; init; }
 
-    /// <summary>Each kind of change, with another victim and at another moment in each round. As there are four victims and five moments, twenty rounds have all pairs.</summary>
+    /// <summary>
+    /// Each kind of change, with another victim and at another moment in each round. As there are four victims and five moments, twenty rounds have all pairs.
+    /// </summary>
     private static IEnumerable<ChaosFault[]> Interrupted(int round) =>
         from i in Enumerable.Range(0, s_changes.Length)
         let strike = new ChaosFault(s_victims[(round + i) % s_victims.Length], DownMs, 1, 2, s_moments[(round + i) % s_moments.Length])
         select (ChaosFault[])[Change(s_changes[i]), strike];
 
     /// <summary>One node and two, then each alone.</summary>
-    private static IEnumerable<ChaosFault[]> Splits(int durationMs) => [[Fault(ChaosFaultKind.IsolateFromPeers, durationMs)], [Fault(ChaosFaultKind.IsolateAllFromPeers, durationMs)]];
+    private static IEnumerable<ChaosFault[]> Splits(int durationMs) =>
+        [[Fault(ChaosFaultKind.IsolateFromPeers, durationMs)], [Fault(ChaosFaultKind.IsolateAllFromPeers, durationMs)]];
 
     private static IEnumerable<ChaosFault[]> Restarts(int aloneMs) =>
     [

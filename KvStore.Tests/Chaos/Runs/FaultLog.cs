@@ -6,7 +6,7 @@ namespace KvStore.Tests.Chaos.Runs;
 /// <summary>Faults that were on together, from the first one's beginning until all of them had ended.</summary>
 internal readonly record struct FaultSpan(ChaosFault[] Faults, long BeginNs, long EndNs)
 {
-    /// <summary>By which figures are added up.</summary>
+    /// <summary>The name under which statistics are aggregated.</summary>
     public string Kind => Faults.Length == 1 ? ChaosFault.NameOf(Faults[0].Kind) : TwoAtOnce;
 
     public const string TwoAtOnce = "two at once";
@@ -30,11 +30,14 @@ internal readonly record struct FaultFigures(string Kind, int Alone, int Paired,
     /// <summary>Each gap belongs to the faults that had begun last when it ended.</summary>
     public static IReadOnlyList<FaultFigures> Of(IReadOnlyList<FaultSpan> spans, IReadOnlyList<Gap> gaps)
     {
-        var blamed = gaps.Select(gap => (Gap: gap, Span: spans.LastOrDefault(s => s.BeginNs <= gap.UntilNs))).Where(b => b.Span.Faults is not null).ToLookup(b => b.Span.Kind);
+        var blamed = gaps.Select(gap => (Gap: gap, Span: spans.LastOrDefault(s => s.BeginNs <= gap.UntilNs))).Where(b => b.Span.Faults is not null)
+            .ToLookup(b => b.Span.Kind);
         return
         [
-            .. spans.SelectMany(s => s.Faults.Select(f => ChaosFault.NameOf(f.Kind)).Append(s.Kind)).Distinct().Order(StringComparer.Ordinal).Select(kind => new FaultFigures(
-                kind, spans.Count(s => s.Kind == kind), spans.Where(s => s.Kind == FaultSpan.TwoAtOnce).Sum(s => s.Faults.Count(f => ChaosFault.NameOf(f.Kind) == kind)),
+            .. spans.SelectMany(s => s.Faults.Select(f => ChaosFault.NameOf(f.Kind)).Append(s.Kind)).Distinct().Order(StringComparer.Ordinal)
+            .Select(kind => new FaultFigures(
+                kind, spans.Count(s => s.Kind == kind),
+                spans.Where(s => s.Kind == FaultSpan.TwoAtOnce).Sum(s => s.Faults.Count(f => ChaosFault.NameOf(f.Kind) == kind)),
                 blamed[kind].Select(b => b.Gap.Seconds).DefaultIfEmpty(0).Max(), blamed[kind].Select(b => SecondsAfter(b.Gap, b.Span)).DefaultIfEmpty(0).Max(),
                 blamed[kind].OrderByDescending(b => b.Gap.Seconds).Select(b => b.Span.ToString()).FirstOrDefault(""))),
         ];

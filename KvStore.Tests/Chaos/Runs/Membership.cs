@@ -27,7 +27,7 @@ internal sealed class Membership(ChaosCluster cluster, KvClient client, ChaosJou
     private readonly ConcurrentQueue<ushort> _lostDisks = new();
     private ulong _operation;
 
-    /// <summary>When nodes were killed here. What was under way then may have failed.</summary>
+    /// <summary>When nodes were killed here. What was in flight then may have failed.</summary>
     public IReadOnlyCollection<(long FromNs, long UntilNs)> Deaths => _deaths;
 
     /// <summary>The nodes that died with their disks.</summary>
@@ -68,8 +68,10 @@ internal sealed class Membership(ChaosCluster cluster, KvClient client, ChaosJou
     {
         while (!change.IsCompleted)
         {
-            if (Volatile.Read(ref _operation) is var id and not 0 && Look() is { } health && health.Topology.Operations.FirstOrDefault(each => each.Id == id) is { IsOpen: true } operation
-                && OperationProgress.Of(operation, health).Done * 1000 >= strike.Amount && VictimOf(strike.Kind, health) is > 0 and var number) return cluster[number];
+            if (Volatile.Read(ref _operation) is var id and not 0 && Look() is { } health
+                && health.Topology.Operations.FirstOrDefault(each => each.Id == id) is { IsOpen: true } operation
+                && OperationProgress.Of(operation, health).Done * 1000 >= strike.Amount
+                && VictimOf(strike.Kind, health) is > 0 and var number) return cluster[number];
             s_never.WaitOne(LookEveryMs);
         }
 
@@ -132,11 +134,15 @@ internal sealed class Membership(ChaosCluster cluster, KvClient client, ChaosJou
         }
 
         // The figures hold for enough partitions and equal weights.
-        var preferred = health.Members.Select(member => Enumerable.Range(0, topology.PartitionCount).Count(partition => topology.ReplicasOf(partition)[0] == member.Member.Node)).ToList();
+        var preferred = health.Members.Select(
+            member => Enumerable.Range(0, topology.PartitionCount).Count(partition => topology.ReplicasOf(partition)[0] == member.Member.Node)).ToList();
         var (maxHeld, maxPreferred) = (Share(1.10, topology.Replicas.Length, nodes), Share(1.15, topology.PartitionCount, nodes));
         var isJudged = topology.PartitionCount >= 20 * nodes && topology.Members.All(member => member.Weight == topology.Members[0].Weight);
-        if (isJudged && (held.Max() > maxHeld || preferred.Max() > maxPreferred)) return $"too uneven: replicas {string.Join(' ', held)}, at most {maxHeld}; primaries {string.Join(' ', preferred)}, at most {maxPreferred}";
-        journal.Say($"replicas {string.Join(' ', held)}{(isJudged ? $" (at most {maxHeld})" : "")}, primaries {string.Join(' ', preferred)}{(isJudged ? $" (at most {maxPreferred})" : "")}");
+        if (isJudged && (held.Max() > maxHeld || preferred.Max() > maxPreferred))
+            return $"too uneven: replicas {string.Join(' ', held)}, at most {maxHeld}; primaries {string.Join(' ', preferred)}, at most {maxPreferred}";
+        journal.Say(
+            $"replicas {string.Join(' ', held)}{(isJudged ? $" (at most {maxHeld})" : "")}, primaries "
+            + $"{string.Join(' ', preferred)}{(isJudged ? $" (at most {maxPreferred})" : "")}");
         return null;
     }
 
@@ -171,11 +177,13 @@ internal sealed class Membership(ChaosCluster cluster, KvClient client, ChaosJou
         var members = cluster.Nodes;
         var newcomer = cluster.Add();
         newcomer.Start();
-        var invitation = KvdCluster.Order(() => (members.FirstOrDefault(member => member.IsRunning) ?? members[0]).LocalSocket, ["cluster", .. invite, "--json"]).Json.GetProperty("invitation").GetString()!;
+        var invitation = KvdCluster.Order(() => (members.FirstOrDefault(member => member.IsRunning) ?? members[0]).LocalSocket,
+            ["cluster", .. invite, "--json"]).Json.GetProperty("invitation").GetString()!;
         return IdIn(KvdCluster.Order(() => newcomer.LocalSocket, "cluster", "join", invitation, "--detach", "--json"));
     }
 
-    private ulong Order(params string[] change) => IdIn(KvdCluster.Order(() => string.Join(',', cluster.Endpoints), ["cluster", .. change, "--detach", "--json"]));
+    private ulong Order(params string[] change) =>
+        IdIn(KvdCluster.Order(() => string.Join(',', cluster.Endpoints), ["cluster", .. change, "--detach", "--json"]));
 
     private static ulong IdIn(CtlResult begun) => begun.Json.GetProperty("operation").GetString() is { } id ? ulong.Parse(id, CultureInfo.InvariantCulture)
         : throw new InvalidOperationException($"there is no operation: {begun}");
@@ -200,8 +208,12 @@ internal sealed class Membership(ChaosCluster cluster, KvClient client, ChaosJou
         }
 
         var seconds = (operation.EndedMs - operation.StartedMs) / 1000.0;
-        journal.Say(string.Create(CultureInfo.InvariantCulture, $"{operation.Title}: {operation.Replicas} replicas, {operation.Bytes >> 10} KiB, {(operation.Result == OperationResult.Done ? "done" : "cancelled")} after {seconds:F1} s"));
-        if (operation.Result != OperationResult.Done) journal.Problem("moves", $"operation {id} ({operation.Title}) was cancelled, though nobody asked for that");
+        journal.Say(
+            string.Create(CultureInfo.InvariantCulture,
+            $"{operation.Title}: {operation.Replicas} replicas, {operation.Bytes >> 10} KiB, "
+            + $"{(operation.Result == OperationResult.Done ? "done" : "cancelled")} after {seconds:F1} s"));
+        if (operation.Result != OperationResult.Done)
+            journal.Problem("moves", $"operation {id} ({operation.Title}) was cancelled, though nobody asked for that");
     }
 
     private ClusterHealth? Look()

@@ -18,7 +18,8 @@ internal static class BlockTargets
         new DecoderTarget
         {
             Name = "block",
-            Covers = ["BlockReader", "BlockCursor", $"{nameof(BlockReader)}.{nameof(BlockReader.EntryAt)}", $"{nameof(TableReader)}.{nameof(TableReader.AddressIn)}"],
+            Covers = ["BlockReader", "BlockCursor", $"{nameof(BlockReader)}.{nameof(BlockReader.EntryAt)}",
+                $"{nameof(TableReader)}.{nameof(TableReader.AddressIn)}"],
             Valid = random => RandomBlock(random, random.Next(2) == 0 ? 16 : 1),
             Read = ReadBlock,
             Refuses = [typeof(FormatException)],
@@ -66,7 +67,8 @@ internal static class BlockTargets
         new DecoderTarget
         {
             Name = "record-header",
-            Covers = [$"{nameof(RecordHeader)}.{nameof(RecordHeader.TryRead)}", $"{nameof(Varint)}.{nameof(Varint.TryRead)}", $"{nameof(Varint)}.{nameof(Varint.TryReadLength)}"],
+            Covers = [$"{nameof(RecordHeader)}.{nameof(RecordHeader.TryRead)}", $"{nameof(Varint)}.{nameof(Varint.TryRead)}",
+                $"{nameof(Varint)}.{nameof(Varint.TryReadLength)}"],
             Valid = RandomHeader,
             Read = ReadHeader,
             RoundTrips = true,
@@ -76,7 +78,8 @@ internal static class BlockTargets
     private static byte[] RandomBlock(Random random, int restartInterval)
     {
         var builder = new BlockBuilder(restartInterval);
-        var keys = new SortedSet<string>(Enumerable.Range(0, random.Next(1, 60)).Select(_ => $"{random.Next(10)}/{new string('k', random.Next(8))}{random.Next(1000)}"), StringComparer.Ordinal);
+        var keys = new SortedSet<string>(Enumerable.Range(0, random.Next(1, 60))
+            .Select(_ => $"{random.Next(10)}/{new string('k', random.Next(8))}{random.Next(1000)}"), StringComparer.Ordinal);
         foreach (var key in keys)
         {
             var payload = new byte[10];
@@ -119,7 +122,7 @@ internal static class BlockTargets
 
     private static Decoded ReadStored(ReadOnlyMemory<byte> input)
     {
-        if (input.Length < TableFormat.TrailerBytes) return Decoded.Refused; // Who reads a block reads its trailer too.
+        if (input.Length < TableFormat.TrailerBytes) return Decoded.Refused; // A block is always read with its trailer.
         var length = BlockCodec.Check(input.Span, BlockKind.Data, FileNumber, Offset, "table", out var isCompressed);
         if (!isCompressed) return Decoded.Of(input[..length].ToArray());
         var content = new byte[length];
@@ -165,7 +168,8 @@ internal static class BlockTargets
 
     private static byte[] RandomProperties(Random random) => new TableProperties(
         random.Next(), random.Next(), random.NextInt64(), random.NextInt64(), random.Next(),
-        [.. Enumerable.Range(0, random.Next(4)).Select(i => new TableSection(new PartitionId((ushort)i), new Generation((uint)random.Next()), random.Next(), random.Next()))]).Encode();
+        [.. Enumerable.Range(0, random.Next(4))
+            .Select(i => new TableSection(new PartitionId((ushort)i), new Generation((uint)random.Next()), random.Next(), random.Next()))]).Encode();
 
     private static byte[] RandomHeader(Random random)
     {

@@ -62,7 +62,7 @@ internal static class LogTargets
         },
     ];
 
-    /// <summary>A log of some starts, in small segments, at times with a tail that nobody knows to be durable.</summary>
+    /// <summary>A log of some starts, in small segments, at times with a tail that is not known to be durable.</summary>
     private static byte[] RandomLog(Random random)
     {
         var wal = new WalHarness((ulong)random.NextInt64()) { Options = Options };
@@ -84,7 +84,7 @@ internal static class LogTargets
         return FileSet.Of(wal.Disk, WalHarness.UsualDirectory);
     }
 
-    /// <summary>Recovers, reads every entry back, writes on, and recovers once more: what was accepted once is accepted again.</summary>
+    /// <summary>Recovers, reads every entry back, appends, and recovers once more: what was accepted once is accepted again.</summary>
     private static Decoded Recover(ReadOnlyMemory<byte> input)
     {
         var disk = FileSet.Disk(input.Span, Directory);
@@ -94,7 +94,8 @@ internal static class LogTargets
         {
             var scheduler = new SimScheduler(1);
             var replay = new ReplayDigest(digest);
-            var (log, report) = WriteAheadLog.Open(disk, Directory, Options, WalHarness.Identity, new Prng((ulong)start), scheduler, scheduler, new WalListenerLog(), replay);
+            var (log, report) =
+                WriteAheadLog.Open(disk, Directory, Options, WalHarness.Identity, new Prng((ulong)start), scheduler, scheduler, new WalListenerLog(), replay);
             digest.Add(report.LastLsn.Value).Add(report.RecordsRead).Add(report.TornBytes);
             if (start == 0) shape = $"{report.SegmentsRead} {report.Corruption?.What} {report.RecordsRead} {report.TornBytes > 0}";
             if (log is null && start > 0) throw new InvalidOperationException($"a log that was recovered is damaged afterwards: {report.Corruption}");
@@ -216,8 +217,10 @@ internal static class LogTargets
 
         public void OnTruncate(PartitionId partition, Lsn lsn, LogIndex from) => digest.Add(partition.Value).Add(from.Value);
 
-        public void OnAppliedSnapshot(PartitionId partition, Lsn lsn, LogIndex index, Term term) => digest.Add(partition.Value).Add(index.Value).Add(term.Value);
+        public void OnAppliedSnapshot(PartitionId partition, Lsn lsn, LogIndex index, Term term) =>
+            digest.Add(partition.Value).Add(index.Value).Add(term.Value);
 
-        public void OnRecord(WalRecordType type, PartitionId partition, Lsn lsn, WalAddress address, ReadOnlySpan<byte> payload) => digest.Add((ulong)type).Add(payload);
+        public void OnRecord(WalRecordType type, PartitionId partition, Lsn lsn, WalAddress address, ReadOnlySpan<byte> payload) =>
+            digest.Add((ulong)type).Add(payload);
     }
 }

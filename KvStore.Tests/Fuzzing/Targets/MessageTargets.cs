@@ -28,7 +28,8 @@ internal static class MessageTargets
         ["InitReply"] = [$"{nameof(InitReply)}.{nameof(InitReply.Decode)}"],
         ["TopologyReply"] = [$"{nameof(TopologyReply)}.{nameof(TopologyReply.Decode)}", "FormerMember.Decode", "FeatureLevel.Decode"],
         ["TopologyChanged"] = [$"{nameof(TopologyChanged)}.{nameof(TopologyChanged.Decode)}"],
-        ["StatusReply"] = [$"{nameof(StatusReply)}.{nameof(StatusReply.Decode)}", "PeerView.Decode", "PartitionMove.Decode", "Traffic.Decode", "RequestCounts.Decode"],
+        ["StatusReply"] =
+            [$"{nameof(StatusReply)}.{nameof(StatusReply.Decode)}", "PeerView.Decode", "PartitionMove.Decode", "Traffic.Decode", "RequestCounts.Decode"],
         ["Explain"] = [$"{nameof(ExplainRequest)}.{nameof(ExplainRequest.Decode)}"],
         ["Drain"] = [$"{nameof(DrainRequest)}.{nameof(DrainRequest.Decode)}"],
         ["DrainReply"] = [$"{nameof(DrainReply)}.{nameof(DrainReply.Decode)}"],
@@ -50,7 +51,8 @@ internal static class MessageTargets
 
     public static IEnumerable<IDecoderTarget> All =>
     [
-        .. RandomMessages.All.Select(message => Target($"message-{message.Name}", Decoders[message.Name], message.Make, b => message.Again(b), roundTrips: true)),
+        .. RandomMessages.All.Select(
+        message => Target($"message-{message.Name}", Decoders[message.Name], message.Make, b => message.Again(b), roundTrips: true)),
         Target("message-Write-check", ["WriteRequestView.Check", "WriteRequestView.First"], Valid("Write"), CheckWrite),
         Target("message-Get-check", ["GetRequestView.Check", "GetRequestView.First"], Valid("Get"), CheckGet),
         Target("message-Scan-check", ["ScanRequest.Check"], Valid("Scan"), b => [CodeOf(ScanRequest.Decode(b.Span).Check())]),
@@ -59,7 +61,8 @@ internal static class MessageTargets
         Target("message-GetReply-single", [$"{nameof(GetReply)}.{nameof(GetReply.DecodeSingle)}"], OneAnswer, ReadOneAnswer),
     ];
 
-    private static DecoderTarget Target(string name, string[] covers, Func<Random, byte[]> valid, Func<ReadOnlyMemory<byte>, byte[]> read, bool roundTrips = false) => new()
+    private static DecoderTarget Target(string name, string[] covers, Func<Random, byte[]> valid, Func<ReadOnlyMemory<byte>, byte[]> read,
+        bool roundTrips = false) => new()
     {
         Name = name,
         Covers = covers,
@@ -85,7 +88,8 @@ internal static class MessageTargets
 
     private static byte CodeOf(RequestFault? fault) => (byte)(fault?.Code ?? KvError.None);
 
-    private static byte[] OneResult(Random random) => RandomMessages.Bytes(o => WriteReply.Encode(o, WriteMode.Strong, [RandomMessages.RandomWriteResult(random) with { Error = KvError.None }]));
+    private static byte[] OneResult(Random random) =>
+        RandomMessages.Bytes(o => WriteReply.Encode(o, WriteMode.Strong, [RandomMessages.RandomWriteResult(random) with { Error = KvError.None }]));
 
     private static byte[] ReadOneResult(ReadOnlyMemory<byte> body)
     {
@@ -94,7 +98,8 @@ internal static class MessageTargets
     }
 
     private static byte[] EqualResults(Random random) =>
-        RandomMessages.Bytes(o => WriteReply.Encode(o, RandomMessages.RandomWriteResult(random) with { Requested = WriteMode.Strong, Error = KvError.None }, operations: 1 + random.Next(3)));
+        RandomMessages.Bytes(o => WriteReply.Encode(o, RandomMessages.RandomWriteResult(random) with { Requested = WriteMode.Strong, Error = KvError.None },
+            operations: 1 + random.Next(3)));
 
     private static byte[] ReadEqualResults(ReadOnlyMemory<byte> body)
     {
@@ -102,7 +107,8 @@ internal static class MessageTargets
         return RandomMessages.Bytes(o => WriteReply.Encode(o, result));
     }
 
-    private static byte[] OneAnswer(Random random) => RandomMessages.Bytes(o => GetReply.Encode(o, [RandomMessages.RandomReadResult(random) with { Error = KvError.None }]));
+    private static byte[] OneAnswer(Random random) =>
+        RandomMessages.Bytes(o => GetReply.Encode(o, [RandomMessages.RandomReadResult(random) with { Error = KvError.None }]));
 
     private static byte[] ReadOneAnswer(ReadOnlyMemory<byte> body)
     {

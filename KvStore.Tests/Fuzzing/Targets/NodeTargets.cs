@@ -24,7 +24,8 @@ namespace KvStore.Tests.Fuzzing.Targets;
 
 /// <summary>
 /// A whole node that a peer sends changed frames: u8 frame type, u8 request id, u32 length, body, one after the other. Whatever they hold, the
-/// node does not fail. It may only stand still, if they contradict what it has committed. A malformed body may end the connection (<see cref="WireException"/>); what the connection brought before counts.
+/// node does not fail. A replica may only halt, if they contradict what it has committed. A malformed body may end the connection
+/// (<see cref="WireException"/>); what the connection brought before counts.
 /// </summary>
 internal static class NodeTargets
 {
@@ -36,14 +37,17 @@ internal static class NodeTargets
     private static readonly PartitionId Target = new(3);
 
     private static readonly Topology Members = Topology.Form(
-        1, 16, [.. Enumerable.Range(1, 3).Select(i => new ClusterMember { Id = new NodeId((ushort)i), Name = $"n{i}", Address = $"h{i}:1", Incarnation = (ulong)i })]);
+        1, 16, [.. Enumerable.Range(1, 3)
+            .Select(i => new ClusterMember { Id = new NodeId((ushort)i), Name = $"n{i}", Address = $"h{i}:1", Incarnation = (ulong)i })]);
 
     public static IEnumerable<IDecoderTarget> All =>
     [
         new DecoderTarget
         {
             Name = "node-peer-frames",
-            Covers = ["KvNode.OnPeerFrame", "SnapshotTransfer.Receive", "Heartbeats.Receive", "HealthReporter.Receive", "Coordinator.OnForwarded", "Coordinator.OnForwardReply", "PeerBody.TryRead", "AppendFlowControl.TryRead", "FragmentReceiver.Receive", "RaftInbox", "GroupConfigSync.Receive", "TopologyGossip.Receive", "Scrubber.Receive"],
+            Covers = ["KvNode.OnPeerFrame", "SnapshotTransfer.Receive", "Heartbeats.Receive", "HealthReporter.Receive", "Coordinator.OnForwarded",
+                "Coordinator.OnForwardReply", "PeerBody.TryRead", "AppendFlowControl.TryRead", "FragmentReceiver.Receive", "RaftInbox",
+                "GroupConfigSync.Receive", "TopologyGossip.Receive", "Scrubber.Receive"],
             Valid = RandomTalk,
             Read = Listen,
             Checksums = Repair,
@@ -54,7 +58,7 @@ internal static class NodeTargets
         },
     ];
 
-    /// <summary>What a peer says that leads a partition: that it lives, entries, a snapshot, requests it passes on.</summary>
+    /// <summary>Returns the frames of a peer that leads a partition: heartbeats, entries, a snapshot and forwarded requests.</summary>
     private static byte[] RandomTalk(Random random)
     {
         var talk = new ArrayBufferWriter<byte>();
@@ -84,12 +88,15 @@ internal static class NodeTargets
                     Say(talk, PeerFrame.Topology, 0, Members.Next([.. Members.Members]).Encode());
                     break;
                 case 3 or 4:
-                    var reply = RandomMessages.All.Where(message => message.Name is "GetReply" or "ScanReply" or "ExplainReply" or "Error").ElementAt(random.Next(4));
+                    var reply = RandomMessages.All.Where(message => message.Name is "GetReply" or "ScanReply" or "ExplainReply" or "Error")
+                        .ElementAt(random.Next(4));
                     Say(talk, PeerFrame.ForwardReply, (byte)random.Next(1, 6), [(byte)Enum.Parse<FrameType>(reply.Name), .. reply.Make(random)]);
                     break;
                 default:
                     var request = RandomMessages.All[random.Next(RandomMessages.All.Length)];
-                    Say(talk, PeerFrame.Forward, (byte)random.Next(256), PeerTargets.BytesOf(b => ForwardCodec.WriteRequest(b, new NodeId((ushort)random.Next(1, 4)), Enum.Parse<FrameType>(request.Name), 50_000_000, new ClientAddress((ulong)random.Next(3), 1), request.Make(random))));
+                    Say(talk, PeerFrame.Forward, (byte)random.Next(256),
+                        PeerTargets.BytesOf(b => ForwardCodec.WriteRequest(b, new NodeId((ushort)random.Next(1, 4)), Enum.Parse<FrameType>(request.Name),
+                        50_000_000, new ClientAddress((ulong)random.Next(3), 1), request.Make(random))));
                     break;
             }
         }
@@ -151,7 +158,8 @@ internal static class NodeTargets
         var source = sim.Engine.CreatePartition(Target, PeerTargets.RandomConfiguration(random).Encode());
         for (var index = 1UL; index <= 4; index++) source.Put(index, $"key{random.Next(20)}", new string('v', random.Next(80)));
         using var export = source.BeginExport();
-        Say(talk, PeerFrame.SnapshotBegin, stream, [(byte)Target.Value, 0, .. Numbers(InitialReplicas.IdOf(Members, Target, Self).Value, export.State.Index.Value, 1_000)]);
+        Say(talk, PeerFrame.SnapshotBegin, stream,
+            [(byte)Target.Value, 0, .. Numbers(InitialReplicas.IdOf(Members, Target, Self).Value, export.State.Index.Value, 1_000)]);
         SayBlock(talk, stream, 0, [.. Numbers(export.State.Index.Value, 1, export.State.LogTime), .. export.Configuration]);
         for (var (more, number) = (true, 1U); more; number++)
         {
@@ -173,7 +181,8 @@ internal static class NodeTargets
         var told = new List<string>();
         var fatal = new List<Exception>();
         var seams = new NodeSeams(new SimDisk(1), new SimClock(world), scheduler, new Mute(), new Notes(told), new DeafObserver(), new Prng(1), fatal.Add);
-        var options = new NodeOptions { Shards = 1, WalSegmentBytes = 1 << 20, WalRetentionBytes = 4 << 20, MemTableBytes = 1 << 20, BlockCacheBytes = 1 << 20 };
+        var options =
+            new NodeOptions { Shards = 1, WalSegmentBytes = 1 << 20, WalRetentionBytes = 4 << 20, MemTableBytes = 1 << 20, BlockCacheBytes = 1 << 20 };
         var node = KvNode.Open(seams, options, new NodeIdentity(1, 1UL << 32), Self, Members, "/data");
         node.Start();
         try
@@ -187,10 +196,11 @@ internal static class NodeTargets
             if (fatal.Find(cause => cause is not DivergedLogException) is { } cause) throw new InvalidOperationException("the node stopped", cause);
             if (asked.Find(reply => !reply.IsDone) is { } silent) throw new InvalidOperationException($"request {asked.IndexOf(silent)} was never answered");
 
-            // A roster may have closed it.
+            // A Raft configuration may have closed it.
             var status = node.StatusOf(Target)?.Read() ?? default;
             return new Decoded(
-                $"{heard} {status.Role} {status.Term.Value} {status.LastIndex.Value} {status.Applied.Value}", [(byte)told.Count, (byte)status.LastIndex.Value, (byte)status.Applied.Value]);
+                $"{heard} {status.Role} {status.Term.Value} {status.LastIndex.Value} {status.Applied.Value}",
+                [(byte)told.Count, (byte)status.LastIndex.Value, (byte)status.Applied.Value]);
         }
         finally
         {
@@ -198,13 +208,14 @@ internal static class NodeTargets
         }
     }
 
-    /// <summary>What the node has to ask the peer for: its answers are among what is changed. Whatever it says, a client hears something.</summary>
+    /// <summary>What the node has to ask the peer for: its answers are among what is changed. Whatever it says, every client gets an answer.</summary>
     private static List<SimReply> Ask(KvNode node, SimWorld world)
     {
         var replies = new List<SimReply>();
         foreach (var (type, body) in ((FrameType, byte[])[])
             [
-                (FrameType.Get, RandomMessages.Bytes(o => GetRequest.Encode(o, ReadConsistency.Quorum, [new GetKey("a"u8.ToArray()), new GetKey("b"u8.ToArray())]))),
+                (FrameType.Get,
+                    RandomMessages.Bytes(o => GetRequest.Encode(o, ReadConsistency.Quorum, [new GetKey("a"u8.ToArray()), new GetKey("b"u8.ToArray())]))),
                 (FrameType.Explain, RandomMessages.Bytes(new ExplainRequest("a"u8.ToArray()).Encode)),
                 (FrameType.Scan, RandomMessages.Bytes(new ScanRequest { Consistency = ReadConsistency.Quorum }.Encode)),
             ])

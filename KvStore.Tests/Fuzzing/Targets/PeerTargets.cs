@@ -16,7 +16,7 @@ using KvStore.Tests.Protocol.Messages;
 
 namespace KvStore.Tests.Fuzzing.Targets;
 
-/// <summary>What only nodes send to each other. Their decoders say no without an exception.</summary>
+/// <summary>The peer messages. Their decoders refuse bad input without an exception.</summary>
 internal static class PeerTargets
 {
     public static IEnumerable<IDecoderTarget> All =>
@@ -24,7 +24,8 @@ internal static class PeerTargets
         new DecoderTarget
         {
             Name = "peer-raft",
-            Covers = [$"{nameof(RaftBatch)}.{nameof(RaftBatch.TryTake)}", $"{nameof(RaftBatch)}.{nameof(RaftBatch.TryDecode)}", $"{nameof(RaftBatch)}.{nameof(RaftBatch.TryTakeEntry)}"],
+            Covers = [$"{nameof(RaftBatch)}.{nameof(RaftBatch.TryTake)}", $"{nameof(RaftBatch)}.{nameof(RaftBatch.TryDecode)}",
+                $"{nameof(RaftBatch)}.{nameof(RaftBatch.TryTakeEntry)}"],
             Valid = Messages,
             Read = ReadMessages,
             RoundTrips = true,
@@ -41,7 +42,8 @@ internal static class PeerTargets
         {
             Name = "peer-digest",
             Covers = [$"{nameof(ReplicaReport)}.{nameof(ReplicaReport.TryDecode)}"],
-            Valid = random => BytesOf(new ReplicaReport(new PartitionId(7), new LogIndex(9), random.Next(2) == 0, random.Next(2) == 0 ? null : (UInt128)random.NextInt64()).Encode),
+            Valid = random => BytesOf(
+                new ReplicaReport(new PartitionId(7), new LogIndex(9), random.Next(2) == 0, random.Next(2) == 0 ? null : (UInt128)random.NextInt64()).Encode),
             Read = bytes => ReplicaReport.TryDecode(bytes.Span) is { } report ? Decoded.Of(BytesOf(report.Encode)) : Decoded.Refused,
             RoundTrips = true,
         },
@@ -57,7 +59,9 @@ internal static class PeerTargets
         {
             Name = "peer-forward",
             Covers = [$"{nameof(ForwardCodec)}.{nameof(ForwardCodec.TryReadRequest)}", $"{nameof(ForwardCodec)}.{nameof(ForwardCodec.TryReadReply)}"],
-            Valid = random => BytesOf(buffer => ForwardCodec.WriteRequest(buffer, new NodeId((ushort)random.Next(1, 4)), FrameType.Get, random.NextInt64(), new ClientAddress((ulong)random.NextInt64(), (ushort)random.Next()), RandomMessages.All[5].Make(random))),
+            Valid = random =>
+                BytesOf(buffer => ForwardCodec.WriteRequest(buffer, new NodeId((ushort)random.Next(1, 4)), FrameType.Get, random.NextInt64(),
+                    new ClientAddress((ulong)random.NextInt64(), (ushort)random.Next()), RandomMessages.All[5].Make(random))),
             Read = ReadForward,
             RoundTrips = true,
         },
@@ -74,7 +78,10 @@ internal static class PeerTargets
         {
             Name = "peer-arrival",
             Covers = [$"{nameof(JoinApplication)}.{nameof(JoinApplication.Decode)}"],
-            Valid = random => RandomMessages.Bytes(new JoinApplication { Proof = RandomBytes(random, 20), Incarnation = (ulong)random.NextInt64(), Name = "n2", Address = "b:7400", Reached = [1, 2], BlockedReason = "n2 cannot reach n3" }.Encode),
+            Valid = random =>
+                RandomMessages.Bytes(
+                    new JoinApplication { Proof = RandomBytes(random, 20), Incarnation = (ulong)random.NextInt64(), Name = "n2", Address = "b:7400",
+                    Reached = [1, 2], BlockedReason = "n2 cannot reach n3" }.Encode),
             Read = bytes => Decoded.Of(RandomMessages.Bytes(JoinApplication.Decode(bytes.Span).Encode)),
             Refuses = [typeof(WireException)],
             RoundTrips = true,
@@ -83,7 +90,10 @@ internal static class PeerTargets
         {
             Name = "peer-welcome",
             Covers = [$"{nameof(JoinAnswer)}.{nameof(JoinAnswer.Decode)}"],
-            Valid = random => RandomMessages.Bytes(new JoinAnswer { ClusterFile = RandomBytes(random, 50), Size = 3, Arrived = [new WaitingNode(7, "n1", "a:7400")], BlockedReason = "n2 cannot reach n3" }.Encode),
+            Valid = random =>
+                RandomMessages.Bytes(
+                    new JoinAnswer { ClusterFile = RandomBytes(random, 50), Size = 3, Arrived = [new WaitingNode(7, "n1", "a:7400")],
+                    BlockedReason = "n2 cannot reach n3" }.Encode),
             Read = bytes => Decoded.Of(RandomMessages.Bytes(JoinAnswer.Decode(bytes.Span).Encode)),
             Refuses = [typeof(WireException)],
             RoundTrips = true,
@@ -100,7 +110,8 @@ internal static class PeerTargets
         new DecoderTarget
         {
             Name = "log-entry",
-            Covers = [$"{nameof(EntryHeader)}.{nameof(EntryHeader.Read)}", nameof(EntryOperations), nameof(EntryId), nameof(WriteOperationView), nameof(MergeHead)],
+            Covers = [$"{nameof(EntryHeader)}.{nameof(EntryHeader.Read)}", nameof(EntryOperations), nameof(EntryId), nameof(WriteOperationView),
+                nameof(MergeHead)],
             Valid = RandomEntry,
             Read = ReadEntry,
             Refuses = [typeof(InvariantException), typeof(WireException)],
@@ -110,7 +121,10 @@ internal static class PeerTargets
         {
             Name = "conflict",
             Covers = [$"{nameof(Conflict)}.{nameof(Conflict.Decode)}"],
-            Valid = random => RandomMessages.Bytes(new Conflict { Reason = ConflictReason.LaterWrite, Ticks = (ulong)random.NextInt64(), Node = 3, Key = RandomBytes(random, 9), Value = RandomBytes(random, 20) }.Encode),
+            Valid = random =>
+                RandomMessages.Bytes(
+                    new Conflict { Reason = ConflictReason.LaterWrite, Ticks = (ulong)random.NextInt64(), Node = 3, Key = RandomBytes(random, 9),
+                    Value = RandomBytes(random, 20) }.Encode),
             Read = bytes => Decoded.Of(RandomMessages.Bytes(Conflict.Decode(bytes.Span).Encode)),
             Refuses = [typeof(WireException)],
         },
@@ -131,7 +145,8 @@ internal static class PeerTargets
         return buffer.Written.ToArray();
     }
 
-    public static RaftConfiguration RandomConfiguration(Random random) => new(Members(random, 3, 0), Members(random, random.Next(2) * 3, 10), Members(random, random.Next(2), 20), new LogIndex((ulong)random.Next()));
+    public static RaftConfiguration RandomConfiguration(Random random) =>
+        new(Members(random, 3, 0), Members(random, random.Next(2) * 3, 10), Members(random, random.Next(2), 20), new LogIndex((ulong)random.Next()));
 
     /// <summary>An entry of any kind, as a leader makes it.</summary>
     public static byte[] RandomEntry(Random random)
@@ -140,7 +155,8 @@ internal static class PeerTargets
         return BytesOf(buffer =>
         {
             var hasId = kind == EntryKind.Write && random.Next(2) == 0;
-            new EntryHeader(kind, !hasId && random.Next(2) == 0, new NodeId((ushort)random.Next(65536)), (ulong)random.NextInt64()) { HasId = hasId }.Write(buffer.Take(EntryHeader.Size));
+            new EntryHeader(kind, !hasId && random.Next(2) == 0, new NodeId((ushort)random.Next(65536)), (ulong)random.NextInt64()) { HasId = hasId }.Write(
+                buffer.Take(EntryHeader.Size));
             if (kind == EntryKind.Configuration) buffer.Append(RandomConfiguration(random).Encode());
             if (kind == EntryKind.Merge) buffer.Append(RandomBytes(random, MergeHead.End - EntryHeader.Size));
             if (kind == EntryKind.GcHorizon) buffer.Append(RandomBytes(random, GcHorizonEntry.Size - EntryHeader.Size));
@@ -173,7 +189,8 @@ internal static class PeerTargets
         var header = EntryHeader.Read(input.Span);
         var buffer = new ByteBuffer();
         header.Write(buffer.Take(EntryHeader.Size));
-        if (header.Kind is not (EntryKind.Write or EntryKind.Merge)) return new Decoded($"{header.Kind}", [.. buffer.Written, .. input.Span[EntryHeader.Size..]]);
+        if (header.Kind is not (EntryKind.Write or EntryKind.Merge))
+            return new Decoded($"{header.Kind}", [.. buffer.Written, .. input.Span[EntryHeader.Size..]]);
         var isMerge = header.Kind == EntryKind.Merge;
         var count = (ushort)EntryOperations.CountIn(input.Span, isMerge ? MergeHead.OperationsAt : EntryOperations.StartOf(input.Span));
         if (isMerge)
@@ -275,10 +292,12 @@ internal static class PeerTargets
             EchoHeldNs = random.NextInt64(),
             Fitness = new LeaderFitness((NodeCondition)random.Next(32), random.NextInt64(), random.NextInt64()),
         };
-        for (var i = random.Next(5); i > 0; i--) heartbeat.Changes.Add(new LeaderClaim(new PartitionId((ushort)random.Next(16)), new Term((ulong)random.Next(5)), new LogIndex(9), new LogIndex(8)));
+        for (var i = random.Next(5); i > 0; i--)
+            heartbeat.Changes.Add(new LeaderClaim(new PartitionId((ushort)random.Next(16)), new Term((ulong)random.Next(5)), new LogIndex(9), new LogIndex(8)));
         for (var i = random.Next(5); i > 0; i--) heartbeat.Exceptions.Add(new ClaimException(new PartitionId((ushort)random.Next(16)), new Term(7)));
         for (var i = random.Next(5); i > 0; i--) heartbeat.Halted.Add(new HaltedReplica(new PartitionId((ushort)random.Next(16)), new LogIndex(3)));
-        if (random.Next(2) == 0) heartbeat.Holds = [.. Enumerable.Range(0, random.Next(5)).Select(_ => new ReplicaGcHold(new PartitionId((ushort)random.Next(16)), new LogIndex(2)))];
+        if (random.Next(2) == 0) heartbeat.Holds =
+            [.. Enumerable.Range(0, random.Next(5)).Select(_ => new ReplicaGcHold(new PartitionId((ushort)random.Next(16)), new LogIndex(2)))];
         heartbeat.Digest = heartbeat.Changes.Aggregate(0UL, (sum, claim) => sum + claim.Digest());
         return heartbeat;
     }

@@ -14,7 +14,9 @@ using KvStore.Tests.Simulation;
 
 namespace KvStore.Tests.Fuzzing.Targets;
 
-/// <summary>Files that name things: identity, cluster, the cluster that a node waits for, topology, CURRENT. All end with the XXH3-64 of what stands before.</summary>
+/// <summary>
+/// Files that name things: identity, cluster, the cluster that a node waits for, topology, CURRENT. All end with the XXH3-64 of what stands before.
+/// </summary>
 internal static class SmallFileTargets
 {
     private const string Directory = "/data";
@@ -40,7 +42,8 @@ internal static class SmallFileTargets
             Checksums = RepairCluster,
             RoundTrips = true,
         },
-        OnDisk("cluster-file-on-disk", [$"{nameof(ClusterFile)}.{nameof(ClusterFile.Read)}", $"{nameof(SmallFile)}.{nameof(SmallFile.Read)}"], "cluster", RepairCluster,
+        OnDisk("cluster-file-on-disk", [$"{nameof(ClusterFile)}.{nameof(ClusterFile.Read)}", $"{nameof(SmallFile)}.{nameof(SmallFile.Read)}"], "cluster",
+            RepairCluster,
             (disk, random) => new ClusterFile(RandomTopology(random), new byte[ClusterFile.SecretBytes]).Write(disk, Directory),
             disk => ClusterFile.Read(disk, Directory)!.Encode()),
         new DecoderTarget
@@ -57,10 +60,12 @@ internal static class SmallFileTargets
         new DecoderTarget
         {
             Name = "rescue-order",
-            Covers = [$"{nameof(ForcedRecoveryOrder)}.{nameof(ForcedRecoveryOrder.TryDecode)}", $"{nameof(ForcedRecoveryOrder)}.{nameof(ForcedRecoveryOrder.Finish)}"],
+            Covers = [$"{nameof(ForcedRecoveryOrder)}.{nameof(ForcedRecoveryOrder.TryDecode)}",
+                $"{nameof(ForcedRecoveryOrder)}.{nameof(ForcedRecoveryOrder.Finish)}"],
             Valid = random => new ForcedRecoveryOrder(
                 new ClusterFile(RandomTopology(random), new byte[ClusterFile.SecretBytes]), new NodeId(1),
-                [.. Enumerable.Range(0, random.Next(3)).Select(i => new RecoveredReplica(new PartitionId((ushort)i), new NodeId(1), new LogIndex((ulong)random.NextInt64()), 0))]).Encode(),
+                [.. Enumerable.Range(0, random.Next(3))
+                    .Select(i => new RecoveredReplica(new PartitionId((ushort)i), new NodeId(1), new LogIndex((ulong)random.NextInt64()), 0))]).Encode(),
             Read = bytes => ForcedRecoveryOrder.TryDecode(bytes.Span) is { } order ? Decoded.Of(order.Encode()) : Decoded.Refused,
             Checksums = RepairEnd,
             RoundTrips = true,
@@ -71,23 +76,28 @@ internal static class SmallFileTargets
             Covers = [$"{nameof(Survivor)}.{nameof(Survivor.Decode)}"],
             Valid = random => PeerTargets.BytesOf(new Survivor(
                 (ulong)random.NextInt64(), RandomTopology(random), random.Next(2) == 0,
-                [.. Enumerable.Range(0, random.Next(3)).Select(i => RandomReplica(new PartitionId((ushort)i), random))]) { Hears = [.. Enumerable.Range(1, random.Next(3)).Select(i => (ushort)i)] }.Encode),
+                [.. Enumerable.Range(0, random.Next(3)).Select(i => RandomReplica(new PartitionId((ushort)i), random))]) { Hears =
+                    [.. Enumerable.Range(1, random.Next(3)).Select(i => (ushort)i)] }.Encode),
             Read = bytes => Decoded.Of(PeerTargets.BytesOf(Survivor.Decode(bytes.Span).Encode)),
             Refuses = [typeof(WireException)],
         },
-        OnDisk("identity", [$"{nameof(NodeIdentity)}.{nameof(NodeIdentity.Open)}", $"{nameof(NodeIdentity)}.{nameof(NodeIdentity.Peek)}"], "identity", RepairEnd,
+        OnDisk("identity", [$"{nameof(NodeIdentity)}.{nameof(NodeIdentity.Open)}", $"{nameof(NodeIdentity)}.{nameof(NodeIdentity.Peek)}"], "identity",
+            RepairEnd,
             (disk, random) => NodeIdentity.Open(disk, Directory, new Prng((ulong)random.NextInt64())), ReadIdentity),
         OnDisk("peers", ["PeerWatermarks"], PeerWatermarks.FileName, RepairEnd,
-            (disk, random) => disk.SetContent($"{Directory}/{PeerWatermarks.FileName}", RandomMarks(random).Encode()), disk => PeerWatermarks.Open(disk, Directory, new NodeNotes()).Encode()),
+            (disk, random) => disk.SetContent($"{Directory}/{PeerWatermarks.FileName}", RandomMarks(random).Encode()), disk =>
+                PeerWatermarks.Open(disk, Directory, new NodeNotes()).Encode()),
         OnDisk("starts", [nameof(StartsFile), nameof(StartHistory), nameof(RollbackDetector)], StartsFile.FileName, RepairEnd,
-            (disk, random) => new StartsFile(RandomStarts(random), new NodeId(1)).Write(disk, Directory), disk => StartsFile.Read(disk, Directory, new NodeNotes()).Encode()),
+            (disk, random) => new StartsFile(RandomStarts(random), new NodeId(1)).Write(disk, Directory), disk =>
+                StartsFile.Read(disk, Directory, new NodeNotes()).Encode()),
         OnDisk("origin", [nameof(OriginFile)], OriginFile.FileName, RepairEnd,
-            (disk, random) => new OriginFile((ulong)random.NextInt64(), 3, 1, new Lsn(2)).Write(disk, Directory), disk => OriginFile.Read(disk, Directory)?.Encode() ?? []),
+            (disk, random) => new OriginFile((ulong)random.NextInt64(), 3, 1, new Lsn(2)).Write(disk, Directory), disk =>
+                OriginFile.Read(disk, Directory)?.Encode() ?? []),
         OnDisk("current", [$"{nameof(CurrentFile)}.{nameof(CurrentFile.Read)}"], CurrentFile.Name, RepairEnd,
             (disk, random) => CurrentFile.Write(disk, Directory, (ulong)random.Next(1000)), disk => BitConverter.GetBytes(CurrentFile.Read(disk, Directory))),
     ];
 
-    /// <summary>The file is read from a disk of its own each time; damage is a <see cref="CorruptionException"/>.</summary>
+    /// <summary>The file is read from a disk of its own each time; corruption is a <see cref="CorruptionException"/>.</summary>
     private static DecoderTarget OnDisk(
         string name, string[] covers, string file, DecoderTarget.RepairChecksums repair, Action<SimDisk, Random> write, Func<SimDisk, byte[]> read) => new()
         {
@@ -120,7 +130,8 @@ internal static class SmallFileTargets
     {
         var seen = NodeIdentity.Peek(disk, Directory);
         var opened = NodeIdentity.Open(disk, Directory, new Prng(1));
-        if (opened.Incarnation != seen.Incarnation || opened.Starts != (uint)(seen.Starts + 1)) throw new InvalidOperationException($"{seen} was opened as {opened}");
+        if (opened.Incarnation != seen.Incarnation || opened.Starts != (uint)(seen.Starts + 1))
+            throw new InvalidOperationException($"{seen} was opened as {opened}");
         return BitConverter.GetBytes(opened.Incarnation ^ opened.Boot);
     }
 
@@ -136,7 +147,8 @@ internal static class SmallFileTargets
         })]);
 
     private static StartHistory RandomStarts(Random random) => StartHistory.Empty.Merge(Enumerable.Range(0, random.Next(5)).Select(
-        _ => new AdmittedStart(new NodeId((ushort)random.Next(1, 3)), "n", (ulong)random.NextInt64(), new Lsn((ulong)random.Next(9)), new Lsn((ulong)random.Next(9)))));
+        _ => new AdmittedStart(new NodeId((ushort)random.Next(1, 3)), "n", (ulong)random.NextInt64(), new Lsn((ulong)random.Next(9)),
+            new Lsn((ulong)random.Next(9)))));
 
     private static PeerWatermarks RandomMarks(Random random)
     {
@@ -150,7 +162,8 @@ internal static class SmallFileTargets
         Address = "host0:7400",
         Invitation = new byte[20],
         Hosts = [.. Enumerable.Range(1, random.Next(1, 6)).Select(i => $"host{i}:7400")],
-        Plan = random.Next(2) == 0 ? null : new BootstrapPlan((UInt128)random.NextInt64() + 1, 16 << random.Next(4), random.Next(3, 6), random.Next(2) == 0, new byte[ClusterFile.SecretBytes]),
+        Plan = random.Next(2) == 0 ? null : new BootstrapPlan((UInt128)random.NextInt64() + 1, 16 << random.Next(4), random.Next(3, 6), random.Next(2) == 0,
+            new byte[ClusterFile.SecretBytes]),
     };
 
     private static void RepairEnd(Span<byte> input)
@@ -158,11 +171,13 @@ internal static class SmallFileTargets
         if (input.Length >= 8) BinaryPrimitives.WriteUInt64LittleEndian(input[^8..], StableHash.Of(input[..^8]));
     }
 
-    /// <summary>The topology document inside ends before the file's own checksum.</summary>
+    /// <summary>The topology inside ends before the file's own checksum.</summary>
     private static SurvivingReplica RandomReplica(PartitionId partition, Random random)
     {
         var replica = new SurvivingReplica(partition, new Term(3), new LogIndex((ulong)random.NextInt64()), TimeMs: 7);
-        return random.Next(2) == 0 ? replica : replica with { Voter = new ReplicaId(4), Group = RaftConfiguration.Of(new Member(new NodeId(1), 1, new ReplicaId(4))) };
+        return random.Next(2) == 0
+            ? replica
+            : replica with { Voter = new ReplicaId(4), Group = RaftConfiguration.Of(new Member(new NodeId(1), 1, new ReplicaId(4))) };
     }
 
     private static void RepairCluster(Span<byte> input)

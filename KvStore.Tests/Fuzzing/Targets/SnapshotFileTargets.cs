@@ -3,7 +3,7 @@ using KvStore.Tests.Protocol.Snapshots;
 
 namespace KvStore.Tests.Fuzzing.Targets;
 
-/// <summary>The file of a user's snapshot. Damage is a <see cref="SnapshotException"/>.</summary>
+/// <summary>The file of a user's snapshot. Corruption is a <see cref="SnapshotException"/>.</summary>
 internal static class SnapshotFileTargets
 {
     public static IEnumerable<IDecoderTarget> All =>

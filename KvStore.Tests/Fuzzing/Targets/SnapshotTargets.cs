@@ -8,7 +8,9 @@ using KvStore.Tests.Storage;
 
 namespace KvStore.Tests.Fuzzing.Targets;
 
-/// <summary>A snapshot as it comes from another node: one chunk by itself, and a stream of them into a partition. Damage is a <see cref="CorruptionException"/>.</summary>
+/// <summary>
+/// A snapshot as it comes from another node: one chunk by itself, and a stream of them into a partition. Corruption is a <see cref="CorruptionException"/>.
+/// </summary>
 internal static class SnapshotTargets
 {
     private const int ChunkBytes = 300;
@@ -118,7 +120,8 @@ internal static class SnapshotTargets
         var content = Content(store);
         sim.Engine.Dispose();
         using var again = new SimEngine(2, sim.Disk);
-        if (again.Engine.Find(new PartitionId(2)) is not { } found || Content(found) != content) throw new InvalidOperationException("a start changes what was installed");
+        if (again.Engine.Find(new PartitionId(2)) is not { } found || Content(found) != content)
+            throw new InvalidOperationException("a start changes what was installed");
         return digest.Add(content).Done();
     }
 

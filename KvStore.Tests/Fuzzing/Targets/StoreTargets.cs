@@ -54,7 +54,8 @@ internal static class StoreTargets
         new DecoderTarget
         {
             Name = "store-inspection",
-            Covers = [$"{nameof(StorageInspection)}.{nameof(StorageInspection.Inspect)}", $"{nameof(StorageInspection)}.{nameof(StorageInspection.Verify)}", "TableCheck"],
+            Covers = [$"{nameof(StorageInspection)}.{nameof(StorageInspection.Inspect)}", $"{nameof(StorageInspection)}.{nameof(StorageInspection.Verify)}",
+                "TableCheck"],
             Valid = RandomStore,
             Read = Inspect,
             Refuses = [typeof(CorruptionException), typeof(NewerReleaseException)],
@@ -121,7 +122,8 @@ internal static class StoreTargets
         FileSet.Repair(store, (name, content) =>
         {
             if (!name.StartsWith("MANIFEST", StringComparison.Ordinal)) return;
-            for (var at = 0; ManifestRecord.TryRead(content[at..], NumberIn(name), out var record, out var payload); at += record.PaddedBytes) edits.Add(payload.ToArray());
+            for (var at = 0; ManifestRecord.TryRead(content[at..], NumberIn(name), out var record, out var payload); at += record.PaddedBytes)
+                edits.Add(payload.ToArray());
         });
         return edits;
     }

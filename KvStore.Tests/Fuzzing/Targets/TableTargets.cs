@@ -9,7 +9,7 @@ using KvStore.Tests.Storage;
 
 namespace KvStore.Tests.Fuzzing.Targets;
 
-/// <summary>A whole table file, read in every way there is. Damage is a <see cref="CorruptionException"/>.</summary>
+/// <summary>A whole table file, read in every way there is. Corruption is a <see cref="CorruptionException"/>.</summary>
 internal static class TableTargets
 {
     private const string Directory = "/t";
@@ -21,7 +21,8 @@ internal static class TableTargets
         new DecoderTarget
         {
             Name = "table",
-            Covers = [$"{nameof(TableReader)}.{nameof(TableReader.Open)}", $"{nameof(TableReader)}.{nameof(TableReader.Find)}", "TableCursor", $"{nameof(StoredRecord)}.{nameof(StoredRecord.Read)}"],
+            Covers = [$"{nameof(TableReader)}.{nameof(TableReader.Open)}", $"{nameof(TableReader)}.{nameof(TableReader.Find)}", "TableCursor",
+                $"{nameof(StoredRecord)}.{nameof(StoredRecord.Read)}"],
             Valid = RandomTable,
             Read = ReadTable,
             Refuses = [typeof(CorruptionException)],
@@ -31,13 +32,16 @@ internal static class TableTargets
         },
     ];
 
-    /// <summary>Makes all checksums right that can be reached from the footer: of its own, of the blocks it names, and of those that index blocks name.</summary>
+    /// <summary>
+    /// Makes all checksums right that can be reached from the footer: of its own, of the blocks it names, and of those that index blocks name.
+    /// </summary>
     public static void Repair(Span<byte> table, ulong fileNumber)
     {
         if (table.Length < TableFormat.FooterBytes) return;
         var footer = table[^TableFormat.FooterBytes..];
         foreach (var (at, isIndex) in ((int, bool)[])[(0, false), (12, true), (24, false)])
-            RepairBlock(table, fileNumber, BinaryPrimitives.ReadInt64LittleEndian(footer[at..]), BinaryPrimitives.ReadInt32LittleEndian(footer[(at + 8)..]), isIndex ? 2 : 0);
+            RepairBlock(table, fileNumber, BinaryPrimitives.ReadInt64LittleEndian(footer[at..]), BinaryPrimitives.ReadInt32LittleEndian(footer[(at + 8)..]),
+                isIndex ? 2 : 0);
         BinaryPrimitives.WriteUInt64LittleEndian(footer[^16..], StableHash.Of(footer[..^16]));
     }
 
@@ -82,7 +86,8 @@ internal static class TableTargets
             foreach (var key in keys)
             {
                 var info = Records.Info((ulong)key + 1, random.Next(3) == 0 ? random.Next() : 0) with { IsTombstone = random.Next(4) == 0 };
-                writer.Add(KeyOf(key), new LogIndex((ulong)key + 1), info, new byte[random.Next(40) == 0 ? TableFormat.LargeValueBytes : random.Next(many ? 400 : 60)]);
+                writer.Add(KeyOf(key), new LogIndex((ulong)key + 1), info,
+                    new byte[random.Next(40) == 0 ? TableFormat.LargeValueBytes : random.Next(many ? 400 : 60)]);
             }
 
             writer.Complete();
@@ -106,7 +111,8 @@ internal static class TableTargets
         using var cache = new BlockCache(1 << 20, poison: true);
         using var table = TableReader.Open(disk, FilePath, new TableInfo(FileNumber, input.Length, 0, [], []), cache);
         var corruption = "";
-        foreach (var read in (Action[])[() => digest.Add(table.ReadProperties().Encode()), () => Walk(table, BlockAccess.Direct, digest), () => Walk(table, BlockAccess.Cached, digest), () => FindAll(table, digest)])
+        foreach (var read in (Action[])[() => digest.Add(table.ReadProperties().Encode()), () => Walk(table, BlockAccess.Direct, digest),
+            () => Walk(table, BlockAccess.Cached, digest), () => FindAll(table, digest)])
         {
             try
             {
@@ -124,7 +130,7 @@ internal static class TableTargets
     private static void Walk(TableReader table, BlockAccess access, Digest digest)
     {
         using var cursor = new TableCursor(table, access);
-        var left = 10_000; // Keys of a damaged table may come round again; the index is walked once.
+        var left = 10_000; // Keys of a corrupt table may come round again; the index is walked once.
         for (cursor.Seek([]); cursor.IsValid; cursor.Next())
         {
             digest.Add(cursor.Key).Add(cursor.Index.Value).Add(cursor.Info.ExpiresAtMs).Add(cursor.Value);
