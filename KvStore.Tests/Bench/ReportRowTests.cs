@@ -32,7 +32,8 @@ public sealed class ReportRowTests
         };
 
         JsonReport.Line(row).ShouldBe(
-            """{"name":"strong put","ours":500,"peer":200,"limit":null,"unit":"ops/s","ratio":2.5,"goal":">= 2.5","ok":true,"clients":64,"p50_us":12.346,"store":"kvd"}""");
+            """{"name":"strong put","ours":500,"peer":200,"limit":null,"unit":"ops/s","ratio":2.5,"goal":">= 2.5","ok":true"""
+            + ""","clients":64,"p50_us":12.346,"store":"kvd"}""");
     }
 
     [Test]

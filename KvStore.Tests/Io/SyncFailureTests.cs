@@ -99,10 +99,12 @@ public sealed partial class SyncFailureTests
         var options = new WalOptions { SegmentBytes = 1 << 20 };
         var identity = new WalIdentity(1, new NodeId(1), 1);
         var scheduler = new ThreadPoolScheduler(e => throw new InvalidOperationException("a lane died", e));
-        using var log = WriteAheadLog.Open(new OsFileSystem(), Path.Combine(directory, "wal"), options, identity, new Prng(1), new SystemClock(), scheduler, listener, new WalModel()).Log!;
+        using var log = WriteAheadLog.Open(new OsFileSystem(), Path.Combine(directory, "wal"), options, identity, new Prng(1), new SystemClock(), scheduler,
+            listener, new WalModel()).Log!;
         var buffer = new WalWriteBuffer();
         Submit(log, buffer, 1);
-        SpinWait.SpinUntil(() => log.Durable == new Lsn(1) && File.Exists(Path.Combine(directory, "wal", "spare.wal")), TimeSpan.FromSeconds(30)).ShouldBeTrue();
+        SpinWait.SpinUntil(() => log.Durable == new Lsn(1) && File.Exists(Path.Combine(directory, "wal", "spare.wal")), TimeSpan.FromSeconds(30))
+            .ShouldBeTrue();
         SyncFilter.FailAllSyncs(Eio);
         Submit(log, buffer, 2);
         SpinWait.SpinUntil(() => listener.Failure is not null, TimeSpan.FromSeconds(30)).ShouldBeTrue();
@@ -133,7 +135,8 @@ public sealed partial class SyncFailureTests
     private static string RunChild(string parent, string mode)
     {
         var directory = Directory.CreateDirectory(Path.Combine(parent, mode)).FullName;
-        var start = new ProcessStartInfo("dotnet", [typeof(SyncFailureTests).Assembly.Location, "--filter", $"FullyQualifiedName={typeof(SyncFailureTests).FullName}.{nameof(Child)}"])
+        var start = new ProcessStartInfo("dotnet",
+            [typeof(SyncFailureTests).Assembly.Location, "--filter", $"FullyQualifiedName={typeof(SyncFailureTests).FullName}.{nameof(Child)}"])
         {
             RedirectStandardOutput = true,
             RedirectStandardError = true,

@@ -8,7 +8,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>The others take the places of a node that stays away.</summary>
+/// <summary>The other nodes take over the replicas of a node that stays down.</summary>
 internal sealed class AbsentNodeTests
 {
     private const long Second = 1_000_000_000;
@@ -31,13 +31,14 @@ internal sealed class AbsentNodeTests
     }
 
     [Test]
-    public void A_node_that_returns_in_time_keeps_its_places([Range(1, 3)] int seed)
+    public void A_node_that_returns_in_time_keeps_its_replicas([Range(1, 3)] int seed)
     {
         using var cluster = Started(seed);
         cluster.Crash(4);
         cluster.World.RunUntil(() => cluster[1].Topology.Operations.Length == 1, 60 * Second).ShouldBeTrue(cluster.Told);
         cluster.Restart(4);
-        cluster.World.RunUntil(() => cluster.Running.All(node => node.Topology.Operations is [{ Result: OperationResult.Cancelled }]), 30 * Second).ShouldBeTrue(cluster.Told);
+        cluster.World.RunUntil(() => cluster.Running.All(node => node.Topology.Operations is [{ Result: OperationResult.Cancelled }]), 30 * Second)
+            .ShouldBeTrue(cluster.Told);
         cluster[1].Topology.Members.Count(member => member.State == MemberState.Active).ShouldBe(4);
         cluster.World.RunFor(3L * TimeoutMs * 1_000_000);
         cluster[1].Topology.Operations.ShouldHaveSingleItem();
@@ -58,7 +59,8 @@ internal sealed class AbsentNodeTests
 
         // What kvctl sees in the moment after the last move.
         var health = cluster[1].Health!;
-        var moved = new ClusterHealth(health.Topology, [.. health.Members.Select(member => new MemberAnswer(member.Member, member.Status is { } status ? status with { Moves = [] } : null))]);
+        var moved = new ClusterHealth(health.Topology,
+            [.. health.Members.Select(member => new MemberAnswer(member.Member, member.Status is { } status ? status with { Moves = [] } : null))]);
         OperationProgress.Of(health.Topology.Operations.Single(), moved).WaitsFor.Any(reason => reason.Contains("ends the waiting")).ShouldBe(!isSilentBefore);
 
         cluster.Await(cluster.SendChange(1, new ChangeRequest.Resume())).Type.ShouldBe(FrameType.ChangeTopologyReply);

@@ -7,14 +7,14 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>A replica is closed in the middle of its work, and the node goes on without it.</summary>
+/// <summary>A replica is closed in the middle of its work, and the node continues without it.</summary>
 internal sealed class ClosedReplicaTests
 {
     private const long Second = 1_000_000_000;
     private const string Key = "key";
 
     [Test]
-    public void Gives_back_what_it_had_added_to_the_figures_of_its_node([Range(1, 3)] int seed)
+    public void Removes_its_share_from_the_gauges_of_its_node([Range(1, 3)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed, blockCacheBytes: 0).Led();
         var revision = cluster.Await(cluster.Put(1, Key, "old")).Written.Revision;
@@ -22,7 +22,7 @@ internal sealed class ClosedReplicaTests
         foreach (var node in cluster.Running) node.Storage.RequestFlush();
         cluster.World.RunUntil(() => cluster.Running.All(n => n.StoreOf(partition)! is { } s && s.Durable == s.Applied), 5 * Second).ShouldBeTrue();
 
-        // An entry stands still, because only the disk can tell whether its condition holds; those after it are at risk, because nobody else hears.
+        // An entry is stalled, because only the disk can tell whether its condition holds; those after it are at risk, because no other node receives them.
         var context = cluster[primary].Replicas.First().Context;
         cluster.SchedulerOf(primary).IsHeld = lane => lane.StartsWith("cold-reads", StringComparison.Ordinal);
         var standing = cluster.Put(primary, Key, "new", condition: WriteCondition.IfRevision(revision));
@@ -44,7 +44,7 @@ internal sealed class ClosedReplicaTests
 
     /// <summary>Whether a fast delete deletes something may be known to the disk alone. The replica is gone when the disk has answered.</summary>
     [Test]
-    public void A_delete_that_waits_for_the_disk_goes_on_elsewhere()
+    public void A_delete_that_waits_for_the_disk_is_retried_on_another_replica()
     {
         using var cluster = new SimCluster(1, blockCacheBytes: 0).Led();
         cluster.Await(cluster.Put(1, Key, "value")).Type.ShouldBe(FrameType.WriteReply);
@@ -63,7 +63,7 @@ internal sealed class ClosedReplicaTests
     }
 
     [Test]
-    public void A_get_that_waits_for_the_disk_goes_on_elsewhere()
+    public void A_get_that_waits_for_the_disk_is_retried_on_another_replica()
     {
         using var cluster = new SimCluster(1, blockCacheBytes: 0).Led();
         cluster.Await(cluster.Put(1, Key, "value")).Type.ShouldBe(FrameType.WriteReply);
@@ -82,7 +82,7 @@ internal sealed class ClosedReplicaTests
     }
 
     [Test]
-    public void A_get_of_several_keys_that_waits_for_its_turn_goes_on_elsewhere()
+    public void A_queued_get_of_several_keys_is_retried_on_another_replica()
     {
         using var cluster = new SimCluster(1).Led();
         string[] keys = [Key, "other"];
@@ -90,7 +90,8 @@ internal sealed class ClosedReplicaTests
         cluster.World.RunFor(Second);
         var node = cluster.LeaderOf(Key);
         cluster.SchedulerOf(node).IsHeld = lane => lane.StartsWith("client-reads", StringComparison.Ordinal);
-        var get = cluster.Send(node, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Nearest, [.. keys.Select(key => new GetKey(Encoding.UTF8.GetBytes(key)))]));
+        var get = cluster.Send(node, FrameType.Get,
+            body => GetRequest.Encode(body, ReadConsistency.Nearest, [.. keys.Select(key => new GetKey(Encoding.UTF8.GetBytes(key)))]));
         cluster.World.RunFor(Second / 10);
         get.IsDone.ShouldBeFalse();
 
@@ -102,7 +103,7 @@ internal sealed class ClosedReplicaTests
     }
 
     [Test]
-    public void A_node_that_closes_what_it_leads_does_not_go_on_to_claim_it()
+    public void A_node_that_closes_a_replica_stops_claiming_its_leadership()
     {
         using var cluster = new SimCluster(1).Led();
         var (partition, primary) = (cluster.PartitionOf(Key), cluster.LeaderOf(Key));

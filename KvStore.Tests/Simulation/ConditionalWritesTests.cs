@@ -12,7 +12,7 @@ namespace KvStore.Tests.Simulation;
 
 /// <summary>
 /// Clients race with conditional writes on few keys, while everything is flushed all the time, the disks do not answer for a while now
-/// and then, and one replica's tables are damaged. What the clients saw must be linearizable, and the replicas equal in the end.
+/// and then, and one replica's tables are corrupt. What the clients saw must be linearizable, and the replicas equal in the end.
 /// </summary>
 [TestFixture]
 [Slow]
@@ -24,7 +24,7 @@ internal sealed class ConditionalWritesTests
     private const int LookEveryMs = 100;
 
     [Test]
-    public void Are_linearizable_over_slow_and_damaged_disks([Range(1, 20)] int seed)
+    public void Are_linearizable_over_slow_and_corrupt_disks([Range(1, 20)] int seed)
     {
         using var story = new Story((ulong)seed);
         story.Run();
@@ -49,7 +49,7 @@ internal sealed class ConditionalWritesTests
                 for (var client = 0; client < Clients; client++) Turn(client);
                 if (_random.Chance(1, 12)) Flush();
                 if (_random.Chance(1, 40)) HoldADisk();
-                if (_sent > Operations / 4 && _random.Chance(1, 150)) Corruption(victim);
+                if (_sent > Operations / 4 && _random.Chance(1, 150)) CorruptTablesOf(victim);
                 _cluster.World.RunFor(_random.Next(1, 10) * Millisecond);
             }
 
@@ -65,7 +65,8 @@ internal sealed class ConditionalWritesTests
             Rebuilds.WithoutReason(_cluster.Timeline).ShouldBeEmpty(Timeline());
             var (halts, rebuilds) = (_cluster.Running.Sum(n => n.Counters.PartitionHalts), _cluster.Running.Sum(n => n.Counters.SnapshotsInstalled));
             TestContext.Out.WriteLine(
-                $"{Count(RegisterOutcome.Ok)} successes, {Count(RegisterOutcome.ConditionFailed)} conditions failed, {Count(RegisterOutcome.Unknown)} unknown, {halts} halts, {rebuilds} rebuilds");
+                $"{Count(RegisterOutcome.Ok)} successes, {Count(RegisterOutcome.ConditionFailed)} conditions failed, {Count(RegisterOutcome.Unknown)} unknown, "
+                    + $"{halts} halts, {rebuilds} rebuilds");
         }
 
         public void Dispose() => _cluster.Dispose();
@@ -185,7 +186,7 @@ internal sealed class ConditionalWritesTests
         }
 
         /// <summary>In the first block of each table, where the few keys are.</summary>
-        private void Corruption(int node)
+        private void CorruptTablesOf(int node)
         {
             var disk = _cluster.DiskOf(node);
             foreach (var name in disk.List("/data/store").Where(name => name.EndsWith(".sst", StringComparison.Ordinal)))

@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>What lost stays in a journal until somebody removes it, and any node shows that.</summary>
+/// <summary>A write that lost a conflict stays in the journal until an operator removes it, and any node shows it.</summary>
 [TestFixture]
 internal sealed class ConflictsTests
 {

@@ -13,7 +13,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>One replica's table is damaged, and a compare-and-set needs the record in it: that replica halts, and nothing else.</summary>
+/// <summary>One replica's table is corrupt, and a compare-and-set needs the record in it: that replica halts, and nothing else.</summary>
 [TestFixture]
 internal sealed class CorruptReplicaTests
 {
@@ -21,14 +21,14 @@ internal sealed class CorruptReplicaTests
     private const string Key = "key";
 
     [Test]
-    public void The_cluster_goes_on_and_the_rest_of_the_node_serves_while_a_follower_has_halted([Range(1, 3)] int seed)
+    public void The_cluster_continues_and_the_rest_of_the_node_serves_while_a_follower_has_halted([Range(1, 3)] int seed)
     {
         using var cluster = Started((ulong)seed);
         WithoutRebuild(cluster);
         var leader = cluster.LeaderOf(Key);
         var corrupt = Enumerable.Range(1, 3).First(n => n != leader);
         var revision = cluster.Await(cluster.Put(leader, Key, "0")).Written.Revision;
-        var path = CorruptionTableOf(cluster, corrupt);
+        var path = CorruptTableOf(cluster, corrupt);
         var before = cluster[corrupt].StoreOf(cluster.PartitionOf(Key))!.Applied.Index;
         for (var i = 1; i <= 10; i++) revision = Cas(cluster, corrupt, revision, $"{i}");
 
@@ -41,9 +41,11 @@ internal sealed class CorruptReplicaTests
         local.Message.ShouldContain(path);
         local.Message.ShouldContain("halted");
         cluster.Await(cluster.Get(corrupt, Key)).Value.ShouldBe("10", "the primary answers");
-        var scan = cluster.Await(cluster.Send(corrupt, FrameType.Scan, Encoded(new ScanRequest { Consistency = ReadConsistency.Nearest, LimitRecords = 10, LimitBytes = 1_000 }.Encode)));
+        var scan = cluster.Await(cluster.Send(corrupt, FrameType.Scan,
+            Encoded(new ScanRequest { Consistency = ReadConsistency.Nearest, LimitRecords = 10, LimitBytes = 1_000 }.Encode)));
         scan.Error!.Message.ShouldContain(path);
-        var explained = ExplainReply.Decode(cluster.Await(cluster.Send(leader, FrameType.Explain, Encoded(new ExplainRequest(Encoding.UTF8.GetBytes(Key)).Encode))).Body);
+        var explained =
+            ExplainReply.Decode(cluster.Await(cluster.Send(leader, FrameType.Explain, Encoded(new ExplainRequest(Encoding.UTF8.GetBytes(Key)).Encode))).Body);
         explained.Replicas.Single(r => r.Node == corrupt).Reason.ShouldContain(path);
         OtherPartitionsServe(cluster, corrupt);
 
@@ -67,7 +69,7 @@ internal sealed class CorruptReplicaTests
         var leader = cluster.LeaderOf(Key);
         var corrupt = Enumerable.Range(1, 3).First(n => n != leader);
         var revision = cluster.Await(cluster.Put(leader, Key, "0")).Written.Revision;
-        CorruptionTableOf(cluster, corrupt);
+        CorruptTableOf(cluster, corrupt);
         for (var i = 1; i <= 5; i++) revision = Cas(cluster, leader, revision, $"{i}");
         cluster.World.RunUntil(() => cluster[corrupt].HaltedCount == 1, 2 * Second).ShouldBeTrue();
         var halt = cluster[corrupt].StatusOf(cluster.PartitionOf(Key))!.Halt!;
@@ -94,14 +96,14 @@ internal sealed class CorruptReplicaTests
         WithoutRebuild(cluster);
         var leader = cluster.LeaderOf(Key);
         var revision = cluster.Await(cluster.Put(leader, Key, "0")).Written.Revision;
-        CorruptionTableOf(cluster, leader);
+        CorruptTableOf(cluster, leader);
         var met = cluster.Put(leader, Key, "1", condition: WriteCondition.IfRevision(revision));
         var fast = cluster.Put(leader, $"{{{Key}}}fast", "f", WriteMode.Fast);
         cluster.Await(fast).Type.ShouldBe(FrameType.WriteReply);
         cluster.Await(met).Error!.Outcome.ShouldBe(Outcome.Unknown, "the entry has its index: this replica cannot say what becomes of it");
         cluster[leader].HaltedCount.ShouldBe(1);
 
-        // Whoever leads now decided it, and goes on; the preferred replica is not given leadership back, and nothing stands still for it.
+        // The new leader decided it, and continues; the preferred replica is not given leadership back, and nothing waits for it.
         cluster.Await(cluster.Get(leader, Key), 2_000).Value.ShouldBe("1", string.Join('\n', cluster.Timeline));
         for (var i = 2; i <= 60; i++)
         {
@@ -117,19 +119,20 @@ internal sealed class CorruptReplicaTests
 
         cluster.Network.IsLost = (_, _, _) => false;
         cluster.World.RunUntil(() => cluster[leader].HaltedCount == 0, 20 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
-        cluster.World.RunUntil(() => RoleOf(cluster, leader) == RaftRole.Leader || cluster.Topology.ReplicasOf(cluster.PartitionOf(Key))[0].Value != leader, 20 * Second)
+        cluster.World.RunUntil(() => RoleOf(cluster, leader) == RaftRole.Leader || cluster.Topology.ReplicasOf(cluster.PartitionOf(Key))[0].Value != leader,
+            20 * Second)
             .ShouldBeTrue("rebuilt, it may lead again");
         cluster.Await(cluster.Get(leader, Key)).Value.ShouldBe("60");
     }
 
     [Test]
-    public void A_damaged_replica_is_rebuilt_by_itself_and_all_three_are_equal()
+    public void A_corrupt_replica_is_rebuilt_by_itself_and_all_three_are_equal()
     {
         using var cluster = Started(9);
         var leader = cluster.LeaderOf(Key);
         var revision = cluster.Await(cluster.Put(leader, Key, "0")).Written.Revision;
         for (var i = 0; i < 50; i++) cluster.Await(cluster.Put(leader, $"{{{Key}}}{i}", new string('x', 1_000)));
-        CorruptionTableOf(cluster, leader);
+        CorruptTableOf(cluster, leader);
         cluster.Await(cluster.Put(leader, Key, "1", condition: WriteCondition.IfRevision(revision)));
         cluster.World.RunUntil(() => cluster[leader].Counters.SnapshotsInstalled == 1, 20 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
         cluster.Await(cluster.Put(leader, $"{{{Key}}}more", "m")).Type.ShouldBe(FrameType.WriteReply);
@@ -148,7 +151,7 @@ internal sealed class CorruptReplicaTests
         var leader = cluster.LeaderOf(Key);
         var corrupt = Enumerable.Range(1, 3).First(n => n != leader);
         var revision = cluster.Await(cluster.Put(leader, Key, "0")).Written.Revision;
-        CorruptionTableOf(cluster, corrupt);
+        CorruptTableOf(cluster, corrupt);
         Cas(cluster, leader, revision, "1");
         var value = new string('x', 500_000);
         for (var i = 0; i < 80; i++) cluster.Await(cluster.Put(leader, $"{{{Key}}}{i % 10}", $"{i} {value}")).Type.ShouldBe(FrameType.WriteReply);
@@ -160,24 +163,26 @@ internal sealed class CorruptReplicaTests
         cluster.World.RunUntil(() => cluster[corrupt].HaltedCount == 0, 20 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
         cluster.Await(cluster.Put(leader, $"{{{Key}}}last", "v")).Type.ShouldBe(FrameType.WriteReply);
         cluster.World.RunUntil(
-            () => cluster.Await(cluster.Get(corrupt, $"{{{Key}}}last", ReadConsistency.Nearest)).Value == "v", 20 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
+            () => cluster.Await(cluster.Get(corrupt, $"{{{Key}}}last", ReadConsistency.Nearest)).Value == "v", 20 * Second)
+                .ShouldBeTrue(string.Join('\n', cluster.Timeline));
         Fatal(cluster).ShouldBeEmpty();
     }
 
     [Test]
-    public void A_primary_that_cannot_be_copied_for_damage_hands_over_to_one_that_can([Range(12, 14)] int seed)
+    public void A_primary_too_corrupt_to_send_a_snapshot_hands_over_to_one_that_can([Range(12, 14)] int seed)
     {
         using var cluster = Started((ulong)seed);
         var leader = cluster.LeaderOf(Key);
         var corrupt = Enumerable.Range(1, 3).First(n => n != leader);
         for (var i = 0; i < 50; i++) cluster.Await(cluster.Put(leader, $"{{{Key}}}{i}", new string('x', 1_000)));
-        var path = CorruptionTableOf(cluster, leader);
+        var path = CorruptTableOf(cluster, leader);
         var revision = cluster.Await(cluster.Put(leader, Key, "0")).Written.Revision;
-        CorruptionTableOf(cluster, corrupt);
+        CorruptTableOf(cluster, corrupt);
         revision = Cas(cluster, leader, revision, "1");
         cluster.World.RunUntil(() => cluster[corrupt].Counters.PartitionHalts == 1, 2 * Second).ShouldBeTrue();
         cluster.World.RunUntil(() => cluster[corrupt].HaltedCount == 0, 3 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
-        cluster.Timeline.ShouldContain(line => line.Contains($"no snapshot for sim{corrupt}", StringComparison.Ordinal) && line.Contains(path, StringComparison.Ordinal));
+        cluster.Timeline.ShouldContain(line => line.Contains($"no snapshot for sim{corrupt}", StringComparison.Ordinal)
+            && line.Contains(path, StringComparison.Ordinal));
         revision = Cas(cluster, leader, revision, "2");
         cluster.World.RunUntil(() => cluster.Await(cluster.Get(corrupt, Key, ReadConsistency.Nearest)).Value == "2", Second).ShouldBeTrue();
         var whole = 6 - leader - corrupt;
@@ -191,14 +196,14 @@ internal sealed class CorruptReplicaTests
         cluster[leader].Counters.SnapshotsInstalled.ShouldBe(1);
     }
 
-    /// <summary>Nobody has read the damaged place for long, and nobody writes.</summary>
+    /// <summary>No request has read the corrupt block for a long time, and no client writes.</summary>
     [Test]
-    public void A_client_that_copies_a_damaged_primary_gets_the_next_copy_from_another_replica([Range(21, 23)] int seed)
+    public void A_client_that_exports_from_a_corrupt_primary_gets_the_next_export_from_another_replica([Range(21, 23)] int seed)
     {
         using var cluster = Started((ulong)seed);
         var leader = cluster.LeaderOf(Key);
         for (var i = 0; i < 50; i++) cluster.Await(cluster.Put(leader, $"{{{Key}}}{i}", new string('x', 1_000)));
-        var path = CorruptionTableOf(cluster, leader);
+        var path = CorruptTableOf(cluster, leader);
         var export = Encoded(output => new ExportRequest(cluster.PartitionOf(Key).Value).Encode(output));
         cluster.Await(cluster.Send(leader, FrameType.Export, export)).Error!.Message.ShouldContain(path);
         cluster.World.RunFor(Second);
@@ -213,35 +218,36 @@ internal sealed class CorruptReplicaTests
     }
 
     [Test]
-    public void Who_could_take_over_from_a_damaged_primary_was_away_when_it_was_looked_for()
+    public void A_corrupt_primary_hands_over_to_a_replica_that_was_down_at_the_first_attempt()
     {
         using var cluster = Started(17);
         var leader = cluster.LeaderOf(Key);
         var corrupt = Enumerable.Range(1, 3).First(n => n != leader);
         var whole = 6 - leader - corrupt;
         for (var i = 0; i < 50; i++) cluster.Await(cluster.Put(leader, $"{{{Key}}}{i}", new string('x', 1_000)));
-        var path = CorruptionTableOf(cluster, leader);
+        var path = CorruptTableOf(cluster, leader);
         var revision = cluster.Await(cluster.Put(leader, Key, "0")).Written.Revision;
-        CorruptionTableOf(cluster, corrupt);
+        CorruptTableOf(cluster, corrupt);
         cluster.Crash(whole);
         revision = Cas(cluster, leader, revision, "1");
-        bool IsTold() => cluster.Timeline.Any(line => line.Contains($"no snapshot for sim{corrupt}", StringComparison.Ordinal) && line.Contains(path, StringComparison.Ordinal));
+        bool IsTold() => cluster.Timeline.Any(line => line.Contains($"no snapshot for sim{corrupt}", StringComparison.Ordinal)
+            && line.Contains(path, StringComparison.Ordinal));
         cluster.World.RunUntil(IsTold, 10 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
         cluster.Restart(whole);
         cluster.World.RunUntil(() => cluster[corrupt].HaltedCount == 0, 20 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
         Cas(cluster, leader, revision, "2");
     }
 
-    /// <summary>Reads fail for reasons that pass, too; and the primary may be damaged where this replica is not, so that nobody can rebuild it.</summary>
+    /// <summary>Reads fail for reasons that pass, too; and the primary may be corrupt where this replica is not, so that no replica can rebuild it.</summary>
     [Test]
-    public void A_halted_replica_that_nobody_rebuilds_goes_on_when_it_can_read_again()
+    public void A_halted_replica_that_is_not_rebuilt_resumes_when_it_can_read_again()
     {
         using var cluster = Started(19);
         WithoutRebuild(cluster);
         var leader = cluster.LeaderOf(Key);
         var corrupt = Enumerable.Range(1, 3).First(n => n != leader);
         var revision = cluster.Await(cluster.Put(leader, Key, "0")).Written.Revision;
-        var path = CorruptionTableOf(cluster, corrupt);
+        var path = CorruptTableOf(cluster, corrupt);
         for (var i = 1; i <= 10; i++) revision = Cas(cluster, leader, revision, $"{i}");
         cluster.World.RunFor(25 * Second);
         cluster[corrupt].HaltedCount.ShouldBe(1, "it cannot be read yet");
@@ -268,7 +274,7 @@ internal sealed class CorruptReplicaTests
         var leader = cluster.LeaderOf(Key);
         var corrupt = Enumerable.Range(1, 3).First(n => n != leader);
         var revision = cluster.Await(cluster.Put(leader, Key, "0")).Written.Revision;
-        CorruptionTableOf(cluster, corrupt);
+        CorruptTableOf(cluster, corrupt);
         Cas(cluster, leader, revision, "1");
         cluster.World.RunUntil(() => cluster[corrupt].HaltedCount == 1, 2 * Second).ShouldBeTrue();
         var before = cluster.Running.ToDictionary(n => n.Self.Value, n => n.Storage.ReadStatistics().Flushes);
@@ -289,7 +295,7 @@ internal sealed class CorruptReplicaTests
         var corrupt = Enumerable.Range(1, 3).First(n => n != leader);
         var whole = 6 - leader - corrupt;
         var revision = cluster.Await(cluster.Put(leader, Key, "0")).Written.Revision;
-        CorruptionTableOf(cluster, corrupt);
+        CorruptTableOf(cluster, corrupt);
         for (var i = 1; i <= 20; i++) revision = Cas(cluster, leader, revision, $"{i}");
         cluster.World.RunUntil(() => cluster[corrupt].HaltedCount == 1, 2 * Second).ShouldBeTrue();
 
@@ -320,12 +326,12 @@ internal sealed class CorruptReplicaTests
     }
 
     [Test]
-    public void A_fast_delete_that_meets_damage_is_refused_and_halts_nothing()
+    public void A_fast_delete_that_meets_corruption_is_refused_and_halts_nothing()
     {
         using var cluster = Started(10);
         var leader = cluster.LeaderOf(Key);
         cluster.Await(cluster.Put(leader, Key, "0")).Type.ShouldBe(FrameType.WriteReply);
-        var path = CorruptionTableOf(cluster, leader);
+        var path = CorruptTableOf(cluster, leader);
         var refused = cluster.Await(cluster.Delete(leader, Key, WriteMode.Fast)).Error!;
         refused.Outcome.ShouldBe(Outcome.NotApplied);
         refused.Message.ShouldContain(path);
@@ -335,12 +341,12 @@ internal sealed class CorruptReplicaTests
     }
 
     [Test]
-    public void A_get_that_meets_damage_is_answered_all_the_same([Range(24, 27)] int seed)
+    public void A_get_that_meets_corruption_is_answered_all_the_same([Range(24, 27)] int seed)
     {
         using var cluster = Started((ulong)seed);
         var leader = cluster.LeaderOf(Key);
         cluster.Await(cluster.Put(leader, Key, "0")).Type.ShouldBe(FrameType.WriteReply);
-        CorruptionTableOf(cluster, leader);
+        CorruptTableOf(cluster, leader);
         var asked = 1 + (seed % 3);
         foreach (var consistency in (ReadConsistency[])[ReadConsistency.Local, ReadConsistency.Quorum, ReadConsistency.Nearest])
             cluster.Await(cluster.Get(asked, Key, consistency)).Value.ShouldBe("0", $"{consistency}: {string.Join('\n', cluster.Timeline)}");
@@ -348,13 +354,13 @@ internal sealed class CorruptReplicaTests
     }
 
     [Test]
-    public void Of_several_keys_a_damaged_one_fails_alone()
+    public void Of_several_keys_a_corrupt_one_fails_alone()
     {
         using var cluster = Started(20);
         var leader = cluster.LeaderOf(Key);
         var others = Enumerable.Range(0, 100).Select(i => $"other {i}").Where(k => cluster.PartitionOf(k) != cluster.PartitionOf(Key)).Take(3).ToList();
         foreach (var key in others.Prepend(Key)) cluster.Await(cluster.Put(leader, key, key)).Type.ShouldBe(FrameType.WriteReply);
-        var path = CorruptionTableOf(cluster, leader);
+        var path = CorruptTableOf(cluster, leader);
         GetKey[] keys = [.. others.Prepend(Key).Select(k => new GetKey(System.Text.Encoding.UTF8.GetBytes(k)))];
         var reply = cluster.Await(cluster.Send(leader, FrameType.Get, Encoded(body => GetRequest.Encode(body, ReadConsistency.Nearest, keys))));
         reply.Type.ShouldBe(FrameType.GetReply, reply.ToString());
@@ -366,16 +372,17 @@ internal sealed class CorruptReplicaTests
 
     /// <summary>It stores nothing while it is replaced, and this takes ten seconds here.</summary>
     [Test]
-    public void When_another_replica_fails_a_damaged_one_is_not_replaced_any_longer()
+    public void When_another_replica_fails_a_corrupt_one_is_not_replaced_any_longer()
     {
         using var cluster = Started(28, SimCluster.SmallOptions with { WalRetentionBytes = 64 << 20, MemTableBytes = 64 << 20, MoveRate = 1 << 20 });
         var leader = cluster.LeaderOf(Key);
         var corrupt = Enumerable.Range(1, 3).First(n => n != leader);
         var revision = cluster.Await(cluster.Put(leader, Key, "0")).Written.Revision;
         for (var i = 0; i < 1_000; i++) cluster.Await(cluster.Put(leader, $"{{{Key}}}{i}", RandomText(i, 10_000))).Type.ShouldBe(FrameType.WriteReply);
-        CorruptionTableOf(cluster, corrupt);
+        CorruptTableOf(cluster, corrupt);
         revision = Cas(cluster, leader, revision, "1");
-        cluster.World.RunUntil(() => cluster.Timeline.Any(line => line.Contains($"sending sim{corrupt} a snapshot", StringComparison.Ordinal)), 10 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
+        cluster.World.RunUntil(() => cluster.Timeline.Any(line => line.Contains($"sending sim{corrupt} a snapshot", StringComparison.Ordinal)), 10 * Second)
+            .ShouldBeTrue(string.Join('\n', cluster.Timeline));
         cluster.World.RunFor(Second);
         cluster.Crash(6 - leader - corrupt);
         cluster.Await(cluster.Put(leader, Key, "2"), 2_000).Type.ShouldBe(FrameType.WriteReply, string.Join('\n', cluster.Timeline));
@@ -393,7 +400,7 @@ internal sealed class CorruptReplicaTests
     private static void WithoutRebuild(SimCluster cluster) => cluster.Network.IsLost = (_, _, type) => type == PeerFrame.SnapshotBegin;
 
     /// <summary>Writes a node's part of the key's partition to a table of its own and flips a bit in its first block.</summary>
-    private static string CorruptionTableOf(SimCluster cluster, int node)
+    private static string CorruptTableOf(SimCluster cluster, int node)
     {
         var disk = cluster.DiskOf(node);
         var store = cluster[node].StoreOf(cluster.PartitionOf(Key))!;
@@ -409,7 +416,7 @@ internal sealed class CorruptReplicaTests
     private static List<string> Tables(SimDisk disk) =>
         [.. disk.List("/data/store").Where(name => name.EndsWith(".sst", StringComparison.Ordinal)).Select(name => $"/data/store/{name}")];
 
-    /// <summary>Does not get smaller on its way.</summary>
+    /// <summary>Returns text that does not compress.</summary>
     private static string RandomText(int seed, int length)
     {
         var random = new Random(seed);

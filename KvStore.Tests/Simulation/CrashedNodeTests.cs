@@ -17,7 +17,9 @@ internal sealed class CrashedNodeTests
 
     private static readonly string s_value = new('x', ValueBytes);
 
-    /// <summary>Nothing of it is in tables yet. The new segment takes the log over its budget, and the log's thread finds that out before anything is applied.</summary>
+    /// <summary>
+    /// Nothing of it is in tables yet. The new segment takes the log over its budget, and the log's thread finds that out before anything is applied.
+    /// </summary>
     [Test]
     public void It_applies_what_its_log_has_and_does_not_write_it_again()
     {
@@ -52,7 +54,8 @@ internal sealed class CrashedNodeTests
         using var cluster = Started(SimCluster.SmallOptions with { WalRetentionBytes = 64 << 20 });
         var key = Key + new string('k', 4_000);
         using var body = new FrameBuffer();
-        WriteRequest.Encode(body, WriteMode.Strong, Enumerable.Repeat(new WriteOperation(WriteKind.Check, System.Text.Encoding.UTF8.GetBytes(key)), 13).ToArray());
+        WriteRequest.Encode(body, WriteMode.Strong,
+            Enumerable.Repeat(new WriteOperation(WriteKind.Check, System.Text.Encoding.UTF8.GetBytes(key)), 13).ToArray());
         for (var i = 0; i < 200; i++) cluster.Await(cluster.Send(1, FrameType.Write, body.Written.ToArray())).Type.ShouldBe(FrameType.WriteReply);
         cluster.World.RunFor(2 * Second);
         var store = cluster[3].StoreOf(cluster.PartitionOf(key))!;
@@ -60,7 +63,7 @@ internal sealed class CrashedNodeTests
         (body.Written.Length * (long)(store.Applied.Index - store.Durable.Index)).ShouldBeLessThan(2 * SimCluster.SmallOptions.MemTableBytes);
     }
 
-    /// <summary>While a partition is copied, the log keeps everything. The crash ends the copy.</summary>
+    /// <summary>During a snapshot transfer the log keeps everything. The crash ends the transfer.</summary>
     [Test]
     public void It_remembers_no_more_of_its_log_than_the_log_may_keep()
     {
@@ -75,7 +78,8 @@ internal sealed class CrashedNodeTests
         cluster.Restart(3);
         var log = cluster[3].Replicas.Single(replica => replica.Id == partition).Log;
         log.LastIndex.Value.ShouldBeGreaterThan((ulong)writes);
-        (ValueBytes * (long)(log.LastIndex - log.FirstIndex)).ShouldBeLessThan(SimCluster.SmallOptions.WalRetentionBytes + SimCluster.SmallOptions.WalSegmentBytes);
+        (ValueBytes * (long)(log.LastIndex - log.FirstIndex))
+            .ShouldBeLessThan(SimCluster.SmallOptions.WalRetentionBytes + SimCluster.SmallOptions.WalSegmentBytes);
     }
 
     private static SimCluster Started(NodeOptions options) => new SimCluster(1, 3, 16, options).Led(Second);

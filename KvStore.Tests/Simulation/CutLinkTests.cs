@@ -7,14 +7,14 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>Two nodes do not hear each other, a third one hears both: any node still takes any request.</summary>
+/// <summary>The link between two nodes is cut, and a third node reaches both. Any node still serves any request.</summary>
 internal sealed class CutLinkTests
 {
     private const long Second = 1_000_000_000;
     private const string Key = "key";
 
     [Test]
-    public void A_node_that_does_not_hear_the_primary_reaches_it_through_the_third([Values] bool bothWays, [Range(1, 3)] int seed)
+    public void A_node_that_is_cut_off_from_the_primary_reaches_it_through_the_third([Values] bool bothWays, [Range(1, 3)] int seed)
     {
         var (cluster, asked) = CutFromThePrimary(seed, bothWays);
         using var disposed = cluster;
@@ -29,7 +29,7 @@ internal sealed class CutLinkTests
         }
     }
 
-    /// <summary>What is sent gets lost, and no connection breaks. The node does not hear the primary, or is not heard by it.</summary>
+    /// <summary>Frames between the node and the primary are lost in one direction, and no connection breaks.</summary>
     [Test]
     public void Requests_go_through_the_third_soon_after_one_direction_was_cut([Values] bool hearsPrimary, [Range(1, 3)] int seed)
     {
@@ -52,7 +52,7 @@ internal sealed class CutLinkTests
     }
 
     [Test]
-    public void A_scan_through_a_node_that_does_not_hear_the_primary_has_all_records_at_once([Values] bool bothWays, [Range(1, 3)] int seed)
+    public void A_scan_through_a_node_that_is_cut_off_from_the_primary_has_all_records_at_once([Values] bool bothWays, [Range(1, 3)] int seed)
     {
         var (cluster, asked) = CutFromThePrimary(seed, bothWays);
         using var disposed = cluster;
@@ -91,7 +91,7 @@ internal sealed class CutLinkTests
     }
 
     [Test]
-    public void The_node_between_the_ends_leads_what_both_led_until_the_link_is_mended([Range(1, 3)] int seed)
+    public void The_node_between_the_ends_leads_what_both_led_until_the_link_is_restored([Range(1, 3)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed).Led(12 * Second);
         var before = cluster.Running.Select(node => node.PrimaryCount).ToList();
@@ -102,7 +102,8 @@ internal sealed class CutLinkTests
         cluster.Running.Select(node => node.PrimaryCount).ShouldBe([0, 16, 0]);
         cluster.World.RunFor(60 * Second);
         cluster.Running.Select(node => node.PrimaryCount).ShouldBe([0, 16, 0]);
-        cluster.Running.SelectMany(node => node.Health!.Members).SelectMany(member => member.Findings).ShouldAllBe(finding => finding.State == HealthState.LinkCut);
+        cluster.Running.SelectMany(node => node.Health!.Members).SelectMany(member => member.Findings)
+            .ShouldAllBe(finding => finding.State == HealthState.LinkCut);
         cluster.Running.Select(node => StopSafety.Of(cluster[2].Health!, [node.Self.Value]).IsSafe).ShouldBe([true, false, true]);
         cluster.Running.ShouldAllBe(node => node.HasCaughtUp && node.Health!.Members.All(member => member.LagMs == 0));
 
@@ -131,7 +132,7 @@ internal sealed class CutLinkTests
 
     private static List<ulong> Terms(SimCluster cluster) => [.. cluster[2].Replicas.Select(replica => replica.Raft.Term.Value)];
 
-    /// <summary>A cluster in which a node does not hear the primary of the key, and that node.</summary>
+    /// <summary>Returns a cluster in which a node is cut off from the key's primary, and that node.</summary>
     private static (SimCluster Cluster, int Asked) CutFromThePrimary(int seed, bool bothWays)
     {
         var cluster = new SimCluster((ulong)seed).Led(12 * Second);

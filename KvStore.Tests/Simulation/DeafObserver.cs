@@ -3,7 +3,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>For nodes that nobody measures.</summary>
+/// <summary>An observer that ignores all events.</summary>
 internal sealed class DeafObserver : INodeObserver
 {
     public void OnRequest(RequestKind kind, bool majority, KvError error, Outcome outcome, long durationNs)

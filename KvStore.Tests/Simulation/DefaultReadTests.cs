@@ -8,7 +8,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>Reads that name no consistency: the primary answers, whoever is asked; without it, soon, another replica.</summary>
+/// <summary>Reads that name no consistency: the primary answers through any node, and another replica answers soon after the primary fails.</summary>
 [TestFixture]
 internal sealed class DefaultReadTests
 {
@@ -18,7 +18,7 @@ internal sealed class DefaultReadTests
     [TestCase(3, WriteMode.Strong)]
     [TestCase(3, WriteMode.Fast)]
     [TestCase(5, WriteMode.Strong)]
-    public void Show_what_was_put_whoever_is_asked(int nodes, WriteMode mode)
+    public void Show_what_was_put_through_any_node(int nodes, WriteMode mode)
     {
         using var cluster = new SimCluster(1, nodes).Led();
         for (var i = 0; i < 1_000; i++)
@@ -49,11 +49,12 @@ internal sealed class DefaultReadTests
         var first = cluster.LeaderOf(Key);
         cluster.Network.Delay = (_, to, _) => to.Value == first ? 50 * Millisecond : 0;
         cluster[first].HandOver();
-        cluster.World.RunUntil(() => cluster.Running.Any(n => n.Self.Value != first && Role(cluster, n) == RaftRole.Leader), 1_000 * Millisecond).ShouldBeTrue();
-        Role(cluster, cluster[first]).ShouldBe(RaftRole.Leader, "it has not heard of it");
+        cluster.World.RunUntil(() => cluster.Running.Any(n => n.Self.Value != first && Role(cluster, n) == RaftRole.Leader), 1_000 * Millisecond)
+            .ShouldBeTrue();
+        Role(cluster, cluster[first]).ShouldBe(RaftRole.Leader, "it has not learned of its successor");
         var second = cluster.Running.Single(n => n.Self.Value != first && Role(cluster, n) == RaftRole.Leader).Self.Value;
         cluster.Await(cluster.Put(second, Key, "new")).Type.ShouldBe(FrameType.WriteReply);
-        Role(cluster, cluster[first]).ShouldBe(RaftRole.Leader, "it has not heard of it");
+        Role(cluster, cluster[first]).ShouldBe(RaftRole.Leader, "it has not learned of its successor");
         var read = Read(cluster, first, Key);
         (read.Value, read.Achieved).ShouldBe(("new", ReadConsistency.Local));
     }
@@ -92,7 +93,8 @@ internal sealed class DefaultReadTests
 
         // Each waits for three heartbeats, and is looked at with the next: far less than it takes to be sure that the primary is gone.
         (cluster.World.NowNs - asked).ShouldBeLessThan(900 * Millisecond);
-        cluster.World.RunUntil(() => cluster.Running.Any(n => n.Self.Value != first && Role(cluster, n) == RaftRole.Leader), 3_000 * Millisecond).ShouldBeTrue();
+        cluster.World.RunUntil(() => cluster.Running.Any(n => n.Self.Value != first && Role(cluster, n) == RaftRole.Leader), 3_000 * Millisecond)
+            .ShouldBeTrue();
         Read(cluster, 1 + (first % 3), Key).Achieved.ShouldBe(ReadConsistency.Local);
     }
 
@@ -137,13 +139,14 @@ internal sealed class DefaultReadTests
             cluster.Await(cluster.Put(1 + (i % 3), $"k{i % 50}", $"{i}")).Type.ShouldBe(FrameType.WriteReply);
             var page = Scan(cluster, 1 + (i * 7 / 3 % 3), consistency);
             page.Achieved.ShouldBe(consistency);
-            page.Records.Single(r => r.Key.Span.SequenceEqual(System.Text.Encoding.UTF8.GetBytes($"k{i % 50}"))).Value.ToArray().ShouldBe(System.Text.Encoding.UTF8.GetBytes($"{i}"));
+            page.Records.Single(r => r.Key.Span.SequenceEqual(System.Text.Encoding.UTF8.GetBytes($"k{i % 50}"))).Value.ToArray()
+                .ShouldBe(System.Text.Encoding.UTF8.GetBytes($"{i}"));
         }
     }
 
     [TestCase(false)]
     [TestCase(true)]
-    public void Scans_go_on_soon_after_a_primary_died(bool silently)
+    public void Scans_continue_soon_after_a_primary_died(bool silently)
     {
         using var cluster = Settled(8);
         cluster.Await(cluster.Put(1, Key, "value"));

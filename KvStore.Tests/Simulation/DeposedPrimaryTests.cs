@@ -9,7 +9,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>A primary is cut off, and another takes over: the first does not know it yet, and goes on to acknowledge fast writes.</summary>
+/// <summary>A primary is cut off, and another takes over: the first does not know it yet, and continues to acknowledge fast writes.</summary>
 [TestFixture]
 internal sealed class DeposedPrimaryTests
 {

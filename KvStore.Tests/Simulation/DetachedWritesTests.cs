@@ -7,7 +7,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>A node that reaches nobody goes on to take fast writes, and shows them. When it reaches the others again, everybody has them.</summary>
+/// <summary>A node that reaches no peer keeps accepting fast writes, and shows them. When it reconnects, all replicas get them.</summary>
 [TestFixture]
 internal sealed class DetachedWritesTests
 {
@@ -16,7 +16,7 @@ internal sealed class DetachedWritesTests
     private const string Key = "key";
 
     [Test]
-    public void They_are_there_for_everybody_when_the_cut_is_mended([Range(1, 3)] int node, [Values] bool losesPower)
+    public void They_reach_all_replicas_when_the_link_is_restored([Range(1, 3)] int node, [Values] bool losesPower)
     {
         using var cluster = Started((ulong)node);
         cluster.Await(cluster.Put(1, Key, "before")).Type.ShouldBe(FrameType.WriteReply);
@@ -47,9 +47,9 @@ internal sealed class DetachedWritesTests
         cluster.Running.Sum(each => each.Counters.Superseded).ShouldBe(0);
     }
 
-    /// <summary>Two nodes are cut off together, and only one of them has a copy of the key.</summary>
+    /// <summary>Two nodes are cut off together, and only one of them has a replica of the key.</summary>
     [Test]
-    public void A_node_without_a_copy_passes_a_write_to_one_that_it_reaches([Range(1, 3)] int seed)
+    public void A_node_without_a_replica_forwards_a_write_to_one_that_it_reaches([Range(1, 3)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed, nodes: 4).Led(3 * Second);
         var holders = cluster.WantedOf(cluster.PartitionOf(Key));
@@ -66,9 +66,9 @@ internal sealed class DetachedWritesTests
         cluster.Await(cluster.Get(holders[0].Value, Key)).Value.ShouldBe("alone");
     }
 
-    /// <summary>All three reach a fourth one. But nobody can be elected through it.</summary>
+    /// <summary>All three reach a fourth one. But no leader can be elected through it.</summary>
     [Test]
-    public void Replicas_that_do_not_hear_each_other_take_writes_alone([Range(1, 3)] int seed)
+    public void Replicas_that_do_not_reach_each_other_accept_detached_writes([Range(1, 3)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed, nodes: 4).Led(3 * Second);
         var holders = cluster.WantedOf(cluster.PartitionOf(Key));
@@ -112,7 +112,7 @@ internal sealed class DetachedWritesTests
     }
 
     [Test]
-    public void A_majority_goes_on_and_keeps_what_it_wrote()
+    public void A_majority_continues_and_keeps_what_it_wrote()
     {
         using var cluster = Started(1);
         cluster.Await(cluster.Put(1, Key, "before")).Type.ShouldBe(FrameType.WriteReply);
@@ -125,7 +125,9 @@ internal sealed class DetachedWritesTests
         cluster.Running.Sum(each => each.Counters.Superseded).ShouldBe(1);
     }
 
-    /// <summary>The primary logs both writes just after the split, and its log counts in the end. It has shown the fast one, and never the strong one.</summary>
+    /// <summary>
+    /// The primary logs both writes just after the split, and its log counts in the end. It has shown the fast one, and never the strong one.
+    /// </summary>
     [TestCase(WriteMode.Strong, WriteMode.Fast, "alone")]
     [TestCase(WriteMode.Fast, WriteMode.Strong, "second")]
     public void The_last_write_in_its_own_log_decides_whether_a_node_knew_the_record(WriteMode first, WriteMode second, string stays)
@@ -186,7 +188,7 @@ internal sealed class DetachedWritesTests
     }
 
     [Test]
-    public void Of_a_batch_the_keys_that_nobody_has_written_since_stay_visible()
+    public void Of_a_batch_the_keys_that_were_not_written_since_stay_visible()
     {
         using var cluster = Started(1);
         Isolate(cluster, 3);
@@ -198,7 +200,7 @@ internal sealed class DetachedWritesTests
         cluster.Await(AtLeast(cluster, 3, revision)).Value.ShouldBe("of a batch");
     }
 
-    /// <summary>The rule says that a node knows its own writes. So whoever writes there must have been able to see them.</summary>
+    /// <summary>The rule says that a node knows its own writes. So a client that writes there must have been able to see them.</summary>
     [Test]
     public void After_a_restart_a_write_waits_until_earlier_ones_are_visible()
     {
@@ -228,7 +230,7 @@ internal sealed class DetachedWritesTests
         PutDetached(cluster, 3, Key, Value);
         PutDetached(cluster, 3, $"{{{Key}}}next", "kept");
         cluster.World.RunFor(Second);
-        Corruption(cluster.DiskOf(3), Value, isUnreadable);
+        CorruptWal(cluster.DiskOf(3), Value, isUnreadable);
         Overwrite(cluster, 3, "other").ShouldBeLessThan(2 * SimCluster.SmallOptions.WalRetentionBytes);
         cluster.Network.Heal();
         AwaitMerged(cluster);
@@ -252,8 +254,8 @@ internal sealed class DetachedWritesTests
         cluster.Await(cluster.Get(1, Key)).Value.ShouldBe("kept");
     }
 
-    /// <summary>Damages the log where a value stands.</summary>
-    private static void Corruption(SimDisk disk, string value, bool isUnreadable)
+    /// <summary>Corrupts the WAL at the position of a value.</summary>
+    private static void CorruptWal(SimDisk disk, string value, bool isUnreadable)
     {
         var found = 0;
         foreach (var path in disk.List("/data/wal").Select(name => $"/data/wal/{name}"))
@@ -268,7 +270,7 @@ internal sealed class DetachedWritesTests
         found.ShouldBe(1);
     }
 
-    /// <summary>Writes a key again and again, for so long that the log begins anew several times. Returns by how much the files have grown.</summary>
+    /// <summary>Writes a key again and again, for so long that the WAL is recycled several times. Returns by how much the files have grown.</summary>
     private static long Overwrite(SimCluster cluster, int node, string key)
     {
         var used = cluster.DiskOf(node).UsedBytes;
@@ -303,7 +305,10 @@ internal sealed class DetachedWritesTests
 
     private static WireRevision PutBatch(SimCluster cluster, int node, params string[] keys)
     {
-        var reply = cluster.Await(cluster.Send(node, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Fast, [.. keys.Select(key => new WriteOperation(WriteKind.Put, Encoding.UTF8.GetBytes(key), "of a batch"u8.ToArray()))])));
+        var reply =
+            cluster.Await(
+            cluster.Send(node, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Fast,
+            [.. keys.Select(key => new WriteOperation(WriteKind.Put, Encoding.UTF8.GetBytes(key), "of a batch"u8.ToArray()))])));
         reply.Type.ShouldBe(FrameType.WriteReply, reply.ToString());
         return WriteReply.DecodeAtomic(reply.Body).Revision;
     }
@@ -316,6 +321,7 @@ internal sealed class DetachedWritesTests
     private static void AwaitMerged(SimCluster cluster)
     {
         cluster.World.RunFor(3 * Second);
-        cluster.World.RunUntil(() => cluster.Running.All(node => node.Counters.DetachedWrites == 0), 20 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
+        cluster.World.RunUntil(() => cluster.Running.All(node => node.Counters.DetachedWrites == 0), 20 * Second)
+            .ShouldBeTrue(string.Join('\n', cluster.Timeline));
     }
 }

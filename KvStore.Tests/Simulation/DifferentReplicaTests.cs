@@ -12,7 +12,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>What nobody reads is read by the nodes themselves: replicas that differ, and damage, are found and replaced.</summary>
+/// <summary>The scrub reads the data that no client reads: it finds and replaces replicas that differ or are corrupt.</summary>
 [TestFixture]
 internal sealed class DifferentReplicaTests
 {
@@ -29,7 +29,8 @@ internal sealed class DifferentReplicaTests
         cluster.World.RunFor(Second / 10);
         Contents(cluster).Distinct().Count().ShouldBe(2, "one differs");
 
-        cluster.World.RunUntil(() => cluster.Running.Sum(node => node.Counters.SnapshotsInstalled) == 1, 20 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
+        cluster.World.RunUntil(() => cluster.Running.Sum(node => node.Counters.SnapshotsInstalled) == 1, 20 * Second)
+            .ShouldBeTrue(string.Join('\n', cluster.Timeline));
         cluster.World.RunFor(Second);
         Contents(cluster).Distinct().ShouldBe([$"{Key}=right"]);
         Told(cluster, "differs from the others").ShouldBe(1);
@@ -37,7 +38,7 @@ internal sealed class DifferentReplicaTests
         cluster.Running.Sum(node => node.HaltedCount).ShouldBe(0);
     }
 
-    /// <summary>Another replica is away, so nobody replaces it for now.</summary>
+    /// <summary>Another replica is away, so it is not replaced for now.</summary>
     [Test]
     public void A_replica_that_differs_knows_it_after_a_restart_until_it_is_replaced()
     {
@@ -61,7 +62,7 @@ internal sealed class DifferentReplicaTests
         Contents(cluster).Distinct().ShouldBe([$"{Key}=right"]);
     }
 
-    /// <summary>An operator lets the partition go on from it. Nobody could replace it then.</summary>
+    /// <summary>An operator lets the partition continue from it. No other replica could replace it then.</summary>
     [Test]
     public void A_replica_that_differs_is_as_good_as_any_when_the_others_are_lost()
     {
@@ -103,23 +104,25 @@ internal sealed class DifferentReplicaTests
         cluster.Running.Sum(node => node.Counters.SnapshotsInstalled).ShouldBe(0);
         cluster.Running.Sum(node => node.Counters.PartitionHalts).ShouldBe(0);
         StatesOf(cluster).Count(state => state == RepairState.NoMajority).ShouldBe(1);
-        cluster[leader].Health!.Members.SelectMany(member => member.Findings).ShouldHaveSingleItem().What.ShouldStartWith("leads 1 partition whose copies differ");
+        cluster[leader].Health!.Members.SelectMany(member => member.Findings).ShouldHaveSingleItem()
+            .What.ShouldStartWith("leads 1 partition whose copies differ");
     }
 
     [Test]
-    public void Damage_that_nobody_reads_is_found_and_goes_away([Range(8, 11)] int seed)
+    public void The_scrub_finds_and_repairs_corruption_that_no_client_reads([Range(8, 11)] int seed)
     {
         using var cluster = Started((ulong)seed);
         var corrupt = 1 + (seed % 3);
         Fill(cluster);
         var disk = cluster.DiskOf(corrupt);
         foreach (var path in Stored(cluster, corrupt)) disk.FlipBit(path, disk.Content(path).Length * (seed - 7) / 6, 3);
-        cluster.World.RunUntil(() => cluster[corrupt].Counters.SnapshotsInstalled > 0 && IsWhole(cluster, corrupt), 30 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
+        cluster.World.RunUntil(() => cluster[corrupt].Counters.SnapshotsInstalled > 0 && IsWhole(cluster, corrupt), 30 * Second)
+            .ShouldBeTrue(string.Join('\n', cluster.Timeline));
         EventsOf(cluster, corrupt).Select(seen => seen.Kind).Distinct().ShouldBe([RepairEventKind.CorruptFile, RepairEventKind.ReplacedCorrupt]);
         EventsOf(cluster, corrupt)[0].File.ShouldEndWith(".sst");
         EventsOf(cluster, 1 + (corrupt % 3)).ShouldBeEmpty();
         Verify(cluster, corrupt);
-        cluster.Running.Sum(node => node.Counters.DifferentReplicas).ShouldBe(0, "damage is no difference");
+        cluster.Running.Sum(node => node.Counters.DifferentReplicas).ShouldBe(0, "corruption does not count as a difference");
         Contents(cluster).Distinct().Count().ShouldBe(1);
         Rebuilds.WithoutReason(cluster.Timeline).ShouldBeEmpty();
     }
@@ -136,9 +139,9 @@ internal sealed class DifferentReplicaTests
         cluster.World.RunUntil(() => StatesOf(cluster).All(state => state == RepairState.Equal), 5 * Second).ShouldBeTrue();
     }
 
-    /// <summary>That of a large partition takes hours.</summary>
+    /// <summary>The comparison of a large partition takes hours.</summary>
     [Test]
-    public void A_comparison_goes_on_after_a_link_was_cut_for_a_moment()
+    public void A_comparison_continues_after_a_link_was_cut_for_a_moment()
     {
         using var cluster = Large(14);
         var leader = cluster.LeaderOf(Key);
@@ -153,7 +156,7 @@ internal sealed class DifferentReplicaTests
     }
 
     [Test]
-    public void Damage_goes_away_before_the_sound_replicas_are_read()
+    public void Corruption_is_repaired_before_the_healthy_replicas_are_read()
     {
         using var cluster = Large(15);
         var corrupt = 1 + (cluster.LeaderOf(Key) % 3);
@@ -168,7 +171,7 @@ internal sealed class DifferentReplicaTests
 
     /// <summary>While it is replaced, it stores nothing: then there would be no majority.</summary>
     [Test]
-    public void A_damaged_replica_is_not_replaced_while_the_majority_needs_it()
+    public void A_corrupt_replica_is_not_replaced_while_the_majority_needs_it()
     {
         using var cluster = Started(13);
         Fill(cluster);
@@ -213,7 +216,7 @@ internal sealed class DifferentReplicaTests
         Verify(cluster, 1);
     }
 
-    /// <summary>One replica was found to differ. No copies arrive, so it is not replaced.</summary>
+    /// <summary>One replica was found to differ. No snapshots arrive, so it is not replaced.</summary>
     private static SimCluster WithDifferent(ulong seed, out int different)
     {
         var cluster = Started(seed);
@@ -273,7 +276,8 @@ internal sealed class DifferentReplicaTests
     {
         cluster[node].Storage.RequestFlush();
         cluster.World.RunUntil(() => cluster[node].Storage.Partitions.All(store => store.Durable == store.Applied), 5 * Second).ShouldBeTrue();
-        return [.. cluster.DiskOf(node).List("/data/store").Where(name => name.EndsWith(".sst", StringComparison.Ordinal)).Select(name => $"/data/store/{name}")];
+        return [.. cluster.DiskOf(node).List("/data/store").Where(name => name.EndsWith(".sst", StringComparison.Ordinal))
+            .Select(name => $"/data/store/{name}")];
     }
 
     private static bool IsWhole(SimCluster cluster, int node) =>

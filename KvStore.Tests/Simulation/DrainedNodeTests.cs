@@ -30,7 +30,7 @@ internal sealed class DrainedNodeTests
         cluster.World.RunUntil(() => cluster[2].PrimaryCount > 3, 120 * Second).ShouldBeTrue();
     }
 
-    /// <summary>Somebody deletes its data as soon as the drain has ended.</summary>
+    /// <summary>The operator deletes its data as soon as the drain has ended.</summary>
     [Test]
     public void A_drain_does_not_end_before_the_others_have_all_fast_writes([Values] bool restarts)
     {

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>A client that asks for much waits for itself: not others for it, and the cluster's own work least of all.</summary>
+/// <summary>A client with many requests delays only itself: other clients and the cluster's own work do not wait for it.</summary>
 internal sealed class FairnessTests
 {
     private const long Millisecond = 1_000_000;
@@ -36,11 +36,12 @@ internal sealed class FairnessTests
     }
 
     [Test]
-    public void The_topology_changes_while_all_reads_of_clients_stand_still()
+    public void The_topology_changes_while_all_client_reads_are_blocked()
     {
         using var cluster = Started();
         for (var node = 1; node <= 3; node++)
-            cluster.SchedulerOf(node).IsHeld = lane => lane.StartsWith("scans", StringComparison.Ordinal) || lane.StartsWith("client-reads", StringComparison.Ordinal);
+            cluster.SchedulerOf(node).IsHeld = lane =>
+                lane.StartsWith("scans", StringComparison.Ordinal) || lane.StartsWith("client-reads", StringComparison.Ordinal);
         var scans = Enumerable.Range(1, 3).Select(node => Read(cluster, node, "scans", s_greedy)).ToList();
         cluster.World.RunFor(10 * Millisecond);
         cluster.Await(cluster.SendChange(1, new ChangeRequest.Pause())).Type.ShouldBe(FrameType.ChangeTopologyReply);
@@ -76,14 +77,15 @@ internal sealed class FairnessTests
         scan.IsDone.ShouldBeTrue();
     }
 
-    /// <summary>The deadline may be an hour away, and the client may have many such gets under way.</summary>
+    /// <summary>The deadline may be an hour away, and the client may have many such gets in flight.</summary>
     [Test]
     public void A_get_of_several_keys_takes_memory_for_what_it_has_read_while_it_waits_for_the_rest()
     {
         const int valueBytes = 100_000;
         using var cluster = Started();
         cluster.Await(cluster.Put(1, "key", new string('v', valueBytes))).Type.ShouldBe(FrameType.WriteReply);
-        var get = cluster.Send(1, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Local, [new GetKey("key"u8.ToArray()), new GetKey("other"u8.ToArray(), new WireRevision(999, 999_999_999, 0, 1))]), 10_000, s_greedy);
+        var get = cluster.Send(1, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Local,
+            [new GetKey("key"u8.ToArray()), new GetKey("other"u8.ToArray(), new WireRevision(999, 999_999_999, 0, 1))]), 10_000, s_greedy);
         cluster.World.RunFor(5_000 * Millisecond);
         get.IsDone.ShouldBeFalse();
         get.KeptBytes.ShouldBeInRange(valueBytes, 2 * valueBytes);
@@ -109,12 +111,13 @@ internal sealed class FairnessTests
         scan.KeptBytes.ShouldBe(0);
     }
 
-    /// <summary>The deadline may be an hour away. Whoever asks, leaves and comes again must not fill the memory.</summary>
+    /// <summary>The deadline may be an hour away. A client that asks, disconnects and reconnects must not fill the memory.</summary>
     [Test]
     public void A_get_that_waits_for_a_revision_ends_when_its_client_has_left([Range(1, 3)] int node)
     {
         using var cluster = Started();
-        var get = cluster.Send(node, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Local, "key"u8, new WireRevision(999, 999_999_999, 0, 1)), 3_600_000, s_greedy);
+        var get = cluster.Send(node, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Local, "key"u8, new WireRevision(999, 999_999_999, 0, 1)),
+            3_600_000, s_greedy);
         cluster.World.RunFor(2_000 * Millisecond);
         get.IsDone.ShouldBeFalse();
         get.KeptBytes.ShouldBeGreaterThan(0);

@@ -12,7 +12,7 @@ internal sealed class FullDiskTests
     private const long Second = 1_000_000_000;
 
     [Test]
-    public void Deletions_on_a_full_disk_leave_the_log_what_the_node_needs_to_go_on_and_to_start_again([Range(1, 4)] int seed)
+    public void Deletions_on_a_full_disk_leave_the_log_what_the_node_needs_to_continue_and_to_start_again([Range(1, 4)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed).Led();
         cluster.Await(cluster.Put(1, "kept", "v")).Type.ShouldBe(FrameType.WriteReply);

@@ -64,9 +64,9 @@ internal sealed class GcHorizonTests
         cluster.Running.Sum(node => node.Counters.DifferentReplicas).ShouldBe(0);
     }
 
-    /// <summary>A key that nobody else has written has no record which could say that its write is right.</summary>
+    /// <summary>A key that no other node has written has no record which could say that its write is right.</summary>
     [Test]
-    public void A_floor_does_not_pass_what_an_unmerged_write_had_seen([Values(1, 2, 3)] int seed)
+    public void A_GC_horizon_does_not_pass_what_an_unmerged_write_had_seen([Values(1, 2, 3)] int seed)
     {
         using var cluster = Started((ulong)seed);
         Fill(cluster);
@@ -87,9 +87,11 @@ internal sealed class GcHorizonTests
         cluster[1].StoreOf(cluster.PartitionOf("new"))!.GcHorizon.Value.ShouldBeGreaterThan(1UL, "nothing holds it any more");
     }
 
-    /// <summary>It even loses its membership. Its writes still count as long as it was not away for too long, also if nobody has ever heard it.</summary>
+    /// <summary>
+    /// It even loses its membership. Its writes still count as long as it was not away for too long, even if no peer has ever received its heartbeats.
+    /// </summary>
     [Test]
-    public void A_floor_waits_for_a_node_whose_places_others_have_taken([Values(1, 2)] int seed, [Values] bool haveRestarted)
+    public void A_GC_horizon_waits_for_a_node_whose_replicas_have_moved_to_others([Values(1, 2)] int seed, [Values] bool haveRestarted)
     {
         using var cluster = Started((ulong)seed, 4, SmallOptions with { DeadNodeTimeoutMs = 5_000, TombstoneMs = 600_000 });
         Fill(cluster);
@@ -98,7 +100,8 @@ internal sealed class GcHorizonTests
         cluster.Await(cluster.Put(4, key, "alone", WriteMode.Fast)).Written.Detached.ShouldBeTrue();
         cluster.World.RunUntil(() => Enumerable.Range(1, 3).All(node => cluster[node].Topology.Members.Length == 3), 120 * Second).ShouldBeTrue(Told(cluster));
         if (haveRestarted) RestartAllBut(cluster, 4);
-        BlockedReasons(cluster).Select(gcHorizon => (gcHorizon.Obstacle, gcHorizon.Node)).Distinct().ShouldBe([(FloorObstacle.Removed, (ushort)4)], "it is named before anything is deleted");
+        BlockedReasons(cluster).Select(gcHorizon => (gcHorizon.Obstacle, gcHorizon.Node)).Distinct()
+            .ShouldBe([(FloorObstacle.Removed, (ushort)4)], "it is named before anything is deleted");
         DeleteAll(cluster);
         cluster.World.RunFor(20 * Second);
 
@@ -106,12 +109,13 @@ internal sealed class GcHorizonTests
         cluster.World.RunUntil(() => cluster.HandedOver.Contains(4), 20 * Second).ShouldBeTrue(Told(cluster));
         cluster.Await(cluster.Get(1, key)).Value.ShouldBe("alone", Told(cluster));
         cluster.Running.Sum(node => node.Counters.Superseded).ShouldBe(0);
-        cluster.World.RunUntil(() => Enumerable.Range(1, 3).All(node => Deletions(cluster, node) == 0), 60 * Second).ShouldBeTrue("nothing waits for it any more");
+        cluster.World.RunUntil(() => Enumerable.Range(1, 3).All(node => Deletions(cluster, node) == 0), 60 * Second)
+            .ShouldBeTrue("nothing waits for it any more");
     }
 
     /// <summary>It has no replica any more that could tell of them, and the others have restarted since it had one.</summary>
     [Test]
-    public void A_floor_waits_for_the_writes_of_a_replica_that_is_gone([Values(1, 2)] int seed)
+    public void A_GC_horizon_waits_for_the_writes_of_a_replica_that_is_gone([Values(1, 2)] int seed)
     {
         using var cluster = Started((ulong)seed, 4, SmallOptions with { TombstoneMs = 600_000 });
         Fill(cluster);
@@ -120,7 +124,8 @@ internal sealed class GcHorizonTests
         Isolate(cluster, 4);
         cluster.Await(cluster.Put(4, key, "alone", WriteMode.Fast)).Written.Detached.ShouldBeTrue();
         cluster.Want(partition, 1, 2, 3);
-        cluster.World.RunUntil(() => cluster.Running.Count(node => node.StatusOf(partition)?.Configuration is { IsJoint: false, Learners.IsEmpty: true } group && group.ReplicaOn(new NodeId(4)) is null) == 3, 60 * Second).ShouldBeTrue(Told(cluster));
+        cluster.World.RunUntil(() => cluster.Running.Count(node => node.StatusOf(partition)?.Configuration is { IsJoint: false, Learners.IsEmpty: true } group
+            && group.ReplicaOn(new NodeId(4)) is null) == 3, 60 * Second).ShouldBeTrue(Told(cluster));
         cluster.Network.IsLost = (from, _, type) => from.Value == 4 && type is PeerFrame.Merge or PeerFrame.Fragment;
         cluster.Network.Heal();
         cluster.World.RunUntil(() => cluster[4].StatusOf(partition) is null, 60 * Second).ShouldBeTrue(Told(cluster));
@@ -186,7 +191,8 @@ internal sealed class GcHorizonTests
         for (var i = 0; i < Keys; i++)
         {
             new Prng((ulong)i).Fill(value);
-            cluster.Await(cluster.Send(1, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, WriteKind.Put, Records.Key($"key{i}"), value, ttlMs))).Type.ShouldBe(FrameType.WriteReply);
+            cluster.Await(cluster.Send(1, FrameType.Write,
+                body => WriteRequest.Encode(body, WriteMode.Strong, WriteKind.Put, Records.Key($"key{i}"), value, ttlMs))).Type.ShouldBe(FrameType.WriteReply);
         }
     }
 
@@ -201,7 +207,9 @@ internal sealed class GcHorizonTests
         foreach (var chunk in Enumerable.Range(0, keys).Chunk(1_000))
         {
             using var body = new FrameBuffer();
-            WriteOperation[] operations = [.. chunk.Select(i => new WriteOperation(kind, Records.Key($"key{i}"), kind == WriteKind.Put ? Records.Value(new Prng((ulong)i), 40) : default))];
+            WriteOperation[] operations =
+                [.. chunk.Select(
+                i => new WriteOperation(kind, Records.Key($"key{i}"), kind == WriteKind.Put ? Records.Value(new Prng((ulong)i), 40) : default))];
             WriteRequest.Encode(body, WriteMode.Strong, operations, perPartition: true);
             cluster.Await(cluster.Send(1, FrameType.Write, body.Written.ToArray(), timeoutMs: 60_000), withinMs: 60_000).Type.ShouldBe(FrameType.WriteReply);
         }
@@ -230,7 +238,8 @@ internal sealed class GcHorizonTests
 
     /// <summary>What is left is what the nodes keep for themselves.</summary>
     private static void AwaitSpace(SimCluster cluster, params int[] nodes) =>
-        cluster.World.RunUntil(() => nodes.All(node => StoredBytes(cluster, node) < 3_000 && Deletions(cluster, node) == 0), 400 * Second).ShouldBeTrue(string.Join(", ", nodes.Select(node => StoredBytes(cluster, node))) + Told(cluster));
+        cluster.World.RunUntil(() => nodes.All(node => StoredBytes(cluster, node) < 3_000 && Deletions(cluster, node) == 0), 400 * Second)
+            .ShouldBeTrue(string.Join(", ", nodes.Select(node => StoredBytes(cluster, node))) + Told(cluster));
 
     private static IEnumerable<HeldFloor> BlockedReasons(SimCluster cluster) => cluster.Running.Where(node => node.Self.Value != 3 || node.ReachesMajority)
         .SelectMany(node => node.Coordinator.GcHorizons.Explain()).Where(gcHorizon => gcHorizon.Obstacle != FloorObstacle.None);

@@ -55,7 +55,7 @@ internal sealed class GoodbyeTests
         cluster.Await(passedOn).Type.ShouldBe(FrameType.WriteReply, passedOn.ToString());
     }
 
-    /// <summary>Nobody sends it heartbeats any more, and the answer comes later than some of them would have.</summary>
+    /// <summary>No peer sends it heartbeats any more, and the answer comes later than some of them would have.</summary>
     [Test]
     public void A_node_that_is_removed_still_passes_on_the_answer_to_a_write()
     {

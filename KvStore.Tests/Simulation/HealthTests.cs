@@ -42,12 +42,13 @@ internal sealed class HealthTests
     }
 
     [Test]
-    public void A_disk_that_hangs_while_nobody_writes_is_not_healthy()
+    public void A_disk_that_hangs_on_an_idle_node_is_not_healthy()
     {
         using var cluster = Healthy();
         cluster.World.RunFor(30 * Second);
         cluster.SchedulerOf(3).IsHeld = lane => lane == "wal";
-        cluster.World.RunUntil(() => States(cluster).All(state => state.StartsWith("degraded", StringComparison.Ordinal)), 14 * Second).ShouldBeTrue(Told(cluster));
+        cluster.World.RunUntil(() => States(cluster).All(state => state.StartsWith("degraded", StringComparison.Ordinal)), 14 * Second)
+            .ShouldBeTrue(Told(cluster));
         StopSafety.Of(cluster[1].Health!, [2]).IsSafe.ShouldBeFalse();
     }
 
@@ -119,20 +120,22 @@ internal sealed class HealthTests
 
     /// <summary>The topology then wants their data on others, which do not have it.</summary>
     [Test]
-    public void Lost_nodes_are_still_missing_when_somebody_has_told_them_to_leave([Range(1, 3)] int seed)
+    public void Lost_nodes_are_still_missing_after_an_operator_has_told_them_to_leave([Range(1, 3)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed, nodes: 5).Led(3 * Second);
         bool Has(int partition, int node) => cluster.Topology.ReplicasOf(new PartitionId((ushort)partition)).Contains(new NodeId((ushort)node));
         int LosesMajority(int one, int other) => Enumerable.Range(0, 16).Count(partition => Has(partition, one) && Has(partition, other));
         var (first, second) = Enumerable.Range(1, 5).SelectMany(one => Enumerable.Range(one + 1, 5 - one).Select(other => (one, other)))
             .First(pair => LosesMajority(pair.one, pair.other) > 0 && !(Has(0, pair.one) && Has(0, pair.other)));
-        var lost = Enumerable.Range(0, 1_000).Select(i => $"k{i}").First(key => Has(cluster.PartitionOf(key).Value, first) && Has(cluster.PartitionOf(key).Value, second));
+        var lost = Enumerable.Range(0, 1_000).Select(i => $"k{i}")
+            .First(key => Has(cluster.PartitionOf(key).Value, first) && Has(cluster.PartitionOf(key).Value, second));
         var expected = $"{LosesMajority(first, second)} of 16 partitions cannot reach a majority, and refuse strong writes and quorum reads";
         cluster.Kill(first);
         cluster.Kill(second);
         cluster.World.RunFor(5 * Second);
         foreach (var node in (int[])[first, second])
-            cluster.Await(cluster.SendChange(cluster.Running.First().Self.Value, new ChangeRequest.Leave($"sim{node}"))).Type.ShouldBe(FrameType.ChangeTopologyReply);
+            cluster.Await(cluster.SendChange(cluster.Running.First().Self.Value, new ChangeRequest.Leave($"sim{node}")))
+                .Type.ShouldBe(FrameType.ChangeTopologyReply);
         cluster.World.RunFor(10 * Second);
         foreach (var node in cluster.Running)
         {
@@ -146,7 +149,7 @@ internal sealed class HealthTests
     }
 
     [Test]
-    public void Sick_nodes_still_answer_local_reads()
+    public void Unhealthy_nodes_still_answer_local_reads()
     {
         using var cluster = Healthy();
         for (var node = 1; node <= 3; node++) cluster.SchedulerOf(node).LaneDelays["wal"] = 3 * Second / 2;
@@ -202,7 +205,8 @@ internal sealed class HealthTests
         Explained(cluster, "k1").StrongWrite.Possible.ShouldBeFalse();
 
         // The first writes may not know it yet; later ones are refused at once, and without effect.
-        var key = Enumerable.Range(0, 50).Select(i => $"k{i}").First(k => cluster.Running.Any(n => n.StatusOf(cluster.PartitionOf(k))!.Read().Role == Core.Raft.RaftRole.Leader));
+        var key = Enumerable.Range(0, 50).Select(i => $"k{i}")
+            .First(k => cluster.Running.Any(n => n.StatusOf(cluster.PartitionOf(k))!.Read().Role == Core.Raft.RaftRole.Leader));
         cluster.Await(cluster.Put(1, key, "lost?"));
         cluster.World.RunFor(2 * Second);
         var from = cluster.World.NowNs;
@@ -211,7 +215,8 @@ internal sealed class HealthTests
         (cluster.World.NowNs - from).ShouldBeLessThan(Second / 10);
 
         cluster.SchedulerOf(3).IsHeld = _ => false;
-        cluster.World.RunUntil(() => cluster.Put(1, key, "again") is var put && cluster.Await(put).Type == FrameType.WriteReply, 5 * Second).ShouldBeTrue(Told(cluster));
+        cluster.World.RunUntil(() => cluster.Put(1, key, "again") is var put && cluster.Await(put).Type == FrameType.WriteReply, 5 * Second)
+            .ShouldBeTrue(Told(cluster));
         cluster.Restart(2);
         cluster.World.RunUntil(() => IsHealthy(cluster), 60 * Second).ShouldBeTrue(Told(cluster));
     }
@@ -230,7 +235,7 @@ internal sealed class HealthTests
         }
     }
 
-    /// <summary>Another program takes the space that the node frees. Otherwise the log would go on until the node's tables have filled that space.</summary>
+    /// <summary>Another program takes the space that the node frees. Otherwise the log would continue until the node's tables have filled that space.</summary>
     [Test]
     public void A_disk_too_full_for_the_log_is_told_from_one_that_is_only_full([Range(1, 3)] int seed)
     {
@@ -245,13 +250,14 @@ internal sealed class HealthTests
             cluster.DiskOf(3).CapacityBytes = cluster.DiskOf(3).UsedBytes;
         }
 
-        cluster[1].Health!.Sentence.ShouldStartWith("sim3 cannot store anything, because its disk is full; everything works, but 16 of 16 partitions", Case.Sensitive, Told(cluster));
+        cluster[1].Health!.Sentence.ShouldStartWith("sim3 cannot store anything, because its disk is full; everything works, but 16 of 16 partitions",
+            Case.Sensitive, Told(cluster));
         cluster.DiskOf(3).CapacityBytes = long.MaxValue;
         cluster.World.RunUntil(() => IsHealthy(cluster), 60 * Second).ShouldBeTrue(Told(cluster));
     }
 
     [Test]
-    public void What_a_node_said_of_itself_before_it_stopped_is_not_said_of_it_afterwards()
+    public void The_state_that_a_node_reported_before_it_stopped_is_not_shown_afterwards()
     {
         using var cluster = Healthy();
         cluster[2].HandOver();
@@ -281,7 +287,7 @@ internal sealed class HealthTests
     }
 
     [Test]
-    public void A_node_that_comes_back_at_once_is_not_called_well_before_it_is([Range(1, 10)] int seed)
+    public void A_node_that_restarts_at_once_is_not_called_healthy_before_it_is([Range(1, 10)] int seed)
     {
         using var cluster = Healthy((ulong)seed);
         for (var i = 0; i < 100; i++) cluster.Put(1 + (i % 2), $"k{i}", "v", WriteMode.Fast);
@@ -307,13 +313,15 @@ internal sealed class HealthTests
         cluster.Kill(3);
         cluster.PutDisk(3, copy);
         cluster.Restart(3);
-        cluster.World.RunUntil(() => States(cluster).Take(2).All(state => state.EndsWith("up up forgetful", StringComparison.Ordinal)), 5 * Second).ShouldBeTrue(Told(cluster));
+        cluster.World.RunUntil(() => States(cluster).Take(2).All(state => state.EndsWith("up up forgetful", StringComparison.Ordinal)), 5 * Second)
+            .ShouldBeTrue(Told(cluster));
         cluster.World.RunFor(30 * Second);
         IsHealthy(cluster).ShouldBeFalse(Told(cluster));
         cluster.IsUp(3).ShouldBeFalse();
-        cluster.Timeline.Count(line => line.Contains("has forgotten writes that it had acknowledged", StringComparison.Ordinal)).ShouldBeLessThanOrEqualTo(6, Told(cluster));
+        cluster.Timeline.Count(line => line.Contains("has forgotten writes that it had acknowledged", StringComparison.Ordinal))
+            .ShouldBeLessThanOrEqualTo(6, Told(cluster));
 
-        // The others go on, and do not count on it.
+        // The others continue, and do not count on it.
         cluster.Await(cluster.Put(1, "new", "v")).Written.AckedBy.ToArray().ShouldNotContain((ushort)3);
     }
 
@@ -327,7 +335,8 @@ internal sealed class HealthTests
         cluster.Restart(3);
         cluster.World.RunUntil(() => IsHealthy(cluster), 10 * Second).ShouldBeTrue(Told(cluster));
         cluster.World.RunFor(20 * Second);
-        var lines = cluster.Timeline.Where(line => line.Contains(" n1 ", StringComparison.Ordinal) && line.Contains("the cluster is", StringComparison.Ordinal)).ToList();
+        var lines = cluster.Timeline.Where(line => line.Contains(" n1 ", StringComparison.Ordinal) && line.Contains("the cluster is", StringComparison.Ordinal))
+            .ToList();
         lines.Count(line => line.Contains("degraded: sim3 is down", StringComparison.Ordinal)).ShouldBe(1, Told(cluster));
         lines[^1].ShouldContain("the cluster is healthy: all 3 nodes are up");
         lines.Distinct().Count().ShouldBe(lines.Count, Told(cluster));
@@ -344,7 +353,9 @@ internal sealed class HealthTests
     private static bool IsHealthy(SimCluster cluster) => cluster.Running.All(node => node.Health?.Level == HealthLevel.Healthy);
 
     private static List<string> States(SimCluster cluster) =>
-        [.. cluster.Running.Select(node => node.Health is { } health ? $"{health.Word}: {string.Join(' ', health.Members.Select(member => member.State.Name()))}" : "-")];
+        [.. cluster.Running.Select(node => node.Health is { } health
+            ? $"{health.Word}: {string.Join(' ', health.Members.Select(member => member.State.Name()))}"
+            : "-")];
 
     /// <summary>Entries that a node has not applied and another has had committed.</summary>
     private static long Missing(SimCluster cluster, int node) => Enumerable.Range(0, cluster.Topology.PartitionCount).Sum(p =>

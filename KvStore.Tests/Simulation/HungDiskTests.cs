@@ -7,14 +7,14 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>The disk of a primary hangs, and everything else of the node goes on: it hears who leads instead, and can decide nothing any more.</summary>
+/// <summary>The disk of a primary hangs, and everything else of the node continues: it learns who leads instead, and can decide nothing any more.</summary>
 internal sealed class HungDiskTests
 {
     private const long Second = 1_000_000_000;
     private const string Key = "key";
 
     [Test]
-    public void What_is_under_way_ends_soon_after_another_node_leads([Range(1, 4)] int seed)
+    public void Requests_in_flight_end_soon_after_another_node_leads([Range(1, 4)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed).Led();
         var before = cluster.Await(cluster.Put(1, Key, "before")).Written.Revision;
@@ -24,9 +24,13 @@ internal sealed class HungDiskTests
         int[] asked = [primary, other];
         List<SimReply> writes = [.. asked.SelectMany(node => (SimReply[])[
             cluster.Put(node, Key, "under way", timeoutMs: 30_000), cluster.Put(node, Key, "fast", WriteMode.Fast, timeoutMs: 30_000)])];
-        List<SimReply> reads = [.. asked.SelectMany(node => (SimReply[])[cluster.Get(node, Key), cluster.Send(node, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Nearest, Encoding.UTF8.GetBytes(Key), before with { Index = before.Index + 1 }), 30_000)])];
+        List<SimReply> reads =
+            [.. asked.SelectMany(
+            node => (SimReply[])[cluster.Get(node, Key), cluster.Send(node, FrameType.Get,
+            body => GetRequest.Encode(body, ReadConsistency.Nearest, Encoding.UTF8.GetBytes(Key), before with { Index = before.Index + 1 }), 30_000)])];
 
-        cluster.World.RunUntil(() => cluster[other].LeaderOf(cluster.PartitionOf(Key)).Value is var leader && leader != 0 && leader != primary, 5 * Second).ShouldBeTrue();
+        cluster.World.RunUntil(() => cluster[other].LeaderOf(cluster.PartitionOf(Key)).Value is var leader && leader != 0 && leader != primary, 5 * Second)
+            .ShouldBeTrue();
         cluster.World.RunUntil(() => writes.Concat(reads).All(reply => reply.IsDone), 3 * Second / 2).ShouldBeTrue(string.Join('\n', writes.Concat(reads)));
         foreach (var write in writes) write.Error.ShouldNotBeNull(write.ToString()).Outcome.ShouldBe(Outcome.Unknown);
         foreach (var read in reads) read.Value.ShouldNotBeNull("a read is asked again");
@@ -36,7 +40,7 @@ internal sealed class HungDiskTests
         cluster.Await(cluster.Get(primary, Key)).Value.ShouldBe("after");
     }
 
-    /// <summary>As long as entries come, the followers do not stand for election. And neither of them is well enough to be asked first.</summary>
+    /// <summary>As long as entries come, the followers do not campaign. And neither of them is healthy enough to be asked first.</summary>
     [Test]
     public void Busy_partitions_go_to_drained_nodes([Range(1, 3)] int seed)
     {
@@ -49,7 +53,7 @@ internal sealed class HungDiskTests
         probe.LongestGapMs.ShouldBeLessThan(2_500, cluster.Told);
     }
 
-    /// <summary>All disks hang, so a majority lives, and elects nobody.</summary>
+    /// <summary>All disks hang, so a majority lives, and elects no leader.</summary>
     [Test]
     public void The_keys_of_a_local_get_wait_for_a_primary_only_once()
     {
@@ -59,11 +63,12 @@ internal sealed class HungDiskTests
         cluster.Kill(primary);
         cluster.World.RunFor(2 * Second);
         GetKey[] keys = [.. Enumerable.Range(0, 20).Select(i => new GetKey(Encoding.UTF8.GetBytes($"{{{Key}}}{i}")))];
-        var results = GetReply.Decode(cluster.Await(cluster.Send((primary % 3) + 1, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Local, keys))).Body);
+        var results =
+            GetReply.Decode(cluster.Await(cluster.Send((primary % 3) + 1, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Local, keys))).Body);
         results.ShouldAllBe(result => result.Error == KvError.None && result.Achieved == ReadConsistency.Nearest);
     }
 
-    /// <summary>The others go on without it, and send it everything that they commit.</summary>
+    /// <summary>The others continue without it, and send it everything that they commit.</summary>
     [Test]
     public void A_follower_takes_only_so_much_into_memory_and_catches_up_later()
     {
@@ -80,7 +85,7 @@ internal sealed class HungDiskTests
         ulong AppliedOn(int node, int partition) => cluster[node].StoreOf(new PartitionId((ushort)partition))!.Applied.Index.Value;
     }
 
-    /// <summary>Otherwise a connection would soon have so many requests under way that the node takes no more from it, whatever they need.</summary>
+    /// <summary>Otherwise a connection would soon have so many requests in flight that the node takes no more from it, whatever they need.</summary>
     [Test]
     public void Reads_that_wait_for_the_disk_end_at_their_deadline()
     {
@@ -88,14 +93,17 @@ internal sealed class HungDiskTests
         cluster.Await(cluster.Put(1, Key, "value")).Type.ShouldBe(FrameType.WriteReply);
         var primary = cluster.LeaderOf(Key);
         cluster[primary].Storage.FlushAll();
-        cluster.SchedulerOf(primary).IsHeld = lane => lane.StartsWith("client-reads", StringComparison.Ordinal) || lane.StartsWith("scans", StringComparison.Ordinal);
+        cluster.SchedulerOf(primary).IsHeld = lane =>
+            lane.StartsWith("client-reads", StringComparison.Ordinal) || lane.StartsWith("scans", StringComparison.Ordinal);
         using var several = new FrameBuffer();
         GetRequest.Encode(several, ReadConsistency.Local, [new GetKey(Encoding.UTF8.GetBytes(Key)), new GetKey("other"u8.ToArray())]);
         var partition = cluster.PartitionOf(Key).Value;
         SimReply[] reads =
         [
-            cluster.Get(primary, Key), cluster.Send(primary, FrameType.Get, several.Written.ToArray()), cluster.Send(primary, FrameType.Scan, new ScanRequest { Consistency = ReadConsistency.Local }.Encode),
-            cluster.Send(primary, FrameType.Explain, new ExplainRequest(Encoding.UTF8.GetBytes(Key)).Encode), cluster.Send(primary, FrameType.Conflicts, new ConflictId(partition, 0, 0).Encode),
+            cluster.Get(primary, Key), cluster.Send(primary, FrameType.Get, several.Written.ToArray()),
+            cluster.Send(primary, FrameType.Scan, new ScanRequest { Consistency = ReadConsistency.Local }.Encode),
+            cluster.Send(primary, FrameType.Explain, new ExplainRequest(Encoding.UTF8.GetBytes(Key)).Encode),
+            cluster.Send(primary, FrameType.Conflicts, new ConflictId(partition, 0, 0).Encode),
             cluster.Send(primary, FrameType.Export, new ExportRequest(partition).Encode),
         ];
         cluster.World.RunFor(4 * Second);

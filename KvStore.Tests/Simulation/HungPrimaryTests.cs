@@ -5,14 +5,14 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>The process of a primary stands still. Its connections stay open, so nothing but its silence tells.</summary>
+/// <summary>The process of a primary is paused. Its connections stay open, so only its missing heartbeats show it.</summary>
 internal sealed class HungPrimaryTests
 {
     private const long Second = 1_000_000_000;
     private const string Key = "key";
 
     [Test]
-    public void What_was_sent_to_it_ends_when_it_counts_as_down([Range(1, 4)] int seed)
+    public void Requests_sent_to_it_end_when_it_counts_as_down([Range(1, 4)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed).Led();
         cluster.Await(cluster.Put(1, Key, "before")).Type.ShouldBe(FrameType.WriteReply);

@@ -5,14 +5,14 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>A node asks the primary in a client's name, is killed, starts again and asks for somebody else; then the first answer comes.</summary>
+/// <summary>A node asks the primary in a client's name, is killed, starts again and asks for another client; then the first answer comes.</summary>
 [TestFixture]
 internal sealed class LateReplyTests
 {
     private const long Second = 1_000_000_000;
 
     [Test]
-    public void An_answer_to_an_earlier_process_of_the_node_is_nobodys()
+    public void An_answer_to_an_earlier_process_of_the_node_is_dropped()
     {
         using var cluster = new SimCluster(1).Led(12 * Second);
         var key = Enumerable.Range(0, 100).Select(i => $"key {i}").First(k => cluster.LeaderOf(k) != 1);

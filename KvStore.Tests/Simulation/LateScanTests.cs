@@ -5,7 +5,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>Scans may take long: they wait for each other, and for nobody after their deadline.</summary>
+/// <summary>Scans may take long: they wait for each other, but not beyond their deadline.</summary>
 internal sealed class LateScanTests
 {
     private const long Millisecond = 1_000_000;
@@ -31,7 +31,11 @@ internal sealed class LateScanTests
         using var cluster = new SimCluster(1).Led();
         for (var batch = 0; batch < 12; batch++)
         {
-            cluster.Await(cluster.Send(1, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, [.. Enumerable.Range(0, 1_000).Select(i => new WriteOperation(WriteKind.Put, Key($"{{gone}}{batch:D2}{i:D3}"), TtlMs: 1))]))).Type.ShouldBe(FrameType.WriteReply);
+            cluster.Await(
+                cluster.Send(1, FrameType.Write,
+                body => WriteRequest.Encode(body, WriteMode.Strong,
+                [.. Enumerable.Range(0, 1_000).Select(i => new WriteOperation(WriteKind.Put, Key($"{{gone}}{batch:D2}{i:D3}"), TtlMs: 1))])))
+                .Type.ShouldBe(FrameType.WriteReply);
         }
 
         cluster.Await(cluster.Put(1, "{gone}last", "value")).Type.ShouldBe(FrameType.WriteReply);
@@ -62,6 +66,7 @@ internal sealed class LateScanTests
 
     private static SimReply Scan(SimCluster cluster, long timeoutMs, ReadOnlyMemory<byte> cursor = default)
     {
-        return cluster.Send(1, FrameType.Scan, new ScanRequest { Consistency = ReadConsistency.Nearest, LimitRecords = 10, LimitBytes = 1_000, Cursor = cursor }.Encode, timeoutMs);
+        return cluster.Send(1, FrameType.Scan,
+            new ScanRequest { Consistency = ReadConsistency.Nearest, LimitRecords = 10, LimitBytes = 1_000, Cursor = cursor }.Encode, timeoutMs);
     }
 }

@@ -24,7 +24,8 @@ internal sealed class ManyPartitionsTests
         var heartbeats = 0;
         cluster.Network.Sent = (_, frame, _) => heartbeats += frame == PeerFrame.Heartbeat ? 1 : 0;
 
-        cluster.World.RunUntil(cluster.EveryPartitionIsLed, 5 * SecondNs).ShouldBeTrue($"{heartbeats} heartbeats\n{string.Join('\n', cluster.Timeline.Take(20))}");
+        cluster.World.RunUntil(cluster.EveryPartitionIsLed, 5 * SecondNs)
+            .ShouldBeTrue($"{heartbeats} heartbeats\n{string.Join('\n', cluster.Timeline.Take(20))}");
         cluster.World.RunFor(5 * SecondNs);
 
         cluster.EveryPartitionIsLed().ShouldBeTrue();

@@ -8,21 +8,22 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>Members come and go while the nodes run: each goes by the newest document that it has.</summary>
+/// <summary>Members come and go while the nodes run: each goes by the newest topology that it has.</summary>
 internal sealed class MemberChangeTests
 {
     private const long Second = 1_000_000_000;
 
     [Test]
-    public void A_fourth_member_is_heard_by_all_and_is_forgotten_when_it_is_removed([Range(1, 3)] int seed)
+    public void A_fourth_member_is_seen_by_all_and_is_forgotten_when_it_is_removed([Range(1, 3)] int seed)
     {
         using var cluster = Started(seed);
         var four = WithMembers(cluster.Topology, 1, 2, 3, 4);
         cluster.Adopt(1, four);
         cluster.Join(4, four);
-        cluster[4].Storage.Partitions.ShouldBeEmpty("only the first document founds replicas");
+        cluster[4].Storage.Partitions.ShouldBeEmpty("only the first topology creates replicas");
         cluster.World.RunUntil(
-            () => AllHearEachOther(cluster) && IsHealthy(cluster) && cluster.Running.All(node => node.Health!.Members.Count == 4), 20 * Second).ShouldBeTrue(cluster.Told);
+            () => AllHearEachOther(cluster) && IsHealthy(cluster) && cluster.Running.All(node => node.Health!.Members.Count == 4), 20 * Second)
+                .ShouldBeTrue(cluster.Told);
         cluster.Await(cluster.Put(4, "k", "v")).Type.ShouldBe(FrameType.WriteReply);
         cluster.Await(cluster.Get(4, "k")).Value.ShouldBe("v");
 
@@ -40,7 +41,7 @@ internal sealed class MemberChangeTests
     }
 
     [Test]
-    public void A_node_that_was_down_learns_the_newest_document([Range(1, 3)] int seed)
+    public void A_node_that_was_down_learns_the_newest_topology([Range(1, 3)] int seed)
     {
         using var cluster = Started(seed);
         cluster.Kill(3);
@@ -65,7 +66,7 @@ internal sealed class MemberChangeTests
         cluster.World.RunUntil(() => AllHearEachOther(cluster), 5 * Second).ShouldBeTrue(cluster.Told);
         var three = WithMembers(cluster.Topology, 1, 2, 3);
         Should.Throw<TopologyException>(() => cluster[4].Adopt(three)).Message.ShouldBe("sim4 was removed from the cluster");
-        cluster[4].Report().Name.ShouldBe("sim4", "until it ends, it goes by the last document that names it");
+        cluster[4].Report().Name.ShouldBe("sim4", "until it ends, it goes by the last topology that names it");
         cluster.Adopt(2, three);
         cluster.World.RunUntil(() => !cluster.IsUp(4) && HaveNewest(cluster), 5 * Second).ShouldBeTrue(cluster.Told);
         cluster.World.RunUntil(() => cluster.Running.All(node => node.Health!.Members.Count == 3) && IsHealthy(cluster), 5 * Second).ShouldBeTrue(cluster.Told);
@@ -89,7 +90,7 @@ internal sealed class MemberChangeTests
     }
 
     [Test]
-    public void A_node_goes_on_with_the_document_that_it_had_and_never_back()
+    public void A_node_continues_with_the_topology_that_it_had_and_never_back()
     {
         using var cluster = Started(1);
         var first = cluster.Topology;

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>The document wants a partition on other nodes, and its primary moves it there, with all data and without stopping anybody.</summary>
+/// <summary>The topology wants a partition on other nodes, and its primary moves it there, with all data and without stopping any client.</summary>
 internal sealed class MoveTests
 {
     private const long Second = 1_000_000_000;
@@ -23,7 +23,7 @@ internal sealed class MoveTests
         cluster.Timeline.ShouldNotContain(line => line.Contains("fatal", StringComparison.Ordinal));
     }
 
-    /// <summary>A new replica is empty at first, and the document names it already.</summary>
+    /// <summary>A new replica is empty at first, and the topology names it already.</summary>
     [Test]
     public void No_read_is_answered_by_a_replica_that_lacks_data([Values] ReadConsistency consistency)
     {
@@ -34,7 +34,8 @@ internal sealed class MoveTests
         for (; !cluster.IsSettled(partition); reads++)
         {
             var through = 1 + (reads % 4);
-            cluster.Await(cluster.Get(through, Key(reads % Keys), consistency)).Value.ShouldBe(Value("before", reads % Keys), $"through {through} {cluster.Told}");
+            cluster.Await(cluster.Get(through, Key(reads % Keys), consistency))
+                .Value.ShouldBe(Value("before", reads % Keys), $"through {through} {cluster.Told}");
             cluster.World.RunFor(Second / 200);
         }
 

@@ -6,14 +6,16 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>The topology document names another node for a replica than the one that has it. Who decides about the group asks the group.</summary>
+/// <summary>
+/// The topology names another node for a replica than the one that has it. Decisions about the group must follow its Raft configuration.
+/// </summary>
 internal sealed class MovedGroupTests
 {
     private const long Second = 1_000_000_000;
     private const string Key = "key";
 
     [Test]
-    public void A_leader_that_is_not_well_hands_over_to_the_member_that_is_left()
+    public void An_unhealthy_leader_hands_over_to_the_member_that_is_left()
     {
         using var cluster = Moved(out var partition, out var leader, out var stayed, out var moved);
         cluster.Kill(stayed);
@@ -34,19 +36,20 @@ internal sealed class MovedGroupTests
     }
 
     [Test]
-    public void What_needs_a_majority_of_the_group_is_refused_at_once_when_there_is_none()
+    public void A_request_that_needs_a_majority_is_refused_at_once_when_there_is_none()
     {
         using var cluster = Moved(out _, out var leader, out var stayed, out var moved);
         cluster.Kill(stayed);
         cluster.Kill(moved);
         cluster.World.RunFor(3 * Second);
-        var refusal = cluster.Await(cluster.Put(leader, Key, "value"), withinMs: 300).Error.ShouldNotBeNull("the node that the document names is no member any more");
+        var refusal = cluster.Await(cluster.Put(leader, Key, "value"), withinMs: 300)
+            .Error.ShouldNotBeNull("the node that the topology names is no member any more");
         (refusal.Code, refusal.Outcome).ShouldBe((KvError.NoQuorum, Outcome.NotApplied));
         refusal.Missing.Select(missing => (int)missing.Node).ShouldBe([stayed, moved], ignoreOrder: true);
     }
 
-    /// <summary>The document wants the last replica on a fifth node, which is down. So the group stays as it is.</summary>
-    /// <param name="moved">The member that the document does not name.</param>
+    /// <summary>The topology wants the last replica on a fifth node, which is down. So the group stays as it is.</summary>
+    /// <param name="moved">The member that the topology does not name.</param>
     private static SimCluster Moved(out PartitionId partition, out int leader, out int stayed, out int moved)
     {
         var cluster = new SimCluster(1, nodes: 5).Led();

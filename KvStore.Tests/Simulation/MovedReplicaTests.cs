@@ -55,7 +55,7 @@ internal sealed class MovedReplicaTests
 
     /// <summary>A deposed primary says who belonged to the group before the replica was added.</summary>
     [Test]
-    public void An_old_roster_closes_no_newer_replica()
+    public void An_old_Raft_configuration_closes_no_newer_replica()
     {
         using var cluster = Started(1, out var partition, out var three, out var fourth);
         var before = cluster[three[0]].StatusOf(partition)!.Configuration;
@@ -66,9 +66,9 @@ internal sealed class MovedReplicaTests
         cluster[fourth].StatusOf(partition).ShouldNotBeNull();
     }
 
-    /// <summary>The document still names it. Founded a second time, its replicas would vote again in terms in which they have voted.</summary>
+    /// <summary>The topology still names it. Bootstrapped a second time, its replicas would vote again in terms in which they have voted.</summary>
     [Test]
-    public void A_node_that_has_closed_all_its_replicas_does_not_found_them_again()
+    public void A_node_that_has_closed_all_its_replicas_does_not_bootstrap_them_again()
     {
         using var cluster = Started(1, out _, out _, out var node);
         foreach (var store in cluster[node].Storage.Partitions) cluster[node].CloseReplica(store.Id);

@@ -31,7 +31,7 @@ internal sealed class NewerReleaseTests
     [TestCase(OperationKind, 5, "operation 5")]
     [TestCase(Condition, 6, "condition 6")]
     [TestCase(OperationFlags, 64, "operation flag 64")]
-    public void What_the_others_do_not_know_halts_them_and_no_replica_differs(int at, byte value, string named)
+    public void An_entry_that_the_others_do_not_know_halts_them_and_no_replica_differs(int at, byte value, string named)
     {
         using var cluster = new SimCluster(1).Led(12 * Second);
         var newer = cluster.LeaderOf(Key);
@@ -46,7 +46,7 @@ internal sealed class NewerReleaseTests
         cluster.Await(cluster.Put(newer, Key, "after")).Type.ShouldBe(FrameType.WriteReply);
         cluster.World.RunUntil(() => older.All(node => cluster[node].HaltedCount == 1), 2 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
 
-        // Nobody copies to them what would only halt them again, and everything else goes on.
+        // The leader sends them no snapshot, which would only halt them again, and everything else continues.
         for (var i = 0; i < 40; i++)
         {
             cluster.Await(cluster.Put(older[i % 2], $"{{{Key}}}{i}", "x"), 1_000).Type.ShouldBe(FrameType.WriteReply);
@@ -59,10 +59,11 @@ internal sealed class NewerReleaseTests
         {
             StandsBefore(cluster, node, novelty.Written.Revision);
             cluster.Await(cluster.Get(node, Key, ReadConsistency.Nearest)).Error!.Message.ShouldContain(named);
-            cluster.Timeline.ShouldContain(line => line.Contains($" n{node} WARN partition", StringComparison.Ordinal) && line.Contains(named, StringComparison.Ordinal) && line.Contains("install the newer release", StringComparison.Ordinal));
+            cluster.Timeline.ShouldContain(line => line.Contains($" n{node} WARN partition", StringComparison.Ordinal)
+                && line.Contains(named, StringComparison.Ordinal) && line.Contains("install the newer release", StringComparison.Ordinal));
         }
 
-        // Without the newer node nobody leads the partition, rather than one that does not know what was decided.
+        // Without the newer node the partition has no leader, rather than one that does not know what was decided.
         cluster.Crash(older[0]);
         cluster.Restart(older[0]);
         cluster.Crash(newer);
@@ -79,7 +80,7 @@ internal sealed class NewerReleaseTests
         cluster.Timeline.ShouldNotContain(line => line.Contains("fatal", StringComparison.Ordinal));
     }
 
-    /// <summary>The newer release adds a field to the topology document, whose record the others have, too.</summary>
+    /// <summary>The newer release adds a field to the topology, whose record the others have, too.</summary>
     [Test]
     public void A_topology_that_the_others_do_not_know_ends_none_of_them()
     {
@@ -101,7 +102,8 @@ internal sealed class NewerReleaseTests
             cluster.Await(cluster.Put(older, Key, "value")).Type.ShouldBe(FrameType.WriteReply);
         }
 
-        int Complaints(int node) => cluster.Timeline.Count(line => line.Contains($" n{node} WARN", StringComparison.Ordinal) && line.Contains("field 99, which this release does not know", StringComparison.Ordinal));
+        int Complaints(int node) => cluster.Timeline.Count(line => line.Contains($" n{node} WARN", StringComparison.Ordinal)
+            && line.Contains("field 99, which this release does not know", StringComparison.Ordinal));
     }
 
     /// <summary>The last field that this release writes gets the number 99.</summary>

@@ -28,7 +28,7 @@ internal sealed class OpenedReplicaTests
 
     /// <summary>Otherwise another thread could tell the shard something about a replica that it does not know yet, and the shard would drop that.</summary>
     [Test]
-    public void Nobody_sees_it_before_its_shard_was_told()
+    public void No_thread_sees_it_before_its_shard_was_told()
     {
         using var cluster = Started(1, out var partition, out var leader, out var newcomers);
         var node = newcomers[0];

@@ -32,7 +32,8 @@ internal sealed class ParkedPrimaryTests
         cluster.World.RunFor(Second / 5);
 
         cluster.Crash(first);
-        cluster.World.RunUntil(() => cluster.Running.Any(n => n.StatusOf(cluster.PartitionOf(Key))!.Read().Role == RaftRole.Leader), 10 * Second).ShouldBeTrue();
+        cluster.World.RunUntil(() => cluster.Running.Any(n => n.StatusOf(cluster.PartitionOf(Key))!.Read().Role == RaftRole.Leader), 10 * Second)
+            .ShouldBeTrue();
         var second = cluster.LeaderOf(Key);
         cluster.World.RunFor(Second);
         cluster[second].StatusOf(cluster.PartitionOf(Key))!.Read().Role.ShouldBe(RaftRole.Leader);
@@ -49,19 +50,22 @@ internal sealed class ParkedPrimaryTests
         several.ShouldAllBe(reply => !reply.IsDone);
         foreach (var node in cluster.Running) cluster.SchedulerOf(node.Self.Value).IsHeld = _ => false;
         cluster.Await(wanting).Value.ShouldBe("new");
-        foreach (var reply in several) GetReply.Decode(cluster.Await(reply).Body).Select(result => Encoding.UTF8.GetString(result.Value.Span)).ShouldBe(["new", "f"]);
+        foreach (var reply in several)
+            GetReply.Decode(cluster.Await(reply).Body).Select(result => Encoding.UTF8.GetString(result.Value.Span)).ShouldBe(["new", "f"]);
         cluster.World.RunFor(Second / 2);
         GetReply.DecodeSingle(cluster.Await(cluster.Get(second, Key, ReadConsistency.Nearest)).Body).StalenessMs!.Value.ShouldBeLessThan(300ul);
     }
 
     private static SimReply AtLeast(SimCluster cluster, int node, WireRevision revision, params string[] keys)
     {
-        return cluster.Send(node, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Nearest, [.. keys.Select(key => new GetKey(Encoding.UTF8.GetBytes(key), revision))]), 30_000);
+        return cluster.Send(node, FrameType.Get,
+            body => GetRequest.Encode(body, ReadConsistency.Nearest, [.. keys.Select(key => new GetKey(Encoding.UTF8.GetBytes(key), revision))]), 30_000);
     }
 
     private static void Flush(SimCluster cluster)
     {
         foreach (var node in cluster.Running) node.Storage.RequestFlush();
-        cluster.World.RunUntil(() => cluster.Running.All(n => n.StoreOf(cluster.PartitionOf(Key))! is { } s && s.Durable == s.Applied), 5 * Second).ShouldBeTrue();
+        cluster.World.RunUntil(() => cluster.Running.All(n => n.StoreOf(cluster.PartitionOf(Key))! is { } s && s.Durable == s.Applied), 5 * Second)
+            .ShouldBeTrue();
     }
 }

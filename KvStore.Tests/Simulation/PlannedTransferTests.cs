@@ -16,11 +16,11 @@ internal sealed class PlannedTransferTests
     private const string Key = "key";
 
     /// <summary>
-    /// The message that tells the successor to campaign is under way for longer than the primary waits for it: the successor is elected when
+    /// The message that tells the successor to campaign is in flight for longer than the primary waits for it: the successor is elected when
     /// the primary has long taken up its work again.
     /// </summary>
     [Test]
-    public void Loses_no_fast_write_when_its_word_to_the_successor_comes_late([Range(1, 5)] int seed)
+    public void Loses_no_fast_write_when_its_TimeoutNow_to_the_successor_comes_late([Range(1, 5)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed).Led(12_000 * Millisecond);
         var primary = cluster.LeaderOf(Key);
@@ -49,7 +49,7 @@ internal sealed class PlannedTransferTests
         }
     }
 
-    /// <summary>Later and later, so that no gap between two heartbeats looks like a death. Entries are under way for some milliseconds, too.</summary>
+    /// <summary>Later and later, so that no gap between two heartbeats looks like a death. Entries are in flight for some milliseconds, too.</summary>
     private static void DelayControlBy(SimCluster cluster, int from, int to, int delayMs)
     {
         var begin = cluster.World.NowNs;

@@ -8,7 +8,7 @@ namespace KvStore.Tests.Simulation;
 
 /// <summary>
 /// The power of a node goes off at a random moment of a change of the members. The change ends or is cancelled, each partition is where it is wanted and
-/// nowhere else, and every promise is kept. KVD_SIM_CUTS says at how many moments, for each change and each part that a node plays in it.
+/// nowhere else, and every guarantee holds. KVD_SIM_CUTS says at how many moments, for each change and each part that a node plays in it.
 /// </summary>
 [Slow]
 internal sealed class PowerCutInChangeTests
@@ -30,11 +30,14 @@ internal sealed class PowerCutInChangeTests
         Parallel.For(first, first + Cuts, new ParallelOptions { MaxDegreeOfParallelism = Environment.ProcessorCount }, seed =>
         {
             var result = SimulationRun.Of(Story(change, part, (ulong)seed));
-            if (!result.IsClean) failures.Add($"{change}, {part}, {seed}: {string.Join('\n', result.Violations.Select(v => $"{v.Check}: {v.Text}"))}\n{string.Join('\n', result.Timeline)}");
+            if (!result.IsClean)
+                failures.Add(
+                    $"{change}, {part}, {seed}: "
+                    + $"{string.Join('\n', result.Violations.Select(v => $"{v.Check}: {v.Text}"))}\n{string.Join('\n', result.Timeline)}");
             if (result.Timeline.Any(line => line.EndsWith("is down", StringComparison.Ordinal))) Interlocked.Increment(ref hits);
         });
         failures.ShouldBeEmpty();
-        if (Cuts >= EnoughCuts) hits.ShouldBeGreaterThan(Cuts / 4, "where nobody's power is cut, nothing is proved");
+        if (Cuts >= EnoughCuts) hits.ShouldBeGreaterThan(Cuts / 4, "if no node's power is cut, nothing is proved");
     }
 
     /// <summary>A change that is cancelled has begun a while before.</summary>

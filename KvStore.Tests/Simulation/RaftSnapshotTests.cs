@@ -8,14 +8,14 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>Copies of partitions come a few at a time and no faster than allowed, and what holds one up is reported.</summary>
+/// <summary>Raft snapshots arrive a few at a time and within the rate limit, and the reason that one is blocked is reported.</summary>
 internal sealed class RaftSnapshotTests
 {
     private const long Second = 1_000_000_000;
     private const int ValueBytes = 60_000;
 
     [Test]
-    public void A_node_receives_two_copies_at_a_time_and_no_faster_than_the_move_rate()
+    public void A_node_receives_two_snapshots_at_a_time_and_no_faster_than_the_move_rate()
     {
         using var cluster = Started(moveRate: 1 << 20, out var bytes);
         var began = cluster.World.NowNs;
@@ -30,7 +30,7 @@ internal sealed class RaftSnapshotTests
             120 * Second).ShouldBeTrue(cluster.Told);
         reasons.ShouldContain(MoveObstacle.OthersFirst);
         cluster.Timeline.Count(line => line.Contains("sending sim4 a snapshot", StringComparison.Ordinal))
-            .ShouldBe((int)cluster[4].Counters.SnapshotsInstalled, "nothing is opened for a copy that waits");
+            .ShouldBe((int)cluster[4].Counters.SnapshotsInstalled, "nothing is opened for a snapshot that waits");
         ((cluster.World.NowNs - began) / (double)Second).ShouldBeInRange(bytes / (double)(1 << 20) * 0.8, (bytes / (double)(1 << 20) * 1.5) + 10);
     }
 
@@ -52,17 +52,18 @@ internal sealed class RaftSnapshotTests
     }
 
     [Test]
-    public void A_node_without_room_gets_no_copy_and_the_report_says_so()
+    public void A_node_without_disk_space_gets_no_snapshot_and_the_report_says_so()
     {
         using var cluster = Started(moveRate: 64 << 20, out _);
         var disk = cluster.DiskOf(4);
 
-        // A merge that is under way would free space.
+        // A running compaction would free space.
         cluster.World.RunFor(5 * Second);
         disk.CapacityBytes = disk.UsedBytes + (257L << 20);
         cluster.World.RunFor(2 * Second);
         MoveEverythingToFourth(cluster);
-        cluster.World.RunUntil(() => cluster.Running.Any(node => node.Report().Moves.Any(move => move is { Obstacle: MoveObstacle.NodeIsFull, WaitsFor: 4 })), 10 * Second)
+        cluster.World.RunUntil(() => cluster.Running.Any(node => node.Report().Moves.Any(move => move is { Obstacle: MoveObstacle.NodeIsFull, WaitsFor: 4 })),
+            10 * Second)
             .ShouldBeTrue(cluster.Told);
         disk.CapacityBytes = long.MaxValue;
         cluster.World.RunUntil(cluster.IsSettled, 120 * Second).ShouldBeTrue(cluster.Told);
@@ -70,7 +71,7 @@ internal sealed class RaftSnapshotTests
 
     [Test]
     [Slow]
-    public void Copies_that_a_node_has_no_room_for_together_come_one_after_the_other()
+    public void Snapshots_that_do_not_fit_on_the_disk_together_come_one_after_the_other()
     {
         const int Records = 600;
         using var cluster = Started(moveRate: 64 << 20, out _, records: Records);
@@ -88,13 +89,14 @@ internal sealed class RaftSnapshotTests
         minFree.ShouldBeGreaterThan(Reserve);
     }
 
-    /// <summary>The new primary needs a copy for the new replica, too, until the one that is under way has arrived.</summary>
+    /// <summary>The new primary needs a snapshot for the new replica, too, until the one that is in flight has arrived.</summary>
     [Test]
     [Slow]
-    public void A_new_primary_does_not_copy_again_what_arrives_already([Range(1, 3)] int seed)
+    public void A_new_primary_does_not_repeat_a_snapshot_that_is_in_flight([Range(1, 3)] int seed)
     {
         using var cluster = Started(moveRate: 1 << 20, out _, seed: seed);
-        var keys = Enumerable.Range(0, 300).Select(i => $"key{i}").GroupBy(cluster.PartitionOf).First(keys => !cluster.WantedOf(keys.Key).Contains(new NodeId(4))).ToList();
+        var keys = Enumerable.Range(0, 300).Select(i => $"key{i}").GroupBy(cluster.PartitionOf)
+            .First(keys => !cluster.WantedOf(keys.Key).Contains(new NodeId(4))).ToList();
         var (partition, leader) = (cluster.PartitionOf(keys[0]), cluster.LeaderOf(keys[0]));
         var others = cluster.WantedOf(partition).Select(node => (int)node.Value).Where(node => node != leader).ToList();
         var sent = 0L;
@@ -113,9 +115,11 @@ internal sealed class RaftSnapshotTests
         sent.ShouldBeLessThan((keys.Count + 2) * ValueBytes, cluster.Told);
     }
 
-    /// <summary>The pace of copies makes both sides wait after each part. With a whole value in one part, each would take the other for dead.</summary>
+    /// <summary>
+    /// The rate limit of snapshots makes both sides wait after each part. With a whole value in one part, each would take the other for dead.
+    /// </summary>
     [Test]
-    public void Large_values_arrive_however_slow_copies_are()
+    public void Large_values_arrive_however_slow_snapshots_are()
     {
         var options = new NodeOptions { Shards = 1, WalSegmentBytes = 16 << 20, WalRetentionBytes = 32 << 20, MemTableBytes = 4 << 20, MoveRate = 1 << 20 };
         using var cluster = new SimCluster(1, nodes: 4, partitions: 16, options).Led();
@@ -127,9 +131,11 @@ internal sealed class RaftSnapshotTests
         cluster[10 - three.Sum()].Counters.SnapshotsInstalled.ShouldBe(1);
     }
 
-    /// <summary>Only what a receiver cannot store is tried again after minutes. Here, a replica would be missing for that long, and a good disk would be blamed.</summary>
+    /// <summary>
+    /// Only what a receiver cannot store is tried again after minutes. Here, a replica would be missing for that long, and a good disk would be blamed.
+    /// </summary>
     [Test]
-    public void Copies_that_break_on_their_way_are_repeated_at_once()
+    public void Snapshots_that_break_in_transit_are_repeated_at_once()
     {
         using var cluster = Started(moveRate: 64 << 20, out _);
         var parts = 0;
@@ -139,14 +145,14 @@ internal sealed class RaftSnapshotTests
     }
 
     [Test]
-    public void A_node_that_is_down_for_long_gets_its_copies_when_it_is_back()
+    public void A_node_that_is_down_for_long_gets_its_snapshots_when_it_is_back()
     {
         using var cluster = Started(moveRate: 64 << 20, out _, records: 0);
         cluster.Kill(2);
         cluster.World.RunFor(2 * Second);
         Fill(cluster, 300);
         cluster.World.RunFor(20 * Second);
-        cluster.Timeline.ShouldNotContain(line => line.Contains("snapshot", StringComparison.Ordinal), "nobody prepares a copy for it");
+        cluster.Timeline.ShouldNotContain(line => line.Contains("snapshot", StringComparison.Ordinal), "no leader prepares a snapshot for it");
         cluster.Restart(2);
         cluster.World.RunUntil(() => cluster[2].Counters.SnapshotsInstalled > 0, 10 * Second).ShouldBeTrue(cluster.Told);
     }

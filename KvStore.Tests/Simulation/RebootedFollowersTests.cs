@@ -8,7 +8,7 @@ namespace KvStore.Tests.Simulation;
 
 /// <summary>
 /// Both followers reboot while their primary lives, and it alone has the fast writes that it has acknowledged meanwhile. The two are a
-/// majority and could elect one of themselves; they let the one go on that has more.
+/// majority and could elect one of themselves; they elect the replica with the longer log.
 /// </summary>
 [TestFixture]
 internal sealed class RebootedFollowersTests
@@ -18,15 +18,16 @@ internal sealed class RebootedFollowersTests
 
     /// <param name="awayMs">Below a second the primary still leads when they come back, above it has stepped down.</param>
     /// <param name="reachedAfterMs">The two see each other at once; the primary dials them again after up to a second.</param>
-    /// <param name="seed">Of the world.</param>
+    /// <param name="seed">The seed of the simulation.</param>
     [Test]
-    public void Let_the_one_with_the_longer_log_go_on([Values(300, 3_000)] int awayMs, [Values(0, 900)] int reachedAfterMs, [Range(1, 4)] int seed)
+    public void Let_the_one_with_the_longer_log_continue([Values(300, 3_000)] int awayMs, [Values(0, 900)] int reachedAfterMs, [Range(1, 4)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed).Led(12_000 * Millisecond);
         var primary = cluster.LeaderOf(Key);
         var followers = Enumerable.Range(1, 3).Where(n => n != primary).ToList();
         foreach (var follower in followers) cluster.Crash(follower);
-        var writes = Enumerable.Range(0, 20).Select(i => (Key: $"{{{Key}}}{i}", Reply: cluster.Put(primary, $"{{{Key}}}{i}", "value", WriteMode.Fast))).ToList();
+        var writes = Enumerable.Range(0, 20).Select(i => (Key: $"{{{Key}}}{i}", Reply: cluster.Put(primary, $"{{{Key}}}{i}", "value", WriteMode.Fast)))
+            .ToList();
         cluster.World.RunFor(awayMs * Millisecond);
         writes.ShouldAllBe(write => write.Reply.Type == FrameType.WriteReply);
 
@@ -38,7 +39,8 @@ internal sealed class RebootedFollowersTests
 
         cluster.World.RunFor(reachedAfterMs * Millisecond);
         cluster.Network.Heal();
-        cluster.World.RunUntil(() => cluster.Running.Any(node => node.StatusOf(cluster.PartitionOf(Key))!.Read() is { HoldsAllAcknowledged: true }), 10_000 * Millisecond).ShouldBeTrue();
+        cluster.World.RunUntil(() => cluster.Running.Any(node => node.StatusOf(cluster.PartitionOf(Key))!.Read() is { HoldsAllAcknowledged: true }),
+            10_000 * Millisecond).ShouldBeTrue();
         cluster.World.RunFor(1_000 * Millisecond);
         writes.Where(write => cluster.Await(cluster.Get(followers[0], write.Key)).Value != "value").Select(write => write.Key).ShouldBeEmpty();
     }

@@ -10,7 +10,7 @@ namespace KvStore.Tests.Simulation;
 
 /// <summary>
 /// Requests that a node cannot do: those with bytes behind their last field, which a newer client means something by, and those at which it
-/// fails. Each costs itself an answer, and nobody else anything.
+/// fails. Each is answered with an error, and affects no other request.
 /// </summary>
 [TestFixture]
 internal sealed class RefusedRequestTests
@@ -18,7 +18,7 @@ internal sealed class RefusedRequestTests
     private const long Second = 1_000_000_000;
 
     [Test]
-    public void A_request_that_goes_on_behind_its_last_field_is_refused_by_any_node([Values(1, 2, 3)] int node)
+    public void A_request_with_bytes_behind_its_last_field_is_refused_by_any_node([Values(1, 2, 3)] int node)
     {
         using var cluster = Started();
         byte[][] requests = [Put("key"), Get("key"), Explain("key"), []];
@@ -26,7 +26,8 @@ internal sealed class RefusedRequestTests
         for (var i = 0; i < types.Length; i++)
         {
             var reply = cluster.Await(cluster.Send(node, types[i], [.. requests[i], 0]));
-            (reply.Error?.Code, reply.Error?.Outcome).ShouldBe((KvError.InvalidRequest, types[i] == FrameType.Write ? Outcome.NotApplied : Outcome.None), $"{types[i]}");
+            (reply.Error?.Code, reply.Error?.Outcome)
+                .ShouldBe((KvError.InvalidRequest, types[i] == FrameType.Write ? Outcome.NotApplied : Outcome.None), $"{types[i]}");
         }
 
         cluster.Await(cluster.Get(node, "key")).Value.ShouldBeNull();
@@ -56,7 +57,8 @@ internal sealed class RefusedRequestTests
     {
         using var cluster = Started();
         using var batch = new FrameBuffer();
-        WriteRequest.Encode(batch, WriteMode.Strong, [.. Enumerable.Range(0, 10).Select(i => new WriteOperation(WriteKind.Put, Encoding.UTF8.GetBytes($"k{i}")))], perPartition: true);
+        WriteRequest.Encode(batch, WriteMode.Strong,
+            [.. Enumerable.Range(0, 10).Select(i => new WriteOperation(WriteKind.Put, Encoding.UTF8.GetBytes($"k{i}")))], perPartition: true);
         (FrameType Type, byte[] Body)[] requests = [(FrameType.Write, Put("key")), (FrameType.Get, Get("key")), (FrameType.Write, batch.Written.ToArray())];
         Send();
         cluster.World.RunFor(Second);
@@ -71,7 +73,9 @@ internal sealed class RefusedRequestTests
         void Send()
         {
             foreach (var (type, body) in requests)
-                new RequestFrame { Type = type, Body = body, Context = new RequestContext { Sink = new FailingSink(), Id = 1, DeadlineNs = cluster.ClockOf(node).BootTimeNs + (5 * Second) } }.SubmitTo(cluster[node].Coordinator);
+                new RequestFrame { Type = type, Body = body,
+                    Context = new RequestContext { Sink = new FailingSink(), Id = 1, DeadlineNs = cluster.ClockOf(node).BootTimeNs + (5 * Second) } }.SubmitTo(
+                    cluster[node].Coordinator);
         }
     }
 

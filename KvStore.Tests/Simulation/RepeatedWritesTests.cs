@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>Writes with an idempotency id whose answer was lost: whoever is asked next knows what became of them.</summary>
+/// <summary>Writes with an idempotency id whose answer was lost: the node that is asked next knows their outcome.</summary>
 [TestFixture]
 internal sealed class RepeatedWritesTests
 {
@@ -59,7 +59,7 @@ internal sealed class RepeatedWritesTests
     }
 
     [Test]
-    public void A_question_ends_a_write_that_has_not_arrived()
+    public void An_outcome_query_cancels_a_write_that_has_not_arrived()
     {
         using var cluster = Started();
         var id = Id(cluster, "a");
@@ -79,7 +79,8 @@ internal sealed class RepeatedWritesTests
     public void An_id_that_ends_too_late_is_refused_and_one_that_is_over_leaves_the_outcome_open()
     {
         using var cluster = Started();
-        var late = cluster.Await(cluster.Put(1, Key, "value", id: IdempotencyId.Of(cluster[1].TimeMs + IdempotencyId.LongestTakenMs + 1_000, "a"u8))).Error.ShouldNotBeNull();
+        var late = cluster.Await(cluster.Put(1, Key, "value", id: IdempotencyId.Of(cluster[1].TimeMs + IdempotencyId.LongestTakenMs + 1_000, "a"u8)))
+            .Error.ShouldNotBeNull();
         (late.Code, late.Outcome).ShouldBe((KvError.InvalidRequest, Outcome.NotApplied));
         var over = cluster.Await(cluster.Put(1, Key, "value", id: IdempotencyId.Of(cluster[1].TimeMs, "a"u8))).Error.ShouldNotBeNull();
         (over.Code, over.Outcome).ShouldBe((KvError.IdExpired, Outcome.Unknown));
@@ -99,7 +100,7 @@ internal sealed class RepeatedWritesTests
         SetAllAhead(cluster, 0);
         cluster.Restart(1);
         cluster.World.RunFor(3 * Second);
-        cluster[1].TimeMs.ShouldBe(0UL, "nobody could contradict its clock");
+        cluster[1].TimeMs.ShouldBe(0UL, "no peer has confirmed its clock");
         for (var node = 2; node <= 3; node++) cluster.Restart(node);
         cluster.World.RunUntil(cluster.EveryPartitionIsLed, 20 * Second).ShouldBeTrue();
         var reply = cluster.Await(cluster.Put(1, Key, "value", id: Id(cluster, "a")));

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>A node comes back after a while in which the others went on without it.</summary>
+/// <summary>A node comes back after a while in which the others continued without it.</summary>
 internal sealed class ReturnedNodeTests
 {
     private const long Millisecond = 1_000_000;

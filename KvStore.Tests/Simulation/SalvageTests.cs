@@ -8,7 +8,9 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>A primary is cut off, and acknowledges fast writes for a while that nobody else gets. Another one takes over. None of these writes is lost.</summary>
+/// <summary>
+/// A primary is cut off, and acknowledges fast writes for a while that no other node receives. Another one takes over. None of these writes is lost.
+/// </summary>
 [TestFixture]
 internal sealed class SalvageTests
 {
@@ -20,13 +22,13 @@ internal sealed class SalvageTests
     {
         None,
 
-        /// <summary>As soon as the log has given way to that of the new primary.</summary>
+        /// <summary>The power fails as soon as the new primary has truncated the log.</summary>
         PowerCutAfterSalvage,
 
         /// <summary>Again and again, until everything is merged.</summary>
         PowerCuts,
 
-        /// <summary>The next primary fails when the first writes are on their way.</summary>
+        /// <summary>The next primary fails when the first writes are in flight.</summary>
         SecondFailover,
     }
 
@@ -63,9 +65,9 @@ internal sealed class SalvageTests
         cluster.Await(cluster.Get(first, $"{Tag}0")).Value.ShouldBe("later", "a primary took it, which did not know of the fast write");
     }
 
-    /// <summary>A merge covers all earlier writes of its node. So a write that came later must wait until the log has given way.</summary>
+    /// <summary>A merge covers all earlier writes of its node. So a write that came later must wait until the log has been truncated.</summary>
     [Test]
-    public void They_are_there_although_the_node_took_another_write_before_its_log_gave_way([Range(1, 4)] int seed)
+    public void They_are_there_although_the_node_took_another_write_before_its_log_was_truncated([Range(1, 4)] int seed)
     {
         using var cluster = Deposed((ulong)seed, 3, out var first);
         cluster.World.RunFor(5 * Second);
@@ -107,7 +109,8 @@ internal sealed class SalvageTests
         int[] others = [.. Enumerable.Range(1, 4).Where(node => node != first)];
         cluster.Want(partition, others);
         var gone = new NodeId((ushort)first);
-        cluster.World.RunUntil(() => others.All(node => cluster[node].StatusOf(partition)?.Configuration is { IsEmpty: false } group && group.ReplicaOn(gone) is null), 60 * Second)
+        cluster.World.RunUntil(() =>
+            others.All(node => cluster[node].StatusOf(partition)?.Configuration is { IsEmpty: false } group && group.ReplicaOn(gone) is null), 60 * Second)
             .ShouldBeTrue(string.Join('\n', cluster.Timeline));
         cluster.Network.Heal();
         cluster.World.RunUntil(() => cluster[gone.Value].StatusOf(partition) is null, 30 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
@@ -124,14 +127,17 @@ internal sealed class SalvageTests
         using var cluster = Deposed(1, 4, out var first);
         cluster.World.RunFor(5 * Second);
         var writes = Enumerable.Range(0, many).Select(i => cluster.Put(first, $"{Tag}more{i}", "fast", WriteMode.Fast)).ToList();
-        cluster.World.RunUntil(() => writes.TrueForAll(write => write.Type == FrameType.WriteReply), 10 * Second).ShouldBeTrue($"{writes.Find(write => write.Type != FrameType.WriteReply)}");
+        cluster.World.RunUntil(() => writes.TrueForAll(write => write.Type == FrameType.WriteReply), 10 * Second)
+            .ShouldBeTrue($"{writes.Find(write => write.Type != FrameType.WriteReply)}");
         var partition = cluster.PartitionOf(Tag);
         int[] others = [.. Enumerable.Range(1, 4).Where(node => node != first)];
         cluster.Want(partition, others);
-        cluster.World.RunUntil(() => others.All(node => cluster[node].StatusOf(partition)?.Configuration is { IsEmpty: false } group && group.ReplicaOn(new NodeId((ushort)first)) is null), 60 * Second).ShouldBeTrue();
+        cluster.World.RunUntil(() => others.All(node => cluster[node].StatusOf(partition)?.Configuration is { IsEmpty: false } group
+            && group.ReplicaOn(new NodeId((ushort)first)) is null), 60 * Second).ShouldBeTrue();
         cluster.Network.Heal();
         cluster.World.RunUntil(() => cluster[first].Counters.DetachedWrites < many, 30 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
-        cluster.World.RunUntil(() => cluster[first].Counters.DetachedWrites == 0, 2 * Second).ShouldBeTrue($"{cluster[first].Counters.DetachedWrites} are left");
+        cluster.World.RunUntil(() => cluster[first].Counters.DetachedWrites == 0, 2 * Second)
+            .ShouldBeTrue($"{cluster[first].Counters.DetachedWrites} are left");
     }
 
     /// <summary>It is refused as a member when it is back. But first the others get what only it has.</summary>
@@ -140,7 +146,8 @@ internal sealed class SalvageTests
     {
         using var cluster = Deposed((ulong)seed, 4, out var first);
         var other = Other(cluster, first);
-        cluster.Await(cluster.SendChange(other, new ChangeRequest.Leave(cluster.Topology.NameOf(new NodeId((ushort)first))))).Type.ShouldBe(FrameType.ChangeTopologyReply);
+        cluster.Await(cluster.SendChange(other, new ChangeRequest.Leave(cluster.Topology.NameOf(new NodeId((ushort)first)))))
+            .Type.ShouldBe(FrameType.ChangeTopologyReply);
         cluster.World.RunUntil(() => cluster[other].Topology.Members.Length == 3, 120 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
         cluster.Network.Heal();
         cluster.World.RunUntil(() => cluster.HandedOver.Contains((ushort)first), 20 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
@@ -155,7 +162,8 @@ internal sealed class SalvageTests
             if (node != first) cluster.Network.Cut(new NodeId((ushort)first), new NodeId((ushort)node));
         for (var i = 0; i < Writes; i++) cluster.Await(cluster.Put(first, $"{Tag}{i}", $"fast{i}", WriteMode.Fast)).Type.ShouldBe(FrameType.WriteReply);
         var (partition, deposed) = (cluster.PartitionOf(Tag), first);
-        cluster.World.RunUntil(() => cluster.Running.Any(node => node.Self.Value != deposed && node.StatusOf(partition)?.Read().Role == RaftRole.Leader), 10 * Second).ShouldBeTrue();
+        cluster.World.RunUntil(() => cluster.Running.Any(node => node.Self.Value != deposed && node.StatusOf(partition)?.Read().Role == RaftRole.Leader),
+            10 * Second).ShouldBeTrue();
         return cluster;
     }
 
@@ -170,6 +178,7 @@ internal sealed class SalvageTests
     private static void AwaitMerged(SimCluster cluster)
     {
         cluster.World.RunFor(2 * Second);
-        cluster.World.RunUntil(() => cluster.Running.All(node => node.Counters.DetachedWrites == 0), 20 * Second).ShouldBeTrue(string.Join('\n', cluster.Timeline));
+        cluster.World.RunUntil(() => cluster.Running.All(node => node.Counters.DetachedWrites == 0), 20 * Second)
+            .ShouldBeTrue(string.Join('\n', cluster.Timeline));
     }
 }

@@ -1,6 +1,8 @@
 namespace KvStore.Tests.Simulation;
 
-/// <summary>Bytes of a file, as many as wanted, zero until written. Pages that were never written take no memory: files reserve far more than they hold.</summary>
+/// <summary>
+/// Bytes of a file, as many as wanted, zero until written. Pages that were never written take no memory: files reserve far more than they hold.
+/// </summary>
 internal sealed class SparseBytes
 {
     private const int PageBytes = 4096;

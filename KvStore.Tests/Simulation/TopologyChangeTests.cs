@@ -7,14 +7,14 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>Any node takes changes of the cluster. They become documents one after the other, and all nodes follow the newest.</summary>
+/// <summary>Any node takes changes of the cluster. They become topologies one after the other, and all nodes follow the newest.</summary>
 internal sealed class TopologyChangeTests
 {
     private const long Second = 1_000_000_000;
 
-    /// <summary>Its last report still says that it leads, and nobody knows yet whether the others can.</summary>
+    /// <summary>Its last report still says that it leads, and it is not known yet whether the others can.</summary>
     [Test]
-    public void A_primary_begins_anew_only_when_others_lead_its_partitions([Range(1, 3)] int seed)
+    public void A_primary_rejoins_only_when_others_lead_its_partitions([Range(1, 3)] int seed)
     {
         using var cluster = Started(seed);
         var steward = cluster.Running.Single(node => node.StatusOf(new PartitionId(0))!.Role == Core.Raft.RaftRole.Leader).Self.Value;
@@ -38,7 +38,7 @@ internal sealed class TopologyChangeTests
         cluster.World.RunUntil(() => cluster.Running.All(node => node.Topology.Version == 2), Second).ShouldBeTrue(cluster.Told);
         Change(cluster, 3, Join(4)).Operation.ShouldBe(reply.Operation, "it was asked for twice");
 
-        // The record outlives all processes, even where the document's file is old.
+        // The record outlives all processes, even where the topology's file is old.
         for (var node = 1; node <= 3; node++) cluster.Crash(node);
         for (var node = 1; node <= 3; node++) cluster.Restart(node);
         cluster.World.RunUntil(() => cluster.EveryPartitionIsLed(), 20 * Second).ShouldBeTrue(cluster.Told);
@@ -57,7 +57,7 @@ internal sealed class TopologyChangeTests
     }
 
     [Test]
-    public void The_next_primary_goes_on_with_a_change([Range(1, 10)] int seed)
+    public void The_next_primary_continues_with_a_change([Range(1, 10)] int seed)
     {
         using var cluster = Started(seed);
         var leader = cluster[1].LeaderOf(new PartitionId(0)).Value;
@@ -134,7 +134,7 @@ internal sealed class TopologyChangeTests
 
     /// <summary>The new node makes the next topology, and cannot know since when the old one has been silent.</summary>
     [Test]
-    public void A_dead_node_is_replaced_although_its_successor_never_heard_it([Range(1, 3)] int seed)
+    public void A_dead_node_is_replaced_although_its_successor_never_received_its_heartbeats([Range(1, 3)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed, 3, 16, SimCluster.SmallOptions with { MoveRate = 1 << 20 }).Led();
         var first = new PartitionId(0);
@@ -142,12 +142,14 @@ internal sealed class TopologyChangeTests
         // The other partitions take so long to copy that the new node leads the first one before the end.
         var large = new byte[100_000];
         new Random(1).NextBytes(large);
-        foreach (var key in Enumerable.Range(0, 300).Select(i => $"k{i}").Where(key => cluster.PartitionOf(key) != first)) cluster.Await(cluster.Put(1, key, Convert.ToBase64String(large)));
+        foreach (var key in Enumerable.Range(0, 300).Select(i => $"k{i}").Where(key => cluster.PartitionOf(key) != first))
+            cluster.Await(cluster.Put(1, key, Convert.ToBase64String(large)));
         var dead = cluster.WantedOf(first)[0].Value;
         var (asked, successor) = ((dead % 3) + 1, SimCluster.Member(4));
         cluster.Kill(dead);
         cluster.World.RunFor(5 * Second);
-        Change(cluster, asked, new ChangeRequest.Replace(SimCluster.Member(dead).Name, new NewMember(successor.Name, successor.Address, successor.Incarnation)));
+        Change(cluster, asked,
+            new ChangeRequest.Replace(SimCluster.Member(dead).Name, new NewMember(successor.Name, successor.Address, successor.Incarnation)));
         cluster.World.RunFor(Second);
         cluster.Join(4, cluster[asked].Topology);
         cluster.World.RunUntil(() => cluster[asked].LeaderOf(first).Value == 4, 60 * Second).ShouldBeTrue(cluster.Told);
@@ -203,7 +205,8 @@ internal sealed class TopologyChangeTests
 
     /// <summary>So many operations have ended, and none is open.</summary>
     private static bool AreDone(SimCluster cluster, int operations) =>
-        cluster.Running.All(node => node.Topology.Operations.Length == operations && node.Topology.Operations.All(operation => operation.Result == OperationResult.Done));
+        cluster.Running.All(
+            node => node.Topology.Operations.Length == operations && node.Topology.Operations.All(operation => operation.Result == OperationResult.Done));
 
     private static ChangeRequest Join(int id)
     {

@@ -53,7 +53,9 @@ internal sealed class TraceTests
         using var cluster = NewCluster();
         var primary = cluster.LeaderOf(Key);
         var asked = OtherThan(primary);
-        cluster.Network.Delay = (from, to, _) => (from.Value == asked && to.Value == primary) || (from.Value == primary && to.Value == asked) ? 200 * Millisecond : 0;
+        cluster.Network.Delay = (from, to, _) => (from.Value == asked && to.Value == primary) || (from.Value == primary && to.Value == asked)
+            ? 200 * Millisecond
+            : 0;
         var steps = Traced(cluster, asked, WriteMode.Strong, out _);
         var slow = steps.Where(step => step.TookUs > 2_000).ToList();
         slow.Select(step => (step.Kind, (int)step.Node, (int)step.To)).ShouldBe([(StepKind.Way, asked, primary), (StepKind.Way, primary, asked)], Shown(steps));
@@ -109,7 +111,7 @@ internal sealed class TraceTests
         var slowest = steps.MaxBy(step => step.TookUs);
         (slowest.Kind, slowest.Node).ShouldBe((StepKind.Queue, (ushort)primary), Shown(steps));
 
-        // The next one is answered from memory, and nobody mistakes the one before for it.
+        // The next one is answered from memory, and its trace is not confused with the one before.
         cluster.Await(cluster.Put(1, Key, "another")).Type.ShouldBe(FrameType.WriteReply);
         Get("another").Select(step => step.Kind).ShouldBe(askPrimary ? [] : [StepKind.Elsewhere]);
 
@@ -138,7 +140,7 @@ internal sealed class TraceTests
     }
 
     [Test]
-    public void A_write_that_failed_is_told_with_its_error()
+    public void A_write_that_failed_is_logged_with_its_error()
     {
         using var cluster = NewCluster();
         var primary = cluster.LeaderOf(Key);
@@ -177,7 +179,8 @@ internal sealed class TraceTests
 
     private static string LineOf(SimCluster cluster, int node) => LinesOf(cluster, node).LastOrDefault(string.Join('\n', cluster.Timeline));
 
-    private static IEnumerable<string> LinesOf(SimCluster cluster, int node) => cluster.Timeline.Where(line => line.Contains($" n{node} slow: ", StringComparison.Ordinal));
+    private static IEnumerable<string> LinesOf(SimCluster cluster, int node) =>
+        cluster.Timeline.Where(line => line.Contains($" n{node} slow: ", StringComparison.Ordinal));
 
     private static string Shown(IEnumerable<TimelineStep> steps) => string.Join('\n', steps);
 }

@@ -31,7 +31,7 @@ internal sealed class UnhealthyNodeTests
     [TestCase(NodeCondition.DiskFull)]
     [TestCase(NodeCondition.SlowDisk)]
     [TestCase(NodeCondition.Starved)]
-    public void Leads_nothing_until_it_has_been_well_for_a_while(NodeCondition condition)
+    public void Leads_nothing_until_it_has_been_healthy_for_a_while(NodeCondition condition)
     {
         using var cluster = NewCluster();
         var preferred = cluster[Sick].PrimaryCount;
@@ -63,7 +63,7 @@ internal sealed class UnhealthyNodeTests
         cluster.World.RunFor(30_000 * Millisecond);
         cluster[Sick].PrimaryCount.ShouldBe(0);
 
-        // Nor when all start together: who is well is faster.
+        // Nor when all start together: the healthy nodes campaign sooner.
         foreach (var node in (int[])[1, 2, 3]) cluster.Kill(node);
         cluster.DiskOf(Sick).CapacityBytes = capacity;
         foreach (var node in (int[])[1, 2, 3]) cluster.Restart(node);
@@ -72,7 +72,7 @@ internal sealed class UnhealthyNodeTests
     }
 
     [Test]
-    public void Stays_where_all_are_sick()
+    public void Stays_where_all_are_unhealthy()
     {
         using var cluster = NewCluster();
         foreach (var node in (int[])[1, 2, 3]) cluster.DiskOf(node).CapacityBytes = cluster.DiskOf(node).UsedBytes + (100L << 20);
@@ -83,7 +83,7 @@ internal sealed class UnhealthyNodeTests
         Conditions(cluster).ShouldAllBe(seen => seen == NodeCondition.DiskFull);
     }
 
-    /// <summary>It hears the others late, and they hear it at once: it could win every election, and lead badly.</summary>
+    /// <summary>It receives the others' frames late, and they receive its frames at once: it could win every election, and lead badly.</summary>
     [TestCase(350)]
     [TestCase(700)]
     public void Does_not_get_back_again_and_again_what_it_cannot_lead_well(int lateMs)
@@ -94,7 +94,8 @@ internal sealed class UnhealthyNodeTests
         cluster.Network.Delay = (_, to, _) => to.Value == Sick ? lateMs * Millisecond : 0;
         cluster.World.RunFor(120_000 * Millisecond);
         cluster[Sick].PrimaryCount.ShouldBe(0);
-        cluster[2].Health!.Members[Sick - 1].Findings.ShouldContain(finding => finding.What.StartsWith("does not take back", StringComparison.Ordinal), cluster[2].Health!.Sentence);
+        cluster[2].Health!.Members[Sick - 1].Findings.ShouldContain(finding => finding.What.StartsWith("does not take back", StringComparison.Ordinal),
+            cluster[2].Health!.Sentence);
         probe.LongestGapMs.ShouldBeLessThan(2_500);
         Terms(cluster).Zip(before, (now, then) => now - then).Max().ShouldBeLessThan(5ul, "changes of leadership in two minutes");
     }
@@ -103,10 +104,10 @@ internal sealed class UnhealthyNodeTests
 
     private static SimCluster NewCluster(int seed = 1) => new SimCluster((ulong)seed).Led(12_000 * Millisecond);
 
-    /// <summary>The sick node's as all three see it.</summary>
+    /// <summary>The unhealthy node's as all three see it.</summary>
     private static IEnumerable<NodeCondition> Conditions(SimCluster cluster) => cluster.Running.Select(node => node.ConditionOf(new NodeId(Sick)));
 
-    /// <summary>Makes the node sick, with some writes to notice it by; the result makes it well.</summary>
+    /// <summary>Makes the node unhealthy, with some writes to notice it by; the returned action makes it healthy again.</summary>
     private static Action Begin(SimCluster cluster, NodeCondition condition)
     {
         var isOver = false;

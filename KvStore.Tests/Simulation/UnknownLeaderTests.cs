@@ -21,7 +21,7 @@ internal sealed class UnknownLeaderTests
         var first = cluster.LeaderOf(Key);
         var others = cluster.WantedOf(partition).Select(node => (int)node.Value).Where(node => node != first).ToList();
         var added = cluster.Running.Single(node => node.StatusOf(partition) is null).Self.Value;
-        Quarantine(cluster, partition, others[0]);
+        StallApply(cluster, partition, others[0]);
 
         cluster.Want(partition, added, first, others[0]);
         cluster.World.RunUntil(() => cluster[added].StatusOf(partition)?.Read().Role == RaftRole.Leader, 60 * Second).ShouldBeTrue(cluster.Told);
@@ -38,12 +38,13 @@ internal sealed class UnknownLeaderTests
     }
 
     /// <summary>It has to look at a record on its disk, which does not answer.</summary>
-    private static void Quarantine(SimCluster cluster, PartitionId partition, int node)
+    private static void StallApply(SimCluster cluster, PartitionId partition, int node)
     {
         var revision = cluster.Await(cluster.Put(1, Key, "old")).Written.Revision;
         cluster.World.RunFor(Second);
         foreach (var running in cluster.Running) running.Storage.RequestFlush();
-        cluster.World.RunUntil(() => cluster.Running.All(n => n.StoreOf(partition) is not { } store || store.Durable == store.Applied), 5 * Second).ShouldBeTrue();
+        cluster.World.RunUntil(() => cluster.Running.All(n => n.StoreOf(partition) is not { } store || store.Durable == store.Applied), 5 * Second)
+            .ShouldBeTrue();
         cluster.SchedulerOf(node).IsHeld = lane => lane.StartsWith("cold-reads", StringComparison.Ordinal);
         cluster.Await(cluster.Put(1, Key, "new", condition: WriteCondition.IfRevision(revision))).Type.ShouldBe(FrameType.WriteReply);
     }

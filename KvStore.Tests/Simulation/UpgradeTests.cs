@@ -73,5 +73,6 @@ internal sealed class UpgradeTests
         cluster.Restart(node);
     }
 
-    private static FeatureLevel LevelOf(SimCluster cluster) => cluster.Running.Select(node => node.Topology).DefaultIfEmpty(cluster.Topology).MaxBy(topology => topology.Version)!.Level;
+    private static FeatureLevel LevelOf(SimCluster cluster) =>
+        cluster.Running.Select(node => node.Topology).DefaultIfEmpty(cluster.Topology).MaxBy(topology => topology.Version)!.Level;
 }

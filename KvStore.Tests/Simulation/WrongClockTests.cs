@@ -111,7 +111,8 @@ internal sealed class WrongClockTests
 
     /// <summary>Two clocks cannot tell which of them is right. A lock that counted from the earlier one would be gone when the third node is back.</summary>
     [Test]
-    public void Two_nodes_whose_clocks_differ_let_nothing_expire_early([Values(HourMs, -HourMs, -9_000)] long aheadMs, [Values] bool bothRestart, [Range(1, 2)] int seed)
+    public void Two_nodes_whose_clocks_differ_let_nothing_expire_early([Values(HourMs, -HourMs, -9_000)] long aheadMs, [Values] bool bothRestart,
+        [Range(1, 2)] int seed)
     {
         using var cluster = Started((ulong)seed);
         cluster.Crash(3);
@@ -132,7 +133,7 @@ internal sealed class WrongClockTests
         cluster.Await(cluster.Get(1, "short", ReadConsistency.Quorum)).Value.ShouldBeNull();
     }
 
-    /// <summary>Nobody contradicts its clock. What it writes in that time must not carry it into the log.</summary>
+    /// <summary>No peer can contradict its clock. What it writes in that time must not carry it into the log.</summary>
     [Test]
     public void A_node_that_starts_alone_takes_writes_and_lets_nothing_expire()
     {
@@ -160,7 +161,9 @@ internal sealed class WrongClockTests
         cluster.ClockOf(1).WallOffsetMs = -HourMs;
         cluster.Restart(1);
         cluster.World.RunFor(6 * SecondNs);
-        var refused = cluster.Await(cluster.Send(1, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Fast, WriteKind.Put, "k"u8, "v"u8, ttlMs: 60_000))).Error.ShouldNotBeNull();
+        var refused =
+            cluster.Await(cluster.Send(1, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Fast, WriteKind.Put, "k"u8, "v"u8, ttlMs: 60_000)))
+            .Error.ShouldNotBeNull();
         (refused.Code, refused.Outcome).ShouldBe((KvError.NoQuorum, Outcome.NotApplied));
         refused.Message.ShouldContain("time to live");
     }
@@ -221,7 +224,9 @@ internal sealed class WrongClockTests
 
     private static void Put(SimCluster cluster, string key, ulong ttlMs)
     {
-        cluster.Await(cluster.Send(1, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, WriteKind.Put, System.Text.Encoding.UTF8.GetBytes(key), "v"u8, ttlMs: ttlMs))).Type.ShouldBe(FrameType.WriteReply);
+        cluster.Await(
+            cluster.Send(1, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, WriteKind.Put, System.Text.Encoding.UTF8.GetBytes(key), "v"u8,
+            ttlMs: ttlMs))).Type.ShouldBe(FrameType.WriteReply);
     }
 
     private static void MustHoldAll(SimCluster cluster, params string[] names)
@@ -229,6 +234,8 @@ internal sealed class WrongClockTests
         cluster.World.RunFor(SecondNs);
         foreach (var name in names)
             for (var i = 0; i < Keys; i++)
-                for (var node = 1; node <= 3; node++) cluster.Await(cluster.Get(node, $"{name}{i}", i % 2 == 0 ? ReadConsistency.Nearest : ReadConsistency.Quorum)).Value.ShouldBe("v", $"{name}{i} at n{node}");
+                for (var node = 1; node <= 3; node++)
+                    cluster.Await(cluster.Get(node, $"{name}{i}", i % 2 == 0 ? ReadConsistency.Nearest : ReadConsistency.Quorum))
+                        .Value.ShouldBe("v", $"{name}{i} at n{node}");
     }
 }

@@ -250,7 +250,7 @@ public sealed class EngineFaultTests
         disk.FileExists(path).ShouldBeTrue();
     }
 
-    /// <summary>A disk that cannot open a file is no better than one that cannot read it: readers are told, and the engine goes on with the rest.</summary>
+    /// <summary>A disk that cannot open a file is no better than one that cannot read it: readers are told, and the engine continues with the rest.</summary>
     [TestCase(DiskCall.Open, 5)]
     [TestCase(DiskCall.FileExists, 5)]
     [TestCase(DiskCall.Read, 5)]

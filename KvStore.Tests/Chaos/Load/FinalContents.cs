@@ -94,7 +94,10 @@ internal sealed class FinalContents(KvClient client, TopologyReply topology)
                 var reply = await client.ExplainAsync(Encoding.UTF8.GetBytes(key), TimeSpan.FromSeconds(5));
                 var last = reply.Replicas.Max(r => r.LastIndex);
                 if (reply.Replicas.Any(r => !r.Reachable || r.AppliedIndex != last || r.Term != reply.Replicas[0].Term || r.DetachedWrites > 0))
-                    return $"partition {reply.Partition}: {string.Join("; ", reply.Replicas.Select(r => $"{r.Name} {(r.Reachable ? $"{r.Role} term {r.Term} applied {r.AppliedIndex} commit {r.CommitIndex} last {r.LastIndex}, {r.DetachedWrites} writes to merge" : r.Reason)}"))}";
+                    return $"partition {reply.Partition}: " + string.Join("; ", reply.Replicas.Select(r => r.Reachable
+                        ? $"{r.Name} {r.Role} term {r.Term} applied {r.AppliedIndex} commit {r.CommitIndex} last {r.LastIndex}, "
+                            + $"{r.DetachedWrites} writes to merge"
+                        : $"{r.Name} {r.Reason}"));
                 foreach (var replica in reply.Replicas) _appliedAtRest[(reply.Partition, replica.Node)] = new RecordVersion(replica.Term, replica.AppliedIndex);
             }
             catch (KvException failure)

@@ -27,7 +27,8 @@ internal sealed record ChaosReport(
             + $"{Faults.Where(f => f.Kind != FaultSpan.TwoAtOnce).Sum(f => f.Alone + f.Paired)} faults, {Violations.Count} violations");
         text.AppendLine().AppendLine(CultureInfo.InvariantCulture, $"{"writes",-22}{"applied",10}{"condition",11}{"refused",10}{"unknown",10}");
         foreach (var kind in History.Writes.GroupBy(NameOf).OrderBy(g => g.Key, StringComparer.Ordinal))
-            text.AppendLine(CultureInfo.InvariantCulture, $"{kind.Key,-22}{kind.Count(w => w.IsApplied),10}{kind.Count(IsMet),11}{kind.Count(w => w.Outcome == Outcome.NotApplied && !IsMet(w)),10}{kind.Count(w => w.Outcome == Outcome.Unknown),10}");
+            text.AppendLine(CultureInfo.InvariantCulture, $"{kind.Key,-22}{kind.Count(w => w.IsApplied),10}{kind.Count(IsMet),11}"
+                + $"{kind.Count(w => w.Outcome == Outcome.NotApplied && !IsMet(w)),10}{kind.Count(w => w.Outcome == Outcome.Unknown),10}");
         text.AppendLine(CultureInfo.InvariantCulture, $"fast writes acknowledged and cut by a new leader: {Cut}");
         AppendFates(text);
         text.AppendLine().AppendLine(CultureInfo.InvariantCulture, $"{"reads",-22}{"answered",10}");
@@ -55,7 +56,9 @@ internal sealed record ChaosReport(
         foreach (var mode in new WriteFates(History).All.GroupBy(each => each.Write.Mode).OrderBy(g => g.Key))
         {
             var fates = mode.CountBy(each => each.Fate).ToDictionary();
-            text.AppendLine(CultureInfo.InvariantCulture, $"{mode.Key.Name(),-22}{mode.Count(),10}{Count(WriteFate.Present),10}{Count(WriteFate.Overwritten),13}{Count(WriteFate.InJournal),16}{Count(WriteFate.LostWithDisk),11}{Count(WriteFate.Missing),9}");
+            text.AppendLine(CultureInfo.InvariantCulture,
+                $"{mode.Key.Name(),-22}{mode.Count(),10}{Count(WriteFate.Present),10}{Count(WriteFate.Overwritten),13}"
+                + $"{Count(WriteFate.InJournal),16}{Count(WriteFate.LostWithDisk),11}{Count(WriteFate.Missing),9}");
             int Count(WriteFate fate) => fates.GetValueOrDefault(fate);
         }
 

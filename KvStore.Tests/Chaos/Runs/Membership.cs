@@ -11,7 +11,7 @@ using NUnit.Framework;
 
 namespace KvStore.Tests.Chaos.Runs;
 
-/// <summary>Changes who belongs to the cluster, as an operator does it: with kvctl, and one change after the other. Any thread.</summary>
+/// <summary>Changes who belongs to the cluster, as an operator does it: with kvctl, and one change after the other. Thread-safe.</summary>
 /// <param name="joined">Hears of each new member.</param>
 internal sealed class Membership(ChaosCluster cluster, KvClient client, ChaosJournal journal, Action<ChaosNode> joined)
 {

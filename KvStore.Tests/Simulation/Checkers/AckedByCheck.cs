@@ -1,6 +1,6 @@
 namespace KvStore.Tests.Simulation.Checkers;
 
-/// <summary>A write's acked_by names, beside its primary, only nodes that had told that their disk holds it.</summary>
+/// <summary>A write's acked_by names, beside its primary, only nodes that had acknowledged it as durable.</summary>
 internal sealed class AckedByCheck(AcknowledgedEntries acknowledged) : IHistoryCheck
 {
     public string Name => "acked-by";
@@ -12,7 +12,7 @@ internal sealed class AckedByCheck(AcknowledgedEntries acknowledged) : IHistoryC
             foreach (var node in write.AckedBy)
             {
                 if (node != write.Primary && !acknowledged.HadTold(write.Partition, node, write.Version, write.CompletedNs))
-                    yield return $"n{node} had not told that it holds it: {write}";
+                    yield return $"n{node} had not acknowledged it: {write}";
             }
         }
     }

@@ -2,7 +2,7 @@ using KvStore.Core.Primitives;
 
 namespace KvStore.Tests.Simulation.Checkers;
 
-/// <summary>When each follower had told, and in which term, through which entry its disk holds the log.</summary>
+/// <summary>Records when, and in which term, each follower acknowledged its log as durable through an index.</summary>
 internal sealed class AcknowledgedEntries
 {
     private readonly Dictionary<(ushort Partition, ushort Node), List<(ulong Term, ulong Index, long AtNs)>> _told = [];
@@ -13,7 +13,9 @@ internal sealed class AcknowledgedEntries
         if (told.Count == 0 || (told[^1].Term, told[^1].Index).CompareTo((term.Value, through.Value)) < 0) told.Add((term.Value, through.Value, nowNs));
     }
 
-    /// <summary>Whether a node had told before a moment that it holds an entry: in the entry's term or a later one, because what it told before may have been cut.</summary>
+    /// <summary>
+    /// Whether a node had acknowledged an entry before a moment: in the entry's term or a later one, because what it told before may have been cut.
+    /// </summary>
     public bool HadTold(ushort partition, ushort node, RecordVersion entry, long nowNs)
     {
         if (!_told.TryGetValue((partition, node), out var told)) return false;

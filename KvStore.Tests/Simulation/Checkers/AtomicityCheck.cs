@@ -11,7 +11,8 @@ internal sealed class AtomicityCheck : IHistoryCheck
 {
     public string Name => "atomicity";
 
-    public IEnumerable<string> Check(ObservedHistory history) => Batches(history).Concat(LastTraces(history)).Concat(Pages(history)).Concat(PagesOfBatches(history));
+    public IEnumerable<string> Check(ObservedHistory history) =>
+        Batches(history).Concat(LastTraces(history)).Concat(Pages(history)).Concat(PagesOfBatches(history));
 
     private static IEnumerable<string> Batches(ObservedHistory history) =>
         history.Writes.Where(w => w is { Batch: not null, IsAnswered: true }).GroupBy(w => (w.Batch, w.Partition))
@@ -29,7 +30,8 @@ internal sealed class AtomicityCheck : IHistoryCheck
             if (seen.Count != 1) continue;
             foreach (var replica in history.Replicas.Where(r => r.Partition == batch.Key.Partition))
             {
-                foreach (var write in batch.Where(w => !HoldsOrReplaced(replica.Records.GetValueOrDefault(w.Key), w, seen[0]) && !(history.MayBeGone(w) && !replica.Records.ContainsKey(w.Key))))
+                foreach (var write in batch.Where(w => !HoldsOrReplaced(replica.Records.GetValueOrDefault(w.Key), w, seen[0])
+                    && !(history.MayBeGone(w) && !replica.Records.ContainsKey(w.Key))))
                     yield return $"a batch took effect at {seen[0]}, and n{replica.Node} lacks\n  {write}";
             }
         }
@@ -38,7 +40,8 @@ internal sealed class AtomicityCheck : IHistoryCheck
     /// <summary>Where each value was seen that is known to have taken effect.</summary>
     private static ILookup<(string Key, string? Value), RecordVersion> CommittedVersions(ObservedHistory history) =>
         history.Reads.Where(r => r.Value is not null && history.IsCommitted(r.Partition, r.Version)).Select(r => (r.Key, r.Value, r.Version))
-            .Concat(history.Replicas.SelectMany(replica => replica.Records.Where(r => !r.Value.IsTombstone).Select(r => (r.Key, (string?)r.Value.Value, r.Value.Version))))
+            .Concat(history.Replicas.SelectMany(
+            replica => replica.Records.Where(r => !r.Value.IsTombstone).Select(r => (r.Key, (string?)r.Value.Value, r.Value.Version))))
             .Distinct().ToLookup(seen => (seen.Key, seen.Item2), seen => seen.Version);
 
     private static bool HoldsOrReplaced(ReplicaRecord? record, ObservedWrite write, RecordVersion version) =>
@@ -55,7 +58,8 @@ internal sealed class AtomicityCheck : IHistoryCheck
                 if (read.Value is null || !writers.TryGetValue((read.Key, read.Value), out var shown)) continue;
                 foreach (var other in batches[(shown.Batch, shown.Partition)])
                 {
-                    if (page.FirstOrDefault(r => r.Key == other.Key) is { IsDetached: false } part && part.Version < read.Version && !(part.Value is null && MayBeGone(other, read.Version, history)))
+                    if (page.FirstOrDefault(r => r.Key == other.Key) is { IsDetached: false } part && part.Version < read.Version
+                        && !(part.Value is null && MayBeGone(other, read.Version, history)))
                         yield return $"a page shows a batch in part:\n  {shown}\n  {other}\n  {read}\n  {part}";
                 }
             }

@@ -18,8 +18,10 @@ internal sealed class ConvergenceCheck : IHistoryCheck
                 if (first.Applied != other.Applied)
                     yield return $"partition {replicas.Key}: n{first.Node} has applied {first.Applied}, n{other.Node} {other.Applied}";
                 foreach (var difference in Differences(first, other)) yield return $"partition {replicas.Key}: {difference}";
-                foreach (var key in first.System.Keys.Union(other.System.Keys).Where(key => first.System.GetValueOrDefault(key) != other.System.GetValueOrDefault(key)))
-                    yield return $"partition {replicas.Key}: the cluster's own record {key} is {first.System.GetValueOrDefault(key)} on n{first.Node} and {other.System.GetValueOrDefault(key)} on n{other.Node}";
+                foreach (var key in first.System.Keys.Union(other.System.Keys)
+                    .Where(key => first.System.GetValueOrDefault(key) != other.System.GetValueOrDefault(key)))
+                    yield return $"partition {replicas.Key}: the cluster's own record {key} is {first.System.GetValueOrDefault(key)} on n{first.Node} and "
+                        + $"{other.System.GetValueOrDefault(key)} on n{other.Node}";
             }
         }
     }
@@ -41,5 +43,8 @@ internal sealed class ConvergenceCheck : IHistoryCheck
     }
 
     private static string Describe(ReplicaRecord? record) =>
-        record is null ? "nothing" : $"{(record.IsTombstone ? "deleted" : Shown.Value(record.Value))} @{record.Revision}{(record.ExpiresAtMs == 0 ? "" : $" until {record.ExpiresAtMs}")}";
+        record is null
+            ? "nothing"
+            : $"{(record.IsTombstone ? "deleted" : Shown.Value(record.Value))} "
+                + $"@{record.Revision}{(record.ExpiresAtMs == 0 ? "" : $" until {record.ExpiresAtMs}")}";
 }

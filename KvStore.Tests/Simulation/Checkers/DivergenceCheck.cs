@@ -4,7 +4,7 @@ namespace KvStore.Tests.Simulation.Checkers;
 
 /// <summary>
 /// An acknowledged fast write that another primary's log had cut comes back by a merge, or is in the journal of conflicts. None takes the place of a write
-/// that went through a later primary, because its own cannot have known that. If nobody has watched the merges, only what clients were told decides.
+/// that went through a later primary, because its own cannot have known that. If the run did not observe the merges, only what clients were told decides.
 /// </summary>
 internal sealed class DivergenceCheck : IHistoryCheck
 {
@@ -16,12 +16,14 @@ internal sealed class DivergenceCheck : IHistoryCheck
     {
         if (history.Merges is not { } merges)
         {
-            foreach (var (write, _) in new WriteFates(history).All.Where(each => each is { Write.IsStrong: false, Fate: WriteFate.Missing })) yield return $"gone without a trace: {write}";
+            foreach (var (write, _) in new WriteFates(history).All.Where(each => each is { Write.IsStrong: false, Fate: WriteFate.Missing }))
+                yield return $"gone without a trace: {write}";
             yield break;
         }
 
         var newest = history.Replicas.GroupBy(replica => replica.Partition).ToDictionary(g => g.Key, g => g.MaxBy(replica => replica.Applied)!);
-        foreach (var write in DurabilityCheck.CutFastWrites(history).Where(write => history.Survivors.Contains(write.Revision.Node) && newest.ContainsKey(write.Partition)))
+        foreach (var write in DurabilityCheck.CutFastWrites(history)
+            .Where(write => history.Survivors.Contains(write.Revision.Node) && newest.ContainsKey(write.Partition)))
         {
             var end = newest[write.Partition];
             if (end.Journal.Contains(new LostWrite(write.Key, write.Revision.Node, write.Revision.Ticks, write.Value))) continue;
@@ -35,22 +37,27 @@ internal sealed class DivergenceCheck : IHistoryCheck
         }
     }
 
-    /// <summary>Without a primary, a later write of the same node takes the place of an earlier one of its key. Nobody knows the time of one without an answer.</summary>
+    /// <summary>
+    /// Without a primary, a later write of the same node takes the place of an earlier one of its key. The time of an unanswered write is unknown.
+    /// </summary>
     private static bool IsReplaced(ObservedWrite write, ObservedHistory history) => write.IsDetached && history.WritesByKey[write.Key].Any(w =>
-        w != write && !w.IsStrong && (w.Outcome == Outcome.Unknown || (w.IsDetached && w.Revision.Node == write.Revision.Node && w.Revision.Ticks > write.Revision.Ticks)));
+        w != write && !w.IsStrong
+            && (w.Outcome == Outcome.Unknown || (w.IsDetached && w.Revision.Node == write.Revision.Node && w.Revision.Ticks > write.Revision.Ticks)));
 
     /// <summary>Looks at what quorum reads and the last records show of merged writes.</summary>
     private static IEnumerable<string> Blind(ObservedHistory history)
     {
         var fast = history.Writes.Where(w => w is { IsStrong: false, IsApplied: true, Value: not null }).ToDictionary(w => (w.Key, w.Value!));
         var seen = history.Reads.Where(r => r.IsQuorum && r.Value is not null).Select(r => (r.Key, Value: r.Value!, r.Version))
-            .Concat(history.Replicas.SelectMany(replica => replica.Records.Where(r => !r.Value.IsTombstone).Select(r => (r.Key, r.Value.Value, r.Value.Version))));
+            .Concat(history.Replicas.SelectMany(
+            replica => replica.Records.Where(r => !r.Value.IsTombstone).Select(r => (r.Key, r.Value.Value, r.Value.Version))));
         foreach (var (key, value, version) in seen.Distinct())
         {
             if (!fast.TryGetValue((key, value), out var write) || write.Version == version) continue;
             if (write.IsDetached)
             {
-                if (BlindTo(write, key, version, history) is { } unknown) yield return $"merged at {version} over a write that it had not seen:\n  {write}\n  {unknown}";
+                if (BlindTo(write, key, version, history) is { } unknown)
+                    yield return $"merged at {version} over a write that it had not seen:\n  {write}\n  {unknown}";
                 continue;
             }
 
@@ -79,7 +86,7 @@ internal sealed class DivergenceCheck : IHistoryCheck
 
     /// <summary>
     /// Whether the author of a detached write may have logged a fast one in the place of <paramref name="logged"/>, or behind it. The merge can replace that
-    /// one before anybody reads it, so it need not be known to be committed.
+    /// one before any client reads it, so it need not be known to be committed.
     /// </summary>
     private static bool IsOwnAtOrBehind(ObservedWrite fast, ObservedWrite logged, ObservedWrite write) => !fast.IsStrong && fast.Outcome switch
     {
@@ -91,7 +98,8 @@ internal sealed class DivergenceCheck : IHistoryCheck
     /// <summary>Whether the author of a detached write cannot have known one that a primary took.</summary>
     private static bool IsUnseen(ObservedWrite logged, ObservedWrite write, ObservedHistory history) => history.Merges is { } merges
         ? merges.TryGetValue((write.Partition, write.Revision.Node, write.Revision.Ticks), out var merge) && logged.Version.Index > merge.Seen
-        : history.Absences.Any(absence => absence.Node == write.Revision.Node && absence.FromNs < logged.InvokedNs && absence.FromNs <= write.InvokedNs && write.CompletedNs <= absence.UntilNs);
+        : history.Absences.Any(absence => absence.Node == write.Revision.Node && absence.FromNs < logged.InvokedNs && absence.FromNs <= write.InvokedNs
+            && write.CompletedNs <= absence.UntilNs);
 
     private static string Describe(ReplicaRecord? record) =>
         record is null ? "nothing" : $"{(record.IsTombstone ? "a tombstone" : Shown.Value(record.Value))} @{record.Revision}";

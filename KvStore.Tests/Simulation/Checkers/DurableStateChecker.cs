@@ -7,19 +7,19 @@ using KvStore.Core.Raft;
 namespace KvStore.Tests.Simulation.Checkers;
 
 /// <summary>
-/// Listens to what replicas tell each other, and to what primaries acknowledge, and looks after each restart whether they still know it:
-/// their term, their vote, and the entries that they said were on their disk. Nobody may say what a power cut could take back.
+/// Observes Raft messages and the acknowledgements of primaries, and checks after each restart that a replica still has its term, its vote and the entries that
+/// it acknowledged as durable. A replica must not acknowledge anything that a power cut could undo.
 /// </summary>
 internal sealed class DurableStateChecker
 {
-    private readonly Dictionary<(PartitionId, ReplicaId), Promise> _promises = [];
+    private readonly Dictionary<(PartitionId, ReplicaId), Acknowledged> _acknowledged = [];
     private readonly List<string> _contradictions = [];
     private readonly AcknowledgedEntries _acknowledged;
 
     public DurableStateChecker(AcknowledgedEntries acknowledged) => _acknowledged = acknowledged;
 
     /// <summary>What one replica has said. The entries count only in the term in which they were acknowledged: a later leader may cut them.</summary>
-    private sealed class Promise
+    private sealed class Acknowledged
     {
         public ulong Boot { get; set; }
 
@@ -53,7 +53,7 @@ internal sealed class DurableStateChecker
     }
 
     /// <summary>Looks at all running nodes.</summary>
-    /// <returns>The promises that were broken since the last look.</returns>
+    /// <returns>The violations since the last check.</returns>
     public IReadOnlyList<string> Look(IEnumerable<KvNode> running)
     {
         List<string> problems = [.. _contradictions];
@@ -62,17 +62,20 @@ internal sealed class DurableStateChecker
         {
             foreach (var replica in node.Replicas)
             {
-                var promise = Of(replica.Id, replica.Raft.Self);
-                if (promise.Boot != node.Identity.Boot)
+                var acknowledged = Of(replica.Id, replica.Raft.Self);
+                if (acknowledged.Boot != node.Identity.Boot)
                 {
-                    promise.Boot = node.Identity.Boot;
-                    problems.AddRange(Broken(promise, replica.Raft).Select(broken => $"partition {replica.Id}, {node.Self} after its start {node.Identity.Boot}: {broken}"));
+                    acknowledged.Boot = node.Identity.Boot;
+                    problems.AddRange(Broken(acknowledged, replica.Raft)
+                        .Select(broken => $"partition {replica.Id}, {node.Self} after its start {node.Identity.Boot}: {broken}"));
                 }
 
                 if (replica.Raft.Role != RaftRole.Leader) continue;
-                promise.HasEntries(replica.Raft.Term, replica.Writes.NewestAcknowledged);
-                if (promise.GivenAway.Term == replica.Raft.Term && replica.Writes.NewestAcknowledged > promise.GivenAway.Last)
-                    problems.Add($"partition {replica.Id}, {node.Self}: acknowledged entry {replica.Writes.NewestAcknowledged} on its own disk alone after it had told another replica to campaign, when {promise.GivenAway.Last} was its last");
+                acknowledged.HasEntries(replica.Raft.Term, replica.Writes.NewestAcknowledged);
+                if (acknowledged.GivenAway.Term == replica.Raft.Term && replica.Writes.NewestAcknowledged > acknowledged.GivenAway.Last)
+                    problems.Add(
+                        $"partition {replica.Id}, {node.Self}: acknowledged entry {replica.Writes.NewestAcknowledged} on its own disk alone after it had told "
+                        + $"another replica to campaign, when {acknowledged.GivenAway.Last} was its last");
             }
         }
 
@@ -81,48 +84,49 @@ internal sealed class DurableStateChecker
 
     private void OnMessage(long nowNs, PartitionId partition, NodeId from, in RaftMessage message)
     {
-        var promise = Of(partition, message.From);
+        var acknowledged = Of(partition, message.From);
         var isGrantedPreVote = message.Type == RaftMessageType.PreVoteReply && message.Reject == RejectReason.None;
-        if (message.Type != RaftMessageType.PreVote && !isGrantedPreVote && message.Term > promise.Term) promise.Term = message.Term;
+        if (message.Type != RaftMessageType.PreVote && !isGrantedPreVote && message.Term > acknowledged.Term) acknowledged.Term = message.Term;
         switch (message.Type)
         {
             case RaftMessageType.Vote:
-                OnVote(partition, from, promise, message.Term, message.From);
+                OnVote(partition, from, acknowledged, message.Term, message.From);
                 break;
             case RaftMessageType.VoteReply when message.Reject == RejectReason.None:
-                OnVote(partition, from, promise, message.Term, message.To);
+                OnVote(partition, from, acknowledged, message.Term, message.To);
                 break;
             case RaftMessageType.TimeoutNow:
-                promise.GivenAway = (message.Term, message.Index);
+                acknowledged.GivenAway = (message.Term, message.Index);
                 break;
             case RaftMessageType.AppendReply when message.Reject == RejectReason.None:
-                promise.HasEntries(message.Term, message.Index);
+                acknowledged.HasEntries(message.Term, message.Index);
                 _acknowledged.Add(partition, from, message.Term, message.Index, nowNs);
                 break;
         }
     }
 
-    private void OnVote(PartitionId partition, NodeId node, Promise promise, Term term, ReplicaId candidate)
+    private void OnVote(PartitionId partition, NodeId node, Acknowledged acknowledged, Term term, ReplicaId candidate)
     {
-        if (term == promise.VoteTerm && candidate != promise.Vote)
-            _contradictions.Add($"partition {partition}, {node}: voted in term {term} for replica {promise.Vote} and for replica {candidate}");
-        if (term < promise.VoteTerm) return;
-        promise.VoteTerm = term;
-        promise.Vote = candidate;
+        if (term == acknowledged.VoteTerm && candidate != acknowledged.Vote)
+            _contradictions.Add($"partition {partition}, {node}: voted in term {term} for replica {acknowledged.Vote} and for replica {candidate}");
+        if (term < acknowledged.VoteTerm) return;
+        acknowledged.VoteTerm = term;
+        acknowledged.Vote = candidate;
     }
 
-    private static IEnumerable<string> Broken(Promise promise, RaftNode raft)
+    private static IEnumerable<string> Broken(Acknowledged acknowledged, RaftNode raft)
     {
-        if (raft.Term < promise.Term) yield return $"it told term {promise.Term} and is in term {raft.Term}";
-        if (raft.Term == promise.VoteTerm && raft.HardState.Vote != promise.Vote)
-            yield return $"it voted for replica {promise.Vote} in term {promise.VoteTerm} and knows of {(raft.HardState.Vote.IsNone ? "no vote" : $"a vote for {raft.HardState.Vote}")}";
-        if (raft.Term == promise.EntriesTerm && raft.Log.LastIndex < promise.Entries)
-            yield return $"it acknowledged entries through {promise.Entries} in term {promise.EntriesTerm} and has them through {raft.Log.LastIndex}";
+        if (raft.Term < acknowledged.Term) yield return $"it told term {acknowledged.Term} and is in term {raft.Term}";
+        if (raft.Term == acknowledged.VoteTerm && raft.HardState.Vote != acknowledged.Vote)
+            yield return $"it voted for replica {acknowledged.Vote} in term {acknowledged.VoteTerm} and knows of "
+                + $"{(raft.HardState.Vote.IsNone ? "no vote" : $"a vote for {raft.HardState.Vote}")}";
+        if (raft.Term == acknowledged.EntriesTerm && raft.Log.LastIndex < acknowledged.Entries)
+            yield return $"it acknowledged entries through {acknowledged.Entries} in term {acknowledged.EntriesTerm} and has them through {raft.Log.LastIndex}";
     }
 
-    private Promise Of(PartitionId partition, ReplicaId replica)
+    private Acknowledged Of(PartitionId partition, ReplicaId replica)
     {
-        if (!_promises.TryGetValue((partition, replica), out var promise)) _promises.Add((partition, replica), promise = new Promise());
-        return promise;
+        if (!_acknowledged.TryGetValue((partition, replica), out var acknowledged)) _acknowledged.Add((partition, replica), acknowledged = new Acknowledged());
+        return acknowledged;
     }
 }

@@ -14,7 +14,7 @@ internal sealed class DurableStateCheckerTests
     private static readonly NodeId Voter = new(1);
 
     [Test]
-    public void One_vote_in_a_term_is_kept_to_however_often_it_is_told()
+    public void One_vote_in_a_term_may_be_sent_repeatedly()
     {
         var watch = new DurableStateChecker(new AcknowledgedEntries());
         Say(watch, Vote(5, to: 2));
@@ -53,7 +53,7 @@ internal sealed class DurableStateCheckerTests
     }
 
     [Test]
-    public void What_a_follower_acknowledges_is_noted_with_its_time()
+    public void An_acknowledgement_is_recorded_with_its_time()
     {
         var entries = new AcknowledgedEntries();
         var watch = new DurableStateChecker(entries);
@@ -72,7 +72,7 @@ internal sealed class DurableStateCheckerTests
     }
 
     [Test]
-    public void An_answer_names_only_those_who_have_told_that_they_hold_the_write()
+    public void An_answer_names_only_nodes_that_have_acknowledged_the_write()
     {
         var entries = new AcknowledgedEntries();
         var check = new AckedByCheck(entries);

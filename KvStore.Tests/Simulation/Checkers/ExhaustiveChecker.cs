@@ -52,14 +52,16 @@ internal sealed class ExhaustiveChecker(IReadOnlyList<RegisterOperation> operati
     private bool FailedVersion(RegisterOperation o, ImmutableHashSet<int> after, int state, ImmutableDictionary<int, string> bound)
     {
         if (o.Revision is not null) return o.Revision != o.Expected && state != -1 && Bind(state, o.Revision, bound) is { } met && Try(after, state, met);
-        return (state == -1 || (_operations[state].Revision ?? bound.GetValueOrDefault(state)) is not { } known || known != o.Expected) && Try(after, state, bound);
+        return (state == -1 || (_operations[state].Revision ?? bound.GetValueOrDefault(state)) is not { } known || known != o.Expected)
+            && Try(after, state, bound);
     }
 
     private ImmutableDictionary<int, string>? Bind(int state, string? revision, ImmutableDictionary<int, string> bound)
     {
         if (revision is null) return bound;
         if ((_operations[state].Revision ?? bound.GetValueOrDefault(state)) is { } known) return known == revision ? bound : null;
-        var taken = bound.ContainsValue(revision) || _operations.Any(o => o.Revision == revision && o.Value is not null && o.Action != RegisterAction.Get && o.Outcome == RegisterOutcome.Ok);
+        var taken = bound.ContainsValue(revision)
+            || _operations.Any(o => o.Revision == revision && o.Value is not null && o.Action != RegisterAction.Get && o.Outcome == RegisterOutcome.Ok);
         return taken ? null : bound.SetItem(state, revision);
     }
 }

@@ -74,7 +74,8 @@ internal sealed class HandHistory
     }
 
     /// <summary>A write that was answered with an error.</summary>
-    public HandHistory Failed(string key, string? value, KvError error, Outcome outcome, long from, long until, WriteCondition condition = default, string met = "", Func<ObservedWrite, ObservedWrite>? but = null) =>
+    public HandHistory Failed(string key, string? value, KvError error, Outcome outcome, long from, long until, WriteCondition condition = default,
+        string met = "", Func<ObservedWrite, ObservedWrite>? but = null) =>
         Write(key, value, met, from, until, w => (but ?? (x => x))(w with { Outcome = outcome, Error = error, Condition = condition, AckedBy = [] }));
 
     public HandHistory Get(string key, string? value, string version, long from, long until, Func<ObservedRead, ObservedRead>? but = null)
@@ -95,7 +96,8 @@ internal sealed class HandHistory
     }
 
     public HandHistory Local(string key, string? value, string version, long from, ulong? boundMs, Func<ObservedRead, ObservedRead>? but = null) =>
-        Get(key, value, version, from, from, r => (but ?? (x => x))(r with { Consistency = ReadConsistency.Local, Achieved = ReadConsistency.Local, StalenessMs = boundMs }));
+        Get(key, value, version, from, from,
+            r => (but ?? (x => x))(r with { Consistency = ReadConsistency.Local, Achieved = ReadConsistency.Local, StalenessMs = boundMs }));
 
     public HandHistory Page(string prefix, string after, int limit, params string[] keys)
     {

@@ -11,7 +11,8 @@ internal sealed class HistoryCheckTests
     private static readonly WriteCondition IfFive = WriteCondition.IfVersion(1, 5);
 
     private static readonly IHistoryCheck[] All =
-        [new LinearizabilityCheck(), new DurabilityCheck(), new DivergenceCheck(), new ConvergenceCheck(), new VersionOrderCheck(), new OutcomeCheck(), new StalenessCheck(), new AtomicityCheck(), new TimeToLiveCheck(), new PageCheck(), new ReplicaOrderCheck(), new ServiceCheck()];
+        [new LinearizabilityCheck(), new DurabilityCheck(), new DivergenceCheck(), new ConvergenceCheck(), new VersionOrderCheck(), new OutcomeCheck(),
+            new StalenessCheck(), new AtomicityCheck(), new TimeToLiveCheck(), new PageCheck(), new ReplicaOrderCheck(), new ServiceCheck()];
 
     private static ObservedRead InPage(ObservedRead read) => read with { IsScan = true };
 
@@ -52,18 +53,21 @@ internal sealed class HistoryCheckTests
             .Write("a", "1", "5", 0, 10, InBatch).Write("b", "2", "5", 0, 10, InBatch)
             .Failed("a", "3", KvError.Overloaded, Outcome.NotApplied, 20, 30).Get("a", "1", "5", 40, 50).Get("b", "2", "5", 40, 50));
         yield return Allowed("a batch of unknown outcome that took effect, of which a part was replaced", new HandHistory()
-            .Failed("a", "1", KvError.DeadlineExceeded, Outcome.Unknown, 0, 10, but: InBatch).Failed("b", "2", KvError.DeadlineExceeded, Outcome.Unknown, 0, 10, but: InBatch)
+            .Failed("a", "1", KvError.DeadlineExceeded, Outcome.Unknown, 0, 10, but: InBatch)
+            .Failed("b", "2", KvError.DeadlineExceeded, Outcome.Unknown, 0, 10, but: InBatch)
             .Get("a", "1", "5", 20, 30).Write("b", "3", "6", 40, 50).Replica(1, "1.6", ("a", "1", "5"), ("b", "3", "6")));
         yield return Allowed("pages with a batch, with none of it, and with what is left of it after a delete", new HandHistory()
             .Fast("a", "1", "5", 0, 10, InBatch).Fast("b", "2", "5", 0, 10, InBatch).Write("b", null, "6", 60, 90)
-            .Local("a", null, "", 20, null, InPage).Local("b", null, "", 20, null, InPage).Local("a", "1", "5", 30, null, InPage).Local("b", "2", "5", 30, null, InPage)
+            .Local("a", null, "", 20, null, InPage).Local("b", null, "", 20, null, InPage).Local("a", "1", "5", 30, null, InPage)
+            .Local("b", "2", "5", 30, null, InPage)
             .Local("a", "1", "5", 70, null, InPage).Local("b", null, "", 70, null, InPage));
         yield return Allowed("a record that is there before it expires, and may be gone soon after", new HandHistory()
             .Write("k", "a", "5", 0, 10, w => w with { TtlMs = 50 }).Get("k", "a", "5", 40, 60).Get("k", null, "5", 55, 60));
         yield return Allowed("an expired record whose value is gone on one replica", new HandHistory()
             .Write("k", "a", "5", 0, 10, w => w with { TtlMs = 50 }).Get("k", null, "5", 100, 110));
         yield return Allowed("a record that a delete of unknown outcome takes away, which was on its way since before it", new HandHistory()
-            .Failed("k", null, KvError.DeadlineExceeded, Outcome.Unknown, 0, 10).Write("k", "a", "5", 20, 30, w => w with { TtlMs = 50 }).Get("k", null, "6", 35, 40));
+            .Failed("k", null, KvError.DeadlineExceeded, Outcome.Unknown, 0, 10).Write("k", "a", "5", 20, 30, w => w with { TtlMs = 50 })
+            .Get("k", null, "6", 35, 40));
     }
 
     private static IEnumerable<TestCaseData> RightAlone()
@@ -74,11 +78,11 @@ internal sealed class HistoryCheckTests
             .Write("k", "b", "2.5", 300, 310).Alone("k", "a", 8, 500, 510).Lost("k", "a", 8).Replica(2, "2.9", ("k", "b", "2.5")));
         yield return Allowed("a write without a primary that a later one of its node replaced", new HandHistory().Away(0, 1_000)
             .Alone("k", "a", 7, 500, 510).Alone("k", "b", 8, 600, 610).Replica(2, "2.9", ("k", "b", "2.8")));
-        yield return Allowed("a write without a primary that somebody replaced when its node was back", new HandHistory().Away(0, 1_000)
+        yield return Allowed("a write without a primary that a client replaced when its node was back", new HandHistory().Away(0, 1_000)
             .Alone("k", "a", 7, 500, 510).Write("k", "b", "2.9", 1_100, 1_110).Replica(2, "2.9", ("k", "b", "2.9")));
         yield return Allowed("a write without a primary behind a strong one that a fast one of its node had replaced", new HandHistory().Away(0, 1_000)
             .Write("k", "b", "1.5", 10, 1_100).Fast("k", "c", "1.6", 20, 30).Alone("k", "a", 8, 500, 510).Replica(2, "2.9", ("k", "a", "2.8")));
-        yield return Allowed("the same, if nobody knows what became of the fast one", new HandHistory().Away(0, 1_000)
+        yield return Allowed("the same, if the outcome of the fast one is unknown", new HandHistory().Away(0, 1_000)
             .Write("k", "b", "1.5", 10, 1_100).Failed("k", "c", KvError.DeadlineExceeded, Outcome.Unknown, 20, 30, but: w => w with { Mode = WriteMode.Fast })
             .Alone("k", "a", 8, 500, 510).Replica(2, "2.9", ("k", "a", "2.8")));
     }
@@ -91,11 +95,15 @@ internal sealed class HistoryCheckTests
             .Alone("k", "a", 8, 500, 510).Write("k", "b", "2.5", 600, 610).Replica(2, "2.9", ("k", "b", "2.5")));
         yield return Forbidden("divergence", "a write that lost, with another value in the journal", new HandHistory().Away(0, 1_000)
             .Alone("k", "a", 8, 500, 510).Write("k", "b", "2.5", 600, 610).Lost("k", "c", 8).Replica(2, "2.9", ("k", "b", "2.5")));
-        yield return Forbidden("divergence", "a fast write that its primary had just taken when it was cut off, and that is gone", new HandHistory().Away(100, 1_000)
-            .Fast("k", "a", "1.5", 90, 99).Write("j", "c", "2.5", 300, 310).Write("k", "b", "2.6", 320, 330).Replica(2, "2.9", ("k", "b", "2.6"), ("j", "c", "2.5")));
-        yield return Forbidden("divergence", "a write without a primary in the place of a strong one that its node cannot have known", new HandHistory().Away(0, 1_000)
+        yield return Forbidden("divergence", "a fast write that its primary had just taken when it was cut off, and that is gone",
+            new HandHistory().Away(100, 1_000)
+            .Fast("k", "a", "1.5", 90, 99).Write("j", "c", "2.5", 300, 310).Write("k", "b", "2.6", 320, 330)
+            .Replica(2, "2.9", ("k", "b", "2.6"), ("j", "c", "2.5")));
+        yield return Forbidden("divergence", "a write without a primary in the place of a strong one that its node cannot have known",
+            new HandHistory().Away(0, 1_000)
             .Write("k", "b", "2.5", 300, 310).Alone("k", "a", 8, 500, 510).Replica(2, "2.9", ("k", "a", "2.8")));
-        yield return Forbidden("divergence", "a write without a primary in the place of a strong one that its node had logged, but not shown", new HandHistory().Away(0, 1_000)
+        yield return Forbidden("divergence", "a write without a primary in the place of a strong one that its node had logged, but not shown",
+            new HandHistory().Away(0, 1_000)
             .Fast("k", "c", "1.4", 5, 8).Write("k", "b", "1.5", 10, 1_100).Alone("k", "a", 8, 500, 510).Replica(2, "2.9", ("k", "a", "2.8")));
     }
 
@@ -122,7 +130,8 @@ internal sealed class HistoryCheckTests
             .Failed("k", "a", KvError.Unavailable, Outcome.NotApplied, 20_000, 20_010, but: w => w with { TimeoutMs = 2_000 }));
         yield return Forbidden("service", "a write without an answer while nothing fails", new HandHistory().Faultless()
             .Failed("k", "a", KvError.None, Outcome.Unknown, 20_000, 20_010, but: w => w with { TimeoutMs = 2_000, CompletedNs = long.MaxValue }));
-        yield return Forbidden("service", "a read that is refused while nothing fails", new HandHistory().Faultless().ReadError(KvError.NoQuorum, Outcome.None, 20_000, 2_000));
+        yield return Forbidden("service", "a read that is refused while nothing fails",
+            new HandHistory().Faultless().ReadError(KvError.NoQuorum, Outcome.None, 20_000, 2_000));
         yield return Forbidden("convergence", "different values", new HandHistory()
             .Replica(1, "1.9", ("k", "a", "5")).Replica(2, "1.9", ("k", "b", "5")));
         yield return Forbidden("convergence", "a tombstone on one replica only", new HandHistory()
@@ -153,30 +162,37 @@ internal sealed class HistoryCheckTests
         yield return Forbidden("outcomes", "a strong write that one node has", new HandHistory().Write("k", "a", "5", 0, 10, w => w with { AckedBy = [1] }));
         yield return Forbidden("atomicity", "half of a batch", new HandHistory()
             .Write("a", "1", "5", 0, 10, InBatch).Failed("b", "2", KvError.Overloaded, Outcome.NotApplied, 0, 10, but: InBatch));
-        yield return Forbidden("atomicity", "a batch in two places", new HandHistory().Write("a", "1", "5", 0, 10, InBatch).Write("b", "2", "6", 0, 10, InBatch));
+        yield return Forbidden("atomicity", "a batch in two places",
+            new HandHistory().Write("a", "1", "5", 0, 10, InBatch).Write("b", "2", "6", 0, 10, InBatch));
         yield return Forbidden("atomicity", "a page with a write, without one before it", new HandHistory()
             .Write("a", "1", "5", 0, 10).Write("b", "2", "7", 0, 10).Get("a", null, "", 0, 50, InPage).Get("b", "2", "7", 0, 50, InPage));
         yield return Forbidden("atomicity", "a page with a write, and another's older value", new HandHistory()
-            .Write("a", "1", "5", 0, 10).Write("a", "2", "6", 0, 10).Write("b", "3", "7", 0, 10).Get("a", "1", "5", 0, 50, InPage).Get("b", "3", "7", 0, 50, InPage));
+            .Write("a", "1", "5", 0, 10).Write("a", "2", "6", 0, 10).Write("b", "3", "7", 0, 10).Get("a", "1", "5", 0, 50, InPage)
+            .Get("b", "3", "7", 0, 50, InPage));
         yield return Forbidden("atomicity", "a batch of unknown outcome of which a part is there in the end", new HandHistory()
-            .Failed("a", "1", KvError.DeadlineExceeded, Outcome.Unknown, 0, 10, but: InBatch).Failed("b", "2", KvError.DeadlineExceeded, Outcome.Unknown, 0, 10, but: InBatch)
+            .Failed("a", "1", KvError.DeadlineExceeded, Outcome.Unknown, 0, 10, but: InBatch)
+            .Failed("b", "2", KvError.DeadlineExceeded, Outcome.Unknown, 0, 10, but: InBatch)
             .Replica(1, "1.5", ("a", "1", "5")));
         yield return Forbidden("atomicity", "a batch of unknown outcome of which a part was read, and the other never came", new HandHistory()
             .Write("b", "0", "4", 0, 5)
-            .Failed("a", "1", KvError.DeadlineExceeded, Outcome.Unknown, 10, 20, but: InBatch).Failed("b", "2", KvError.DeadlineExceeded, Outcome.Unknown, 10, 20, but: InBatch)
+            .Failed("a", "1", KvError.DeadlineExceeded, Outcome.Unknown, 10, 20, but: InBatch)
+            .Failed("b", "2", KvError.DeadlineExceeded, Outcome.Unknown, 10, 20, but: InBatch)
             .Get("a", "1", "5", 30, 40).Write("a", "3", "6", 50, 60).Replica(1, "1.6", ("a", "3", "6"), ("b", "0", "4")));
         yield return Forbidden("atomicity", "a batch of unknown outcome with two revisions", new HandHistory()
-            .Failed("a", "1", KvError.DeadlineExceeded, Outcome.Unknown, 0, 10, but: InBatch).Failed("b", "2", KvError.DeadlineExceeded, Outcome.Unknown, 0, 10, but: InBatch)
+            .Failed("a", "1", KvError.DeadlineExceeded, Outcome.Unknown, 0, 10, but: InBatch)
+            .Failed("b", "2", KvError.DeadlineExceeded, Outcome.Unknown, 0, 10, but: InBatch)
             .Replica(1, "1.6", ("a", "1", "5"), ("b", "2", "6")));
         yield return Forbidden("atomicity", "a page with a part of a fast batch", new HandHistory()
-            .Fast("a", "1", "5", 0, 10, InBatch).Fast("b", "2", "5", 0, 10, InBatch).Local("a", "1", "5", 20, null, InPage).Local("b", null, "", 20, null, InPage));
+            .Fast("a", "1", "5", 0, 10, InBatch).Fast("b", "2", "5", 0, 10, InBatch).Local("a", "1", "5", 20, null, InPage)
+            .Local("b", null, "", 20, null, InPage));
         yield return Forbidden("time-to-live", "a record that outlives its time", new HandHistory()
             .Write("k", "a", "5", 0, 10, w => w with { TtlMs = 50 }).Get("k", "a", "5", 70, 80));
         yield return Forbidden("time-to-live", "a record that is gone before its time", new HandHistory()
             .Write("k", "a", "5", 0, 10, w => w with { TtlMs = 50 }).Get("k", null, "5", 20, 30));
-        yield return Forbidden("time-to-live", "a record that is gone before its time, though nothing of the key was unknown or under way", new HandHistory()
+        yield return Forbidden("time-to-live", "a record that is gone before its time, though nothing of the key was unknown or in flight", new HandHistory()
             .Write("k", null, "4", 0, 5).Failed("k", null, KvError.Overloaded, Outcome.NotApplied, 0, 5)
-            .Write("k", "a", "5", 10, 20, w => w with { TtlMs = 50 }).Get("k", null, "5", 25, 30).Failed("k", null, KvError.DeadlineExceeded, Outcome.Unknown, 40, 50));
+            .Write("k", "a", "5", 10, 20, w => w with { TtlMs = 50 }).Get("k", null, "5", 25, 30)
+            .Failed("k", null, KvError.DeadlineExceeded, Outcome.Unknown, 40, 50));
         yield return Forbidden("staleness", "older than its bound", new HandHistory()
             .Write("k", "a", "5", 0, 10).Write("k", "b", "6", 20, 30).Local("k", "a", "5", 40, 9));
         yield return Forbidden("staleness", "the primary's answer lacks something while nothing is wrong", new HandHistory().Faultless()
@@ -198,12 +214,14 @@ internal sealed class HistoryCheckTests
     {
         yield return Allowed("two pages", new HandHistory().Page("k", "", 2, "k1", "k10").Page("k", "k10", 2, "k2").Page("k", "k2", 2));
         yield return Allowed("reads of one replica that overlap", new HandHistory()
-            .Write("k", "a", "5", 0, 10).Write("k", "b", "6", 15, 50).Local("k", "b", "6", 20, null, r => Until(r, 30)).Local("k", "a", "5", 25, null, r => Until(r, 35)));
+            .Write("k", "a", "5", 0, 10).Write("k", "b", "6", 15, 50).Local("k", "b", "6", 20, null, r => Until(r, 30))
+            .Local("k", "a", "5", 25, null, r => Until(r, 35)));
         yield return Allowed("reads of two replicas", new HandHistory()
-            .Write("k", "a", "5", 0, 10).Write("k", "b", "6", 15, 50).Local("k", "b", "6", 20, null).Local("k", "a", "5", 25, null, r => r with { ServedBy = 2 }));
+            .Write("k", "a", "5", 0, 10).Write("k", "b", "6", 15, 50).Local("k", "b", "6", 20, null)
+            .Local("k", "a", "5", 25, null, r => r with { ServedBy = 2 }));
         yield return Allowed("a replica that has started again, from what its disk had", new HandHistory().Started(1, 0).Started(2, 22).Started(1, 22)
             .Write("k", "a", "5", 0, 10).Write("k", "b", "6", 15, 50).Local("k", "b", "6", 20, null).Local("k", "a", "5", 25, null));
-        yield return Allowed("a read under way while its replica started again", new HandHistory().Started(1, 0).Started(1, 24)
+        yield return Allowed("a read in flight while its replica started again", new HandHistory().Started(1, 0).Started(1, 24)
             .Write("k", "a", "5", 0, 10).Write("k", "b", "6", 15, 50).Local("k", "b", "6", 20, null).Local("k", "a", "5", 22, null, r => Until(r, 26)));
         yield return Allowed("a fast write that was cut, and a fast one before it that was kept", new HandHistory()
             .Write("k", "a", "1.4", 0, 5).Fast("k", "b", "1.5", 6, 10).Fast("k", "c", "1.6", 11, 15).Write("j", "d", "2.6", 20, 30)
@@ -225,9 +243,11 @@ internal sealed class HistoryCheckTests
         yield return Forbidden("replica-order", "an older value in a page", new HandHistory()
             .Write("k", "a", "5", 0, 10).Write("k", "b", "6", 15, 50).Local("k", "b", "6", 20, null).Local("k", "a", "5", 25, null, InPage));
         yield return Forbidden("replica-order", "a strong write of unknown outcome that is gone again", new HandHistory()
-            .Write("k", "a", "5", 0, 10).Failed("k", "b", KvError.DeadlineExceeded, Outcome.Unknown, 15, 50).Local("k", "b", "6", 20, null).Local("k", "a", "5", 25, null));
+            .Write("k", "a", "5", 0, 10).Failed("k", "b", KvError.DeadlineExceeded, Outcome.Unknown, 15, 50).Local("k", "b", "6", 20, null)
+            .Local("k", "a", "5", 25, null));
         yield return Forbidden("replica-order", "a fast write that is gone, although what its primary put after it was committed", new HandHistory()
-            .Write("k", "a", "5", 0, 10).Fast("k", "b", "6", 11, 15).Write("j", "c", "7", 16, 50).Local("k", "b", "6", 20, null).Local("k", "a", "5", 25, null));
+            .Write("k", "a", "5", 0, 10).Fast("k", "b", "6", 11, 15).Write("j", "c", "7", 16, 50).Local("k", "b", "6", 20, null)
+            .Local("k", "a", "5", 25, null));
     }
 
     private static ObservedRead Until(ObservedRead read, long ms) => read with { CompletedNs = ms * 1_000_000 };
@@ -235,13 +255,13 @@ internal sealed class HistoryCheckTests
     [TestCaseSource(nameof(Right))]
     [TestCaseSource(nameof(RightAlone))]
     [TestCaseSource(nameof(RightOrder))]
-    public void What_is_promised_is_no_violation(HandHistory history) =>
+    public void An_allowed_history_is_no_violation(HandHistory history) =>
         All.SelectMany(check => check.Check(history.Build()).Select(text => $"{check.Name}: {text}")).ShouldBeEmpty();
 
     [TestCaseSource(nameof(Wrong))]
     [TestCaseSource(nameof(WrongAlone))]
     [TestCaseSource(nameof(WrongOrder))]
-    public void What_is_not_allowed_is_found(string check, HandHistory history) =>
+    public void A_forbidden_history_is_reported(string check, HandHistory history) =>
         All.Single(c => c.Name == check).Check(history.Build()).ShouldNotBeEmpty();
 
     [Test]
@@ -251,7 +271,8 @@ internal sealed class HistoryCheckTests
             .Fast("h", "x", "1.3", 0, 10).Fast("i", "y", "1.4", 0, 10) // replaced; kept
             .Fast("k", "a", "1.5", 0, 10).Fast("j", "b", "1.6", 0, 10) // cut: replaced since; gone
             .Write("k", "c", "2.5", 20, 30).Write("h", "d", "2.6", 20, 30)
-            .Replica(1, "2.7", ("h", "d", "2.6"), ("i", "y", "1.4"), ("k", "c", "2.5")).Replica(2, "2.7", ("h", "d", "2.6"), ("i", "y", "1.4"), ("k", "c", "2.5"));
+            .Replica(1, "2.7", ("h", "d", "2.6"), ("i", "y", "1.4"), ("k", "c", "2.5"))
+            .Replica(2, "2.7", ("h", "d", "2.6"), ("i", "y", "1.4"), ("k", "c", "2.5"));
         DurabilityCheck.CutFastWrites(history.Build()).Count().ShouldBe(2);
     }
 

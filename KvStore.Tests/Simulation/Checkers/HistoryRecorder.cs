@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 
 namespace KvStore.Tests.Simulation.Checkers;
 
-/// <summary>Collects the operations of many clients at once and gives them one order of events. Any thread.</summary>
+/// <summary>Collects the operations of many clients at once and gives them one order of events. Thread-safe.</summary>
 internal sealed class HistoryRecorder
 {
     private readonly ConcurrentQueue<RegisterOperation> _operations = new();

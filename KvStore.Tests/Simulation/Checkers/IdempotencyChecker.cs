@@ -26,7 +26,8 @@ internal sealed class IdempotencyChecker
     /// <summary>A primary sends an entry.</summary>
     public void OnSent(PartitionId partition, LogIndex index, Term term, ReadOnlySpan<byte> payload)
     {
-        if (payload.Length <= EntryOperations.Start || EntryHeader.Read(payload) is not { Kind: EntryKind.Write, IsSystem: false, HasId: false } || payload[EntryOperations.Start] != (byte)WriteKind.Put) return;
+        if (payload.Length <= EntryOperations.Start || EntryHeader.Read(payload) is not { Kind: EntryKind.Write, IsSystem: false, HasId: false }
+            || payload[EntryOperations.Start] != (byte)WriteKind.Put) return;
         var operations = payload[EntryHeader.Size..];
         var hash = XxHash3.HashToUInt64(operations[..Math.Min(EnoughBytes, operations.Length)]);
         var place = new Place(index, term);
@@ -47,7 +48,7 @@ internal sealed class IdempotencyChecker
             if (earlier && later) yield return $"partition {suspect.Partition}: a put was committed at {suspect.Earlier}, and again at {suspect.Later}";
         }
 
-        // Null if nobody knows.
+        // Returns null if no running replica knows.
         bool? IsCommitted(PartitionId partition, Place place) =>
             replicas[partition].FirstOrDefault(replica => replica.Raft.Commit >= place.Index && place.Index >= replica.Raft.Log.SnapshotIndex) is { } replica
                 ? replica.Raft.Log.TermAt(place.Index) == place.Term

@@ -82,7 +82,9 @@ internal sealed class KeyHistory
     /// <summary>Whether an operation may come between the operations of a chain that it does not belong to.</summary>
     public bool MayStandInChain(int operation) => !HasEffect(operation) && Need[operation] is not (RegisterNeed.Absent or RegisterNeed.Writer);
 
-    /// <summary>Whether an operation could do in a state what its answer says. The state is the number of its write, <see cref="NoWriter"/> when absent.</summary>
+    /// <summary>
+    /// Whether an operation could do in a state what its answer says. The state is the number of its write, <see cref="NoWriter"/> when absent.
+    /// </summary>
     public bool Matches(int operation, int state) => Need[operation] switch
     {
         RegisterNeed.Nothing => true,

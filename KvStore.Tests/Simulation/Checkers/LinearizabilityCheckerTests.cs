@@ -11,7 +11,7 @@ namespace KvStore.Tests.Simulation.Checkers;
 public sealed class LinearizabilityCheckerTests
 {
     [Test]
-    public void Nothing_is_linearizable() => LinearizabilityChecker.Check([]).Verdict.ShouldBe(LinearizabilityVerdict.Linearizable);
+    public void An_empty_history_is_linearizable() => LinearizabilityChecker.Check([]).Verdict.ShouldBe(LinearizabilityVerdict.Linearizable);
 
     [Test]
     public void A_get_may_see_a_concurrent_put_or_not()
@@ -29,11 +29,11 @@ public sealed class LinearizabilityCheckerTests
         Violated(At(1, 2, Put, "a"), At(3, 4, Put, "b"), At(5, 6, Get, "b"), At(7, 8, Get, "a")).ShouldContain("get -> a [7, 8]");
 
     [Test]
-    public void Two_gets_cannot_see_two_writes_in_turns() =>
+    public void Gets_cannot_see_two_writes_alternately() =>
         Violated(At(1, 20, Put, "a"), At(2, 21, Put, "b"), At(3, 4, Get, "a"), At(5, 6, Get, "b"), At(7, 8, Get, "a"));
 
     [Test]
-    public void A_value_that_nobody_wrote_is_a_violation() =>
+    public void A_value_that_no_client_wrote_is_a_violation() =>
         Violated(At(1, 2, Put, "a"), At(3, 4, Get, "c")).ShouldContain("no write");
 
     [Test]
@@ -105,12 +105,13 @@ public sealed class LinearizabilityCheckerTests
     [Test]
     public void Keys_are_checked_one_by_one_and_the_bad_one_is_named()
     {
-        var result = LinearizabilityChecker.Check([At(1, 2, Put, "a"), At(3, 4, Get, null) with { Key = "other" }, At(5, 6, Get, "a"), At(7, 8, Get, "z") with { Key = "x" }]);
+        var result = LinearizabilityChecker.Check(
+            [At(1, 2, Put, "a"), At(3, 4, Get, null) with { Key = "other" }, At(5, 6, Get, "a"), At(7, 8, Get, "z") with { Key = "x" }]);
         result.Key.ShouldBe("x");
     }
 
     [Test]
-    public void The_explanation_names_the_first_answer_that_cannot_be()
+    public void The_explanation_names_the_first_impossible_answer()
     {
         var history = new RandomHistory(7) { Clients = 8 }.Generate(2_000);
         var at = history.FindIndex(1_000, o => o.Action == Get && o.Value is not null);
@@ -124,7 +125,8 @@ public sealed class LinearizabilityCheckerTests
     [Test]
     public void A_search_that_is_given_up_says_so()
     {
-        List<RegisterOperation> history = [.. Enumerable.Range(0, 30).Select(i => At(i + 1, 100 + i, Delete, null)), At(1, 90, Get, "a"), At(1, 95, Put, "a"), At(201, 202, Get, "a")];
+        List<RegisterOperation> history =
+            [.. Enumerable.Range(0, 30).Select(i => At(i + 1, 100 + i, Delete, null)), At(1, 90, Get, "a"), At(1, 95, Put, "a"), At(201, 202, Get, "a")];
         LinearizabilityChecker.Check(history, maxStates: 3).Verdict.ShouldBe(LinearizabilityVerdict.Undecided);
     }
 
@@ -152,7 +154,8 @@ public sealed class LinearizabilityCheckerTests
             Disturb(history, random);
             var expected = new ExhaustiveChecker(history).IsLinearizable() ? LinearizabilityVerdict.Linearizable : LinearizabilityVerdict.Violation;
             var verdict = LinearizabilityChecker.Check(history).Verdict;
-            if (verdict == LinearizabilityVerdict.Violation || !withRevisions || !new KeyHistory(history).IsUnclear) verdict.ShouldBe(expected, $"seed {seed}\n{Text(history)}");
+            if (verdict == LinearizabilityVerdict.Violation || !withRevisions || !new KeyHistory(history).IsUnclear)
+                verdict.ShouldBe(expected, $"seed {seed}\n{Text(history)}");
             if (expected == LinearizabilityVerdict.Violation) violations++;
         }
 
@@ -191,8 +194,10 @@ public sealed class LinearizabilityCheckerTests
     {
         var history = new RandomHistory(5) { Clients = 64, DeletePercent = 0 }.Generate(2_000);
         var late = history.Max(o => o.ReturnedAt);
-        List<RegisterOperation> deletes = [.. Enumerable.Range(0, 40).Select(i => At(late + 1 + i, late + 100 + i, i % 2 == 0 ? Put : Delete, i % 2 == 0 ? $"w{i}" : null))];
-        var result = LinearizabilityChecker.Check([.. history, .. deletes, At(late + 200, late + 201, Put, "x"), At(late + 202, late + 203, Get, null)], maxStates: 5_000);
+        List<RegisterOperation> deletes =
+            [.. Enumerable.Range(0, 40).Select(i => At(late + 1 + i, late + 100 + i, i % 2 == 0 ? Put : Delete, i % 2 == 0 ? $"w{i}" : null))];
+        var result = LinearizabilityChecker.Check([.. history, .. deletes, At(late + 200, late + 201, Put, "x"), At(late + 202, late + 203, Get, null)],
+            maxStates: 5_000);
         result.Verdict.ShouldNotBe(LinearizabilityVerdict.Linearizable);
         result.Explanation.ShouldContain("get -> absent");
     }

@@ -34,7 +34,8 @@ internal sealed class MergeChecker
             if (replicas[place.Partition].FirstOrDefault(replica => Knows(replica.Raft, place.Index, place.Term)) is not { Raft.Log: var log }) continue;
             _logged.Remove(place);
             if (log.TermAt(LogIndex.Max(place.Index, log.SnapshotIndex)) == place.Term)
-                _merged.TryAdd((place.Partition.Value, write.Node.Value, write.Time), new ObservedMerge(new RecordVersion(place.Term.Value, place.Index.Value), write.Seen.Value));
+                _merged.TryAdd((place.Partition.Value, write.Node.Value, write.Time),
+                    new ObservedMerge(new RecordVersion(place.Term.Value, place.Index.Value), write.Seen.Value));
         }
     }
 
@@ -42,5 +43,6 @@ internal sealed class MergeChecker
     /// Whether a replica knows what became of an entry. Its log may have dropped the entry since the last look. If a later one of the same term is committed,
     /// so is this one.
     /// </summary>
-    private static bool Knows(RaftNode raft, LogIndex index, Term term) => raft.Commit >= index && (index >= raft.Log.SnapshotIndex || raft.Log.SnapshotTerm == term);
+    private static bool Knows(RaftNode raft, LogIndex index, Term term) =>
+        raft.Commit >= index && (index >= raft.Log.SnapshotIndex || raft.Log.SnapshotTerm == term);
 }

@@ -7,7 +7,7 @@ namespace KvStore.Tests.Simulation.Checkers;
 /// </summary>
 internal sealed class ObservedHistory
 {
-    /// <summary>A fast write that nobody else has got in this time is rare.</summary>
+    /// <summary>A fast write nearly always reaches another node within this time.</summary>
     private const long SpreadsWithinNs = 200_000_000;
 
     private ILookup<string, ObservedWrite>? _writesByKey;
@@ -37,19 +37,24 @@ internal sealed class ObservedHistory
     /// <summary>Nothing was done to nodes, disks, clocks and network. But members may have come and gone, and partitions may have moved.</summary>
     public bool IsFaultless { get; init; }
 
-    /// <summary>Of fast writes that had no place in the log, or had lost it: by partition, and by the node and the time that name each. Null if nobody has watched.</summary>
+    /// <summary>
+    /// Of fast writes that had no place in the log, or had lost it: by partition, and by the node and the time that name each. Null if the run did not observe
+    /// merges.
+    /// </summary>
     public IReadOnlyDictionary<(ushort Partition, ushort Node, ulong Ticks), ObservedMerge>? Merges { get; init; }
 
-    /// <summary>As far as they are known.</summary>
+    /// <summary>The known periods in which nodes were down or cut off.</summary>
     public IReadOnlyList<Absence> Absences { get; init; } = [];
 
-    /// <summary>The nodes that run in the end, and have had their disks all the time; and those that were removed, and have handed over their fast writes.</summary>
+    /// <summary>
+    /// The nodes that run in the end, and have had their disks all the time; and those that were removed, and have handed over their fast writes.
+    /// </summary>
     public IReadOnlySet<ushort> Survivors { get; init; } = new HashSet<ushort>();
 
     /// <summary>Replicas drop what is dead during the run. Then nothing tells of a deletion any more.</summary>
     public bool DropsDead { get; init; }
 
-    /// <summary>Of every replica; empty if the run did not get so far.</summary>
+    /// <summary>The final content of every replica; empty if the run did not get so far.</summary>
     public IReadOnlyList<ReplicaContent> Replicas { get; init; } = [];
 
     public ILookup<string, ObservedWrite> WritesByKey => _writesByKey ??= Writes.OrderBy(w => w.InvokedNs).ToLookup(w => w.Key);
@@ -60,7 +65,9 @@ internal sealed class ObservedHistory
     /// <summary>Keys of which a record may have expired.</summary>
     public IReadOnlySet<string> ExpiringKeys => _expiringKeys ??= [.. Writes.Where(w => w.Expires).Select(w => w.Key)];
 
-    /// <summary>The versions of entries that are known to be committed: a strong write was acknowledged, a quorum read saw it, or it is there in the end.</summary>
+    /// <summary>
+    /// The versions of entries that are known to be committed: a strong write was acknowledged, a quorum read saw it, or it is there in the end.
+    /// </summary>
     public IReadOnlySet<(ushort Partition, RecordVersion Version)> CommittedVersions => _committed ??= FindCommitted();
 
     /// <summary>Whether an entry is known to be committed. An acknowledged fast write of which this is not known may have been cut by a new leader.</summary>
@@ -109,7 +116,8 @@ internal sealed class ObservedHistory
     [
         .. Writes.Where(w => w.IsApplied && w.IsStrong).Select(w => (w.Partition, w.Version)),
         .. Writes.Where(w => w.Error == KvError.ConditionFailed && !w.Version.IsNone).Select(w => (w.Partition, w.Version)),
-        .. Writes.Where(w => w.IsApplied && w.Condition.Kind is ConditionKind.IfVersion or ConditionKind.IfRevision).Select(w => (w.Partition, RecordVersion.Of(w.Condition.Revision))),
+        .. Writes.Where(w => w.IsApplied && w.Condition.Kind is ConditionKind.IfVersion or ConditionKind.IfRevision)
+        .Select(w => (w.Partition, RecordVersion.Of(w.Condition.Revision))),
         .. Reads.Where(r => r.IsQuorum && !r.Version.IsNone).Select(r => (r.Partition, r.Version)),
         .. Replicas.SelectMany(replica => replica.Records.Values.Select(record => (replica.Partition, record.Version))),
     ];

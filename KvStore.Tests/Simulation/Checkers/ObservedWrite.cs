@@ -18,7 +18,7 @@ internal sealed record ObservedWrite
 
     public WriteCondition Condition { get; init; }
 
-    /// <summary>Time to live in milliseconds; 0: for ever.</summary>
+    /// <summary>Time to live in milliseconds; 0: forever.</summary>
     public ulong TtlMs { get; init; }
 
     /// <summary>The record has a time to live.</summary>

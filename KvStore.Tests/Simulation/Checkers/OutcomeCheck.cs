@@ -21,7 +21,8 @@ internal sealed class OutcomeCheck : IHistoryCheck
             .Concat(history.Reads.SelectMany(read => ReadProblems(read, writers, history)))
             .Concat(FinalProblems(history, writers))
             .Concat(SeveralRevisions(history))
-            .Concat(history.ReadErrors.Where(e => e.Outcome != Outcome.None).Select(e => $"a read was answered with the outcome of a write, {e.Outcome.Name()}: {e.Read}"));
+            .Concat(history.ReadErrors.Where(e => e.Outcome != Outcome.None)
+            .Select(e => $"a read was answered with the outcome of a write, {e.Outcome.Name()}: {e.Read}"));
     }
 
     private static IEnumerable<string> AnswerProblems(ObservedWrite write, ObservedHistory history)
@@ -44,7 +45,8 @@ internal sealed class OutcomeCheck : IHistoryCheck
         {
             yield return $"no outcome, or no error with it: {write}";
         }
-        else if (write.Error == KvError.ConditionFailed && (write.Outcome != Outcome.NotApplied || (write.Condition.Kind == ConditionKind.None && write.Batch is null)))
+        else if (write.Error == KvError.ConditionFailed
+            && (write.Outcome != Outcome.NotApplied || (write.Condition.Kind == ConditionKind.None && write.Batch is null)))
         {
             yield return $"a condition failed, that was not asked or with another outcome: {write}";
         }
@@ -56,13 +58,15 @@ internal sealed class OutcomeCheck : IHistoryCheck
 
     private static IEnumerable<string> ReadProblems(ObservedRead read, Dictionary<(string, string), ObservedWrite> writers, ObservedHistory history)
     {
-        if (read.Achieved != read.Consistency && read is not { Consistency: ReadConsistency.Local, Achieved: ReadConsistency.Nearest }) yield return $"achieved {read.Achieved.Name()}: {read}";
+        if (read.Achieved != read.Consistency && read is not { Consistency: ReadConsistency.Local, Achieved: ReadConsistency.Nearest })
+            yield return $"achieved {read.Achieved.Name()}: {read}";
         if (read.NamedPartition is { } named && named != read.Partition) yield return $"answered for partition {named}: {read}";
         if (read.Value is null) yield break;
-        if (!writers.TryGetValue((read.Key, read.Value), out var write)) yield return $"nobody wrote what was read: {read}";
+        if (!writers.TryGetValue((read.Key, read.Value), out var write)) yield return $"no client wrote what was read: {read}";
         else if (write.Outcome == Outcome.NotApplied) yield return $"not applied, and read:\n  {write}\n  {read}";
         else if (write.InvokedNs > read.CompletedNs) yield return $"read before it was written:\n  {write}\n  {read}";
-        else if (!HasRevision(write, read.Revision, history) && !IsShownApart(write, read.Revision)) yield return $"read with another revision than it was given:\n  {write}\n  {read}";
+        else if (!HasRevision(write, read.Revision, history) && !IsShownApart(write, read.Revision))
+            yield return $"read with another revision than it was given:\n  {write}\n  {read}";
     }
 
     private static IEnumerable<string> FinalProblems(ObservedHistory history, Dictionary<(string, string), ObservedWrite> writers)
@@ -72,21 +76,25 @@ internal sealed class OutcomeCheck : IHistoryCheck
             foreach (var (key, record) in replica.Records)
             {
                 if (record.IsTombstone || record.Value.Length == 0) continue;
-                if (!writers.TryGetValue((key, record.Value), out var write)) yield return $"nobody wrote what n{replica.Node} has in the end: {key} = {Shown.Value(record.Value)}";
+                if (!writers.TryGetValue((key, record.Value), out var write))
+                    yield return $"no client wrote what n{replica.Node} has in the end: {key} = {Shown.Value(record.Value)}";
                 else if (write.Outcome == Outcome.NotApplied) yield return $"not applied, and on n{replica.Node} in the end @{record.Revision}: {write}";
                 else if (!HasRevision(write, record.Revision, history)) yield return $"on n{replica.Node} in the end with revision {record.Revision}: {write}";
             }
         }
     }
 
-    /// <summary>Whether it was told, or came later: a fast write that lost its place in the log gets a new version when it is merged. It keeps node and time.</summary>
+    /// <summary>
+    /// Whether it was told, or came later: a fast write that lost its place in the log gets a new version when it is merged. It keeps node and time.
+    /// </summary>
     private static bool HasRevision(ObservedWrite write, in WireRevision revision, ObservedHistory history) =>
         !write.IsApplied || write.Revision == revision
-        || (history.MayMove(write) && (revision.Index == 0 || RecordVersion.Of(revision) > write.Version) && revision.Node == write.Revision.Node && revision.Ticks <= write.Revision.Ticks);
+        || (history.MayMove(write) && (revision.Index == 0 || RecordVersion.Of(revision) > write.Version) && revision.Node == write.Revision.Node
+        && revision.Ticks <= write.Revision.Ticks);
 
     /// <summary>
-    /// Before a node gets a copy, it keeps the fast writes of its log apart, also those of which it does not know yet that they are committed. As long as it knows no
-    /// primary, it shows them without a version.
+    /// Before a node installs a snapshot, it keeps the fast writes of its log apart, also those of which it does not know yet that they are committed. As long
+    /// as it knows no primary, it shows them without a version.
     /// </summary>
     private static bool IsShownApart(ObservedWrite write, in WireRevision revision) =>
         write is { IsApplied: true, IsStrong: false } && revision.Index == 0 && revision.Node == write.Revision.Node && revision.Ticks == write.Revision.Ticks;
@@ -94,7 +102,8 @@ internal sealed class OutcomeCheck : IHistoryCheck
     /// <summary>A write takes effect once, whatever its client was told. Before that, a fast one is shown at the place that it may lose.</summary>
     private static IEnumerable<string> SeveralRevisions(ObservedHistory history)
     {
-        var seen = history.Reads.Where(r => r is { Value: not null, IsDetached: false } && (history.IsCommitted(r.Partition, r.Version) || !history.MayBeMerged(r.Key, r.Value, default))).Select(r => (r.Key, Value: r.Value!, r.Version))
+        var seen = history.Reads.Where(r => r is { Value: not null, IsDetached: false }
+            && (history.IsCommitted(r.Partition, r.Version) || !history.MayBeMerged(r.Key, r.Value, default))).Select(r => (r.Key, Value: r.Value!, r.Version))
             .Concat(history.Replicas.SelectMany(replica => replica.Records.Where(r => r.Value is { IsTombstone: false, Value.Length: > 0 })
                 .Select(r => (r.Key, r.Value.Value, r.Value.Version))));
         return seen.Distinct().GroupBy(s => (s.Key, s.Value)).Where(g => g.Count() > 1)

@@ -33,7 +33,8 @@ internal sealed class RaftChecker
                 if (!replicas.TryGetValue(replica.Id, out var list)) replicas.Add(replica.Id, list = []);
                 problems.AddRange(LookAt(node, replica).Select(problem => $"partition {replica.Id}, {node.Self}: {problem}"));
                 foreach (var (other, peer) in list)
-                    if (Difference(replica.Raft, peer.Raft) is { } difference) problems.Add($"partition {replica.Id}, {node.Self} and {other.Self}: {difference}");
+                    if (Difference(replica.Raft, peer.Raft) is { } difference)
+                        problems.Add($"partition {replica.Id}, {node.Self} and {other.Self}: {difference}");
                 list.Add((node, replica));
             }
         }
@@ -69,20 +70,22 @@ internal sealed class RaftChecker
             if (!_leaders.TryAdd((replica.Id, raft.Term), node.Self) && _leaders[(replica.Id, raft.Term)] is var other && other != node.Self)
                 yield return $"it leads term {raft.Term}, and {other} did";
             if (raft.HasCommittedInTerm && raft.Log.TermAt(raft.Commit) != raft.Term)
-                yield return $"it leads term {raft.Term} and has committed through {raft.Commit}, of term {raft.Log.TermAt(raft.Commit)}, without an entry of its own";
+                yield return $"it leads term {raft.Term} and has committed through {raft.Commit}, of term {raft.Log.TermAt(raft.Commit)}, "
+                    + $"without an entry of its own";
         }
 
         if (AppliedProblem(replica) is { } problem) yield return problem;
     }
 
-    /// <summary>The state machine: what was applied last at an index has one term and one log time on all replicas, for ever.</summary>
+    /// <summary>The state machine: what was applied last at an index has one term and one log time on all replicas, forever.</summary>
     private string? AppliedProblem(Replica replica)
     {
         var applied = replica.Store.Applied;
         if (applied.Index == LogIndex.Zero) return null;
         var state = (applied.Term, applied.LogTime);
         if (!_applied.TryAdd((replica.Id, applied.Index), state) && _applied[(replica.Id, applied.Index)] is var known && known != state)
-            return $"it applied term {state.Term} (time {state.LogTime}) at index {applied.Index}, where term {known.Term} (time {known.LogTime}) was applied before";
+            return $"it applied term {state.Term} (time {state.LogTime}) at index {applied.Index}, where term {known.Term} (time {known.LogTime}) was "
+                + $"applied before";
         if (!replica.Log.Contains(applied.Index) || !replica.Log.TryGet(applied.Index, out var payload)) return null;
         var entry = (applied.Term, XxHash3.HashToUInt64(payload));
         if (!_payloads.TryAdd((replica.Id, applied.Index), entry) && _payloads[(replica.Id, applied.Index)] is var other && other != entry)

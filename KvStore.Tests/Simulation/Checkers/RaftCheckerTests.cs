@@ -8,20 +8,21 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation.Checkers;
 
-/// <summary>The watches have nothing to say of one cluster, and much of two that pretend to be one.</summary>
+/// <summary>The checkers report nothing for one cluster, and violations for two clusters that pretend to be one.</summary>
 [TestFixture]
 internal sealed class RaftCheckerTests
 {
     private const long Second = 1_000_000_000;
 
     [Test]
-    public void A_cluster_at_work_is_right()
+    public void A_working_cluster_has_no_violations()
     {
         using var cluster = Started(1);
         var watch = new RaftChecker();
         for (var i = 0; i < 20; i++)
         {
-            cluster.Await(cluster.Put(1 + (i % 3), $"k{i}", $"{i}", i % 2 == 0 ? KvStore.Protocol.Messages.WriteMode.Fast : KvStore.Protocol.Messages.WriteMode.Strong));
+            cluster.Await(
+                cluster.Put(1 + (i % 3), $"k{i}", $"{i}", i % 2 == 0 ? KvStore.Protocol.Messages.WriteMode.Fast : KvStore.Protocol.Messages.WriteMode.Strong));
             watch.Look(cluster.Running).ShouldBeEmpty();
         }
     }
@@ -41,7 +42,7 @@ internal sealed class RaftCheckerTests
     }
 
     [Test]
-    public void What_one_replica_has_committed_is_committed_even_when_its_node_is_gone()
+    public void A_committed_entry_stays_committed_when_its_node_is_gone()
     {
         using var cluster = Started(1);
         cluster.Await(cluster.Put(1, "k", "a"));
@@ -56,7 +57,7 @@ internal sealed class RaftCheckerTests
     }
 
     [Test]
-    public void What_goes_back_is_seen()
+    public void A_term_or_index_that_goes_back_is_seen()
     {
         using var late = Started(1);
         for (var i = 0; i < 5; i++) late.Await(late.Put(1, "k", $"{i}"));
@@ -67,13 +68,14 @@ internal sealed class RaftCheckerTests
     }
 
     [Test]
-    public void A_node_that_starts_without_what_it_told_is_seen()
+    public void A_node_that_restarts_without_its_acknowledged_state_is_seen()
     {
         using var cluster = Started(1);
         var replica = cluster[1].Replicas.First();
         var term = replica.Raft.Term;
         ShouldMiss(cluster, replica, new RaftMessage { Type = RaftMessageType.ReadConfirmReply, Term = term.Next }, "it told term");
-        ShouldMiss(cluster, replica, new RaftMessage { Type = RaftMessageType.AppendReply, Term = term, Index = replica.Raft.Log.LastIndex.Next }, "it acknowledged entries");
+        ShouldMiss(cluster, replica, new RaftMessage { Type = RaftMessageType.AppendReply, Term = term, Index = replica.Raft.Log.LastIndex.Next },
+            "it acknowledged entries");
         ShouldMiss(cluster, replica, new RaftMessage { Type = RaftMessageType.VoteReply, Term = term, To = new ReplicaId(77) }, "it voted for");
     }
 

@@ -82,7 +82,9 @@ internal sealed class RandomHistory(ulong seed)
             Outcome = RegisterOutcome.Ok,
             InvokedAt = _tick,
             Value = action is RegisterAction.Put or RegisterAction.PutIfAbsent or RegisterAction.PutIfVersion ? $"v{number % Values}" : null,
-            Expected = action is RegisterAction.PutIfVersion or RegisterAction.DeleteIfVersion ? _revisionsSeen[^(1 + _random.Next(Math.Min(3, _revisionsSeen.Count)))] : null,
+            Expected = action is RegisterAction.PutIfVersion or RegisterAction.DeleteIfVersion
+                ? _revisionsSeen[^(1 + _random.Next(Math.Min(3, _revisionsSeen.Count)))]
+                : null,
         };
     }
 

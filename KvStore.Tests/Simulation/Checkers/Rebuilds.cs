@@ -2,7 +2,10 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Tests.Simulation.Checkers;
 
-/// <summary>Replicas that were replaced by copies, as the nodes' logs tell it. For clusters in which no replica is new, or so far behind that it needs a copy.</summary>
+/// <summary>
+/// Finds in the nodes' logs the replicas that were rebuilt from snapshots. It is for clusters in which no replica is new, or so far behind that it needs a
+/// snapshot.
+/// </summary>
 internal static partial class Rebuilds
 {
     /// <summary>
@@ -24,6 +27,7 @@ internal static partial class Rebuilds
         return unwanted;
     }
 
-    [GeneratedRegex(@"^\d+ ms (?<node>n\d+) (WARN )?partition (?<partition>\d+): (halted .* until it is rebuilt:|waits to be rebuilt|(?<rebuilt>installed a snapshot))")]
+    [GeneratedRegex(@"^\d+ ms (?<node>n\d+) (WARN )?partition (?<partition>\d+): "
+        + @"(halted .* until it is rebuilt:|waits to be rebuilt|(?<rebuilt>installed a snapshot))")]
     private static partial Regex Event();
 }

@@ -19,5 +19,5 @@ internal sealed class RebuildsTests
     [TestCase("800 ms n2 WARN partition 5: waits to be rebuilt, because some of its records cannot be read: wrong checksum of a block")]
     [TestCase("800 ms n1 WARN partition 15: waits to be rebuilt, because some of its records cannot be read: wrong checksum of a block")]
     [TestCase("800 ms n1 WARN partition 5: halted after index 7, until a newer release runs here: this release does not know log entry kind 9")]
-    public void What_another_replica_needs_is_no_reason(string other) => Rebuilds.WithoutReason([other, Installed]).ShouldBe([Installed]);
+    public void The_corruption_of_another_replica_is_no_reason_for_a_rebuild(string other) => Rebuilds.WithoutReason([other, Installed]).ShouldBe([Installed]);
 }

@@ -17,7 +17,8 @@ internal sealed class ReplicaOrderCheck : IHistoryCheck
             foreach (var process in ByProcess(reads, [.. starts[reads.Key.ServedBy].Order()]))
             {
                 var newest = new NewestBefore<ObservedRead>(process.Where(r => Stays(r, committed, history)).Select(r => (r.CompletedNs, r.Version, r)));
-                foreach (var later in process.Where(r => !r.IsDetached && (!r.IsScan || r.Value is not null) && !history.MayBeGone(r))) // a page does not tell of tombstones
+                // A page does not tell of tombstones.
+                foreach (var later in process.Where(r => !r.IsDetached && (!r.IsScan || r.Value is not null) && !history.MayBeGone(r)))
                 {
                     if (newest.At(later.InvokedNs, out var version) is { } earlier && later.Version < version)
                         yield return $"the local reads of n{reads.Key.ServedBy} ran backwards:\n  {earlier}\n  {later}";
@@ -28,13 +29,14 @@ internal sealed class ReplicaOrderCheck : IHistoryCheck
 
     /// <summary>Those that a start of the node falls into may have been answered before or after it: they are left out.</summary>
     private static IEnumerable<List<ObservedRead>> ByProcess(IEnumerable<ObservedRead> reads, long[] starts) =>
-        reads.Where(r => StartsBefore(r.InvokedNs, starts) == StartsBefore(r.CompletedNs, starts)).GroupBy(r => StartsBefore(r.InvokedNs, starts)).Select(g => g.ToList());
+        reads.Where(r => StartsBefore(r.InvokedNs, starts) == StartsBefore(r.CompletedNs, starts)).GroupBy(r => StartsBefore(r.InvokedNs, starts))
+            .Select(g => g.ToList());
 
     private static int StartsBefore(long ns, long[] starts) => starts.Count(start => start <= ns);
 
     /// <summary>
     /// Whether no new leader can have cut the entry that a read shows: a later one of its term is committed, and so is all that this term's
-    /// leader had put before it; or it is a strong write, which nobody shows before it is committed.
+    /// leader had put before it; or it is a strong write, which no replica shows before it is committed.
     /// </summary>
     private static bool Stays(ObservedRead read, Dictionary<(ushort, ulong), ulong> committed, ObservedHistory history) =>
         !read.Version.IsNone

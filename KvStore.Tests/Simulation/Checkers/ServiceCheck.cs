@@ -2,12 +2,12 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Tests.Simulation.Checkers;
 
-/// <summary>While nothing fails, every request with time enough is answered, whatever people do with the members.</summary>
+/// <summary>While nothing fails, every request with time enough is answered, also during membership changes.</summary>
 internal sealed class ServiceCheck : IHistoryCheck
 {
     private const int EnoughMs = 1_000;
 
-    /// <summary>From the beginning of the world. A cluster that has just been founded has no primaries yet.</summary>
+    /// <summary>From the beginning of the world. A cluster that has just been bootstrapped has no primaries yet.</summary>
     private const long BootstrappedNs = 10_000_000_000;
 
     public string Name => "service";
@@ -15,12 +15,14 @@ internal sealed class ServiceCheck : IHistoryCheck
     public IEnumerable<string> Check(ObservedHistory history) => !history.IsFaultless ? [] :
     [
         .. history.Writes.Where(w => IsFailure(w.Outcome, w.Error) && IsDue(w.InvokedNs, w.TimeoutMs)).Select(w => $"refused, although nothing failed: {w}"),
-        .. history.ReadErrors.Where(e => IsFailure(e.Outcome, e.Error) && IsDue(e.InvokedNs, e.TimeoutMs)).Select(e => $"refused, although nothing failed: {e.Read}"),
+        .. history.ReadErrors.Where(e => IsFailure(e.Outcome, e.Error) && IsDue(e.InvokedNs, e.TimeoutMs))
+        .Select(e => $"refused, although nothing failed: {e.Read}"),
     ];
 
     /// <summary>Also if no answer came. A node that was removed says that it is stopping, and clients ask another one.</summary>
     private static bool IsFailure(Outcome outcome, KvError error) =>
-        error is not (KvError.IdReused or KvError.IdExpired) && (outcome == Outcome.Unknown || (outcome != Outcome.Applied && error is not (KvError.ConditionFailed or KvError.ShuttingDown)));
+        error is not (KvError.IdReused or KvError.IdExpired)
+            && (outcome == Outcome.Unknown || (outcome != Outcome.Applied && error is not (KvError.ConditionFailed or KvError.ShuttingDown)));
 
     private static bool IsDue(long invokedNs, int timeoutMs) => invokedNs >= BootstrappedNs && timeoutMs >= EnoughMs;
 }

@@ -5,7 +5,8 @@ namespace KvStore.Tests.Simulation.Checkers;
 /// <summary>
 /// A local read that reports a bound of B ms holds, of its key, every strong write that was acknowledged more than B before it was asked,
 /// or a newer one; and every acknowledged fast write, unless a new leader cut it. A read of at least a revision holds every write up to
-/// that revision. While nothing is wrong, a read that is answered by the primary lacks nothing. And it shows no fast write that a new leader had cut by then. (The bound is counted from the asking, which is before the answering: that asks less, never more, than the contract.)
+/// that revision. While nothing is wrong, a read that is answered by the primary lacks nothing. And it shows no fast write that a new leader had cut by then.
+/// (The bound is counted from the asking, which is before the answering: that asks less, never more, than the contract.)
 /// </summary>
 internal sealed class StalenessCheck : IHistoryCheck
 {

@@ -6,7 +6,7 @@ namespace KvStore.Tests.Simulation.Checkers;
 
 /// <summary>
 /// What clients write: a word that tells a write from all others, then length and checksum of a tail that makes tables and logs grow, then the
-/// tail. Who reads it sees the word, or something that nobody wrote if a byte of the rest is not as it was.
+/// tail. A reader sees the word, or something that no client wrote if a byte of the rest is not as it was.
 /// </summary>
 internal static class TaggedValue
 {

@@ -22,10 +22,11 @@ internal sealed class TaggedValueTests
             value[at] ^= 1;
         }
 
-        for (var length = 5; length < value.Length; length += 1 + (value.Length / 50)) TaggedValue.WordOf(value.AsSpan(0, length)).ShouldNotBe("c1.2", $"{length} bytes");
+        for (var length = 5; length < value.Length; length += 1 + (value.Length / 50))
+            TaggedValue.WordOf(value.AsSpan(0, length)).ShouldNotBe("c1.2", $"{length} bytes");
         TaggedValue.WordOf([.. value, 1]).ShouldNotBe("c1.2");
     }
 
     [Test]
-    public void What_is_not_tagged_is_its_own_word() => TaggedValue.WordOf("z.1"u8).ShouldBe("z.1");
+    public void An_untagged_value_is_its_own_word() => TaggedValue.WordOf("z.1"u8).ShouldBe("z.1");
 }

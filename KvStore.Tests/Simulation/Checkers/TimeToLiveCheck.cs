@@ -3,7 +3,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Tests.Simulation.Checkers;
 
 /// <summary>
-/// While most clocks are right: nobody is shown a record after its time, and until then a quorum read finds it, if nothing else was done to its
+/// While most clocks are right: no client is shown a record after its time, and until then a quorum read finds it, if nothing else was done to its
 /// key. Where one clock jumps, that is exact to what nodes may differ by.
 /// </summary>
 internal sealed class TimeToLiveCheck : IHistoryCheck
@@ -24,12 +24,14 @@ internal sealed class TimeToLiveCheck : IHistoryCheck
         var writers = history.Writes.Where(w => w is { Expires: true, IsApplied: true, Value: not null }).ToLookup(w => w.Key);
         foreach (var read in history.Reads)
         {
-            // Without a bound, the replica had heard no primary since its start. It may know only its own clock, and that may be the wrong one.
+            // Without a bound, the replica had received nothing from a primary since its start. It may know only its own clock, and that may be the wrong one.
             var knowsTime = errorMs == 0 || read.IsQuorum || read.StalenessMs is not null;
             foreach (var write in writers[read.Key])
             {
-                if (read.Value == write.Value && read.InvokedNs > write.CompletedNs + TtlNs(write) + slackNs && knowsTime) yield return $"shown after its time:\n  {write}\n  {read}";
-                if (read is { Value: null, IsQuorum: true } && MustBeThere(write, read, history, slackNs)) yield return $"gone before its time:\n  {write}\n  {read}";
+                if (read.Value == write.Value && read.InvokedNs > write.CompletedNs + TtlNs(write) + slackNs && knowsTime)
+                    yield return $"shown after its time:\n  {write}\n  {read}";
+                if (read is { Value: null, IsQuorum: true } && MustBeThere(write, read, history, slackNs))
+                    yield return $"gone before its time:\n  {write}\n  {read}";
             }
         }
     }
@@ -39,7 +41,7 @@ internal sealed class TimeToLiveCheck : IHistoryCheck
         && (write.IsStrong || history.IsCommitted(write))
         && !history.WritesByKey[write.Key].Any(w => w != write && w.InvokedNs <= read.CompletedNs && MayFollow(w, write));
 
-    /// <summary>One of unknown outcome may be on its way still, however long ago its client gave it up.</summary>
+    /// <summary>One of unknown outcome may still be in flight, however long ago its client gave it up.</summary>
     private static bool MayFollow(ObservedWrite other, ObservedWrite write) =>
         other.Outcome == Outcome.Unknown || (other.IsApplied && other.CompletedNs >= write.InvokedNs);
 

@@ -17,17 +17,21 @@ internal sealed class VersionOrderCheck : IHistoryCheck
     private static IEnumerable<string> Entries(ObservedHistory history)
     {
         var revisions = history.Writes.Where(history.IsCommitted).Select(w => (w.Partition, w.Revision))
-            .Concat(history.Reads.Where(r => r.IsQuorum && !r.Revision.IsNone && !history.MayBeMerged(r.Key, r.Value, r.Version)).Select(r => (r.Partition, r.Revision)))
-            .Concat(history.Replicas.SelectMany(replica => replica.Records.Where(r => !history.MayBeMerged(r.Key, r.Value.IsTombstone ? null : r.Value.Value, r.Value.Version))
+            .Concat(history.Reads.Where(r => r.IsQuorum && !r.Revision.IsNone && !history.MayBeMerged(r.Key, r.Value, r.Version))
+            .Select(r => (r.Partition, r.Revision)))
+            .Concat(history.Replicas.SelectMany(
+            replica => replica.Records.Where(r => !history.MayBeMerged(r.Key, r.Value.IsTombstone ? null : r.Value.Value, r.Value.Version))
                 .Select(r => (replica.Partition, r.Value.Revision))));
         foreach (var partition in revisions.Distinct().GroupBy(r => r.Partition))
         {
             var before = WireRevision.None;
             foreach (var (_, revision) in partition.OrderBy(r => r.Revision.Index).ThenBy(r => r.Revision.Term))
             {
-                if (!before.IsNone && revision.Index == before.Index) yield return $"partition {partition.Key}: two entries at one index: {before} and {revision}";
+                if (!before.IsNone && revision.Index == before.Index)
+                    yield return $"partition {partition.Key}: two entries at one index: {before} and {revision}";
                 else if (revision.Term < before.Term) yield return $"partition {partition.Key}: terms fall along the log: {before}, then {revision}";
-                else if (!before.IsNone && revision.Ticks <= before.Ticks) yield return $"partition {partition.Key}: timestamps fall along the log: {before}, then {revision}";
+                else if (!before.IsNone && revision.Ticks <= before.Ticks)
+                    yield return $"partition {partition.Key}: timestamps fall along the log: {before}, then {revision}";
                 before = revision;
             }
         }

@@ -40,14 +40,16 @@ internal sealed class WriteFates
     }
 
     /// <summary>Of all acknowledged writes to partitions that were read in the end.</summary>
-    public IEnumerable<(ObservedWrite Write, WriteFate Fate)> All => _history.Writes.Where(write => write.IsApplied && _newest.ContainsKey(write.Partition)).Select(write => (write, Of(write)));
+    public IEnumerable<(ObservedWrite Write, WriteFate Fate)> All =>
+        _history.Writes.Where(write => write.IsApplied && _newest.ContainsKey(write.Partition)).Select(write => (write, Of(write)));
 
     private WriteFate Of(ObservedWrite write)
     {
         var record = _newest[write.Partition].Records.GetValueOrDefault(write.Key);
         if (IsShownBy(record, write)) return WriteFate.Present;
         if (!write.IsStrong && IsInJournal(write)) return WriteFate.InJournal;
-        if (_cut.Contains(write) ? IsReplaced(write) || IsLate(record, write) || (record is null && _history.MayBeGone(write)) : DurabilityCheck.IsKept(write, record, _history, out _)) return WriteFate.Overwritten;
+        if (_cut.Contains(write) ? IsReplaced(write) || IsLate(record, write) || (record is null && _history.MayBeGone(write)) : DurabilityCheck.IsKept(write,
+            record, _history, out _)) return WriteFate.Overwritten;
         return write.IsStrong || _history.Survivors.Contains(write.Revision.Node) ? WriteFate.Missing : WriteFate.LostWithDisk;
     }
 
@@ -61,7 +63,7 @@ internal sealed class WriteFates
     private bool IsInJournal(ObservedWrite write) =>
         _journal[write.Key].Any(lost => lost.Value == write.Value && lost.Node == write.Revision.Node && lost.Ticks <= write.Revision.Ticks);
 
-    /// <summary>Whether somebody may have known a write that only its own node had at first, and have written the key later.</summary>
+    /// <summary>Whether a client may have known a write that only its own node had at first, and have written the key later.</summary>
     private bool IsReplaced(ObservedWrite write)
     {
         var sharedNs = _history.MayBeSharedFromNs(write);
@@ -70,13 +72,13 @@ internal sealed class WriteFates
     }
 
     /// <summary>
-    /// Whether the record is of a write that its client had given up. A node that stood still takes requests that came meanwhile, and gives them the time of that
-    /// moment.
+    /// Whether the record is of a write that its client had given up. A node that was paused takes requests that came meanwhile, and gives them the time of
+    /// that moment.
     /// </summary>
     private bool IsLate(ReplicaRecord? record, ObservedWrite write) => record is { IsTombstone: false } && record.Revision.Ticks > write.Revision.Ticks
         && _history.WritesByKey[write.Key].Any(other => other.Outcome == Outcome.Unknown && other.Value == record.Value);
 
-    /// <summary>Nobody knows the node of a write without an answer.</summary>
+    /// <summary>The node of an unanswered write is unknown.</summary>
     private static bool IsLaterOnItsNode(ObservedWrite other, ObservedWrite write) => !other.IsStrong
         && (other.IsApplied ? other.Revision.Node == write.Revision.Node && other.Revision.Ticks > write.Revision.Ticks : other.CompletedNs >= write.InvokedNs);
 }

@@ -83,7 +83,7 @@ internal static class DetachedBugs
         new("floor-passes-unmerged", "a new key of a cut-off node does not lose to nothing",
             new PlantedEdit(Shard, "FindDetached(replica.Id)?.Writes.LeastSeen ?? replica.Store.Durable.Index", "replica.Store.Durable.Index"))
         {
-            Story = "A_floor_does_not_pass_what_an_unmerged_write_had_seen",
+            Story = "A_GC_horizon_does_not_pass_what_an_unmerged_write_had_seen",
         },
     ];
 }

@@ -9,7 +9,7 @@ internal static class MoveBugs
     private const string Lifecycle = "KvStore.Core/Node/Replicas/ReplicaLifecycle.cs";
 
     /// <summary>Groups that move again and again, and lose nodes for ever.</summary>
-    private const string MovingGroups = "A_group_that_moves_again_and_again";
+    private const string MovingGroups = "A_group_that_moves_repeatedly";
 
     public static IReadOnlyList<PlantedBug> All { get; } =
     [
@@ -44,7 +44,7 @@ internal static class MoveBugs
             new PlantedEdit(GroupConfigs, "!group.Contains(held.Replica) && held.Replica.CompareTo(ReplicaId.AddedAt(group.Index)) < 0",
                 "!group.Contains(held.Replica)"))
         {
-            Story = "An_old_roster_closes_no_newer_replica",
+            Story = "An_old_Raft_configuration_closes_no_newer_replica",
         },
         new("same-node-after-loss", "a host that begins anew is a new node",
             new PlantedEdit(GroupConfigs, "group.Find(id)!.Value.Incarnation != incarnation", "false"),

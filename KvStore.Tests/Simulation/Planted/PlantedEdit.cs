@@ -22,7 +22,9 @@ internal sealed record PlantedEdit(string File, string Original, string Replacem
     /// <summary>The file with the replacement in place of the original, for good.</summary>
     /// <exception cref="InvalidOperationException">The text is not there exactly once.</exception>
     public string Replace(string source) =>
-        FindIn(source) < 0 ? throw new InvalidOperationException($"not exactly once in {File}: {Original}") : source.Replace(Original, Replacement, StringComparison.Ordinal);
+        FindIn(source) < 0
+            ? throw new InvalidOperationException($"not exactly once in {File}: {Original}")
+            : source.Replace(Original, Replacement, StringComparison.Ordinal);
 
     /// <summary>Where the text stands in its file; -1 if it is not there, or more than once.</summary>
     public int FindIn(string source)

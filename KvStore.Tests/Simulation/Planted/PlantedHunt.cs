@@ -46,7 +46,9 @@ internal static partial class PlantedHunt
         output.WriteLine($"{"bug",-28} {"caught by",-18} {"seeds",6} {"s",6}");
         Parallel.ForEach(Controls(bugs).Concat(bugs), new ParallelOptions { MaxDegreeOfParallelism = threads }, bug =>
         {
-            var result = bug.Story is { } story ? Tell(build, bug.Name, story) : Hunt(build, bug.Name, bug.Name == None ? Math.Min(seeds, SeedsWithoutBug) : seeds, first);
+            var result = bug.Story is { } story
+                ? Tell(build, bug.Name, story)
+                : Hunt(build, bug.Name, bug.Name == None ? Math.Min(seeds, SeedsWithoutBug) : seeds, first);
             lock (catches)
             {
                 catches.Add(result);
@@ -105,7 +107,7 @@ internal static partial class PlantedHunt
     [GeneratedRegex("^failed .*(\n  .*){0,6}", RegexOptions.Multiline)]
     private static partial Regex FailedTest();
 
-    /// <summary>With the indented lines that go on with it.</summary>
+    /// <summary>With the indented lines that continue with it.</summary>
     [GeneratedRegex("^seed (?<seed>[0-9]+): (?<check>[a-z-]+): .*(\n  .*)*", RegexOptions.Multiline)]
     private static partial Regex Violation();
 }

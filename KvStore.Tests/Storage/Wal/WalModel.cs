@@ -52,7 +52,7 @@ internal sealed class GroupModel
 
     public ulong LastIndex { get; private set; }
 
-    // What the log goes on after. No term is said where a node went on behind its applied entry because the log held nothing any more.
+    // What the log continues after. No term is said where a node continued behind its applied entry because the log held nothing any more.
     private (ulong Index, ulong? Term) _base = (0, 0);
 
     /// <summary>Whether the log, as far back as it was ever written, holds the entry that was applied last.</summary>
@@ -63,7 +63,7 @@ internal sealed class GroupModel
         return _base.Term is { } term ? term == applied.Term.Value : Log.Count == 0 || Log.First().Value.Numbers[0] >= applied.Term.Value;
     }
 
-    /// <summary>The log goes on after a snapshot.</summary>
+    /// <summary>The log continues after a snapshot.</summary>
     public void Restart(ulong index, ulong term)
     {
         CutFrom(0);
