@@ -28,7 +28,7 @@ public enum DiskCall
 public sealed class PowerCutException() : Exception("the power is off");
 
 /// <summary>
-/// A file system in memory that forgets like a real one (the idea: pebble's strict MemFS, and ALICE, OSDI 2014).
+/// A file system in memory that loses unsynced data like a real one (the idea: pebble's strict MemFS, and ALICE, OSDI 2014).
 /// After <see cref="Crash"/> every 512-byte sector written since the last sync holds one of the contents it had since then, each sector
 /// for itself; a length changed since the last sync is the old, the new or one in between; every creation, renaming and deletion since the
 /// last sync of the directory has happened or not, each for itself. Everything follows from the seed. Safe to use from several threads,
@@ -147,7 +147,7 @@ public sealed class SimDisk : IFileSystem
         lock (_lock) _names[path].FlipBit(offset, bit);
     }
 
-    /// <summary>The sector at an offset gives an error to whoever reads it, until it is written again.</summary>
+    /// <summary>The sector at an offset gives an error on every read, until it is written again.</summary>
     public void LoseSector(string path, long offset)
     {
         lock (_lock) _names[path].LoseSector(offset);
@@ -206,7 +206,8 @@ public sealed class SimDisk : IFileSystem
         lock (_lock)
         {
             Step(DiskCall.List, directory);
-            return [.. _names.Keys.Where(path => Path.GetDirectoryName(path) == directory).Select(path => Path.GetFileName(path)!).Order(StringComparer.Ordinal)];
+            return [.. _names.Keys.Where(path => Path.GetDirectoryName(path) == directory).Select(path => Path.GetFileName(path)!)
+                .Order(StringComparer.Ordinal)];
         }
     }
 
@@ -334,7 +335,9 @@ public sealed class SimDisk : IFileSystem
         }
     }
 
-    /// <summary>What is not synced may reach the disk at any time, so there is nothing to do. But who calls hears of a failure, and a later sync does not.</summary>
+    /// <summary>
+    /// What is not synced may reach the disk at any time, so there is nothing to do. But the caller sees a failure, and a later sync does not.
+    /// </summary>
     internal void OnWriteBack(string path, SimInode inode)
     {
         lock (_lock) BeginToWrite(DiskCall.WriteBack, path, inode);

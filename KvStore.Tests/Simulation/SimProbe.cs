@@ -6,7 +6,7 @@ namespace KvStore.Tests.Simulation;
 /// <summary>Sends strong writes to every partition again and again, and measures the longest time in which a partition acknowledged none.</summary>
 internal sealed class SimProbe
 {
-    /// <summary>Of the keys that it writes.</summary>
+    /// <summary>The prefix of the keys that it writes.</summary>
     public const string Prefix = "zprobe";
 
     private const long Millisecond = 1_000_000;
@@ -20,7 +20,7 @@ internal sealed class SimProbe
     private long _sent;
     private bool _isStopped;
 
-    /// <param name="through">The node that gets the requests. Tests make node 1 sick.</param>
+    /// <param name="through">The node that gets the requests. Tests make node 1 unhealthy.</param>
     public SimProbe(SimCluster cluster, int through = 2, long intervalMs = 50, long timeoutMs = 2_000)
     {
         _cluster = cluster;

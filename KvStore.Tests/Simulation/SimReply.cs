@@ -17,7 +17,9 @@ internal sealed class SimReply : IReplySink
 
     public ErrorReply? Error => Type == FrameType.Error ? ErrorReply.Decode(Body) : null;
 
-    public string? Value => Type == FrameType.GetReply && GetReply.DecodeSingle(Body) is { Found: true } found ? System.Text.Encoding.UTF8.GetString(found.Value.Span) : null;
+    public string? Value => Type == FrameType.GetReply && GetReply.DecodeSingle(Body) is { Found: true } found
+        ? System.Text.Encoding.UTF8.GetString(found.Value.Span)
+        : null;
 
     /// <summary>Bytes that the node keeps for the request.</summary>
     public int KeptBytes { get; private set; }

@@ -5,7 +5,7 @@ namespace KvStore.Tests.Simulation;
 
 /// <summary>
 /// One thread, one seed: pool items, lanes and timers run when the test says so, in an order drawn from the seed (each lane in its own order).
-/// The clock stands still except when <see cref="Advance"/> moves it.
+/// The clock is constant except when <see cref="Advance"/> moves it.
 /// </summary>
 public sealed class SimScheduler(ulong seed) : IScheduler, IClock
 {
@@ -19,7 +19,7 @@ public sealed class SimScheduler(ulong seed) : IScheduler, IClock
 
     public long WallMs => 1_700_000_000_000 + BootTimeNs / 1_000_000;
 
-    /// <summary>Lanes that nobody has closed.</summary>
+    /// <summary>The number of lanes that are still open.</summary>
     public int OpenLanes => _lanes.Count(lane => !lane.IsClosed);
 
     public void Post(IWorkItem item) => _pool.Add(item);

@@ -89,10 +89,10 @@ internal sealed class NodeScheduler(SimWorld world) : IScheduler
     /// <summary>How long each sync of the WAL takes, in ns.</summary>
     public long SyncDelayNs { get; set; }
 
-    /// <summary>Told when the power went off in the middle of something; says whether that was expected.</summary>
+    /// <summary>Is called when the power went off in the middle of something; says whether that was expected.</summary>
     public Func<bool> PowerCut { get; set; } = static () => false;
 
-    /// <summary>Told of an error of the disk that nobody in the node took care of, which ends its process; says whether that was expected.</summary>
+    /// <summary>Is called with an error of the disk that the node did not handle, which ends its process; says whether that was expected.</summary>
     public Func<Exception, bool> Fatal { get; set; } = static _ => false;
 
     private readonly List<Action> _held = [];
@@ -100,7 +100,7 @@ internal sealed class NodeScheduler(SimWorld world) : IScheduler
     /// <summary>The WAL's work item, while it waits in a slow sync.</summary>
     private SyncCoroutine? _syncing;
 
-    /// <summary>The lanes, by name, that stand still for now: a disk that does not answer those who work there.</summary>
+    /// <summary>The lanes, by name, that are blocked for now, as by a disk that does not answer.</summary>
     public Func<string, bool> IsHeld { get; set; } = _ => false;
 
     public void Kill()
@@ -118,7 +118,7 @@ internal sealed class NodeScheduler(SimWorld world) : IScheduler
         _held.Clear();
     }
 
-    /// <summary>Told of all work when the node asks for it, before it runs.</summary>
+    /// <summary>Is called with each work item when the node posts it, before it runs.</summary>
     public Action<IWorkItem>? Posted { get; set; }
 
     public void Post(IWorkItem item)
@@ -139,7 +139,7 @@ internal sealed class NodeScheduler(SimWorld world) : IScheduler
 
     public ILane CreateLane(string name, bool inBackground) => new Lane(this, name, world);
 
-    /// <summary>Something reaches the process from outside; one that is stopped takes it when it goes on.</summary>
+    /// <summary>Something reaches the process from outside; one that is stopped takes it when it continues.</summary>
     public void Deliver(Action action)
     {
         if (Dead) return;

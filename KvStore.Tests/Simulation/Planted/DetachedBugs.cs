@@ -35,7 +35,7 @@ internal static class DetachedBugs
         {
             Story = "DetachedListTests",
         },
-        new("merge-sent-early", "a log gives way before its node's writes are merged",
+        new("merge-sent-early", "a log is truncated before its node's writes are merged",
             new PlantedEdit(DetachedWrites, "raft.Log.TermAt(raft.Applied) == raft.Term", "raft.Applied > LogIndex.Zero"))
         {
             Story = "They_are_there_although_the_node_took_another_write",
@@ -75,7 +75,7 @@ internal static class DetachedBugs
         {
             Story = "MergeApplierTests",
         },
-        new("dead-record-asked", "what is dead below the floor counts as none, whether a replica has dropped it or not",
+        new("dead-record-asked", "what is dead below the GC horizon counts as none, whether a replica has dropped it or not",
             new PlantedEdit("KvStore.Core/Storage/ReadContext.cs", "info.IsGone(index, _view!.GcHorizon, _state.TimeMs)", "index.Value == 0"))
         {
             Story = "MergeApplierTests",

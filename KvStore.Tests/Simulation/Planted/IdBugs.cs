@@ -7,7 +7,7 @@ internal static class IdBugs
 
     public static IReadOnlyList<PlantedBug> All { get; } =
     [
-        new("id-forgotten-in-snapshot", "a copy of a partition has the ids that are known",
+        new("id-forgotten-in-snapshot", "a Raft snapshot has the ids that are known",
             new PlantedEdit(
                 "KvStore.Core/Storage/PartitionExport.cs", "SnapshotChunk.AppendRecord(_chunk, cursor);",
                 "if (cursor.Key[StorageKey.PrefixBytes - 1] != StorageKey.SystemSpace || cursor.Key[StorageKey.PrefixBytes] != (byte)'i') "

@@ -19,7 +19,7 @@ internal static class MoveBugs
         {
             Story = MovingGroups,
         },
-        new("refusal-without-commit", "who is refused a vote learns what is committed",
+        new("refusal-without-commit", "a candidate that is refused a vote learns what is committed",
             new PlantedEdit("KvStore.Core/Raft/Election.cs",
                 "if (reply.Reject != RejectReason.None && !state.Leads) log.LearnCommit(reply.Commit, reply.LogTerm);", ""))
         {
@@ -30,7 +30,7 @@ internal static class MoveBugs
         {
             Story = "Those_who_were_voters_go_on_if_the_new_one_dies_at_once",
         },
-        new("open-without-roster", "the roster is the first configuration of a replica",
+        new("open-without-roster", "a replica starts with the Raft configuration that it was sent",
             new PlantedEdit(Lifecycle, "groupConfig.Encode()", "RaftConfiguration.Empty.Encode()"))
         {
             Story = "A_power_cut_at_any_moment_leaves_a_whole_replica_or_none",
@@ -40,13 +40,13 @@ internal static class MoveBugs
         {
             Story = "A_replica_that_comes_back_is_another_one",
         },
-        new("old-roster-closes", "a roster closes only replicas that are older than it",
+        new("old-roster-closes", "a Raft configuration closes only replicas that are older than it",
             new PlantedEdit(GroupConfigs, "!group.Contains(held.Replica) && held.Replica.CompareTo(ReplicaId.AddedAt(group.Index)) < 0",
                 "!group.Contains(held.Replica)"))
         {
             Story = "An_old_Raft_configuration_closes_no_newer_replica",
         },
-        new("same-node-after-loss", "a host that begins anew is a new node",
+        new("same-node-after-loss", "a host that rejoins is a new node",
             new PlantedEdit(GroupConfigs, "group.Find(id)!.Value.Incarnation != incarnation", "false"),
             new PlantedEdit(GroupConfigs, "id.IsSeed || !group.IsVoter(id)", "true"),
             new PlantedEdit(Change, "topology.NextNodeId", "replaced?.Id ?? topology.NextNodeId"),

@@ -38,7 +38,7 @@ internal static class RaftBugs
                 "KvStore.Core/Raft/FollowerRole.cs", "state.AfterTermDurable || log.Matched > log.Durable", "state.AfterTermDurable")),
         new("forget-truncation", "what contradicts the leader's log is cut",
             new PlantedEdit(ReplicaLog, "if (Entries.TermAt(index) == entries[offset].Term) continue;", "continue;")),
-        new("read-unconfirmed", "a quorum read is answered by who still leads",
+        new("read-unconfirmed", "a quorum read is answered only by a node that still leads",
             new PlantedEdit("KvStore.Core/Raft/ReadRounds.cs", "Asked == 0 || !_answers.IsWon(configuration)", "Asked == 0"))
         {
             Story = "RaftGoldenTests",

@@ -12,12 +12,13 @@ internal static class RequestBugs
         new("resend-after-break", "a write that may have been taken is not sent again",
             new PlantedEdit(
                 "KvStore.Core/Node/Requests/Coordinator.cs",
-                "pending.Request.OnAttempt(Outcome.Unknown);\n        if (pending.Request.IsWrite) pending.Request.OnLost(KvError.Unavailable, \"the connection to the primary broke before it answered\");\n        else WaitForPrimary(pending.Request);",
+                "pending.Request.OnAttempt(Outcome.Unknown);\n        if (pending.Request.IsWrite) pending.Request.OnLost(KvError.Unavailable, "
+                    + "\"the connection to the primary broke before it answered\");\n        else WaitForPrimary(pending.Request);",
                 "WaitForPrimary(pending.Request);")),
         new("at-least-unheeded", "a read of at least a revision waits for it",
             new PlantedEdit(
                 "KvStore.Core/Node/Requests/Data/LocalReads.cs", "atLeast.IsNone || held.Store.Applied.Index >= new LogIndex(atLeast.Index)", "true")),
-        new("staleness-by-heartbeat-age", "the bound counts what is applied, not what was heard",
+        new("staleness-by-heartbeat-age", "the bound counts what is applied, not the age of a heartbeat",
             new PlantedEdit(
                 Leaders, "status.Staleness.Attest(claim.Term, claim.LastIndex, echoNs, seen.DurableTerm, seen.Applied);",
                 "status.Staleness.Confirm(context.Clock.BootTimeNs);")),
@@ -31,7 +32,8 @@ internal static class RequestBugs
         new("expired-is-shown", "a record is absent from its expiry on",
             new PlantedEdit("KvStore.Core/Node/Requests/Data/LocalReads.cs", "!info.IsDead(context.Clock.ExpiryNowMs(logTime))", "!info.IsTombstone")),
         new("expires-early", "a record is present until its expiry",
-            new PlantedEdit("KvStore.Core/Node/Requests/Data/LocalReads.cs", "!info.IsDead(context.Clock.ExpiryNowMs(logTime))", "!info.IsDead(context.Clock.ExpiryNowMs(logTime) + 3_000)")),
+            new PlantedEdit("KvStore.Core/Node/Requests/Data/LocalReads.cs", "!info.IsDead(context.Clock.ExpiryNowMs(logTime))",
+                "!info.IsDead(context.Clock.ExpiryNowMs(logTime) + 3_000)")),
         new("quorum-reads-overlay", "a quorum read sees what is committed",
             new PlantedEdit("KvStore.Core/Node/Requests/Data/LocalReads.cs", "consistency is not ReadConsistency.Quorum", "true")),
         new("gathered-by-arrival", "the answers of a get of several keys are in the order of the keys",
@@ -40,13 +42,15 @@ internal static class RequestBugs
                 "Put(places[i], results[i]);",
                 "Put(places[^(i + 1)], results[i]);")),
         new("gathered-at-least-forgotten", "each key of a get has its own revision that it must not be older than",
-            new PlantedEdit("KvStore.Core/Node/Requests/Data/GetShare.cs", "_coordinator.Reads.CanAnswer(view.Consistency, partition, key.AtLeast)", "_coordinator.Reads.CanAnswer(view.Consistency, partition, default)"))
+            new PlantedEdit("KvStore.Core/Node/Requests/Data/GetShare.cs", "_coordinator.Reads.CanAnswer(view.Consistency, partition, key.AtLeast)",
+                "_coordinator.Reads.CanAnswer(view.Consistency, partition, default)"))
         {
             Story = "ParkedPrimaryTests",
         },
         new("cursor-repeats", "a page begins after the last key of the page before",
             new PlantedEdit(Scans, "start = [.. cursor[HeadSize..], 0];", "start = [.. cursor[HeadSize..]];")),
         new("cursor-skips", "a page leaves out no key after the last one of the page before",
-            new PlantedEdit(Scans, "start = [.. cursor[HeadSize..], 0];", "start = ScanRange.Of(scan with { Prefix = cursor[HeadSize..].ToArray(), Start = default }, default).End;")),
+            new PlantedEdit(Scans, "start = [.. cursor[HeadSize..], 0];",
+                "start = ScanRange.Of(scan with { Prefix = cursor[HeadSize..].ToArray(), Start = default }, default).End;")),
     ];
 }

@@ -16,7 +16,7 @@ internal static class StorageBugs
         {
             Story = "WalCrashTests",
         },
-        new("cut-damaged-wal", "a log damaged before its tail is not cut",
+        new("cut-damaged-wal", "a log that is corrupt before its tail is not cut",
             new PlantedEdit(
                 Wal + "LogScan.cs",
                 "if (KnownDurable >= Next) SetCorruption(segment.File, offset, Next, \"a batch is missing or its checksum is wrong\");", ""))
@@ -44,7 +44,7 @@ internal static class StorageBugs
         {
             Story = "EngineModelTests",
         },
-        new("keys-before-index", "whoever reads at an index finds everything through it",
+        new("keys-before-index", "a read at an index finds everything through it",
             new PlantedEdit(
                 "KvStore.Core/Storage/ReadContext.cs", "if (record == null) record = view.Active.Find(key, _state.Index, _space);",
                 "if (record == null) record = view.Active.Find(key, _state.Index, _space); _state = view.Active.Published.Get();"))
@@ -59,14 +59,14 @@ internal static class StorageBugs
         {
             Story = "EngineStressTests",
         },
-        new("tombstone-dropped-early", "a tombstone goes when nobody needs it any more",
+        new("tombstone-dropped-early", "a tombstone goes when no replica needs it any more",
             new PlantedEdit(
                 "KvStore.Core/Storage/Compaction/CompactionJob.cs", "return info.IsGone(index, _record.GcHorizon, _record.Applied.TimeMs) && !MayBeBelow(key);",
                 "return info.IsTombstone;"))
         {
             Story = "EngineModelTests",
         },
-        new("damage-unnoticed", "damage that nobody reads is found, and the replica is rebuilt",
+        new("damage-unnoticed", "corruption that no client reads is found, and the replica is rebuilt",
             new PlantedEdit("KvStore.Core/Storage/Compaction/CorruptTables.cs",
                 "find(partition.Id)?.NoteCorruption(partition.Generation, table.Path, corruption);", ""))
         {

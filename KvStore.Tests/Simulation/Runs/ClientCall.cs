@@ -4,7 +4,7 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Tests.Simulation.Runs;
 
-/// <summary>A request of a client on its way, and what is written down of its answer.</summary>
+/// <summary>A client's request in flight, which records its answer in the history.</summary>
 internal abstract class ClientCall : IReplySink
 {
     private bool _isAnswered;
@@ -20,7 +20,7 @@ internal abstract class ClientCall : IReplySink
     /// <summary>How long the node has to answer.</summary>
     public int TimeoutMs { get; set; }
 
-    /// <summary>Told of the reply.</summary>
+    /// <summary>Is called with the reply.</summary>
     public Action<(FrameType Type, byte[] Body)>? Answered { get; set; }
 
     /// <summary>What the answer makes the client ask next; null: anything.</summary>

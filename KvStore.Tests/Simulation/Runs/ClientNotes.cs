@@ -3,14 +3,14 @@ using KvStore.Tests.Simulation.Checkers;
 
 namespace KvStore.Tests.Simulation.Runs;
 
-/// <summary>What one client writes down of its answers, for the checkers and for its own next requests.</summary>
+/// <summary>What one client records of its answers, for the checkers and for its own next requests.</summary>
 internal sealed class ClientNotes(SimCluster cluster, SeenHistory history, int number)
 {
     private readonly Dictionary<string, WireRevision> _known = [];
 
     public int Number => number;
 
-    /// <summary>Told of what a read has returned, at that moment.</summary>
+    /// <summary>Is called with each read's result when it arrives.</summary>
     public Action<ObservedRead>? Shown { get; init; }
 
     public ushort PartitionOf(string key) => cluster.PartitionOf(key).Value;
@@ -34,7 +34,8 @@ internal sealed class ClientNotes(SimCluster cluster, SeenHistory history, int n
     public void Add(ObservedPage page) => history.Pages.Add(page);
 
     public void AddReadError(ClientCall call, KvError code, Outcome outcome, string message) => history.ReadErrors.Add(new ObservedReadError(
-        $"client {number}: {call.Type} at n{call.Node} {Checkers.Shown.Span(call.InvokedNs, cluster.World.NowNs)}, {call.TimeoutMs} ms: {code.Name()} {message}", code, outcome, call.InvokedNs, call.TimeoutMs));
+        $"client {number}: {call.Type} at n{call.Node} {Checkers.Shown.Span(call.InvokedNs, cluster.World.NowNs)}, {call.TimeoutMs} ms: "
+            + $"{code.Name()} {message}", code, outcome, call.InvokedNs, call.TimeoutMs));
 
     public void CountGetOfMany() => history.GetsOfMany++;
 

@@ -4,7 +4,7 @@ using KvStore.Core.Storage.Wal;
 namespace KvStore.Tests.Simulation.Runs;
 
 /// <summary>
-/// The batches of which a log says that they are durable. Only damage to one of these has to be found: the end may be torn, and most of
+/// The batches of which a log says that they are durable. Only corruption of one of these has to be found: the end may be torn, and most of
 /// the bytes of a log pad its batches to whole pages.
 /// </summary>
 internal static class DurableBatches

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace KvStore.Tests.Simulation.Runs;
 
-/// <summary>What goes wrong.</summary>
+/// <summary>The kinds of fault.</summary>
 internal enum FaultKind
 {
     /// <summary>Power cut of a node; it starts again at the end.</summary>
@@ -17,7 +17,10 @@ internal enum FaultKind
     /// <summary>The node is killed and started at once, and the power goes off in the middle of its start, <see cref="Fault.Amount"/> calls into it.</summary>
     PowerCutInStart,
 
-    /// <summary>The power goes off just after the node has said something: then it has most to lose. <see cref="Fault.Amount"/> is the type of the Raft message, 0 for any.</summary>
+    /// <summary>
+    /// The power goes off just after the node has sent a Raft message, when it has most to lose. <see cref="Fault.Amount"/> is the type of the Raft message, 0
+    /// for any.
+    /// </summary>
     PowerCutWhenSaid,
 
     /// <summary>The power goes off just after the node has acknowledged a write to its client.</summary>
@@ -41,10 +44,10 @@ internal enum FaultKind
     /// <summary>The node's time runs faster or slower by <see cref="Fault.Amount"/> millionths.</summary>
     Drift,
 
-    /// <summary>A node hears and is heard by nobody.</summary>
+    /// <summary>A node is cut off from all others in both directions.</summary>
     Isolate,
 
-    /// <summary>A node's heartbeats stand still and nobody reaches it; for the rest it works on, and clients reach it.</summary>
+    /// <summary>A node's heartbeats stop and no peer reaches it. The rest of it keeps working, and clients reach it.</summary>
     StuckHeart,
 
     /// <summary>Two groups that do not reach each other: bit n of <see cref="Fault.Amount"/> says in which node n is.</summary>
@@ -53,7 +56,7 @@ internal enum FaultKind
     /// <summary>Two nodes do not reach each other; others reach both.</summary>
     Cut,
 
-    /// <summary>The same, broken and mended every <see cref="Fault.Amount"/> ms.</summary>
+    /// <summary>The same, cut and restored every <see cref="Fault.Amount"/> ms.</summary>
     Flap,
 
     /// <summary>What the first node sends to the other arrives only at the end.</summary>
@@ -74,13 +77,13 @@ internal enum FaultKind
     /// <summary>A node's links carry <see cref="Fault.Amount"/> KiB in a second.</summary>
     Narrow,
 
-    /// <summary>Each piece of work of the node's disk takes <see cref="Fault.Amount"/> ms longer.</summary>
+    /// <summary>Each work item of the node's disk takes <see cref="Fault.Amount"/> ms longer.</summary>
     SlowDisk,
 
     /// <summary>Each sync of the WAL takes <see cref="Fault.Amount"/> ms longer. Reads and flushes are as fast as ever.</summary>
     SlowSync,
 
-    /// <summary>The disk answers nobody until the end.</summary>
+    /// <summary>The disk completes no call until the end.</summary>
     HungDisk,
 
     /// <summary>The disk has <see cref="Fault.Amount"/> KiB left.</summary>
@@ -89,10 +92,10 @@ internal enum FaultKind
     /// <summary>A write fails once, <see cref="Fault.Amount"/> writes from now.</summary>
     WriteError,
 
-    /// <summary>The same of a sync.</summary>
+    /// <summary>The same for a sync.</summary>
     SyncError,
 
-    /// <summary>The same of a read.</summary>
+    /// <summary>The same for a read.</summary>
     ReadError,
 
     /// <summary>Every call fails until the end.</summary>
@@ -106,23 +109,27 @@ internal enum FaultKind
 
     /// <summary>
     /// A bit of the log changes while the node is down, well before the log's end, so what stands behind it shows that it was durable. The
-    /// node must not start any more, because it has forgotten what it told.
+    /// node must not start any more, because it has lost acknowledged state.
     /// </summary>
     LogRot,
 
-    /// <summary>The same of the manifest, or of the file that names it; wherever it changes, the node must not start on less than it had.</summary>
+    /// <summary>The same for the manifest, or of the file that names it; wherever it changes, the node must not start on less than it had.</summary>
     ManifestRot,
 
-    /// <summary>No fault: from now on a partition is to be on three nodes that <see cref="Fault.Amount"/> draws. Each node hears of it at another moment.</summary>
+    /// <summary>
+    /// No fault: from now on a partition is to be on three nodes that <see cref="Fault.Amount"/> draws. Each node learns of it at another moment.
+    /// </summary>
     Move,
 
-    /// <summary>No fault: an operator wants the <see cref="MemberChange"/> that <see cref="Fault.Other"/> names. <see cref="Fault.Amount"/> draws which node.</summary>
+    /// <summary>
+    /// No fault: an operator wants the <see cref="MemberChange"/> that <see cref="Fault.Other"/> names. <see cref="Fault.Amount"/> draws which node.
+    /// </summary>
     ChangeMembers,
 
     /// <summary>A host is to have an empty disk instead of its own. The operator asks the cluster first, while the node is down.</summary>
     BeginRejoin,
 
-    /// <summary>Power cut of a node that plays the <see cref="MovePart"/> that <see cref="Fault.Other"/> names in a move that is under way.</summary>
+    /// <summary>Power cut of a node that plays the <see cref="MovePart"/> that <see cref="Fault.Other"/> names in a move that is in flight.</summary>
     PowerCutInMove,
 }
 
@@ -134,7 +141,7 @@ internal enum FaultKind
 /// <param name="Amount">See <see cref="FaultKind"/>.</param>
 internal readonly record struct Fault(int AtMs, int DurationMs, FaultKind Kind, int Node, int Other = 0, int Amount = 0)
 {
-    /// <summary>What people do on purpose. No promise is weaker because of it.</summary>
+    /// <summary>Whether an operator does it on purpose. Such a change weakens no guarantee.</summary>
     public bool IsPlanned => Kind is FaultKind.Move or FaultKind.ChangeMembers or FaultKind.Flush;
 
     /// <summary>Happens to <see cref="Node"/>.</summary>

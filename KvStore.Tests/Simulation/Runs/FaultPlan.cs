@@ -9,7 +9,7 @@ internal static class FaultPlan
 {
     private static readonly int[] SayWhat = [0, (int)RaftMessageType.Vote, (int)RaftMessageType.VoteReply, (int)RaftMessageType.AppendReply];
 
-    /// <param name="random">Its own, so that the clients' plan stays the same whatever faults there are.</param>
+    /// <param name="random">A separate stream, so that the clients' plan stays the same whatever faults there are.</param>
     /// <param name="nodes">How many there are.</param>
     /// <param name="durationMs">Of the run.</param>
     public static ImmutableArray<Fault> Draw(Prng random, int nodes, int durationMs)
@@ -36,15 +36,16 @@ internal static class FaultPlan
         // With three nodes, every partition stays on all of them.
         var change = nodes > 3 && random.Chance(1, 2) ? FaultKind.Move : FaultKind.ChangeMembers;
 
-        // While people alone do something, nothing may be lost and nobody may notice.
+        // With only operator actions, nothing may be lost and no client may notice.
         if (random.Chance(1, 12)) return [change];
         var kinds = all.Where(kind => kind is not (FaultKind.Move or FaultKind.ChangeMembers) && random.Chance(1, 5)).ToList();
         if (random.Chance(1, 2)) kinds.Add(change);
         else kinds.Remove(FaultKind.PowerCutInMove);
         if (kinds.Count == 0 && random.Chance(9, 10)) kinds.Add(all[random.Next((int)FaultKind.Move)]);
 
-        // One disk that is given up and one that rots may be the last two that have something. And nobody writes into the record what Move wants.
-        if (kinds.Contains(FaultKind.Move) || kinds.Any(kind => kind is FaultKind.BitRot or FaultKind.LogRot or FaultKind.ManifestRot)) kinds.Remove(FaultKind.BeginRejoin);
+        // One disk that is given up and one that rots may be the last two that have something. And a Move is not written to the topology record.
+        if (kinds.Contains(FaultKind.Move) || kinds.Any(kind => kind is FaultKind.BitRot or FaultKind.LogRot or FaultKind.ManifestRot))
+            kinds.Remove(FaultKind.BeginRejoin);
         return kinds;
     }
 
@@ -59,7 +60,8 @@ internal static class FaultPlan
             FaultKind.PowerCutInCall => fault with { Amount = random.Next(1, 200) },
             FaultKind.PowerCutInStart => fault with { Amount = random.Next(1, 120) },
             FaultKind.PowerCutWhenSaid => fault with { Amount = SayWhat[random.Next(SayWhat.Length)] },
-            FaultKind.WallClock => fault with { Node = oneClock ?? node, Amount = (random.Chance(1, 2) ? 1 : -1) * random.Next(1, random.Chance(1, 3) ? 2_000 : 3_600_000) },
+            FaultKind.WallClock =>
+                fault with { Node = oneClock ?? node, Amount = (random.Chance(1, 2) ? 1 : -1) * random.Next(1, random.Chance(1, 3) ? 2_000 : 3_600_000) },
             FaultKind.Drift => fault with { Amount = random.Next(2_000) - 1_000 },
             FaultKind.Cut or FaultKind.OneWay => fault with { Other = other },
             FaultKind.Flap => fault with { Other = other, DurationMs = random.Next(2_000, 20_000), Amount = random.Next(200, 2_000) },
@@ -78,7 +80,8 @@ internal static class FaultPlan
             FaultKind.SyncError => fault with { Amount = random.Next(1, 100) },
             FaultKind.ReadError => fault with { Amount = random.Next(1, 50) },
 
-            FaultKind.Move or FaultKind.BeginRejoin => fault with { DurationMs = kind == FaultKind.Move ? 0 : fault.DurationMs, Amount = random.Next(int.MaxValue) },
+            FaultKind.Move or FaultKind.BeginRejoin =>
+                fault with { DurationMs = kind == FaultKind.Move ? 0 : fault.DurationMs, Amount = random.Next(int.MaxValue) },
             FaultKind.ChangeMembers => fault with { Node = rotten, DurationMs = 0, Other = 1 + random.Next(5), Amount = random.Next(int.MaxValue) },
             FaultKind.PowerCutInMove => fault with { Node = rotten, Other = 1 + random.Next(4), Amount = random.Next(int.MaxValue) },
 

@@ -55,5 +55,5 @@ internal sealed class FaultPlanTests
     [TestCase("1:2:3")]
     [TestCase("all")]
     [TestCase("")]
-    public void What_is_no_choice_is_refused(string text) => FaultChoice.TryApply(Scenario.Draw(3, DurationMs).Faults, text, out _).ShouldBeFalse();
+    public void An_invalid_choice_is_refused(string text) => FaultChoice.TryApply(Scenario.Draw(3, DurationMs).Faults, text, out _).ShouldBeFalse();
 }

@@ -13,7 +13,7 @@ internal enum MemberChange
     /// <summary>A member gets another weight.</summary>
     Rebalance = 4,
 
-    /// <summary>Ends a change that is under way.</summary>
+    /// <summary>Ends a change in progress.</summary>
     Cancel = 5,
 }
 

@@ -3,10 +3,10 @@ using KvStore.Core.Raft;
 
 namespace KvStore.Tests.Simulation.Runs;
 
-/// <summary>Who plays a part in the moves that are under way.</summary>
+/// <summary>Finds the nodes that play a part in the moves in progress.</summary>
 internal static class MovingNodes
 {
-    /// <summary>A node that plays this part in some partition; null if nobody does.</summary>
+    /// <summary>A node that plays this part in some partition; null if there is none.</summary>
     public static int? Find(SimCluster cluster, MovePart part, Prng random)
     {
         var partitions = part == MovePart.Steward
@@ -23,7 +23,8 @@ internal static class MovingNodes
         return part switch
         {
             MovePart.Source => holders.Select(node => node.Self).Except(wanted),
-            MovePart.Target => wanted.Where(node => !holders.Exists(holder => holder.Self == node && holder.StatusOf(partition)!.Read().Role is not RaftRole.Learner)),
+            MovePart.Target =>
+                wanted.Where(node => !holders.Exists(holder => holder.Self == node && holder.StatusOf(partition)!.Read().Role is not RaftRole.Learner)),
             _ => holders.Where(node => node.StatusOf(partition)!.Read().Role == RaftRole.Leader).Select(node => node.Self),
         };
     }

@@ -85,7 +85,8 @@ internal sealed class NetworkFaults
     {
         if (type is not (PeerFrame.Raft or PeerFrame.Fragment or PeerFrame.FragmentAck)) return 0;
         foreach (var active in _active)
-            if (active.Fault.Kind == FaultKind.Repeat && _cluster.World.Random.Chance(1, active.Fault.Amount)) return _cluster.World.Random.Next(1, 400) * NsPerMs;
+            if (active.Fault.Kind == FaultKind.Repeat && _cluster.World.Random.Chance(1, active.Fault.Amount))
+                return _cluster.World.Random.Next(1, 400) * NsPerMs;
         return 0;
     }
 
@@ -111,7 +112,8 @@ internal sealed class NetworkFaults
     private long BytesPerSecond(NodeId from, NodeId to)
     {
         foreach (var active in _active)
-            if (active.Fault.Kind == FaultKind.Narrow && (active.Fault.Node == from.Value || active.Fault.Node == to.Value)) return (long)active.Fault.Amount << 10;
+            if (active.Fault.Kind == FaultKind.Narrow && (active.Fault.Node == from.Value || active.Fault.Node == to.Value))
+                return (long)active.Fault.Amount << 10;
         return 0;
     }
 

@@ -70,7 +70,8 @@ internal sealed class RequestDraw(Scenario scenario, ClientNotes notes, Prng ran
         var id = writes[0].IsStrong && random.Chance(1, 2) ? IdFor(writes[0]) : default;
         using var body = new FrameBuffer();
         WriteRequest.Encode(body, writes[0].Mode, writes.Select(w => new WriteOperation(
-            w.Value is null ? WriteKind.Delete : WriteKind.Put, Encoding.UTF8.GetBytes(w.Key), w.Value is null ? default(ReadOnlyMemory<byte>) : Padded(w.Value), w.TtlMs, w.Condition)).ToArray(), perPartition, id.Encoded.Span);
+            w.Value is null ? WriteKind.Delete : WriteKind.Put, Encoding.UTF8.GetBytes(w.Key),
+            w.Value is null ? default(ReadOnlyMemory<byte>) : Padded(w.Value), w.TtlMs, w.Condition)).ToArray(), perPartition, id.Encoded.Span);
         return new WriteCall(notes, writes, isBatch) { Body = body.Written.ToArray(), IsRepeatable = !id.IsNone && !perPartition };
     }
 
@@ -79,7 +80,8 @@ internal sealed class RequestDraw(Scenario scenario, ClientNotes notes, Prng ran
     {
         var nowMs = notes.ClusterTimeMs;
         if (nowMs == 0 || (write.Value is not null && random.Chance(1, 20))) return _lastId;
-        return _lastId = IdempotencyId.Of(nowMs + (ulong)(random.Chance(1, 4) ? random.Next(100, 3_000) : 60_000), Encoding.UTF8.GetBytes($"c{notes.Number}.{++_asked}"));
+        return _lastId =
+            IdempotencyId.Of(nowMs + (ulong)(random.Chance(1, 4) ? random.Next(100, 3_000) : 60_000), Encoding.UTF8.GetBytes($"c{notes.Number}.{++_asked}"));
     }
 
     /// <summary>
@@ -90,7 +92,8 @@ internal sealed class RequestDraw(Scenario scenario, ClientNotes notes, Prng ran
     {
         var first = random.Next(scenario.Keys);
         var all = Enumerable.Range(0, scenario.Keys)
-            .SelectMany(i => (mode == WriteMode.Fast ? "m" : Classes).Select(c => string.Create(CultureInfo.InvariantCulture, $"{c}{(first + i) % scenario.Keys}"))).ToList();
+            .SelectMany(i => (mode == WriteMode.Fast ? "m" : Classes)
+            .Select(c => string.Create(CultureInfo.InvariantCulture, $"{c}{(first + i) % scenario.Keys}"))).ToList();
 
         // Few keys may be written fast, and of some partitions only one.
         if (mode == WriteMode.Fast) key = all.GroupBy(notes.PartitionOf).FirstOrDefault(g => g.Count() > 1)?.First() ?? key;
@@ -115,10 +118,12 @@ internal sealed class RequestDraw(Scenario scenario, ClientNotes notes, Prng ran
     private ScanCall Scan(ReadConsistency consistency, string prefix)
     {
         var limit = random.Chance(1, 2) ? 1_000u : (uint)random.Next(1, MaxInShortPage + 1);
-        return ScanCall.Of(notes, new ScanRequest { Consistency = consistency, Prefix = Encoding.UTF8.GetBytes(prefix), LimitRecords = limit, LimitBytes = 1 << 20 }, scenario.Keys);
+        return ScanCall.Of(notes,
+            new ScanRequest { Consistency = consistency, Prefix = Encoding.UTF8.GetBytes(prefix), LimitRecords = limit, LimitBytes = 1 << 20 }, scenario.Keys);
     }
 
-    private ObservedWrite Put(string key, WriteMode mode, WriteCondition condition, ulong ttlMs) => Asked(key, $"c{notes.Number}.{++_asked}", mode, condition, ttlMs);
+    private ObservedWrite Put(string key, WriteMode mode, WriteCondition condition, ulong ttlMs) =>
+        Asked(key, $"c{notes.Number}.{++_asked}", mode, condition, ttlMs);
 
     private ObservedWrite Asked(string key, string? value, WriteMode mode, WriteCondition condition, ulong ttlMs) => new()
     {

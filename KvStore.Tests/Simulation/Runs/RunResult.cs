@@ -1,7 +1,7 @@
 namespace KvStore.Tests.Simulation.Runs;
 
-/// <summary>A promise that was broken.</summary>
-/// <param name="Check">By whose judgement.</param>
+/// <summary>A violated guarantee.</summary>
+/// <param name="Check">The name of the check that failed.</param>
 internal readonly record struct Violation(string Check, string Text);
 
 /// <summary>What came of a run.</summary>
@@ -17,9 +17,10 @@ internal readonly record struct Violation(string Check, string Text);
 /// <param name="Timeline">Faults and what the nodes logged.</param>
 internal sealed record RunResult(
     Scenario Scenario, IReadOnlyList<Violation> Violations, ulong FinalDraw, ulong StateHash, ulong Steps, int Applied, int NotApplied, int Unknown,
-    int Reads, int Batches, int RefusedBatches, int FastBatches, int GetsOfMany, int LaterPages, int CutFastWrites, IReadOnlyDictionary<FaultKind, int> Faults, IReadOnlyList<string> Timeline)
+    int Reads, int Batches, int RefusedBatches, int FastBatches, int GetsOfMany, int LaterPages, int CutFastWrites, IReadOnlyDictionary<FaultKind, int> Faults,
+    IReadOnlyList<string> Timeline)
 {
-    /// <summary>Pieces of large frames that arrived.</summary>
+    /// <summary>The number of fragments of large frames that arrived.</summary>
     public long Fragments { get; init; }
 
     /// <summary>Fast writes that were taken without a primary.</summary>

@@ -24,7 +24,7 @@ internal sealed record Scenario
 
     public required NodeOptions Options { get; init; }
 
-    /// <summary>The floors rise during the run.</summary>
+    /// <summary>The GC horizons rise during the run.</summary>
     public bool DropsDead => Options.GcHorizonIntervalMs < DurationMs;
 
     public required long MinDelayNs { get; init; }
@@ -58,7 +58,7 @@ internal sealed record Scenario
     }
 
     /// <param name="seed">Everything follows from it.</param>
-    /// <param name="durationMs">How long clients and faults go on, in simulated time.</param>
+    /// <param name="durationMs">How long clients and faults continue, in simulated time.</param>
     /// <param name="only">Which of the faults are left, see <see cref="FaultChoice"/>; null for all.</param>
     /// <exception cref="FormatException"><paramref name="only"/> does not fit the plan.</exception>
     public static Scenario Draw(ulong seed, int durationMs, string? only)
@@ -71,7 +71,7 @@ internal sealed record Scenario
     }
 
     /// <param name="seed">Everything follows from it.</param>
-    /// <param name="durationMs">How long clients and faults go on, in simulated time.</param>
+    /// <param name="durationMs">How long clients and faults continue, in simulated time.</param>
     public static Scenario Draw(ulong seed, int durationMs)
     {
         var random = new Prng(seed);
@@ -106,10 +106,10 @@ internal sealed record Scenario
 
         ScrubIntervalMs = random.Next(1_000, 60_000),
 
-        // So small that values of a few kilobytes go in pieces.
+        // So small that values of a few kilobytes go in fragments.
         MaxAppendBytes = random.Chance(1, 2) ? 2 << 10 : 256 << 10,
 
-        // In small steps, so that others get their turn while a flush or a merge is half done.
+        // In small steps, so that other work runs while a flush or a merge is half done.
         Storage = new StorageOptions
         {
             StepBytes = 1 << (10 + random.Next(8)),
@@ -120,7 +120,7 @@ internal sealed record Scenario
         },
     };
 
-    /// <summary>In half of the scenarios, floors rise all the time, and nodes are soon away for too long.</summary>
+    /// <summary>In half of the scenarios, GC horizons rise all the time, and nodes are soon away for too long.</summary>
     private static NodeOptions WithGcHorizons(NodeOptions options, Prng random) =>
         random.Chance(1, 2) ? options : options with { GcHorizonIntervalMs = random.Next(300, 5_000), TombstoneMs = random.Next(1_000, 60_000) };
 
@@ -128,7 +128,7 @@ internal sealed record Scenario
     {
         var chosen = Enum.GetValues<Operation>().Where(_ => random.Chance(3, 5)).ToList();
 
-        // Without writes that everybody waits for, and reads that must see them, little can go wrong.
+        // Without strong writes and quorum reads, little can go wrong.
         foreach (var needed in (Operation[])[Operation.StrongPut, Operation.QuorumGet])
             if (!chosen.Contains(needed)) chosen.Add(needed);
         return [.. chosen];

@@ -22,7 +22,7 @@ internal sealed class SeenHistory
     /// <param name="replicas">What they hold in the end.</param>
     /// <param name="clockErrorMs">See <see cref="ObservedHistory.ClockErrorMs"/>.</param>
     /// <param name="dropsDead">See <see cref="ObservedHistory.DropsDead"/>.</param>
-    /// <param name="starts">When each process of a node began; empty where nobody knows.</param>
+    /// <param name="starts">When each process of a node began; empty if that is unknown.</param>
     /// <param name="absences">See <see cref="ObservedHistory.Absences"/>.</param>
     public ObservedHistory With(
         IReadOnlyList<ReplicaContent> replicas, long? clockErrorMs, IReadOnlyList<(ushort Node, long AtNs)> starts, bool isFaultless = false,

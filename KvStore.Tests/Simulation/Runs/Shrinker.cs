@@ -5,7 +5,7 @@ namespace KvStore.Tests.Simulation.Runs;
 /// <summary>
 /// Makes a failing run smaller: leaves faults out, halves first, then one by one, ends the run sooner, and the faults that are left, too, as
 /// long as the same check still fails (delta debugging: Zeller and Hildebrandt, TSE 2002). The clients' choices do not depend on the
-/// faults, but what happens to them does: a smaller run may break the promise in another way.
+/// faults, but what happens to them does: a smaller run may fail the check in another way.
 /// </summary>
 /// <param name="run">Runs a scenario.</param>
 internal sealed class Shrinker(Func<Scenario, RunResult> run)

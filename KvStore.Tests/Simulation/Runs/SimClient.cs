@@ -29,10 +29,10 @@ internal sealed class SimClient(SimCluster cluster, Scenario scenario, ClientNot
 
     public bool IsIdle => _call is null;
 
-    /// <summary>One in three does not wait: what is asked while leadership changes would else be what a few clients had under way.</summary>
+    /// <summary>One in three does not wait: what is asked while leadership changes would else be what a few clients had in flight.</summary>
     private bool IsHasty => notes.Number % 3 == 0;
 
-    /// <summary>Told of the node that has acknowledged a write.</summary>
+    /// <summary>Is called with the node that has acknowledged a write.</summary>
     public Action<int>? Acknowledged { get; init; }
 
     public void Start() => Think();

@@ -6,11 +6,13 @@ namespace KvStore.Tests.Simulation.Runs;
 
 /// <summary>
 /// `simulate --seeds N [--first S] [--seconds T] [--threads K] [--timeline] [--shrink] [--fingerprints] [--only FAULTS] [--stop]`: runs seeds, on all
-/// processors, and tells which broke a promise and how each can be run again. `simulate --planted [NAME,...]`: the same with bugs planted, which must be found.
+/// processors, and tells which failed a check and how each can be run again. `simulate --planted [NAME,...]`: the same with bugs planted, which must be found.
 /// </summary>
 internal static class SimulateCommand
 {
-    private const string Usage = "usage: simulate [--seeds N] [--first S] [--seconds T] [--threads K] [--timeline] [--shrink] [--fingerprints] [--only FAULTS] [--stop] [--planted [NAME,...]]";
+    private const string Usage =
+        "usage: simulate [--seeds N] [--first S] [--seconds T] [--threads K] [--timeline] [--shrink] [--fingerprints] [--only FAULTS] [--stop] [--planted "
+        + "[NAME,...]]";
 
     public static int Run(ReadOnlySpan<string> arguments)
     {
@@ -45,7 +47,9 @@ internal static class SimulateCommand
             tally.Add(result);
             if (options.Fingerprints) Console.WriteLine(result.Fingerprint);
             if (!result.IsClean || options.Timeline) Report(result, options);
-            else if (tally.Runs % 100 == 0) Console.Error.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{tally.Runs} runs, {tally.Failed} failed, {watch.Elapsed.TotalSeconds:F0} s"));
+            else if (tally.Runs % 100 == 0)
+                Console.Error.WriteLine(
+                    string.Create(CultureInfo.InvariantCulture, $"{tally.Runs} runs, {tally.Failed} failed, {watch.Elapsed.TotalSeconds:F0} s"));
             return !options.Stop || result.IsClean;
         }, options.Only);
         Console.WriteLine(tally.Text(options.Seconds, watch.Elapsed));
@@ -73,7 +77,8 @@ internal static class SimulateCommand
     public static string Describe(RunResult result, bool timeline)
     {
         var seed = result.Scenario.Seed;
-        var lines = result.Violations.Select(v => $"seed {seed}: {v.Check}: {v.Text}").Append($"seed {seed} FAILED; again: {CommandFor(result.Scenario)} --timeline");
+        var lines = result.Violations.Select(v => $"seed {seed}: {v.Check}: {v.Text}")
+            .Append($"seed {seed} FAILED; again: {CommandFor(result.Scenario)} --timeline");
         return string.Join('\n', timeline ? lines.Concat(result.Timeline.Select(line => "    " + line)) : lines);
     }
 

@@ -56,7 +56,8 @@ internal sealed record SimulateOptions
                     "--stop" => options with { Stop = true },
                     _ => options with { Planted = true },
                 };
-                if (name == "--planted" && i + 1 < arguments.Length && !arguments[i + 1].StartsWith('-')) options = options with { PlantedNames = arguments[++i].Split(',') };
+                if (name == "--planted" && i + 1 < arguments.Length && !arguments[i + 1].StartsWith('-'))
+                    options = options with { PlantedNames = arguments[++i].Split(',') };
                 continue;
             }
 
@@ -67,7 +68,8 @@ internal sealed record SimulateOptions
             }
 
             if (name is not ("--seeds" or "--first" or "--seconds" or "--threads")) return $"{name} is no option";
-            if (i + 1 == arguments.Length || !ulong.TryParse(arguments[++i], NumberStyles.None, CultureInfo.InvariantCulture, out var number)) return $"{name} wants a number";
+            if (i + 1 == arguments.Length || !ulong.TryParse(arguments[++i], NumberStyles.None, CultureInfo.InvariantCulture, out var number))
+                return $"{name} wants a number";
             if (name != "--first" && number is 0 or > 1_000_000) return $"{name} must be from 1 to 1000000";
             options = name switch
             {

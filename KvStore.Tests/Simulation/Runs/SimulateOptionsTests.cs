@@ -9,7 +9,8 @@ internal sealed class SimulateOptionsTests
     [Test]
     public void Every_option_is_understood()
     {
-        SimulateOptions.TryParse(["--seeds", "7", "--first", "3", "--seconds", "9", "--threads", "2", "--timeline", "--stop", "--planted", "vote-twice,wal-not-synced"], out var options).ShouldBeNull();
+        SimulateOptions.TryParse(["--seeds", "7", "--first", "3", "--seconds", "9", "--threads", "2", "--timeline", "--stop", "--planted",
+            "vote-twice,wal-not-synced"], out var options).ShouldBeNull();
         (options.Seeds, options.First, options.Seconds, options.Threads, options.Timeline, options.Stop).ShouldBe((7, 3ul, 9, 2, true, true));
         options.Planted.ShouldBeTrue();
         options.PlantedNames.ShouldBe(["vote-twice", "wal-not-synced"]);
@@ -35,5 +36,5 @@ internal sealed class SimulateOptionsTests
     [TestCase("--seeds", "many")]
     [TestCase("--forever")]
     [TestCase("5")]
-    public void What_is_no_option_is_refused(params string[] args) => SimulateOptions.TryParse(args, out _).ShouldNotBeNull().ShouldContain(args[0]);
+    public void An_unknown_option_is_refused(params string[] args) => SimulateOptions.TryParse(args, out _).ShouldNotBeNull().ShouldContain(args[0]);
 }

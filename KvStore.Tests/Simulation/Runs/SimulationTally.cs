@@ -67,7 +67,7 @@ internal sealed class SimulationTally
         if (_cut == 0) yield return "no fast write cut";
         if (_detached < Runs) yield return $"only {_detached} writes taken without a primary";
         if (_conflicts == 0 || _merged == _conflicts) yield return $"{_merged} writes merged, {_conflicts} of them in conflict";
-        if (_fragments < 100L * Runs) yield return $"only {_fragments} pieces of large frames";
+        if (_fragments < 100L * Runs) yield return $"only {_fragments} fragments of large frames";
         foreach (var kind in Enum.GetValues<FaultKind>())
             if (!_faults.ContainsKey(kind)) yield return $"no {kind}";
     }
@@ -75,8 +75,14 @@ internal sealed class SimulationTally
     public string Text(int seconds, TimeSpan elapsed)
     {
         var text = new StringBuilder();
-        text.AppendLine(CultureInfo.InvariantCulture, $"{Runs} runs of {seconds} s in {elapsed.TotalSeconds:F1} s: {Runs * seconds / elapsed.TotalSeconds:F0} times as fast as real time, {_steps} events");
-        text.AppendLine(CultureInfo.InvariantCulture, $"writes: {_applied} applied, {_notApplied} not applied, {_unknown} unknown, {_toldLater} told by a repeat; {_batches} batches applied, {_fastBatches} of them fast, {_refusedBatches} refused by a condition; {_cut} fast ones acknowledged and cut, {_detached} taken without a primary, {_merged} merged, {_conflicts} of them in conflict; reads: {_reads}, {_getsOfMany} gets of several keys, {_laterPages} pages after a first one; {_fragments} pieces of large frames");
+        text.AppendLine(CultureInfo.InvariantCulture,
+            $"{Runs} runs of {seconds} s in {elapsed.TotalSeconds:F1} s: {Runs * seconds / elapsed.TotalSeconds:F0} times as fast as real time, "
+            + $"{_steps} events");
+        text.AppendLine(CultureInfo.InvariantCulture,
+            $"writes: {_applied} applied, {_notApplied} not applied, {_unknown} unknown, {_toldLater} told by a repeat; "
+            + $"{_batches} batches applied, {_fastBatches} of them fast, {_refusedBatches} refused by a condition; "
+            + $"{_cut} fast ones acknowledged and cut, {_detached} taken without a primary, {_merged} merged, {_conflicts} of them in conflict; reads: "
+            + $"{_reads}, {_getsOfMany} gets of several keys, {_laterPages} pages after a first one; {_fragments} fragments of large frames");
         text.Append(CultureInfo.InvariantCulture, $"faults: {string.Join(", ", _faults.Select(f => $"{f.Key} {f.Value}"))}");
         return text.ToString();
     }

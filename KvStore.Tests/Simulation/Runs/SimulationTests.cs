@@ -18,7 +18,7 @@ internal sealed class SimulationTests
 
     [Test]
     [Slow]
-    public void Keeps_every_promise()
+    public void Keeps_every_guarantee()
     {
         var watch = Stopwatch.StartNew();
         var tally = new SimulationTally();
@@ -36,12 +36,12 @@ internal sealed class SimulationTests
 
     /// <summary>A sample for the short tier. It skips the first three seeds, which cost more than the next twenty together.</summary>
     [Test]
-    public void Keeps_every_promise_in_short_runs() => FailuresOf(first: 4, seeds: 10, durationMs: 20_000).ShouldBeEmpty();
+    public void Keeps_every_guarantee_in_short_runs() => FailuresOf(first: 4, seeds: 10, durationMs: 20_000).ShouldBeEmpty();
 
-    /// <summary>Then a read without any option shows whatever was acknowledged before, whoever is asked: see the check of staleness.</summary>
+    /// <summary>Then a read without any option shows whatever was acknowledged before, through any node: see the check of staleness.</summary>
     [Test]
     [Slow]
-    public void Keeps_every_promise_while_nothing_is_wrong() => FailuresOf(first: 1, seeds: 25, durationMs: 15_000, FaultChoice.None).ShouldBeEmpty();
+    public void Keeps_every_guarantee_while_nothing_is_wrong() => FailuresOf(first: 1, seeds: 25, durationMs: 15_000, FaultChoice.None).ShouldBeEmpty();
 
     [Test]
     [Slow]

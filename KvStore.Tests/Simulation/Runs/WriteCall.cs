@@ -4,11 +4,11 @@ using KvStore.Tests.Simulation.Checkers;
 
 namespace KvStore.Tests.Simulation.Runs;
 
-/// <summary>A write, or a batch of several to one partition. One with an idempotency id is sent until somebody says what became of it.</summary>
+/// <summary>A write, or a batch of several to one partition. One with an idempotency id is sent until a node reports its outcome.</summary>
 /// <param name="notes">Get one line for each key.</param>
 /// <param name="writes">Of the request.</param>
 /// <param name="isBatch">It was drawn as one.</param>
-/// <param name="first">The first attempt, after which nobody knew. Null: this is it.</param>
+/// <param name="first">The first attempt, whose outcome was unknown. Null if this is the first attempt.</param>
 internal sealed class WriteCall(ClientNotes notes, IReadOnlyList<ObservedWrite> writes, bool isBatch, WriteCall? first = null) : ClientCall
 {
     private const int MaxAttempts = 12;
@@ -56,7 +56,9 @@ internal sealed class WriteCall(ClientNotes notes, IReadOnlyList<ObservedWrite> 
         Error = error.Code,
 
         // The revision that a failed condition names is that of the record of which it did not hold.
-        Revision = error.Code == KvError.ConditionFailed && !(isBatch && write.Condition.Kind == ConditionKind.None) && error.CurrentRevision is { } met ? met : WireRevision.None,
+        Revision = error.Code == KvError.ConditionFailed && !(isBatch && write.Condition.Kind == ConditionKind.None) && error.CurrentRevision is { } met
+            ? met
+            : WireRevision.None,
     };
 
     private static ObservedWrite Ended(ObservedWrite write, in WriteResult result, long nowNs) => write with
