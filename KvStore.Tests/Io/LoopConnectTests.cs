@@ -33,7 +33,7 @@ public sealed class LoopConnectTests
     }
 
     [Test]
-    public async Task Nobody_listens_there()
+    public async Task Connecting_to_a_closed_port_fails()
     {
         using var closed = new TcpListener(IPAddress.Loopback, 0);
         closed.Start();

@@ -56,7 +56,7 @@ internal sealed class RaftReplica
     public Action<string> Trace { get; set; } = static _ => { };
 
     /// <summary>The number of entries that the replica accepts from one message.</summary>
-    public int Room { get; set; } = int.MaxValue;
+    public int Capacity { get; set; } = int.MaxValue;
 
     public LogIndex LastIndex => _logStart + (ulong)_log.Count;
 
@@ -87,7 +87,7 @@ internal sealed class RaftReplica
 
         var metas = new EntryMeta[packet.Entries.Length];
         for (var i = 0; i < metas.Length; i++) metas[i] = packet.Entries[i].Meta;
-        var decision = Node.Step(packet.Message, metas, nowMs, Room);
+        var decision = Node.Step(packet.Message, metas, nowMs, Capacity);
         if (!decision.Accepted) return;
         if (decision.TruncateFrom is { } cut)
         {

@@ -74,7 +74,7 @@ internal sealed class RaftScript
             case "transfer": Say(names[0], $"{Get(names[0]).Node.TransferLeadership(Id(names[1]), _nowMs)}"); break;
             case "forbid-leading": Get(names[0]).Node.ForbidLeading(_nowMs); break;
             case "allow-leading": Get(names[0]).Node.AllowLeading(); break;
-            case "room": Get(names[0]).Room = int.Parse(names[1]); break;
+            case "room": Get(names[0]).Capacity = int.Parse(names[1]); break;
             case "sync-delay": Get(names[0]).Node.SyncDelayMs = int.Parse(names[1]); break;
             case "report-room": Get(names[0]).Node.ReportCapacity(); break;
             case "check-quorum": Get(names[0]).Node.CheckQuorum([.. names[1..].Select(Id)], _nowMs); break;

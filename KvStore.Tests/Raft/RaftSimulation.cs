@@ -8,7 +8,7 @@ namespace KvStore.Tests.Raft;
 /// <summary>
 /// A group under random faults from one seed: messages lost, reordered, repeated and cut off; disks that lag and report late; crashes
 /// that forget what was not durable; compaction, snapshots, transfers and, if asked for, changes of membership. After every step the
-/// promises of Raft (paper, figure 3) are checked; in the end the faults stop and the group has to become idle.
+/// safety properties of Raft (paper, figure 3) are checked; in the end the faults stop and the group has to become idle.
 /// </summary>
 internal class RaftSimulation
 {
@@ -68,7 +68,7 @@ internal class RaftSimulation
     public void Heal()
     {
         _cut.Clear();
-        foreach (var replica in Replicas) replica.Room = int.MaxValue;
+        foreach (var replica in Replicas) replica.Capacity = int.MaxValue;
 
         // If it is the only voter, no other replica can.
         if (_membership || Replicas.Count == 1 || Random.Chance(1, 2)) _mayNotLead?.Node.AllowLeading();
@@ -87,7 +87,7 @@ internal class RaftSimulation
 
         throw new InvalidOperationException(
             "the group did not become idle: "
-            + $"{_network.Count} under way, marker {marker} {_invariants.IsApplied(marker.Payload)}, due {Leader()?.Node.NextDeadlineMs} at {_nowMs}; "
+            + $"{_network.Count} in flight, marker {marker} {_invariants.IsApplied(marker.Payload)}, due {Leader()?.Node.NextDeadlineMs} at {_nowMs}; "
             + string.Join("; ", Replicas.Select(Describe)));
     }
 
@@ -144,8 +144,8 @@ internal class RaftSimulation
 
     private void SetCapacity(RaftReplica replica)
     {
-        replica.Room = Random.Chance(1, 2) ? int.MaxValue : Random.Next(3);
-        if (replica.Room > 0) replica.Node.ReportCapacity();
+        replica.Capacity = Random.Chance(1, 2) ? int.MaxValue : Random.Next(3);
+        if (replica.Capacity > 0) replica.Node.ReportCapacity();
     }
 
     /// <summary>At most one replica may not lead at a time, as after corruption.</summary>

@@ -15,7 +15,7 @@ public sealed class ChangeTests
     public void A_node_joins_and_gets_its_share()
     {
         var three = Form(3);
-        var joined = Change.Apply(three, new ChangeRequest.Join(Newcomer("n4") with { Zone = "b", Weight = 2 }), AllIsWell);
+        var joined = Change.Apply(three, new ChangeRequest.Join(NewNode("n4") with { Zone = "b", Weight = 2 }), AllIsWell);
         joined.Topology.Version.ShouldBe(2UL);
         joined.Topology.Members[3].ShouldBe(new ClusterMember
         {
@@ -34,7 +34,7 @@ public sealed class ChangeTests
         joined.Topology.Operations.ShouldBe([joined.Operation!]);
 
         // The answer was lost, and it asks again.
-        var again = Change.Apply(joined.Topology, new ChangeRequest.Join(Newcomer("n4")), AllIsWell);
+        var again = Change.Apply(joined.Topology, new ChangeRequest.Join(NewNode("n4")), AllIsWell);
         again.ShouldBe(new ChangeResult(joined.Topology, joined.Operation));
     }
 
@@ -96,13 +96,13 @@ public sealed class ChangeTests
             TombstoneMs = 200_000 };
         var retired = Change.Finish(Change.Apply(four, new ChangeRequest.Retire("n2"), isAway).Topology, isAway);
         retired.Former.ShouldBe([new FormerMember(2, "n2", 10_000)]);
-        var renewed = Change.Apply(retired, new ChangeRequest.Replace("n3", new NewMember("n3", "10.0.0.3:7400", 77)), isAway with { Down = [] }).Topology;
-        renewed.Former.ShouldBe([.. retired.Former, new FormerMember(3, "n3", 100_000)]);
+        var rejoined = Change.Apply(retired, new ChangeRequest.Replace("n3", new NewMember("n3", "10.0.0.3:7400", 77)), isAway with { Down = [] }).Topology;
+        rejoined.Former.ShouldBe([.. retired.Former, new FormerMember(3, "n3", 100_000)]);
 
         // It hands its writes over, or an operator declares that it never returns.
-        Change.Apply(renewed, new ChangeRequest.Forget(3), isAway).Topology.Former.ShouldBe(retired.Former);
-        Change.Apply(renewed, new ChangeRequest.Forget(9), isAway).Topology.ShouldBeSameAs(renewed);
-        Refused(renewed, new ChangeRequest.Forget(1), isAway).ShouldBe("n1 is a member, and only removed nodes can be forgotten");
+        Change.Apply(rejoined, new ChangeRequest.Forget(3), isAway).Topology.Former.ShouldBe(retired.Former);
+        Change.Apply(rejoined, new ChangeRequest.Forget(9), isAway).Topology.ShouldBeSameAs(rejoined);
+        Refused(rejoined, new ChangeRequest.Forget(1), isAway).ShouldBe("n1 is a member, and only removed nodes can be forgotten");
 
         Change.Finish(retired, isAway with { NowMs = 209_999 }).ShouldBeSameAs(retired);
         Change.Finish(retired, isAway with { NowMs = 210_000 }).Former.ShouldBeEmpty();
@@ -112,13 +112,13 @@ public sealed class ChangeTests
     public void A_replacement_takes_the_replicas_of_the_old_node()
     {
         var four = Form(4);
-        var replaced = Change.Apply(four, new ChangeRequest.Replace("n3", Newcomer("n5")), AllIsWell);
+        var replaced = Change.Apply(four, new ChangeRequest.Replace("n3", NewNode("n5")), AllIsWell);
         replaced.Topology.Wanted.Nodes.ToArray().ShouldBe(four.Wanted.Nodes.ToArray().Select(node => node.Value == 3 ? new NodeId(5) : node));
         replaced.Topology.Find(new NodeId(3))!.State.ShouldBe(MemberState.Leaving);
         replaced.Operation!.Title.ShouldBe("n5 replaces n3");
         var ended = Change.Finish(replaced.Topology, AllIsWell with { Empty = [new NodeId(3)] });
         ended.Operations[0].Result.ShouldBe(OperationResult.Done);
-        Change.Apply(ended, new ChangeRequest.Replace("n3", Newcomer("n6")) { IsPlan = true }, AllIsWell)
+        Change.Apply(ended, new ChangeRequest.Replace("n3", NewNode("n6")) { IsPlan = true }, AllIsWell)
             .ShouldBe(new ChangeResult(ended, ended.Operations[0]), "it is done already");
     }
 
@@ -126,8 +126,8 @@ public sealed class ChangeTests
     [Test]
     public void An_operation_does_not_wait_for_nodes_that_it_is_not_about()
     {
-        var five = Change.Apply(Form(4), new ChangeRequest.Join(Newcomer("n5")), AllIsWell).Topology;
-        var six = Change.Apply(five, new ChangeRequest.Join(Newcomer("n6")), AllIsWell).Topology;
+        var five = Change.Apply(Form(4), new ChangeRequest.Join(NewNode("n5")), AllIsWell).Topology;
+        var six = Change.Apply(five, new ChangeRequest.Join(NewNode("n6")), AllIsWell).Topology;
         var topology = Change.Apply(six, new ChangeRequest.Leave("n1"), AllIsWell).Topology;
         Change.Finish(topology, Without(topology, 5, 6)).ShouldBeSameAs(topology);
         Change.Finish(topology, Without(topology, 6) with { Empty = [new NodeId(1)], Unreported = new HashSet<PartitionId> { new(0) } })
@@ -146,7 +146,7 @@ public sealed class ChangeTests
         var four = Form(4);
         var leaving = Change.Apply(four, new ChangeRequest.Leave("n3"), AllIsWell).Topology;
         var half = Moving(four, from: Partitions / 2);
-        var replaced = Change.Apply(leaving, new ChangeRequest.Replace("n3", Newcomer("n5")), half);
+        var replaced = Change.Apply(leaving, new ChangeRequest.Replace("n3", NewNode("n5")), half);
         for (ushort i = 0; i < Partitions; i++)
         {
             var (before, now, then) = (NodesOf(four, i), NodesOf(leaving, i), NodesOf(replaced.Topology, i));
@@ -192,7 +192,7 @@ public sealed class ChangeTests
         var replaced = Change.Apply(largest, new ChangeRequest.Replace("n7", new NewMember("n7", "10.0.0.7:7400", 77)), AllIsWell).Topology;
         replaced.Members.Length.ShouldBe(Topology.MaxMembers);
         Reread(replaced).ShouldBe(replaced.Encode());
-        Refused(largest, new ChangeRequest.Replace("n7", Newcomer("n101")), AllIsWell)
+        Refused(largest, new ChangeRequest.Replace("n7", NewNode("n101")), AllIsWell)
             .ShouldContain("100 members", Case.Sensitive, "the old one stays until its data is copied");
     }
 
@@ -209,18 +209,18 @@ public sealed class ChangeTests
     public void A_node_has_one_successor_at_a_time()
     {
         var four = Form(4);
-        var replaced = Change.Apply(four, new ChangeRequest.Replace("n3", Newcomer("n5")), AllIsWell).Topology;
-        Refused(replaced, new ChangeRequest.Replace("n3", Newcomer("n6")), AllIsWell)
+        var replaced = Change.Apply(four, new ChangeRequest.Replace("n3", NewNode("n5")), AllIsWell).Topology;
+        Refused(replaced, new ChangeRequest.Replace("n3", NewNode("n6")), AllIsWell)
             .ShouldBe("n5 takes the place of n3 already. To let another node do that, first type 'sudo kvctl op cancel 2'");
         var cancelled = Change.Apply(replaced, new ChangeRequest.Cancel(2), Moving(four)).Topology;
-        Change.Apply(cancelled, new ChangeRequest.Replace("n3", Newcomer("n6")), Moving(four)).Operation!.Title.ShouldBe("n6 replaces n3");
+        Change.Apply(cancelled, new ChangeRequest.Replace("n3", NewNode("n6")), Moving(four)).Operation!.Title.ShouldBe("n6 replaces n3");
     }
 
     [Test]
     public void If_the_successor_leaves_the_old_node_stays()
     {
         var four = Form(4);
-        var replaced = Change.Apply(four, new ChangeRequest.Replace("n3", Newcomer("n5")), AllIsWell).Topology;
+        var replaced = Change.Apply(four, new ChangeRequest.Replace("n3", NewNode("n5")), AllIsWell).Topology;
         var left = Change.Apply(replaced, new ChangeRequest.Leave("n5"), Moving(four));
         Told(left.Topology).ShouldBe("n1 Active, n2 Active, n3 Active, n4 Active, n5 Leaving");
         left.Replicas.ShouldBe(0);
@@ -230,7 +230,7 @@ public sealed class ChangeTests
     public void A_successor_has_the_weight_of_the_old_node()
     {
         var heavy = Topology.Form(1, Partitions, [.. Clusters.Of(3), Clusters.Member(4, weight: 4)]);
-        Change.Apply(heavy, new ChangeRequest.Replace("n4", Newcomer("n5")), AllIsWell).Topology.Members[^1].Weight.ShouldBe(4);
+        Change.Apply(heavy, new ChangeRequest.Replace("n4", NewNode("n5")), AllIsWell).Topology.Members[^1].Weight.ShouldBe(4);
     }
 
     /// <summary>The old voters send no heartbeats any more, and their replacements have no data yet.</summary>
@@ -268,7 +268,7 @@ public sealed class ChangeTests
         Change.Apply(four, new ChangeRequest.Rebalance([]), AllIsWell).ShouldBe(new ChangeResult(four, null));
         var heavier = Change.Apply(four, new ChangeRequest.Rebalance([("n4", 3)]), AllIsWell);
         heavier.Topology.Members[3].Weight.ShouldBe(3);
-        Change.Apply(heavier.Topology, new ChangeRequest.Replace("n4", Newcomer("n5")), AllIsWell).Topology.Members[^1].Weight.ShouldBe(3);
+        Change.Apply(heavier.Topology, new ChangeRequest.Replace("n4", NewNode("n5")), AllIsWell).Topology.Members[^1].Weight.ShouldBe(3);
         heavier.Topology.Wanted.ReplicasOn(new NodeId(4)).ShouldBeGreaterThan(four.Wanted.ReplicasOn(new NodeId(4)) + 5);
         Change.Apply(heavier.Topology, new ChangeRequest.Rebalance([]), Moving(four)).ShouldBe(new ChangeResult(heavier.Topology, heavier.Operation));
         var stopped = Change.Apply(heavier.Topology, new ChangeRequest.Cancel(2), Moving(four));
@@ -308,7 +308,7 @@ public sealed class ChangeTests
         var paused = Change.Apply(three, new ChangeRequest.Pause(), AllIsWell).Topology;
         paused.IsPaused.ShouldBeTrue();
         Change.Apply(paused, new ChangeRequest.Pause(), AllIsWell).Topology.ShouldBeSameAs(paused);
-        Change.Apply(paused, new ChangeRequest.Join(Newcomer("n4")), AllIsWell).Topology.IsPaused.ShouldBeTrue();
+        Change.Apply(paused, new ChangeRequest.Join(NewNode("n4")), AllIsWell).Topology.IsPaused.ShouldBeTrue();
         Change.Apply(paused, new ChangeRequest.Resume(), AllIsWell).Topology.IsPaused.ShouldBeFalse();
     }
 
@@ -318,15 +318,15 @@ public sealed class ChangeTests
         var three = Form(3);
         Refused(three, new ChangeRequest.Leave("n3"), AllIsWell).ShouldEndWith("'sudo kvctl cluster replace n3'");
         Refused(three, new ChangeRequest.Leave("n9"), AllIsWell).ShouldBe("no member is called n9. There are n1, n2, n3");
-        Refused(three, new ChangeRequest.Join(Newcomer("n3")), AllIsWell).ShouldBe(
+        Refused(three, new ChangeRequest.Join(NewNode("n3")), AllIsWell).ShouldBe(
             "a member is called n3 already. If the new node is to take its place, type 'sudo kvctl cluster replace n3' on a member, "
                 + "and join with the invitation that this prints");
-        Refused(three, new ChangeRequest.Join(Newcomer("n4") with { Address = "10.0.0.1:7400" }), AllIsWell)
+        Refused(three, new ChangeRequest.Join(NewNode("n4") with { Address = "10.0.0.1:7400" }), AllIsWell)
             .ShouldStartWith("n1 has the address 10.0.0.1:7400 already");
-        Refused(three, new ChangeRequest.Join(Newcomer("n4") with { Weight = 65 }), AllIsWell).ShouldContain("must be 1 to 64");
+        Refused(three, new ChangeRequest.Join(NewNode("n4") with { Weight = 65 }), AllIsWell).ShouldContain("must be 1 to 64");
         Refused(three, new ChangeRequest.Rebalance([("n1", 0)]), AllIsWell).ShouldContain("must be 1 to 64");
         Refused(three, new ChangeRequest.Cancel(7), AllIsWell).ShouldStartWith("there is no operation 7");
-        Refused(Form(100), new ChangeRequest.Join(Newcomer("n101")), AllIsWell).ShouldContain("100 members");
+        Refused(Form(100), new ChangeRequest.Join(NewNode("n101")), AllIsWell).ShouldContain("100 members");
     }
 
     /// <summary>Any sequence of changes yields valid topologies, and a change that is cancelled at once copies nothing.</summary>
@@ -405,18 +405,18 @@ public sealed class ChangeTests
         var member = topology.Members[random.Next(topology.Members.Length)].Name;
         return random.Next(7) switch
         {
-            0 or 1 => new ChangeRequest.Join(Newcomer($"x{step}") with { Weight = (uint)random.Next(1, 4) }),
+            0 or 1 => new ChangeRequest.Join(NewNode($"x{step}") with { Weight = (uint)random.Next(1, 4) }),
             2 => new ChangeRequest.Leave(member),
-            3 => new ChangeRequest.Replace(member, Newcomer($"x{step}")),
-            4 => new ChangeRequest.Replace(member, Newcomer($"x{step}") with { Name = member }),
-            5 => new ChangeRequest.Replace(member, Newcomer($"x{step}") with { Address = topology.Members.Single(old => old.Name == member).Address }),
+            3 => new ChangeRequest.Replace(member, NewNode($"x{step}")),
+            4 => new ChangeRequest.Replace(member, NewNode($"x{step}") with { Name = member }),
+            5 => new ChangeRequest.Replace(member, NewNode($"x{step}") with { Address = topology.Members.Single(old => old.Name == member).Address }),
             _ => new ChangeRequest.Rebalance([(member, (uint)random.Next(1, 4))]),
         };
     }
 
     private static Topology Form(int members) => Topology.Form(1, members > 20 ? 2048 : Partitions, Clusters.Of(members));
 
-    private static NewMember Newcomer(string name) => new(name, $"{name}:7400", ulong.Parse(name[1..]) * 1_000);
+    private static NewMember NewNode(string name) => new(name, $"{name}:7400", ulong.Parse(name[1..]) * 1_000);
 
     /// <summary>The partitions from one on are still where a topology wanted them.</summary>
     private static ClusterView Moving(Topology there, int from = 0) => new()

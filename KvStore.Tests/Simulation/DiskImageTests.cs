@@ -7,7 +7,7 @@ using Shouldly;
 namespace KvStore.Tests.Simulation;
 
 /// <summary>
-/// n1 and n2 acknowledge one write while n3 is down, and crash at once. n1 starts on an image from before the write, and goes on with n3. Nothing on an image
+/// n1 and n2 acknowledge one write while n3 is down, and crash at once. n1 starts on an image from before the write, and continues with n3. Nothing on an image
 /// shows that it is one, so the loss can only be reported.
 /// </summary>
 public sealed class DiskImageTests
@@ -31,7 +31,7 @@ public sealed class DiskImageTests
         using var cluster = Diverged((ulong)seed, failures);
         if (isRestartedAgain) Restart(cluster, 1);
 
-        // The two go on for so long that the log of n1 is longer than n2 has known it.
+        // The two continue for so long that the log of n1 is longer than n2 has known it.
         for (var i = 0; i < 50; i++) cluster.Await(cluster.Put(3, $"later{i}", "v"));
         if (isRestartedAgain) Restart(cluster, 1);
         cluster.Restart(2);

@@ -17,11 +17,11 @@ internal sealed class TopologyChangeTests
     public void A_primary_rejoins_only_when_others_lead_its_partitions([Range(1, 3)] int seed)
     {
         using var cluster = Started(seed);
-        var steward = cluster.Running.Single(node => node.StatusOf(new PartitionId(0))!.Role == Core.Raft.RaftRole.Leader).Self.Value;
-        var gone = cluster.Topology.Members.First(member => member.Id.Value != steward);
+        var controller = cluster.Running.Single(node => node.StatusOf(new PartitionId(0))!.Role == Core.Raft.RaftRole.Leader).Self.Value;
+        var gone = cluster.Topology.Members.First(member => member.Id.Value != controller);
         cluster.Kill(gone.Id.Value);
         cluster.EveryPartitionIsLed().ShouldBeFalse();
-        Change(cluster, steward, new ChangeRequest.Replace(gone.Name, new NewMember(gone.Name, gone.Address, 77))).Operation.ShouldNotBeNull();
+        Change(cluster, controller, new ChangeRequest.Replace(gone.Name, new NewMember(gone.Name, gone.Address, 77))).Operation.ShouldNotBeNull();
         cluster.EveryPartitionIsLed().ShouldBeTrue(cluster.Told);
     }
 

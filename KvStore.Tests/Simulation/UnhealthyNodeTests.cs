@@ -10,7 +10,7 @@ namespace KvStore.Tests.Simulation;
 internal sealed class UnhealthyNodeTests
 {
     private const long Millisecond = 1_000_000;
-    private const int Sick = 1;
+    private const int Unhealthy = 1;
 
     [TestCase(NodeCondition.DiskFull)]
     [TestCase(NodeCondition.SlowDisk)]
@@ -34,18 +34,18 @@ internal sealed class UnhealthyNodeTests
     public void Leads_nothing_until_it_has_been_healthy_for_a_while(NodeCondition condition)
     {
         using var cluster = NewCluster();
-        var preferred = cluster[Sick].PrimaryCount;
+        var preferred = cluster[Unhealthy].PrimaryCount;
         preferred.ShouldBeGreaterThan(0);
         var probe = new SimProbe(cluster);
         var end = Begin(cluster, condition);
         cluster.World.RunFor(8_000 * Millisecond);
         probe.LongestGapMs.ShouldBeLessThan(2_500);
-        cluster[Sick].PrimaryCount.ShouldBe(0);
+        cluster[Unhealthy].PrimaryCount.ShouldBe(0);
         cluster.World.RunFor(30_000 * Millisecond);
-        cluster[Sick].PrimaryCount.ShouldBe(0);
+        cluster[Unhealthy].PrimaryCount.ShouldBe(0);
         end();
         cluster.World.RunFor(40_000 * Millisecond);
-        cluster[Sick].PrimaryCount.ShouldBe(preferred);
+        cluster[Unhealthy].PrimaryCount.ShouldBe(preferred);
         probe.LongestGapMs.ShouldBeLessThan(2_500);
     }
 
@@ -55,20 +55,20 @@ internal sealed class UnhealthyNodeTests
         using var cluster = NewCluster(seed);
         Begin(cluster, NodeCondition.DiskFull);
         cluster.World.RunFor(4_000 * Millisecond);
-        var capacity = cluster.DiskOf(Sick).CapacityBytes;
-        cluster.Kill(Sick);
+        var capacity = cluster.DiskOf(Unhealthy).CapacityBytes;
+        cluster.Kill(Unhealthy);
         cluster.World.RunFor(3_000 * Millisecond);
-        cluster.DiskOf(Sick).CapacityBytes = capacity;
-        cluster.Restart(Sick);
+        cluster.DiskOf(Unhealthy).CapacityBytes = capacity;
+        cluster.Restart(Unhealthy);
         cluster.World.RunFor(30_000 * Millisecond);
-        cluster[Sick].PrimaryCount.ShouldBe(0);
+        cluster[Unhealthy].PrimaryCount.ShouldBe(0);
 
         // Nor when all start together: the healthy nodes campaign sooner.
         foreach (var node in (int[])[1, 2, 3]) cluster.Kill(node);
-        cluster.DiskOf(Sick).CapacityBytes = capacity;
+        cluster.DiskOf(Unhealthy).CapacityBytes = capacity;
         foreach (var node in (int[])[1, 2, 3]) cluster.Restart(node);
         cluster.World.RunUntil(cluster.EveryPartitionIsLed, 5_000 * Millisecond).ShouldBeTrue();
-        cluster[Sick].PrimaryCount.ShouldBe(0);
+        cluster[Unhealthy].PrimaryCount.ShouldBe(0);
     }
 
     [Test]
@@ -91,32 +91,32 @@ internal sealed class UnhealthyNodeTests
         using var cluster = NewCluster();
         var before = Terms(cluster);
         var probe = new SimProbe(cluster);
-        cluster.Network.Delay = (_, to, _) => to.Value == Sick ? lateMs * Millisecond : 0;
+        cluster.Network.Delay = (_, to, _) => to.Value == Unhealthy ? lateMs * Millisecond : 0;
         cluster.World.RunFor(120_000 * Millisecond);
-        cluster[Sick].PrimaryCount.ShouldBe(0);
-        cluster[2].Health!.Members[Sick - 1].Findings.ShouldContain(finding => finding.What.StartsWith("does not take back", StringComparison.Ordinal),
+        cluster[Unhealthy].PrimaryCount.ShouldBe(0);
+        cluster[2].Health!.Members[Unhealthy - 1].Findings.ShouldContain(finding => finding.What.StartsWith("does not take back", StringComparison.Ordinal),
             cluster[2].Health!.Sentence);
         probe.LongestGapMs.ShouldBeLessThan(2_500);
         Terms(cluster).Zip(before, (now, then) => now - then).Max().ShouldBeLessThan(5ul, "changes of leadership in two minutes");
     }
 
-    private static List<ulong> Terms(SimCluster cluster) => [.. cluster[Sick].Replicas.Select(replica => replica.Raft.Term.Value)];
+    private static List<ulong> Terms(SimCluster cluster) => [.. cluster[Unhealthy].Replicas.Select(replica => replica.Raft.Term.Value)];
 
     private static SimCluster NewCluster(int seed = 1) => new SimCluster((ulong)seed).Led(12_000 * Millisecond);
 
     /// <summary>The unhealthy node's as all three see it.</summary>
-    private static IEnumerable<NodeCondition> Conditions(SimCluster cluster) => cluster.Running.Select(node => node.ConditionOf(new NodeId(Sick)));
+    private static IEnumerable<NodeCondition> Conditions(SimCluster cluster) => cluster.Running.Select(node => node.ConditionOf(new NodeId(Unhealthy)));
 
     /// <summary>Makes the node unhealthy, with some writes to notice it by; the returned action makes it healthy again.</summary>
     private static Action Begin(SimCluster cluster, NodeCondition condition)
     {
         var isOver = false;
-        var scheduler = cluster.SchedulerOf(Sick);
+        var scheduler = cluster.SchedulerOf(Unhealthy);
         switch (condition)
         {
             case NodeCondition.DiskFull:
-                cluster.DiskOf(Sick).CapacityBytes = cluster.DiskOf(Sick).UsedBytes + (100L << 20);
-                return () => cluster.DiskOf(Sick).CapacityBytes = long.MaxValue;
+                cluster.DiskOf(Unhealthy).CapacityBytes = cluster.DiskOf(Unhealthy).UsedBytes + (100L << 20);
+                return () => cluster.DiskOf(Unhealthy).CapacityBytes = long.MaxValue;
             case NodeCondition.SlowDisk:
                 scheduler.LaneDelays["wal"] = 1_500 * Millisecond;
                 Write(0);

@@ -28,7 +28,7 @@ internal sealed class DurableStory(ulong seed) : IDisposable
     private DurableListener _listener = new();
     private StorageEngine? _engine;
     private WriteAheadLog? _log;
-    private Lsn _promised;
+    private Lsn _reportedDurable;
 
     public DurableTally Tally { get; } = new();
 
@@ -197,7 +197,7 @@ internal sealed class DurableStory(ulong seed) : IDisposable
         _log!.Stop();
         foreach (var group in _groups) Store(group).Durable.ShouldBe(Store(group).Applied);
         NoteDurable();
-        _promised.Value.ShouldBe((ulong)_history.Count);
+        _reportedDurable.Value.ShouldBe((ulong)_history.Count);
         _log.Dispose();
         _engine.Dispose();
         _engine.Chunks.UsedBytes.ShouldBe(0);
@@ -228,7 +228,7 @@ internal sealed class DurableStory(ulong seed) : IDisposable
 
     private void NoteDurable()
     {
-        if (_listener.Durable > _promised) _promised = _listener.Durable;
+        if (_listener.Durable > _reportedDurable) _reportedDurable = _listener.Durable;
         foreach (var (id, state) in _listener.Flushed) _groups[id.Value].Model.Durable = state.Index.Value;
     }
 
@@ -261,10 +261,10 @@ internal sealed class DurableStory(ulong seed) : IDisposable
             new DurableReplay(recoveries));
         _log = _listener.Log = recovery.Log ?? throw new ShouldAssertException($"reported as corrupt: {recovery.Report.Corruption}");
         var last = recovery.Report.LastLsn;
-        last.ShouldBeInRange(_promised, new Lsn((ulong)_history.Count));
+        last.ShouldBeInRange(_reportedDurable, new Lsn((ulong)_history.Count));
         Tally.RecordsLost += _history.Count - (int)last.Value;
         _history.RemoveRange((int)last.Value, _history.Count - (int)last.Value);
-        _promised = last;
+        _reportedDurable = last;
         var truth = WalModel.Of(_history);
         foreach (var group in _groups)
         {

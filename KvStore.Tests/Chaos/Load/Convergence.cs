@@ -17,7 +17,7 @@ internal sealed class Convergence(KvClient client, int partitions)
     /// <returns>What was still missing when <paramref name="timeout"/> was over; null if nothing.</returns>
     public async Task<string?> AwaitAsync(TimeSpan timeout)
     {
-        var (trouble, watch) = ("nobody has looked", Stopwatch.StartNew());
+        var (trouble, watch) = ("not checked yet", Stopwatch.StartNew());
         try
         {
             // Followers first adopt the primary's log. Only then are all writes in the lists that have to be merged.

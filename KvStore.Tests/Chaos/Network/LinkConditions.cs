@@ -27,7 +27,7 @@ internal sealed class LinkConditions(int participants)
 
     public void Cut(int from, int to) => Interlocked.Increment(ref _cuts[(from * participants) + to]);
 
-    public void Mend(int from, int to) => Interlocked.Decrement(ref _cuts[(from * participants) + to]);
+    public void Restore(int from, int to) => Interlocked.Decrement(ref _cuts[(from * participants) + to]);
 
     public bool IsCut(int from, int to) => Volatile.Read(ref _cuts[(from * participants) + to]) > 0;
 

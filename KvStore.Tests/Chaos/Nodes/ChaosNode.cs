@@ -265,7 +265,7 @@ internal sealed partial class ChaosNode : IDisposable
         {
             // No fault of a chaos run corrupts data.
             _hasFoundCorruption = true;
-            _journal.Problem("damage", $"{Name} has found damage: {line}");
+            _journal.Problem("damage", $"{Name} has found corruption: {line}");
         }
 
         lock (_log)

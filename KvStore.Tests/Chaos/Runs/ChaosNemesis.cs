@@ -337,9 +337,9 @@ internal sealed class ChaosNemesis(ChaosCluster cluster, ChaosPlan plan, KvClien
         var untilNs = journal.NowNs + (fault.DurationMs * NsPerMs);
         while (journal.NowNs < untilNs && !stop.IsCancellationRequested)
         {
-            var mend = Cut([.. Both(fault.Node, fault.Other)]);
+            var restore = Cut([.. Both(fault.Node, fault.Other)]);
             stop.WaitHandle.WaitOne(fault.Amount);
-            mend();
+            restore();
             stop.WaitHandle.WaitOne(fault.Amount);
         }
     }
@@ -362,7 +362,7 @@ internal sealed class ChaosNemesis(ChaosCluster cluster, ChaosPlan plan, KvClien
         foreach (var (from, to) in links) cluster.Wire.Links.Cut(from, to);
         return () =>
         {
-            foreach (var (from, to) in links) cluster.Wire.Links.Mend(from, to);
+            foreach (var (from, to) in links) cluster.Wire.Links.Restore(from, to);
         };
     }
 

@@ -192,7 +192,8 @@ internal sealed class ChaosRun : IAsyncDisposable
             violations.Add(new Violation("fast-writes", $"acknowledged and cut by a new leader, though nothing was wrong: {write}"));
         WriteHistory(history);
         return new ChaosReport(
-            _options, _cluster.Nodes.Count, seconds, history, faults, [.. checks.Select(c => c.Name), "exit-status", "clients", "nodes", "damage", "recovery",
+            _options, _cluster.Nodes.Count, seconds, history, faults,
+            [.. checks.Select(c => c.Name), "exit-status", "clients", "nodes", "damage", "recovery",
                 "rest", "requests", "fast-writes", "moves", "places"], violations, cut.Count, nemesis.Healings);
     }
 

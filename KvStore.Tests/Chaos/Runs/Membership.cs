@@ -11,8 +11,8 @@ using NUnit.Framework;
 
 namespace KvStore.Tests.Chaos.Runs;
 
-/// <summary>Changes who belongs to the cluster, as an operator does it: with kvctl, and one change after the other. Thread-safe.</summary>
-/// <param name="joined">Hears of each new member.</param>
+/// <summary>Changes the membership as an operator does: with kvctl, one change at a time. Thread-safe.</summary>
+/// <param name="joined">Is called for each new member.</param>
 internal sealed class Membership(ChaosCluster cluster, KvClient client, ChaosJournal journal, Action<ChaosNode> joined)
 {
     private const int MaxMembers = 5;
@@ -89,7 +89,7 @@ internal sealed class Membership(ChaosCluster cluster, KvClient client, ChaosJou
     /// <summary>Waits until every member holds what the topology says, and no more; and says how the data is spread.</summary>
     public void CheckPlaces()
     {
-        var trouble = "nobody answers";
+        var trouble = "no node answers";
         try
         {
             Eventually.Holds(() => (trouble = Misplaced(Look())) is null, TimeSpan.FromSeconds(60));
@@ -122,7 +122,7 @@ internal sealed class Membership(ChaosCluster cluster, KvClient client, ChaosJou
     /// <summary>What is not as it should be; null if nothing.</summary>
     private string? Misplaced(ClusterHealth? health)
     {
-        if (health is null) return "nobody answers";
+        if (health is null) return "no node answers";
         var (topology, nodes) = (health.Topology, health.Members.Count);
         var held = new List<uint>();
         foreach (var member in health.Members)
@@ -133,7 +133,7 @@ internal sealed class Membership(ChaosCluster cluster, KvClient client, ChaosJou
             held.Add(status.Replicas);
         }
 
-        // The figures hold for enough partitions and equal weights.
+        // The bounds hold for enough partitions and equal weights.
         var preferred = health.Members.Select(
             member => Enumerable.Range(0, topology.PartitionCount).Count(partition => topology.ReplicasOf(partition)[0] == member.Member.Node)).ToList();
         var (maxHeld, maxPreferred) = (Share(1.10, topology.Replicas.Length, nodes), Share(1.15, topology.PartitionCount, nodes));
@@ -171,15 +171,15 @@ internal sealed class Membership(ChaosCluster cluster, KvClient client, ChaosJou
         }
     }
 
-    /// <summary>A new node gets in, with an invitation of a member.</summary>
+    /// <summary>Joins a new node with an invitation from a member.</summary>
     private ulong Enter(params string[] invite)
     {
         var members = cluster.Nodes;
-        var newcomer = cluster.Add();
-        newcomer.Start();
+        var newNode = cluster.Add();
+        newNode.Start();
         var invitation = KvdCluster.Order(() => (members.FirstOrDefault(member => member.IsRunning) ?? members[0]).LocalSocket,
             ["cluster", .. invite, "--json"]).Json.GetProperty("invitation").GetString()!;
-        return IdIn(KvdCluster.Order(() => newcomer.LocalSocket, "cluster", "join", invitation, "--detach", "--json"));
+        return IdIn(KvdCluster.Order(() => newNode.LocalSocket, "cluster", "join", invitation, "--detach", "--json"));
     }
 
     private ulong Order(params string[] change) =>
@@ -200,7 +200,7 @@ internal sealed class Membership(ChaosCluster cluster, KvClient client, ChaosJou
             if (operation is { IsOpen: false }) break;
             if (journal.NowNs > deadlineNs)
             {
-                var waits = operation is null ? "nobody knows it" : string.Join("; ", OperationProgress.Of(operation, health!).WaitsFor);
+                var waits = operation is null ? "no node knows it" : string.Join("; ", OperationProgress.Of(operation, health!).WaitsFor);
                 throw new InvalidOperationException($"operation {id} ({operation?.Title}) has not ended within {s_endsWithin.TotalMinutes} minutes: {waits}");
             }
 
@@ -213,7 +213,7 @@ internal sealed class Membership(ChaosCluster cluster, KvClient client, ChaosJou
             $"{operation.Title}: {operation.Replicas} replicas, {operation.Bytes >> 10} KiB, "
             + $"{(operation.Result == OperationResult.Done ? "done" : "cancelled")} after {seconds:F1} s"));
         if (operation.Result != OperationResult.Done)
-            journal.Problem("moves", $"operation {id} ({operation.Title}) was cancelled, though nobody asked for that");
+            journal.Problem("moves", $"operation {id} ({operation.Title}) was cancelled, though no operator asked for that");
     }
 
     private ClusterHealth? Look()

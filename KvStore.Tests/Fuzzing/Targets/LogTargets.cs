@@ -98,7 +98,7 @@ internal static class LogTargets
                 WriteAheadLog.Open(disk, Directory, Options, WalHarness.Identity, new Prng((ulong)start), scheduler, scheduler, new WalListenerLog(), replay);
             digest.Add(report.LastLsn.Value).Add(report.RecordsRead).Add(report.TornBytes);
             if (start == 0) shape = $"{report.SegmentsRead} {report.Corruption?.What} {report.RecordsRead} {report.TornBytes > 0}";
-            if (log is null && start > 0) throw new InvalidOperationException($"a log that was recovered is damaged afterwards: {report.Corruption}");
+            if (log is null && start > 0) throw new InvalidOperationException($"a log that was recovered is corrupt afterwards: {report.Corruption}");
             if (log is null) break;
             using (log)
             {

@@ -191,7 +191,7 @@ internal static class NodeTargets
             node.OnPeerFrame(Peer, PeerFrame.Heartbeat, 0, Claim(new Random(1)));
             world.RunFor(AfterEachNs);
             var asked = Ask(node, world);
-            var heard = Hear(node, world, input.Span);
+            var delivered = DeliverFrames(node, world, input.Span);
             world.RunFor(TimeoutNs);
             if (fatal.Find(cause => cause is not DivergedLogException) is { } cause) throw new InvalidOperationException("the node stopped", cause);
             if (asked.Find(reply => !reply.IsDone) is { } silent) throw new InvalidOperationException($"request {asked.IndexOf(silent)} was never answered");
@@ -199,7 +199,7 @@ internal static class NodeTargets
             // A Raft configuration may have closed it.
             var status = node.StatusOf(Target)?.Read() ?? default;
             return new Decoded(
-                $"{heard} {status.Role} {status.Term.Value} {status.LastIndex.Value} {status.Applied.Value}",
+                $"{delivered} {status.Role} {status.Term.Value} {status.LastIndex.Value} {status.Applied.Value}",
                 [(byte)told.Count, (byte)status.LastIndex.Value, (byte)status.Applied.Value]);
         }
         finally
@@ -229,10 +229,10 @@ internal static class NodeTargets
         return replies;
     }
 
-    private static int Hear(KvNode node, SimWorld world, ReadOnlySpan<byte> talk)
+    private static int DeliverFrames(KvNode node, SimWorld world, ReadOnlySpan<byte> talk)
     {
-        var heard = 0;
-        for (; talk.Length >= HeadBytes; heard++)
+        var delivered = 0;
+        for (; talk.Length >= HeadBytes; delivered++)
         {
             var length = (int)Math.Min(BinaryPrimitives.ReadUInt32LittleEndian(talk[2..]), (uint)(talk.Length - HeadBytes));
             try
@@ -248,7 +248,7 @@ internal static class NodeTargets
             talk = talk[(HeadBytes + length)..];
         }
 
-        return heard;
+        return delivered;
     }
 
     private static void Repair(Span<byte> talk)

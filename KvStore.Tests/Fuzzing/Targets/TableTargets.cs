@@ -134,7 +134,7 @@ internal static class TableTargets
         for (cursor.Seek([]); cursor.IsValid; cursor.Next())
         {
             digest.Add(cursor.Key).Add(cursor.Index.Value).Add(cursor.Info.ExpiresAtMs).Add(cursor.Value);
-            if (--left == 0) throw new InvalidOperationException("more records than the file has room for");
+            if (--left == 0) throw new InvalidOperationException("more records than fit in the file");
         }
 
         cursor.Seek(KeyOf(500));

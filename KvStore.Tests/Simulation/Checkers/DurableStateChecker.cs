@@ -12,7 +12,7 @@ namespace KvStore.Tests.Simulation.Checkers;
 /// </summary>
 internal sealed class DurableStateChecker
 {
-    private readonly Dictionary<(PartitionId, ReplicaId), Acknowledged> _acknowledged = [];
+    private readonly Dictionary<(PartitionId, ReplicaId), Acknowledged> _replicas = [];
     private readonly List<string> _contradictions = [];
     private readonly AcknowledgedEntries _acknowledged;
 
@@ -126,7 +126,7 @@ internal sealed class DurableStateChecker
 
     private Acknowledged Of(PartitionId partition, ReplicaId replica)
     {
-        if (!_acknowledged.TryGetValue((partition, replica), out var acknowledged)) _acknowledged.Add((partition, replica), acknowledged = new Acknowledged());
+        if (!_replicas.TryGetValue((partition, replica), out var acknowledged)) _replicas.Add((partition, replica), acknowledged = new Acknowledged());
         return acknowledged;
     }
 }

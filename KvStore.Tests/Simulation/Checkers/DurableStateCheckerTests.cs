@@ -16,50 +16,50 @@ internal sealed class DurableStateCheckerTests
     [Test]
     public void One_vote_in_a_term_may_be_sent_repeatedly()
     {
-        var watch = new DurableStateChecker(new AcknowledgedEntries());
-        Say(watch, Vote(5, to: 2));
-        Say(watch, Vote(5, to: 2));
-        Say(watch, Vote(6, to: 3));
-        watch.Look([]).ShouldBeEmpty();
+        var checker = new DurableStateChecker(new AcknowledgedEntries());
+        Say(checker, Vote(5, to: 2));
+        Say(checker, Vote(5, to: 2));
+        Say(checker, Vote(6, to: 3));
+        checker.Look([]).ShouldBeEmpty();
     }
 
     [Test]
     public void Two_votes_in_a_term_are_a_contradiction()
     {
-        var watch = new DurableStateChecker(new AcknowledgedEntries());
-        Say(watch, Vote(5, to: 2));
-        Say(watch, Vote(5, to: 3));
-        watch.Look([]).ShouldHaveSingleItem().ShouldContain("term 5");
-        watch.Look([]).ShouldBeEmpty("it is told once");
+        var checker = new DurableStateChecker(new AcknowledgedEntries());
+        Say(checker, Vote(5, to: 2));
+        Say(checker, Vote(5, to: 3));
+        checker.Look([]).ShouldHaveSingleItem().ShouldContain("term 5");
+        checker.Look([]).ShouldBeEmpty("it is told once");
     }
 
     [Test]
     public void A_candidate_has_voted_for_itself()
     {
-        var watch = new DurableStateChecker(new AcknowledgedEntries());
-        Say(watch, new RaftMessage { Type = RaftMessageType.Vote, From = new ReplicaId(1), To = new ReplicaId(2), Term = new Term(5) });
-        Say(watch, Vote(5, to: 3));
-        watch.Look([]).ShouldHaveSingleItem();
+        var checker = new DurableStateChecker(new AcknowledgedEntries());
+        Say(checker, new RaftMessage { Type = RaftMessageType.Vote, From = new ReplicaId(1), To = new ReplicaId(2), Term = new Term(5) });
+        Say(checker, Vote(5, to: 3));
+        checker.Look([]).ShouldHaveSingleItem();
     }
 
     [Test]
-    public void A_refused_vote_and_a_pre_vote_promise_nothing()
+    public void A_refused_vote_and_a_pre_vote_do_not_count_as_votes()
     {
-        var watch = new DurableStateChecker(new AcknowledgedEntries());
-        Say(watch, Vote(5, to: 2));
-        Say(watch, Vote(5, to: 3) with { Reject = RejectReason.AlreadyVoted });
-        Say(watch, Vote(5, to: 3) with { Type = RaftMessageType.PreVoteReply });
-        watch.Look([]).ShouldBeEmpty();
+        var checker = new DurableStateChecker(new AcknowledgedEntries());
+        Say(checker, Vote(5, to: 2));
+        Say(checker, Vote(5, to: 3) with { Reject = RejectReason.AlreadyVoted });
+        Say(checker, Vote(5, to: 3) with { Type = RaftMessageType.PreVoteReply });
+        checker.Look([]).ShouldBeEmpty();
     }
 
     [Test]
     public void An_acknowledgement_is_recorded_with_its_time()
     {
         var entries = new AcknowledgedEntries();
-        var watch = new DurableStateChecker(entries);
-        Say(watch, Acknowledge(10), nowNs: 100);
-        Say(watch, Acknowledge(12), nowNs: 200);
-        Say(watch, Acknowledge(20) with { Reject = RejectReason.LogMismatch }, nowNs: 300);
+        var checker = new DurableStateChecker(entries);
+        Say(checker, Acknowledge(10), nowNs: 100);
+        Say(checker, Acknowledge(12), nowNs: 200);
+        Say(checker, Acknowledge(20) with { Reject = RejectReason.LogMismatch }, nowNs: 300);
         entries.HadTold(3, 1, new RecordVersion(1, 10), 100).ShouldBeTrue();
         entries.HadTold(3, 1, new RecordVersion(1, 9), 150).ShouldBeTrue();
         entries.HadTold(3, 1, new RecordVersion(1, 10), 99).ShouldBeFalse();
@@ -88,10 +88,10 @@ internal sealed class DurableStateCheckerTests
     private static RaftMessage Acknowledge(ulong index) =>
         new() { Type = RaftMessageType.AppendReply, From = new ReplicaId(1), To = new ReplicaId(2), Term = new Term(1), Index = new LogIndex(index) };
 
-    private static void Say(DurableStateChecker watch, in RaftMessage message, long nowNs = 1)
+    private static void Say(DurableStateChecker checker, in RaftMessage message, long nowNs = 1)
     {
         var frame = new ByteBuffer();
         RaftBatch.End(frame, RaftBatch.Begin(frame, Partition, message));
-        watch.OnSent(nowNs, Voter, PeerFrame.Raft, frame.Written);
+        checker.OnSent(nowNs, Voter, PeerFrame.Raft, frame.Written);
     }
 }

@@ -282,7 +282,7 @@ internal sealed class HistoryCheckTests
         var history = new HandHistory().Away(0, 1_000)
             .Write("k", "a", "5", 0, 10).Write("k", "b", "6", 20, 30).Alone("k", "c", 8, 500, 510).Lost("k", "c", 8) // overwritten; present; lost
             .Alone("j", "d", 9, 520, 530).Alone("j", "e", 10, 540, 550) // overwritten; missing
-            .Failed("k", "f", KvError.Overloaded, Outcome.NotApplied, 0, 10) // nothing was promised
+            .Failed("k", "f", KvError.Overloaded, Outcome.NotApplied, 0, 10) // nothing was acknowledged
             .Alone("i", "g", 10, 540, 550).Failed("i", "h", KvError.DeadlineExceeded, Outcome.Unknown, 500, 510) // overwritten by a write that was given up
             .Replica(2, "2.12", ("k", "b", "6"), ("i", "h", "2.11"));
         new WriteFates(history.Build()).All.Select(each => (each.Write.Value, each.Fate)).ShouldBe(

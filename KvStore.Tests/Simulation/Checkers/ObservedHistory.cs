@@ -85,8 +85,8 @@ internal sealed class ObservedHistory
     public WriteLog CommittedWritesOf(string key) => (_logsByKey ??= LogsBy(w => w.Key)).GetValueOrDefault(key, WriteLog.Empty);
 
     /// <summary>
-    /// Whether what is seen at a version may have come there by a merge: a fast write of the key was acknowledged at another version, or nobody knows at
-    /// which. A merged record keeps the time of the write, which is older than that of its neighbours in the log.
+    /// Whether the record seen at a version may have come there by a merge: a fast write of the key was acknowledged at another version, or at an unknown one.
+    /// A merged record keeps the time of the write, which is older than that of its neighbours in the log.
     /// </summary>
     public bool MayBeMerged(string key, string? value, RecordVersion version) =>
         WritesByValue[(key, value)].Any(w => !w.IsStrong && w.Outcome != Outcome.NotApplied && (!w.IsApplied || w.Version != version || version.IsNone));

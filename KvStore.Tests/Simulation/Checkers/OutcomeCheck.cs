@@ -4,7 +4,7 @@ namespace KvStore.Tests.Simulation.Checkers;
 
 /// <summary>
 /// Answers are honest: what was not applied is never seen, what was applied is seen with the revision that was told, nothing is seen that
-/// nobody wrote or before it was asked for, and an answer says what was asked, by whom it was kept, and an outcome that goes with its error.
+/// no client wrote or before it was asked for, and an answer says what was asked, by whom it was kept, and an outcome that goes with its error.
 /// </summary>
 internal sealed class OutcomeCheck : IHistoryCheck
 {

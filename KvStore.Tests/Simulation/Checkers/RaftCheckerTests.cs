@@ -18,12 +18,12 @@ internal sealed class RaftCheckerTests
     public void A_working_cluster_has_no_violations()
     {
         using var cluster = Started(1);
-        var watch = new RaftChecker();
+        var checker = new RaftChecker();
         for (var i = 0; i < 20; i++)
         {
             cluster.Await(
                 cluster.Put(1 + (i % 3), $"k{i}", $"{i}", i % 2 == 0 ? KvStore.Protocol.Messages.WriteMode.Fast : KvStore.Protocol.Messages.WriteMode.Strong));
-            watch.Look(cluster.Running).ShouldBeEmpty();
+            checker.Look(cluster.Running).ShouldBeEmpty();
         }
     }
 
@@ -36,9 +36,9 @@ internal sealed class RaftCheckerTests
         other.Await(other.Put(1, "k", "b"));
         one.World.RunFor(Second);
         other.World.RunFor(Second);
-        var watch = new RaftChecker();
-        watch.Look(one.Running).ShouldBeEmpty();
-        watch.Look(other.Running).ShouldContain(problem => problem.Contains("was applied before"));
+        var checker = new RaftChecker();
+        checker.Look(one.Running).ShouldBeEmpty();
+        checker.Look(other.Running).ShouldContain(problem => problem.Contains("was applied before"));
     }
 
     [Test]
@@ -48,12 +48,12 @@ internal sealed class RaftCheckerTests
         cluster.Await(cluster.Put(1, "k", "a"));
         var partition = cluster.PartitionOf("k");
         var commit = cluster.Running.Max(node => node.Replicas.First(r => r.Id == partition).Raft.Commit.Value);
-        var watch = new RaftChecker();
-        watch.HasCommitted(cluster.Running, partition, new LogIndex(commit)).ShouldBeTrue();
-        watch.HasCommitted([], partition, new LogIndex(commit)).ShouldBeFalse("it has not looked");
-        watch.Look(cluster.Running).ShouldBeEmpty();
-        watch.HasCommitted([], partition, new LogIndex(commit)).ShouldBeTrue();
-        watch.HasCommitted(cluster.Running, partition, new LogIndex(commit + 1)).ShouldBeFalse();
+        var checker = new RaftChecker();
+        checker.HasCommitted(cluster.Running, partition, new LogIndex(commit)).ShouldBeTrue();
+        checker.HasCommitted([], partition, new LogIndex(commit)).ShouldBeFalse("it has not looked");
+        checker.Look(cluster.Running).ShouldBeEmpty();
+        checker.HasCommitted([], partition, new LogIndex(commit)).ShouldBeTrue();
+        checker.HasCommitted(cluster.Running, partition, new LogIndex(commit + 1)).ShouldBeFalse();
     }
 
     [Test]
@@ -62,9 +62,9 @@ internal sealed class RaftCheckerTests
         using var late = Started(1);
         for (var i = 0; i < 5; i++) late.Await(late.Put(1, "k", $"{i}"));
         using var early = Started(1);
-        var watch = new RaftChecker();
-        watch.Look(late.Running).ShouldBeEmpty();
-        watch.Look(early.Running).ShouldContain(problem => problem.Contains("went back"));
+        var checker = new RaftChecker();
+        checker.Look(late.Running).ShouldBeEmpty();
+        checker.Look(early.Running).ShouldContain(problem => problem.Contains("went back"));
     }
 
     [Test]
@@ -81,11 +81,11 @@ internal sealed class RaftCheckerTests
 
     private static void ShouldMiss(SimCluster cluster, Replica replica, RaftMessage told, string problem)
     {
-        var watch = new DurableStateChecker(new AcknowledgedEntries());
+        var checker = new DurableStateChecker(new AcknowledgedEntries());
         var frame = new ByteBuffer();
         RaftBatch.End(frame, RaftBatch.Begin(frame, replica.Id, told with { From = replica.Raft.Self }));
-        watch.OnSent(1, new NodeId(1), PeerFrame.Raft, frame.Written);
-        watch.Look(cluster.Running).ShouldHaveSingleItem().ShouldContain(problem);
+        checker.OnSent(1, new NodeId(1), PeerFrame.Raft, frame.Written);
+        checker.Look(cluster.Running).ShouldHaveSingleItem().ShouldContain(problem);
     }
 
     private static SimCluster Started(ulong seed) => new SimCluster(seed).Led();

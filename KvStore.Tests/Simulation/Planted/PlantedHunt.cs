@@ -107,7 +107,7 @@ internal static partial class PlantedHunt
     [GeneratedRegex("^failed .*(\n  .*){0,6}", RegexOptions.Multiline)]
     private static partial Regex FailedTest();
 
-    /// <summary>With the indented lines that continue with it.</summary>
+    /// <summary>Includes the indented continuation lines.</summary>
     [GeneratedRegex("^seed (?<seed>[0-9]+): (?<check>[a-z-]+): .*(\n  .*)*", RegexOptions.Multiline)]
     private static partial Regex Violation();
 }

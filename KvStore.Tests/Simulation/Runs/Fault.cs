@@ -129,7 +129,7 @@ internal enum FaultKind
     /// <summary>A host is to have an empty disk instead of its own. The operator asks the cluster first, while the node is down.</summary>
     BeginRejoin,
 
-    /// <summary>Power cut of a node that plays the <see cref="MovePart"/> that <see cref="Fault.Other"/> names in a move that is in flight.</summary>
+    /// <summary>Power cut of a node that plays the <see cref="MovePart"/> that <see cref="Fault.Other"/> names in a move in progress.</summary>
     PowerCutInMove,
 }
 

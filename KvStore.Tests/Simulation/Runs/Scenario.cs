@@ -58,7 +58,7 @@ internal sealed record Scenario
     }
 
     /// <param name="seed">Everything follows from it.</param>
-    /// <param name="durationMs">How long clients and faults continue, in simulated time.</param>
+    /// <param name="durationMs">How long clients and faults run, in simulated time.</param>
     /// <param name="only">Which of the faults are left, see <see cref="FaultChoice"/>; null for all.</param>
     /// <exception cref="FormatException"><paramref name="only"/> does not fit the plan.</exception>
     public static Scenario Draw(ulong seed, int durationMs, string? only)
@@ -71,7 +71,7 @@ internal sealed record Scenario
     }
 
     /// <param name="seed">Everything follows from it.</param>
-    /// <param name="durationMs">How long clients and faults continue, in simulated time.</param>
+    /// <param name="durationMs">How long clients and faults run, in simulated time.</param>
     public static Scenario Draw(ulong seed, int durationMs)
     {
         var random = new Prng(seed);

@@ -33,11 +33,11 @@ internal sealed class DataResetWork : FaultWork
     private static readonly Survivor Left = new(MemberOf(SmallFileWork.Topology).Incarnation, SmallFileWork.Topology, IsQuarantined: true,
         [new SurvivingReplica(Partition, new Term(TermOf(Entries)), new LogIndex(Entries), TimeMs: 1)]);
     private static readonly ForcedRecoveryPlan ForceRecovery = PlanForcedRecovery();
-    private static readonly Topology Renewed = Change.Apply(
+    private static readonly Topology Rejoined = Change.Apply(
         ForceRecovery.Topology, new ChangeRequest.Replace(Host, new NewMember(Host, "h1:1", 77)), new ClusterView { NowMs = 1_000 }).Topology;
 
     private static readonly ulong[] Incarnations =
-        [.. new[] { SmallFileWork.Topology, ForceRecovery.Topology, Renewed }.Select(document => MemberOf(document).Incarnation)];
+        [.. new[] { SmallFileWork.Topology, ForceRecovery.Topology, Rejoined }.Select(document => MemberOf(document).Incarnation)];
     private readonly SimScheduler _scheduler = new(3);
     private int _life;
 
@@ -74,7 +74,7 @@ internal sealed class DataResetWork : FaultWork
     protected override void Work()
     {
         if (Start() == 0) ForceRecovery.OrderFor(Left, Secret).Write(Disk, Directory);
-        if (Start() == 1) DataReset.Begin(Disk, Directory, new ClusterFile(Renewed, Secret));
+        if (Start() == 1) DataReset.Begin(Disk, Directory, new ClusterFile(Rejoined, Secret));
         Start().ShouldBe(2);
         Tidy();
     }
@@ -128,10 +128,10 @@ internal sealed class DataResetWork : FaultWork
         var old = OldFiles();
         DataReset.FormerLogs(Disk, Directory).ShouldAllBe(log => old.Any(name => name.StartsWith(log, StringComparison.Ordinal)));
         Disk.CapacityBytes = long.MaxValue;
-        DataReset.Tidy(Disk, Directory, Renewed, MemberOf(Renewed), areLogsNeeded: false);
+        DataReset.Tidy(Disk, Directory, Rejoined, MemberOf(Rejoined), areLogsNeeded: false);
         OldFiles().ShouldBe(old);
         Disk.CapacityBytes = 64 << 20;
-        DataReset.Tidy(Disk, Directory, Renewed, MemberOf(Renewed), areLogsNeeded: false);
+        DataReset.Tidy(Disk, Directory, Rejoined, MemberOf(Rejoined), areLogsNeeded: false);
         OldFiles().ShouldBeEmpty();
     }
 

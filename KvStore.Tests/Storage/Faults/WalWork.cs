@@ -9,7 +9,7 @@ namespace KvStore.Tests.Storage.Faults;
 
 /// <summary>
 /// Everything that a log does with its directory: segments filled, followed, recycled and removed, a submission larger than a segment, no
-/// room for a spare, reads, marks, clean stops, restarts with a tail to copy and with the leftovers of crashes.
+/// disk space for a spare, reads, marks, clean stops, restarts with a tail to copy and with the leftovers of crashes.
 /// </summary>
 internal sealed class WalWork : FaultWork
 {

@@ -119,9 +119,9 @@ public sealed class ManifestLogTests
         Should.Throw<CorruptionException>(() => Read(disk));
     }
 
-    [TestCase("aaaaaaaa", "zzzzzzzz", "bbbbbbbb", "cccccccc", TestName = "Tables_of_a_level_that_overlap_are_damage")]
-    [TestCase("aaaaaaaa", "cccccccc", "zzzzzzzz", "xxxxxxxx", TestName = "A_table_that_ends_before_it_begins_is_damage")]
-    [TestCase("aaaaaaaa", "cccccccc", "d", "e", TestName = "A_table_without_whole_keys_is_damage")]
+    [TestCase("aaaaaaaa", "zzzzzzzz", "bbbbbbbb", "cccccccc", TestName = "Tables_of_a_level_that_overlap_are_corruption")]
+    [TestCase("aaaaaaaa", "cccccccc", "zzzzzzzz", "xxxxxxxx", TestName = "A_table_that_ends_before_it_begins_is_corruption")]
+    [TestCase("aaaaaaaa", "cccccccc", "d", "e", TestName = "A_table_without_whole_keys_is_corruption")]
     public void A_state_that_no_engine_can_reach_is_corruption(string smallest, string largest, string nextSmallest, string nextLargest)
     {
         var disk = NewDisk(1);
