@@ -35,7 +35,7 @@ internal sealed class Minimizer(IDecoderTarget target)
         return best;
     }
 
-    /// <summary>As it is, or with its checksums made right.</summary>
+    /// <summary>Returns whether the input still fails, either as it is or with repaired checksums.</summary>
     private bool Still(ref byte[] input)
     {
         if (Trial.Run(target, input).Problem is not null) return true;

@@ -167,7 +167,7 @@ internal class RaftSimulation
         Replicas.Add(replica);
     }
 
-    /// <summary>Its disk is gone. What it had sent may still arrive.</summary>
+    /// <summary>Removes a replica with its disk. Messages that it sent may still arrive.</summary>
     protected void Remove(RaftReplica replica)
     {
         Replicas.Remove(replica);

@@ -97,7 +97,7 @@ internal sealed class EngineModel(PartitionId id, Func<ulong, byte[]>? configura
     /// The newest record of each key that entries up to <paramref name="index"/> wrote, without what is dead at or below the GC horizon. Valid
     /// until the next call.
     /// </summary>
-    /// <param name="logTime">Of the last applied entry. It decides what has expired.</param>
+    /// <param name="logTime">The log time of the last applied entry. It decides what has expired.</param>
     public SortedDictionary<string, (ulong Index, ModelOperation Operation)> StateAt(ulong index, ulong logTime)
     {
         if (index < _stateAt) ForgetState();

@@ -45,7 +45,7 @@ internal sealed class ChaosCluster : IDisposable
 
     public string[] Endpoints => [.. Nodes.Select(n => n.Endpoint)];
 
-    /// <summary>Also finds nodes that have left.</summary>
+    /// <summary>Returns a node by its number, even if it has left.</summary>
     public ChaosNode this[int number]
     {
         get

@@ -44,7 +44,7 @@ internal sealed partial class ChaosNode : IDisposable
         _log = new StreamWriter(Path.Combine(directory, "logs", $"{Name}.log")) { AutoFlush = true };
     }
 
-    /// <summary>From 1; the cluster gives it the same number.</summary>
+    /// <summary>The node's number, from 1. The cluster gives it the same number.</summary>
     public int Number { get; }
 
     public string Name => $"n{Number}";

@@ -40,7 +40,7 @@ internal sealed class ChaosNemesis(ChaosCluster cluster, ChaosPlan plan, KvClien
 
     public IReadOnlyList<Healing> Healings => _healings;
 
-    /// <summary>Until a moment of the journal's clock, or until it is told to stop; all faults are over when it returns.</summary>
+    /// <summary>Injects faults until a moment of the journal's clock, or until it is stopped. All faults are over when it returns.</summary>
     public void Run(long untilNs, CancellationToken stop)
     {
         foreach (var faults in plan.Faults)

@@ -9,7 +9,7 @@ namespace KvStore.Tests.Chaos.Runs;
 /// <summary>What came of a run.</summary>
 /// <param name="Checks">The names of all that was checked.</param>
 /// <param name="Cut">Fast writes that were acknowledged and cut by a new leader.</param>
-/// <param name="Healings">Of the splits of a sequence.</param>
+/// <param name="Healings">How each split of a sequence healed.</param>
 internal sealed record ChaosReport(
     ChaosOptions Options, int Nodes, double Seconds, ObservedHistory History, IReadOnlyList<FaultFigures> Faults, IReadOnlyList<string> Checks,
     IReadOnlyList<Violation> Violations, int Cut,

@@ -1,8 +1,8 @@
 namespace KvStore.Tests.Chaos.Runs;
 
 /// <summary>Faults in a fixed order, in one round or more.</summary>
-/// <param name="Name">As the command knows it.</param>
-/// <param name="Partitions">Of the cluster, which begins with three nodes.</param>
+/// <param name="Name">The name on the command line.</param>
+/// <param name="Partitions">The number of partitions of the cluster, which begins with three nodes.</param>
 /// <param name="Rounds">How many, unless the command line gives another number.</param>
 /// <param name="Round">The faults of a round, by its number from 0 and by how many seconds a split lasts.</param>
 internal sealed record ChaosSequence(string Name, int Partitions, int Rounds, Func<int, int, IEnumerable<ChaosFault[]>> Round)
@@ -57,6 +57,6 @@ internal sealed record ChaosSequence(string Name, int Partitions, int Rounds, Fu
     /// <summary>If it hits one node, that is the one that leads most.</summary>
     private static ChaosFault Fault(ChaosFaultKind kind, int durationMs) => new(kind, durationMs, ChaosFault.WhoLeadsMost, 1);
 
-    /// <summary>Of the node that came last, or was there last.</summary>
+    /// <summary>Returns a membership change of the newest member.</summary>
     private static ChaosFault Change(ChaosFaultKind kind) => new(kind, 0, ChaosFault.Newest, 1);
 }

@@ -38,8 +38,7 @@ internal sealed class ObservedHistory
     public bool IsFaultless { get; init; }
 
     /// <summary>
-    /// Of fast writes that had no place in the log, or had lost it: by partition, and by the node and the time that name each. Null if the run did not observe
-    /// merges.
+    /// The merges of fast writes that had no place in the log, or had lost it, by partition, node and time. Null if the run did not observe merges.
     /// </summary>
     public IReadOnlyDictionary<(ushort Partition, ushort Node, ulong Ticks), ObservedMerge>? Merges { get; init; }
 
@@ -59,7 +58,7 @@ internal sealed class ObservedHistory
 
     public ILookup<string, ObservedWrite> WritesByKey => _writesByKey ??= Writes.OrderBy(w => w.InvokedNs).ToLookup(w => w.Key);
 
-    /// <summary>Of a key and a value. A put is alone with its value, deletes of a key are together.</summary>
+    /// <summary>The writes by key and value. Each put has its own value, and the deletes of a key share one group.</summary>
     public ILookup<(string Key, string? Value), ObservedWrite> WritesByValue => _writesByValue ??= Writes.ToLookup(w => (w.Key, w.Value));
 
     /// <summary>Keys of which a record may have expired.</summary>
@@ -78,10 +77,10 @@ internal sealed class ObservedHistory
     /// <summary>Whether an acknowledged write may lose its place in the log, or never had one. When it is merged, it gets another one.</summary>
     public bool MayMove(ObservedWrite write) => write is { IsApplied: true, IsStrong: false } && !IsCommitted(write);
 
-    /// <summary>Those of a partition that are known to be committed.</summary>
+    /// <summary>Returns the writes of a partition that are known to be committed.</summary>
     public WriteLog CommittedWritesOf(ushort partition) => (_logs ??= LogsBy(w => w.Partition)).GetValueOrDefault(partition, WriteLog.Empty);
 
-    /// <summary>Those of a key that are known to be committed.</summary>
+    /// <summary>Returns the writes of a key that are known to be committed.</summary>
     public WriteLog CommittedWritesOf(string key) => (_logsByKey ??= LogsBy(w => w.Key)).GetValueOrDefault(key, WriteLog.Empty);
 
     /// <summary>

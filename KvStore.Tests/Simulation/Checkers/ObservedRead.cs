@@ -22,7 +22,7 @@ internal sealed record ObservedRead
     /// <summary>Null: there is no record.</summary>
     public string? Value { get; init; }
 
-    /// <summary>Of the record; of an absent key that of its tombstone or expired record, or none.</summary>
+    /// <summary>The record's revision. For an absent key it is that of the tombstone or expired record, or none.</summary>
     public WireRevision Revision { get; init; }
 
     /// <summary>Null: no bound.</summary>

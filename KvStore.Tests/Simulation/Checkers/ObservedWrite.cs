@@ -51,7 +51,7 @@ internal sealed record ObservedWrite
     /// <summary>The node that sequenced it.</summary>
     public ushort Primary { get; init; }
 
-    /// <summary>Who held it durably when it was acknowledged.</summary>
+    /// <summary>The nodes that held it durably when it was acknowledged.</summary>
     public IReadOnlyList<ushort> AckedBy { get; init; } = [];
 
     public bool IsAnswered => CompletedNs != long.MaxValue;

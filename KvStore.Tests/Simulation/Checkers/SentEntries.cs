@@ -7,8 +7,8 @@ using KvStore.Core.Raft;
 
 namespace KvStore.Tests.Simulation.Checkers;
 
-/// <summary>Told of a log entry that a primary sends.</summary>
-/// <param name="payload">Of a large entry only the beginning.</param>
+/// <summary>Receives a log entry that a primary sends.</summary>
+/// <param name="payload">The payload, or only its beginning for a large entry.</param>
 internal delegate void EntrySent(PartitionId partition, LogIndex index, Term term, ReadOnlySpan<byte> payload);
 
 /// <summary>Finds log entries in what nodes send to each other.</summary>

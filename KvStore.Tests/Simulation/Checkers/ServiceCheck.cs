@@ -7,7 +7,7 @@ internal sealed class ServiceCheck : IHistoryCheck
 {
     private const int EnoughMs = 1_000;
 
-    /// <summary>From the beginning of the world. A cluster that has just been bootstrapped has no primaries yet.</summary>
+    /// <summary>The start-up time in which refusals are allowed. A cluster that has just been bootstrapped has no primaries yet.</summary>
     private const long BootstrappedNs = 10_000_000_000;
 
     public string Name => "service";
@@ -19,7 +19,7 @@ internal sealed class ServiceCheck : IHistoryCheck
         .Select(e => $"refused, although nothing failed: {e.Read}"),
     ];
 
-    /// <summary>Also if no answer came. A node that was removed says that it is stopping, and clients ask another one.</summary>
+    /// <summary>A missing answer counts as a failure too. A node that was removed says that it is stopping, and clients ask another one.</summary>
     private static bool IsFailure(Outcome outcome, KvError error) =>
         error is not (KvError.IdReused or KvError.IdExpired)
             && (outcome == Outcome.Unknown || (outcome != Outcome.Applied && error is not (KvError.ConditionFailed or KvError.ShuttingDown)));

@@ -28,7 +28,7 @@ internal sealed class WriteFates
     private readonly Dictionary<ushort, ReplicaContent> _newest;
     private readonly ILookup<string, LostWrite> _journal;
 
-    /// <summary>Those whose place in the log another primary took, or that never had one.</summary>
+    /// <summary>The writes whose place in the log another primary took, or that never had one.</summary>
     private readonly HashSet<ObservedWrite> _cut;
 
     public WriteFates(ObservedHistory history)
@@ -39,7 +39,7 @@ internal sealed class WriteFates
         _cut = DurabilityCheck.CutFastWrites(history).ToHashSet<ObservedWrite>(ReferenceEqualityComparer.Instance);
     }
 
-    /// <summary>Of all acknowledged writes to partitions that were read in the end.</summary>
+    /// <summary>The fates of all acknowledged writes to partitions that were read in the end.</summary>
     public IEnumerable<(ObservedWrite Write, WriteFate Fate)> All =>
         _history.Writes.Where(write => write.IsApplied && _newest.ContainsKey(write.Partition)).Select(write => (write, Of(write)));
 

@@ -16,7 +16,7 @@ internal static partial class PlantedHunt
     private const int SeedsWithoutBug = 5;
     private const string None = "(none)";
 
-    /// <summary>Of the random groups of the consensus: one in a hundred finds a rare bug.</summary>
+    /// <summary>The number of random Raft groups to run. One in a hundred finds a rare bug.</summary>
     private const int GroupsPerStory = 1_000;
 
     /// <summary>What became of one bug.</summary>
@@ -32,8 +32,8 @@ internal static partial class PlantedHunt
             $"{Name,-28} {CaughtBy ?? "nothing found",-18} {Seeds,6} {Took.TotalSeconds,6:F1}{(IsRight ? "" : "  WRONG: " + Evidence)}");
     }
 
-    /// <param name="bugs">To be found.</param>
-    /// <param name="seeds">To try for each at most.</param>
+    /// <param name="bugs">The bugs to find.</param>
+    /// <param name="seeds">The maximum number of seeds for each bug.</param>
     /// <param name="first">The first seed.</param>
     /// <param name="threads">How many bugs are looked for at a time.</param>
     /// <param name="output">Gets a table, the evidence, and a last line "N passed, N failed".</param>

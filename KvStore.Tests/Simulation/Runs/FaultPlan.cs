@@ -11,7 +11,7 @@ internal static class FaultPlan
 
     /// <param name="random">A separate stream, so that the clients' plan stays the same whatever faults there are.</param>
     /// <param name="nodes">How many there are.</param>
-    /// <param name="durationMs">Of the run.</param>
+    /// <param name="durationMs">The duration of the run.</param>
     public static ImmutableArray<Fault> Draw(Prng random, int nodes, int durationMs)
     {
         var kinds = DrawKinds(random, nodes);

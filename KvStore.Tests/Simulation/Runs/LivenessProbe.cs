@@ -9,7 +9,7 @@ internal sealed class LivenessProbe
 {
     private const long NsPerMs = 1_000_000;
 
-    /// <summary>For heartbeats, the pauses between candidates, and the network's jitter.</summary>
+    /// <summary>The allowance for heartbeats, the pauses between candidates, and the network's jitter.</summary>
     private const long SlackMs = 500;
 
     private readonly long _boundMs;

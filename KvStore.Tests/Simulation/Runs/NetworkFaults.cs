@@ -80,7 +80,7 @@ internal sealed class NetworkFaults
         return false;
     }
 
-    /// <summary>Only what the consensus sends: requests, heartbeats and snapshots rely on what TCP promises.</summary>
+    /// <summary>Only Raft frames are duplicated, because requests, heartbeats and snapshots rely on TCP's guarantees.</summary>
     private long RepeatedAfterNs(PeerFrame type)
     {
         if (type is not (PeerFrame.Raft or PeerFrame.Fragment or PeerFrame.FragmentAck)) return 0;

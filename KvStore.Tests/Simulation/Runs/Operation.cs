@@ -24,7 +24,7 @@ internal enum Operation
 
     /// <summary>A local get that must not be older than what the client has written or read.</summary>
     LocalGetAtLeast,
-    /// <summary>Of several keys of whatever partitions at once.</summary>
+    /// <summary>A quorum get of several keys from any partitions.</summary>
     QuorumGetOfMany,
 
     /// <summary>The same, where some keys must not be older than the client knows.</summary>

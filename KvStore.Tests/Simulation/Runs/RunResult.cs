@@ -6,13 +6,13 @@ internal readonly record struct Violation(string Check, string Text);
 
 /// <summary>What came of a run.</summary>
 /// <param name="FinalDraw">The next number of the world's random stream: two runs of a seed that took another way differ in it.</param>
-/// <param name="StateHash">Of everything that the replicas held in the end and the clients saw.</param>
-/// <param name="Writes">By outcome.</param>
-/// <param name="Batches">Of more than one write, applied.</param>
-/// <param name="RefusedBatches">Of more than one write, because a condition did not hold.</param>
-/// <param name="FastBatches">Of more than one write, acknowledged.</param>
+/// <param name="StateHash">A hash of everything that the replicas held in the end and the clients saw.</param>
+/// <param name="Writes">The number of writes by outcome.</param>
+/// <param name="Batches">The number of applied batches of several writes.</param>
+/// <param name="RefusedBatches">The number of such batches that a condition refused.</param>
+/// <param name="FastBatches">The number of such batches that were acknowledged as fast writes.</param>
 /// <param name="GetsOfMany">Gets of several keys, answered.</param>
-/// <param name="LaterPages">Of scans, each after one that was cut short.</param>
+/// <param name="LaterPages">The number of scan pages after a first page.</param>
 /// <param name="CutFastWrites">Acknowledged, and cut by a new leader.</param>
 /// <param name="Timeline">Faults and what the nodes logged.</param>
 internal sealed record RunResult(
@@ -32,7 +32,7 @@ internal sealed record RunResult(
     /// <inheritdoc cref="SeenHistory.ToldLater"/>
     public int ToldLater { get; init; }
 
-    /// <summary>Those that lost.</summary>
+    /// <summary>The number of merged writes that lost a conflict.</summary>
     public int Conflicts { get; init; }
 
     public bool IsClean => Violations.Count == 0;

@@ -36,7 +36,7 @@ internal sealed record Scenario
     /// <summary>A client waits up to twice as long between an answer and its next request.</summary>
     public required int ThinkMs { get; init; }
 
-    /// <summary>Of each class of keys.</summary>
+    /// <summary>The number of keys in each class.</summary>
     public required int Keys { get; init; }
 
     /// <summary>Values are up to this long.</summary>

@@ -76,7 +76,7 @@ internal sealed class Shrinker(Func<Scenario, RunResult> run)
         return result.Violations.Any(violation => violation.Check == check) ? Led(result, check) : null;
     }
 
-    /// <summary>With what is looked for in front.</summary>
+    /// <summary>Returns the result with the violations of the given check first.</summary>
     private static RunResult Led(RunResult result, string check) =>
         result with { Violations = [.. result.Violations.OrderBy(violation => violation.Check == check ? 0 : 1)] };
 }

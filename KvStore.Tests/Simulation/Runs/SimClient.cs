@@ -52,7 +52,7 @@ internal sealed class SimClient(SimCluster cluster, Scenario scenario, ClientNot
     }
 
     /// <summary>
-    /// Those that do not wait turn to a node that is being cut off: for a while it acknowledges fast writes that a new leader will cut, and
+    /// Hasty clients turn to a node that is being cut off: for a while it acknowledges fast writes that a new leader will cut, and
     /// does not know that others write elsewhere. In scenarios without fast writes they only read there.
     /// </summary>
     public void Gather(int node, long untilNs)

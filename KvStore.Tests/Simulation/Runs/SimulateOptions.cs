@@ -7,7 +7,7 @@ internal sealed record SimulateOptions
 {
     private readonly int? _seeds;
 
-    /// <summary>To be run; with planted bugs, to be tried for each at most.</summary>
+    /// <summary>The number of seeds to run. With planted bugs, it is the maximum for each bug.</summary>
     public int Seeds
     {
         get => _seeds ?? (Planted ? 200 : 100);

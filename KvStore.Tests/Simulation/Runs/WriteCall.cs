@@ -6,7 +6,7 @@ namespace KvStore.Tests.Simulation.Runs;
 
 /// <summary>A write, or a batch of several to one partition. One with an idempotency id is sent until a node reports its outcome.</summary>
 /// <param name="notes">Get one line for each key.</param>
-/// <param name="writes">Of the request.</param>
+/// <param name="writes">The writes of the request.</param>
 /// <param name="isBatch">It was drawn as one.</param>
 /// <param name="first">The first attempt, whose outcome was unknown. Null if this is the first attempt.</param>
 internal sealed class WriteCall(ClientNotes notes, IReadOnlyList<ObservedWrite> writes, bool isBatch, WriteCall? first = null) : ClientCall
