@@ -28,7 +28,7 @@ internal static class MoveBugs
         new("live-voter-replaced-early", "a live voter is replaced only while all others have everything",
             new PlantedEdit(MoveStep, "health.IsUp(replaced.Node) && voter != replaced && !health.HasAll(voter)", "false"))
         {
-            Story = "Those_who_were_voters_go_on_if_the_new_one_dies_at_once",
+            Story = "The_old_voters_keep_a_majority_if_the_new_one_dies_at_once",
         },
         new("open-without-roster", "a replica starts with the Raft configuration that it was sent",
             new PlantedEdit(Lifecycle, "groupConfig.Encode()", "RaftConfiguration.Empty.Encode()"))
