@@ -102,7 +102,7 @@ public sealed class KvNode : IPeerListener, IDisposable
         _services = new NodeServices(seams.Clock);
         RegisterServices();
         _heartbeats.Ticked = _services.Tick;
-        foreach (var partition in data.Abandoned) _replicas.GiveUpLog(partition, data.Detached);
+        foreach (var partition in data.Abandoned) _replicas.DiscardLog(partition, data.Detached);
         events.OnOpened(); // From here on, the WAL wakes the shards.
         foreach (var held in _replicaMap.All) _wal.SetApplied(held.Id, held.Store.Durable.Index);
     }
@@ -311,7 +311,7 @@ public sealed class KvNode : IPeerListener, IDisposable
     /// Whether every event loop has run within the given time. If one has not, only a restart helps. A hanging disk does not count, because a restart would not
     /// fix it, and the node still serves what it has in memory.
     /// </summary>
-    public bool IsLive(long withinNs) => _shards.All(shard => _seams.Clock.BootTimeNs - shard.LastTurnNs < withinNs);
+    public bool IsLive(long withinNs) => _shards.All(shard => _seams.Clock.BootTimeNs - shard.LastSliceNs < withinNs);
 
     /// <summary>How long the WAL's oldest pending batch has waited for its sync, or 0 if nothing is pending.</summary>
     public long PendingSyncNs => _wal.PendingSyncNs(_context.NowNs);

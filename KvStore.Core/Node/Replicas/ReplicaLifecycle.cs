@@ -105,7 +105,7 @@ internal sealed class ReplicaLifecycle(
     /// Durably discards a log that no replica on this node continues: the node crashed while it closed the replica, or a forced recovery chose another
     /// replica. Fast writes that only this log may have become detached writes. Call this before the shards run.
     /// </summary>
-    public void GiveUpLog(PartitionId partition, DetachedRecovery recovered)
+    public void DiscardLog(PartitionId partition, DetachedRecovery recovered)
     {
         var shard = replicaMap.ShardOf(partition);
         var (commit, left) = recovered.LeftOf(partition, context.Self);

@@ -51,7 +51,7 @@ public sealed class Shard : IWorkItem
     private readonly int _number;
     private int _scheduled;
     private int _appliesLeft;
-    private long _lastTurnNs;
+    private long _lastSliceNs;
     private long _oldestAtRiskNs;
     private ulong _oldestDetached;
     private ReplicaGcHold[]? _leftBehind;
@@ -94,7 +94,7 @@ public sealed class Shard : IWorkItem
     internal long NowMs => NowNs / 1_000_000;
 
     /// <summary>When the shard last took events (ns since boot). If a shard does not run, its node claims no leadership for it.</summary>
-    public long LastTurnNs => Volatile.Read(ref _lastTurnNs);
+    public long LastSliceNs => Volatile.Read(ref _lastSliceNs);
 
     /// <summary>When the oldest fast write without a majority was acknowledged (ns since boot). 0 = there is none.</summary>
     public long OldestAtRiskNs => Volatile.Read(ref _oldestAtRiskNs);
@@ -182,7 +182,7 @@ public sealed class Shard : IWorkItem
     public void Execute()
     {
         NowNs = Context.Clock.BootTimeNs;
-        Volatile.Write(ref _lastTurnNs, NowNs);
+        Volatile.Write(ref _lastSliceNs, NowNs);
         _appliesLeft = MaxAppliesPerSlice;
         for (var taken = 0; taken < MaxEventsPerSlice && _queue.TryDequeue(out var item); taken++)
         {

@@ -76,7 +76,7 @@ public readonly record struct ShardEvent
     public static ShardEvent QuorumSuspect(PartitionId partition, ReplicaId[] active) => ForReplica(partition, replica => replica.CheckQuorum(active));
 
     /// <summary>A voter does not follow, because it is in a later term.</summary>
-    public static ShardEvent HigherTerm(PartitionId partition, NodeId voter, Term term) => ForReplica(partition, replica => replica.OnHigherTerm(term));
+    public static ShardEvent HigherTerm(PartitionId partition, Term term) => ForReplica(partition, replica => replica.OnHigherTerm(term));
 
     /// <summary>Leadership should move to a node.</summary>
     public static ShardEvent Transfer(PartitionId partition, NodeId to) => ForReplica(partition, replica => replica.TransferLeadership(to));

@@ -64,7 +64,7 @@ internal sealed class HeartbeatReceiver(
             peer.Exceptions.Add(exception.Partition);
             if (replicaMap.Find(exception.Partition) is not { Status: var status }) continue;
             if (exception.Term > status.Read().Term)
-                replicaMap.ShardOf(status.Id).Post(ShardEvent.HigherTerm(status.Id, peer.Id, exception.Term));
+                replicaMap.ShardOf(status.Id).Post(ShardEvent.HigherTerm(status.Id, exception.Term));
         }
     }
 

@@ -38,7 +38,7 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
     public void Examine(long nowNs)
     {
         ExamineLog(nowNs);
-        if (_loopLag.IsTooMuch(nowNs, shards.Min(shard => shard.LastTurnNs))) _starvedUntilNs = nowNs + RememberedNs;
+        if (_loopLag.IsTooMuch(nowNs, shards.Min(shard => shard.LastSliceNs))) _starvedUntilNs = nowNs + RememberedNs;
         var condition = NodeCondition.None;
         if (context.Storage().Pressure == WritePressure.DiskFull) condition |= NodeCondition.DiskFull;
         if (nowNs < _slowDiskUntilNs) condition |= NodeCondition.SlowDisk;
