@@ -28,7 +28,8 @@ internal sealed class BatchTests
     {
         using var cluster = Led(5);
         cluster.Await(cluster.Put(1, "{a}2", "there"));
-        var refusal = cluster.Await(Send(cluster, 2, perPartition: false, [Put("{a}1"), Put("{a}2") with { Condition = WriteCondition.IfAbsent }, Put("{a}3")])).Error!;
+        var refusal = cluster.Await(Send(
+            cluster, 2, perPartition: false, [Put("{a}1"), Put("{a}2") with { Condition = WriteCondition.IfAbsent }, Put("{a}3")])).Error!;
         (refusal.Code, refusal.Operation, refusal.CurrentRevision is { IsNone: false }).ShouldBe((KvError.ConditionFailed, (ushort?)1, true));
     }
 
@@ -50,7 +51,8 @@ internal sealed class BatchTests
         cluster.Await(cluster.Put(1, Keys[0], "there"));
         var failing = cluster.PartitionOf(Keys[0]);
         var results = Results(cluster.Await(Send(
-            cluster, 2, perPartition: true, [.. Keys.Select(key => Put(key) with { Condition = key == Keys[0] ? WriteCondition.IfAbsent : WriteCondition.None })])));
+            cluster, 2, perPartition: true,
+            [.. Keys.Select(key => Put(key) with { Condition = key == Keys[0] ? WriteCondition.IfAbsent : WriteCondition.None })])));
         (results.Count(r => r.FailedHere), results[0].FailedHere, results[0].Revision.IsNone).ShouldBe((1, true, false));
         for (var i = 0; i < Keys.Length; i++)
         {

@@ -32,11 +32,12 @@ public sealed class ExportTests
         var (content, parts) = Rest(cluster, asked, first);
         parts.ShouldBeGreaterThan(2);
         content.ShouldBe(Enumerable.Range(0, Records).Select(i => $"{Key(i)}={i}{s_large}"));
-        Rest(cluster, asked, Ask(cluster, asked, Begin(cluster))).Content.ShouldBe(Enumerable.Range(0, Records).Where(i => i % 2 == 0).Select(i => $"{Key(i)}=new"));
+        Rest(cluster, asked, Ask(cluster, asked, Begin(cluster))).Content
+            .ShouldBe(Enumerable.Range(0, Records).Where(i => i % 2 == 0).Select(i => $"{Key(i)}=new"));
     }
 
     [Test]
-    public void A_part_cannot_be_had_twice_and_a_copy_that_nobody_asks_for_ends()
+    public void A_part_cannot_be_had_twice_and_an_idle_export_ends()
     {
         using var cluster = Filled();
         var first = Ask(cluster, 1, Begin(cluster));
@@ -96,7 +97,7 @@ public sealed class ExportTests
 
     /// <summary>One client writes, and nodes die, return and are cut off. A copy that began later shows the newest acknowledged value of every key.</summary>
     [Test]
-    public void A_copy_has_what_was_acknowledged_before_whoever_fails([Range(1, 25)] int seed)
+    public void An_export_has_all_earlier_acknowledged_writes_whichever_node_fails([Range(1, 25)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed).Led();
         var random = new Prng((ulong)seed);
@@ -109,7 +110,8 @@ public sealed class ExportTests
             if (random.Chance(2, 3)) Write(cluster, asked, Key(random.Next(possible.Count)), $"{step}", possible);
             else if (cluster.Await(Send(cluster, asked, Begin(cluster))) is { Type: FrameType.ExportReply } reply)
             {
-                var content = Rest(cluster, asked, ExportReply.Decode(reply.Body)).Content.ToDictionary(record => record.Split('=')[0], record => record.Split('=')[1]);
+                var content = Rest(cluster, asked, ExportReply.Decode(reply.Body)).Content
+                    .ToDictionary(record => record.Split('=')[0], record => record.Split('=')[1]);
                 foreach (var (key, values) in possible) values.ShouldContain(content.GetValueOrDefault(key), $"{key} in step {step}");
                 copies++;
             }
@@ -118,7 +120,7 @@ public sealed class ExportTests
         copies.ShouldBeGreaterThan(5);
     }
 
-    /// <summary>A node dies, or is cut off from the others; or all is well again.</summary>
+    /// <summary>Kills a node, cuts it off from the others, or heals all faults.</summary>
     private static void Disturb(SimCluster cluster, Prng random)
     {
         cluster.Network.Heal();
@@ -144,7 +146,9 @@ public sealed class ExportTests
         var cluster = new SimCluster(seed: 5).Led();
         for (var i = 0; i < Records; i++)
         {
-            cluster.Await(cluster.Send(1, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, WriteKind.Put, Encoding.UTF8.GetBytes(Key(i)), Encoding.UTF8.GetBytes(i + s_large), ttlMs))).Type.ShouldBe(FrameType.WriteReply);
+            cluster.Await(cluster.Send(1, FrameType.Write, body => WriteRequest.Encode(
+                body, WriteMode.Strong, WriteKind.Put, Encoding.UTF8.GetBytes(Key(i)), Encoding.UTF8.GetBytes(i + s_large), ttlMs)))
+                .Type.ShouldBe(FrameType.WriteReply);
         }
 
         return cluster;
@@ -154,7 +158,8 @@ public sealed class ExportTests
 
     private static ExportRequest Begin(SimCluster cluster) => new(cluster.PartitionOf("{a}").Value);
 
-    private static ExportRequest Next(SimCluster cluster, ExportReply first, uint number) => Begin(cluster) with { Node = first.Node, Copy = first.Copy, Number = number };
+    private static ExportRequest Next(SimCluster cluster, ExportReply first, uint number) =>
+        Begin(cluster) with { Node = first.Node, Copy = first.Copy, Number = number };
 
     private static (List<string> Content, int Parts) Rest(SimCluster cluster, int asked, ExportReply part)
     {
@@ -162,7 +167,8 @@ public sealed class ExportTests
         for (var number = 1u; ; number++)
         {
             ReadOnlySpan<byte> records = part.Records.Span;
-            while (SnapshotRecord.TryTake(ref records, out var record)) content.Add($"{Encoding.UTF8.GetString(record.Key)}={Encoding.UTF8.GetString(record.Value)}");
+            while (SnapshotRecord.TryTake(ref records, out var record))
+                content.Add($"{Encoding.UTF8.GetString(record.Key)}={Encoding.UTF8.GetString(record.Value)}");
             if (!part.More) return (content, (int)number);
             part = Ask(cluster, asked, Next(cluster, part, number));
         }

@@ -83,7 +83,7 @@ internal sealed class FragmentTests
         lane.Sender.CapacityFor(Peer, greedy).ShouldBeInRange(63 * mib, 64 * mib);
     }
 
-    /// <summary>The sender may then give it to somebody else. A write would otherwise take effect twice.</summary>
+    /// <summary>The sender may then send it to another node. A write would otherwise take effect twice.</summary>
     [Test]
     public void What_is_refused_never_arrives([Range(0, 12)] int fragmentsBeforeTheEnd)
     {
@@ -121,7 +121,7 @@ internal sealed class FragmentTests
         transport.Taken.ShouldBe(taken);
     }
 
-    /// <summary>Whoever asks for it may try again soon. If the lane were full, that would do harm.</summary>
+    /// <summary>The requesting node may retry soon. If the lane were full, that would do harm.</summary>
     [Test]
     public void An_answer_for_which_the_lane_is_down_is_not_refused_as_overloaded()
     {
@@ -168,14 +168,16 @@ internal sealed class FragmentTests
 
         public int BytesInFlight => _frames.Sum(frame => frame.Body.Length);
 
-        /// <summary>How many pieces the lane takes before it is down.</summary>
+        /// <summary>How many chunks the lane takes before it is down.</summary>
         public int FragmentsLeft { get; set; } = int.MaxValue;
 
         public bool TrySend(ulong id, byte[] body, ClientAddress? client = null)
         {
             var buffer = new ByteBuffer();
             buffer.Append(body);
-            return client is { } address ? Sender.Send(Peer, PeerFrame.Forward, id, buffer, address) == KvError.None : Sender.TrySend(Peer, PeerFrame.Forward, id, buffer);
+            return client is { } address
+                ? Sender.Send(Peer, PeerFrame.Forward, id, buffer, address) == KvError.None
+                : Sender.TrySend(Peer, PeerFrame.Forward, id, buffer);
         }
 
         public bool TrySend(NodeId to, PeerLane lane, PeerFrame type, ulong requestId, ReadOnlySpan<byte> body)
@@ -186,7 +188,7 @@ internal sealed class FragmentTests
             return true;
         }
 
-        /// <summary>Both ends hear of it; what the old connection had received already is looked at afterwards.</summary>
+        /// <summary>Both ends are notified. Frames that the old connection had already received are handled afterwards.</summary>
         public void Break(int keepsLast)
         {
             var late = _frames.Take(keepsLast).ToList();

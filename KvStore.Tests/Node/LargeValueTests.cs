@@ -68,7 +68,8 @@ internal sealed class LargeValueTests
         cluster.Kill(primary);
         var before = BytesRead(cluster);
         GetKey[] keys = [.. Enumerable.Repeat(new GetKey("large"u8.ToArray()), 100)];
-        var results = GetReply.Decode(cluster.Await(cluster.Send((primary % 3) + 1, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Quorum, keys))).Body);
+        var results = GetReply.Decode(
+            cluster.Await(cluster.Send((primary % 3) + 1, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Quorum, keys))).Body);
         results.Count(result => result.Found).ShouldBe(2);
         results.Count(result => result.Error == KvError.TooLarge).ShouldBe(98);
         (BytesRead(cluster) - before).ShouldBeInRange(6 * MiB, 20 * MiB);
@@ -116,7 +117,7 @@ internal sealed class LargeValueTests
     }
 
     [Test]
-    public void Gets_whose_answers_nobody_takes_read_no_values()
+    public void Gets_whose_client_takes_no_answers_read_no_values()
     {
         using var cluster = Start(4, Options with { BlockCacheBytes = 8 * MiB });
         for (var i = 0; i < 4; i++) cluster.Await(Put(cluster, 1, "large", 6 * MiB)).Type.ShouldBe(FrameType.WriteReply);
@@ -141,7 +142,8 @@ internal sealed class LargeValueTests
         cluster.Network.BytesPerSecond = (_, _) => 20_000_000;
         var sent = 0L;
         cluster.Network.Sent = (_, _, body) => sent += body.Length;
-        var (large, small) = ("large", Enumerable.Range(0, 100).Select(i => $"k{i}").First(key => cluster.LeaderOf(key) == cluster.LeaderOf("large") && cluster.PartitionOf(key) != cluster.PartitionOf("large")));
+        var (large, small) = ("large", Enumerable.Range(0, 100).Select(i => $"k{i}")
+            .First(key => cluster.LeaderOf(key) == cluster.LeaderOf("large") && cluster.PartitionOf(key) != cluster.PartitionOf("large")));
         var elsewhere = 1 + (cluster.LeaderOf(large) % 3);
         var put = Put(cluster, elsewhere, large, 16 * MiB, timeoutMs: 60_000);
         var slowestNs = 0L;
@@ -233,7 +235,7 @@ internal sealed class LargeValueTests
         foreach (var node in others) cluster.Await(cluster.Get(node, "large")).Value!.Length.ShouldBeGreaterThan(0);
     }
 
-    /// <summary>Links of 20 MB/s: no more than 64 MiB may wait for one. The other values are not read before there is room.</summary>
+    /// <summary>The links carry 20 MB/s, and at most 64 MiB may wait for one. The other values are read only as that memory is freed.</summary>
     [Test]
     public void Answers_for_which_a_link_has_no_room_wait_for_it()
     {
@@ -241,7 +243,9 @@ internal sealed class LargeValueTests
         cluster.Await(Put(cluster, 1, "large", 15 * MiB, timeoutMs: 60_000), 60_000).Type.ShouldBe(FrameType.WriteReply);
         cluster.Network.BytesPerSecond = (_, _) => 20_000_000;
         var elsewhere = 1 + (cluster.LeaderOf("large") % 3);
-        var gets = Enumerable.Range(0, 12).Select(_ => cluster.Send(elsewhere, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Quorum, Records.Key("large")), 60_000)).ToList();
+        var gets = Enumerable.Range(0, 12)
+            .Select(_ => cluster.Send(elsewhere, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Quorum, Records.Key("large")), 60_000))
+            .ToList();
         foreach (var get in gets) cluster.Await(get).Type.ShouldBe(FrameType.GetReply, get.ToString());
         cluster.Running.Sum(node => node.Counters.OverloadRejections).ShouldBe(0);
     }
@@ -271,7 +275,8 @@ internal sealed class LargeValueTests
 
     /// <summary>Copying it takes longer than a thousand small requests.</summary>
     [Test]
-    public void A_large_value_is_never_read_on_a_thread_that_serves_the_network([Range(1, 3)] int node, [Values(ReadConsistency.Local, ReadConsistency.Quorum)] ReadConsistency consistency)
+    public void A_large_value_is_never_read_on_a_thread_that_serves_the_network(
+        [Range(1, 3)] int node, [Values(ReadConsistency.Local, ReadConsistency.Quorum)] ReadConsistency consistency)
     {
         using var cluster = Start(8);
         cluster.Await(Put(cluster, 1, "large", MiB)).Type.ShouldBe(FrameType.WriteReply);
@@ -362,19 +367,32 @@ internal sealed class LargeValueTests
     {
         var keys = Enumerable.Range(0, 100).Select(i => $"k{i}").DistinctBy(cluster.LeaderOf).ToList();
         foreach (var key in keys) cluster.Await(Put(cluster, 1, key, bytes)).Type.ShouldBe(FrameType.WriteReply);
-        return cluster.Send(1, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Quorum, keys.Select(key => new GetKey(Records.Key(key))).ToArray()));
+        return cluster.Send(
+            1, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Quorum, keys.Select(key => new GetKey(Records.Key(key))).ToArray()));
     }
 
     private static SimCluster Start(ulong seed, NodeOptions? options = null) => new SimCluster(seed, 3, 16, options ?? Options).Led();
 
     private static SimReply Put(SimCluster cluster, int node, string key, int bytes, long timeoutMs = 5_000)
     {
-        return cluster.Send(node, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, WriteKind.Put, Records.Key(key), Records.Value(new Prng((ulong)bytes), bytes)), timeoutMs);
+        return cluster.Send(
+            node, FrameType.Write,
+            body => WriteRequest.Encode(body, WriteMode.Strong, WriteKind.Put, Records.Key(key), Records.Value(new Prng((ulong)bytes), bytes)),
+            timeoutMs);
     }
 
     private static SimReply Scan(SimCluster cluster, int node, string prefix, bool keysOnly, uint limit = 10, ReadOnlyMemory<byte> cursor = default)
     {
-        return cluster.Send(node, FrameType.Scan, new ScanRequest { Consistency = ReadConsistency.Quorum, Prefix = Records.Key(prefix), LimitRecords = keysOnly ? 100 : limit, LimitBytes = 16 * MiB, KeysOnly = keysOnly, Cursor = cursor }.Encode);
+        var request = new ScanRequest
+        {
+            Consistency = ReadConsistency.Quorum,
+            Prefix = Records.Key(prefix),
+            LimitRecords = keysOnly ? 100 : limit,
+            LimitBytes = 16 * MiB,
+            KeysOnly = keysOnly,
+            Cursor = cursor,
+        };
+        return cluster.Send(node, FrameType.Scan, request.Encode);
     }
 
     private static long BytesRead(SimCluster cluster) => Enumerable.Range(1, 3).Sum(node => cluster.DiskOf(node).BytesRead);

@@ -41,7 +41,8 @@ internal sealed class ParkedRequestsTests
             if (lane.StartsWith("client-reads", StringComparison.Ordinal)) looks++;
             return false;
         };
-        var get = cluster.Send(1, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Nearest, "key"u8, new WireRevision(0, 0, ulong.MaxValue, 2)), timeoutMs: 60_000);
+        var get = cluster.Send(
+            1, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Nearest, "key"u8, new WireRevision(0, 0, ulong.MaxValue, 2)), timeoutMs: 60_000);
         cluster.World.RunFor(59 * Second);
         get.IsDone.ShouldBeFalse(get.ToString());
         looks.ShouldBeInRange(20, 100);

@@ -10,7 +10,7 @@ public sealed class PeerSinkTests
 {
     private const int MiB = 1 << 20;
 
-    /// <summary>Each node limits what its own clients take. Whoever asks all of them could otherwise fill the memory of a primary.</summary>
+    /// <summary>Each node limits what its own clients take. A client that asks all nodes could otherwise fill the memory of a leader.</summary>
     [Test]
     public void Requests_that_other_nodes_pass_on_share_a_memory_by_the_host_of_the_client()
     {

@@ -25,7 +25,7 @@ internal sealed class ShardWakeupTests
         {
             shard.Post(ShardEvent.Read(new ReadBarrier { Partition = default, DeadlineNs = 0, Completion = end }));
             var round = i;
-            if (!SpinWait.SpinUntil(() => end.Count == round, 2_000)) Assert.Fail($"event {i} lies in the queue and nobody comes");
+            if (!SpinWait.SpinUntil(() => end.Count == round, 2_000)) Assert.Fail($"event {i} is queued, but the shard was not scheduled");
         }
 
         end.Count.ShouldBe(20_000);

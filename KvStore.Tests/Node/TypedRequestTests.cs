@@ -10,7 +10,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Node;
 
-/// <summary>The coordinator serves whoever has a request, in whatever protocol it came: here in none.</summary>
+/// <summary>The coordinator serves typed requests from any listener. These tests use no protocol at all.</summary>
 [NonParallelizable]
 public sealed class TypedRequestTests
 {
@@ -58,7 +58,8 @@ public sealed class TypedRequestTests
         counter.Found.ShouldBe(Gets + 1);
     }
 
-    private static RequestContext Context(SimCluster cluster, IReplySink sink, ulong id) => new() { Sink = sink, Id = id, DeadlineNs = cluster.World.NowNs + 5_000_000_000 };
+    private static RequestContext Context(SimCluster cluster, IReplySink sink, ulong id) =>
+        new() { Sink = sink, Id = id, DeadlineNs = cluster.World.NowNs + 5_000_000_000 };
 
     private sealed class Counter : IReplySink
     {
