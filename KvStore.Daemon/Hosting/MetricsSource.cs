@@ -1,5 +1,4 @@
 using KvStore.Core.Io;
-using KvStore.Core.Node;
 using KvStore.Daemon.Diagnostics;
 
 namespace KvStore.Daemon.Hosting;
@@ -10,7 +9,7 @@ internal static class MetricsSource
     public static NodeSample Of(NodeHost host, IClock clock)
     {
         // The earlier totals are read first, so that a node that closes meanwhile is not counted twice.
-        var earlier = host.Lifecycle.FormerTotals;
+        var earlier = host.FormerTotals;
         var sample = host.Node is { } node ? NodeSample.Of(node, clock) : NodeSample.None;
         return sample with
         {
@@ -21,6 +20,4 @@ internal static class MetricsSource
             AccessRefusals = host.AccessRefusals,
         };
     }
-
-    public static NodeTotals TotalsOf(KvNode node) => NodeTotals.Of(node);
 }

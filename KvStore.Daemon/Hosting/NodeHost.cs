@@ -42,6 +42,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     private readonly EventLoops _loops;
     private readonly NodeMetrics _metrics = new(BuildInfo.Version);
     private readonly long _startedMs = Environment.TickCount64;
+    private readonly NodeRunner _runner;
     private readonly MembershipHandler _membershipHandler;
     private readonly AddressMonitor _addressMonitor;
     private readonly KeyCheck _keyCheck;
@@ -77,8 +78,10 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _ = ClusterFile.Read(files, config.DataDirectory); // Before anything is changed: the cluster may need a newer release.
         StartReserve.Release(files, config.DataDirectory);
         _loops = new EventLoops(options.Shards, fatal);
-        Lifecycle = new NodeLifecycle(config, options, files, _clock, _loops, new MetricsObserver(_metrics), _log, fatal);
-        _membershipHandler = new MembershipHandler(Lifecycle, files, config, _clock, _log);
+        var platform = new OsPlatform(config, files, _clock, fatal);
+        _runner = new NodeRunner(config.DataDirectory, options, platform, _loops, new MetricsObserver(_metrics), _log);
+        Lifecycle = new NodeLifecycle(config, options, platform, _runner, _log);
+        _membershipHandler = new MembershipHandler(Lifecycle, platform, config, _log);
         _addressMonitor = new AddressMonitor(Lifecycle, files, config, _log);
         _keyCheck = new KeyCheck(Lifecycle, _log);
         LastHour = new LastHour(_clock);
@@ -103,7 +106,10 @@ internal sealed class NodeHost : IListenerHost, IDisposable
 
     public ulong TimeMs => Node?.Coordinator.TimeMs ?? 0;
 
-    public PeerLinks? Links => Lifecycle.Links;
+    public PeerLinks? Links => Lifecycle.AwaitsAdmission ? null : _runner.Links;
+
+    /// <inheritdoc cref="NodeRunner.FormerTotals"/>
+    public NodeTotals FormerTotals => _runner.FormerTotals;
 
     /// <inheritdoc cref="NodeLifecycle.Node"/>
     public KvNode? Node => Lifecycle.Node;
@@ -131,7 +137,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
             MetricsSource.Of(this, _clock) with { NewestSnapshot = SnapshotDirectory.Newest(_config.SnapshotDirectory, DateTime.UtcNow) });
 
         // A bootstrap or join may make this node a member as soon as the data port is open. That code then opens the store itself.
-        var isMember = Lifecycle.TryTakePlace();
+        var isMember = Lifecycle.TryFindSelf();
         if (isMember && !Lifecycle.Cluster!.Topology.IsSecured && !_config.MayBeOpen)
         {
             throw new KvdStartException(
@@ -147,7 +153,13 @@ internal sealed class NodeHost : IListenerHost, IDisposable
                 new Listener(address, _config.LocalSocket, this, _limits, _clock, new ThreadPoolScheduler(_fatal), _loops, _log));
         }
 
-        if (isMember) Lifecycle.Open();
+        if (isMember)
+        {
+            var cluster = Lifecycle.Cluster!;
+            DuplicateNodeCheck.RequireNoOriginalAsync(cluster.Topology.Find(Lifecycle.Self)!, cluster, Lifecycle.Identity).GetAwaiter().GetResult();
+            Lifecycle.Open();
+        }
+
         _starting = false;
         _ = _addressMonitor.WatchAsync(_fatal);
         _ = _keyCheck.RunAsync();
@@ -252,7 +264,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         var answered = _limits!.DrainAsync();
         if (!answered.Wait(AnswerTimeout)) _log.LogInformation("some requests have had no verdict within {Timeout} s", AnswerTimeout.TotalSeconds);
         Node?.Stop();
-        Lifecycle.Links?.SayGoodbye();
+        Links?.SayGoodbye();
         SpinWait.SpinUntil(() => answered.IsCompleted && Connections == 0, GoodbyeTimeout);
         Dispose();
     }

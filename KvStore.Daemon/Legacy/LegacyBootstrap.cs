@@ -92,9 +92,10 @@ internal sealed class LegacyBootstrap(LegacyBootstrapSteps own, KvdConfig config
         step.Encode(body);
         try
         {
-            return await MemberClient.AskAsync(
+            var members = MemberClient.OverSockets(new PeerTimeouts(config.TimeoutMs));
+            return await members.AskAsync(
                 address, new Hello { Name = BuildInfo.Version }, FrameType.Bootstrap, body.Written.ToArray(), BootstrapReply.Decode,
-                new PeerTimeouts(config.TimeoutMs).Handshake, null, CancellationToken.None);
+                members.Timeouts.Handshake, null, CancellationToken.None);
         }
         catch (KvException failure) when (failure.Code is not (KvError.AlreadyInitialized or KvError.Unauthorized or KvError.InvalidRequest))
         {

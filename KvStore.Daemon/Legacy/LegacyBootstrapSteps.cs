@@ -1,6 +1,8 @@
+using KvStore.Core.Ring;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Membership.Bootstrap;
 using KvStore.Daemon.Membership.Lifecycle;
+using KvStore.Daemon.Peers;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Legacy;
 using KvStore.Protocol.Links;
@@ -13,7 +15,7 @@ namespace KvStore.Daemon.Legacy;
 /// The requests come over the network and prove nothing. So only a node that may be open takes them, and never while it waits for a secured cluster.
 /// </remarks>
 /// <param name="orders">Held while the node obeys any order to get into a cluster.</param>
-internal sealed class LegacyBootstrapSteps(NodeLifecycle lifecycle, ClusterBootstrap candidacy, KvdConfig config, SemaphoreSlim orders)
+internal sealed class LegacyBootstrapSteps(NodeLifecycle lifecycle, ClusterBootstrap bootstrap, KvdConfig config, SemaphoreSlim orders)
 {
     /// <exception cref="KvException">This node may not be part of an open cluster.</exception>
     public void RequireOpen()
@@ -25,7 +27,7 @@ internal sealed class LegacyBootstrapSteps(NodeLifecycle lifecycle, ClusterBoots
         }
 
         RequireMayBeOpen(config);
-        if (candidacy.Newcomer?.Pending is { Plan.IsSecured: true } or { Key: not null })
+        if (bootstrap.JoinClient?.Pending is { Plan.IsSecured: true } or { Key: not null })
             throw new KvException(
                 KvError.AlreadyInitialized, $"{config.NodeName} waits for a secured cluster")
             { Advice = "finish that with 'sudo kvctl cluster join'" };
@@ -80,19 +82,19 @@ internal sealed class LegacyBootstrapSteps(NodeLifecycle lifecycle, ClusterBoots
         return request.Step switch
         {
             BootstrapStep.Found when request.ClusterId == 0 => throw new KvException(KvError.InvalidRequest, "the cluster id is 0"),
-            BootstrapStep.Found => candidacy.FoundAsync(
+            BootstrapStep.Found => bootstrap.InitAsync(
                 new InitRequest { Size = (ushort)request.Members.Count, Partitions = request.Partitions, Address = address }, request.ClusterId),
-            BootstrapStep.Join => candidacy.JoinAsync(new JoinRequest { Invitation = request.Invitation, Address = address }),
-            BootstrapStep.Release => candidacy.GiveUpAsync(),
+            BootstrapStep.Join => bootstrap.JoinAsync(new JoinRequest { Invitation = request.Invitation, Address = address }),
+            BootstrapStep.Release => bootstrap.GiveUpAsync(),
             _ => Task.CompletedTask,
         };
     }
 
     private BootstrapReply Waiting(BootstrapStep step)
     {
-        var newcomer = candidacy.Newcomer;
-        var reply = new BootstrapReply { Boot = lifecycle.Identity.Boot, Obstacle = newcomer?.Last.BlockedReason ?? "" };
-        return step == BootstrapStep.Found && newcomer is { Pending: { Plan.IsSecured: false } pending } && HostPort.TryParse(pending.Address, out var address)
+        var client = bootstrap.JoinClient;
+        var reply = new BootstrapReply { Boot = lifecycle.Identity.Boot, Obstacle = client?.Last.BlockedReason ?? "" };
+        return step == BootstrapStep.Found && client is { Pending: { Plan.IsSecured: false } pending } && HostPort.TryParse(pending.Address, out var address)
             ? reply with { Invitation = $"{new Invitation(address, null, pending.Invitation)}" }
             : reply;
     }

@@ -9,7 +9,7 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Peers;
 
-/// <summary>Who answers at the address by which the cluster knows this node. A host behind NAT may not reach its own outer address, so the others try, too.</summary>
+/// <summary>The process that answers at this node's address. A host behind NAT may not reach its own outer address, so other members try, too.</summary>
 /// <param name="Boot">The boot number of the process that answers there as this member. Null if none was found.</param>
 /// <param name="IsIndirect">Only another member has reached that process.</param>
 /// <param name="Unreaching">If none was found: the members that run, and do not reach the address, or have a release that cannot probe.</param>
@@ -19,16 +19,18 @@ internal sealed record AddressProbe(ulong? Boot, bool IsIndirect, IReadOnlyList<
     private const int MaxUnreaching = 3;
 
     /// <exception cref="KvException">This process cannot ask now.</exception>
-    public static async Task<AddressProbe> RunAsync(ClusterMember self, ClusterFile cluster, NodeIdentity identity, PeerTimeouts timeouts, CancellationToken stop)
+    public static async Task<AddressProbe> RunAsync(
+        ClusterMember self, ClusterFile cluster, NodeIdentity identity, MemberClient members, CancellationToken stop)
     {
-        if (await DuplicateNodeCheck.BootAtAddressOfAsync(self, cluster, identity, timeouts, stop) is { } direct) return new AddressProbe(direct, IsIndirect: false, []);
-        var request = MemberSignature.Put(cluster, PeerFrame.Probe, Encode(self));
+        if (await members.BootAtAsync(self.Address, self.Incarnation, cluster, identity, stop) is { } direct)
+            return new AddressProbe(direct, IsIndirect: false, []);
+        var request = Encode(self);
         List<ClusterMember> unreaching = [];
         foreach (var other in cluster.Topology.Members.Where(member => member.Id != self.Id).TakeWhile(_ => unreaching.Count < MaxUnreaching))
         {
             try
             {
-                var found = await MemberClient.AskMemberAsync(other.Address, (FrameType)PeerFrame.Probe, request, ReadAnswer, timeouts.RequestWithProbe, cluster, stop);
+                var found = await members.AskSignedAsync(other.Address, PeerFrame.Probe, request, ReadAnswer, members.Timeouts.RequestWithProbe, cluster, stop);
                 if (found.Boot is not null) return found;
                 unreaching.Add(other);
             }
@@ -44,12 +46,13 @@ internal sealed record AddressProbe(ulong? Boot, bool IsIndirect, IReadOnlyList<
     /// <summary>The part of the member that is asked.</summary>
     /// <exception cref="KvException">No member has signed the request, or this process cannot ask now.</exception>
     /// <exception cref="WireException">The request is malformed.</exception>
-    public static async Task<Action<IBufferWriter<byte>>> AnswerAsync(ReadOnlyMemory<byte> body, ClusterFile? cluster, NodeIdentity identity, PeerTimeouts timeouts)
+    public static async Task<Action<IBufferWriter<byte>>> AnswerAsync(
+        ReadOnlyMemory<byte> body, ClusterFile? cluster, NodeIdentity identity, MemberClient members)
     {
         var (incarnation, address) = ReadRequest(MemberSignature.PayloadOf(cluster, PeerFrame.Probe, body.Span));
 
         // An address with a slash would be taken for the path of a socket on this host.
-        var boot = HostPort.TryParse(address, out _) ? await DuplicateNodeCheck.BootAtAsync(address, incarnation, cluster!, identity, timeouts, CancellationToken.None) : null;
+        var boot = HostPort.TryParse(address, out _) ? await members.BootAtAsync(address, incarnation, cluster!, identity, CancellationToken.None) : null;
         return output =>
         {
             var writer = new WireWriter(output);

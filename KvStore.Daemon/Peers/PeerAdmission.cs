@@ -24,7 +24,8 @@ internal sealed class PeerAdmission(IPeerListener node, NodeIdentity identity, F
     private string _told = "";
 
     /// <summary>Why a node cannot be a member as long as it runs that release.</summary>
-    public static string TooOld(string name, FeatureLevel needed) => $"{name} runs an older release than this cluster allows: install kvd {needed.Release} or newer there";
+    public static string TooOld(string name, FeatureLevel needed) =>
+        $"{name} runs an older release than this cluster allows: install kvd {needed.Release} or newer there";
 
     /// <summary>For a peer that has proved that it knows the cluster's secret. False: it was refused, and the connection is closed.</summary>
     public async Task<bool> TryAdmitAsync(FrameConnection connection, PeerStart start, CancellationToken stop)
@@ -51,9 +52,10 @@ internal sealed class PeerAdmission(IPeerListener node, NodeIdentity identity, F
         var member = start.Member;
         try
         {
-            var there = await DuplicateNodeCheck.BootAtAddressOfAsync(member, cluster(), identity, timeouts, stop);
-            if (there is null) return (KvError.Unavailable, $"{member.Name} has to wait: it does not answer at {member.Address}, by which the cluster knows it, so it may be a copy");
-            return there == start.Boot ? null : (KvError.Copy, DuplicateNodeCheck.Explain(member));
+            var there = await MemberClient.OverSockets(timeouts).BootAtAsync(member.Address, member.Incarnation, cluster(), identity, stop);
+            if (there is not null) return there == start.Boot ? null : (KvError.Copy, DuplicateNodeCheck.Explain(member));
+            return (KvError.Unavailable,
+                $"{member.Name} has to wait: it does not answer at {member.Address}, by which the cluster knows it, so it may be a copy");
         }
         catch (KvException shortage)
         {

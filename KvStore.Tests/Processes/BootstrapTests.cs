@@ -9,6 +9,7 @@ using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Daemon.Ctl;
+using KvStore.Tests.Daemon.Membership;
 using Microsoft.Extensions.Logging.Abstractions;
 using NUnit.Framework;
 using Shouldly;
@@ -20,6 +21,8 @@ namespace KvStore.Tests.Processes;
 [Parallelizable]
 public sealed class BootstrapTests
 {
+    private static readonly MemberClient s_members = MemberClient.OverSockets(default);
+
     [Test]
     public void The_cluster_works_when_the_last_node_has_joined() => WithNodes(nodes =>
     {
@@ -66,7 +69,7 @@ public sealed class BootstrapTests
             {
                 var body = new ArrayBufferWriter<byte>();
                 self.Encode(body);
-                var welcome = MemberClient.AskAsync(nodes[0].Endpoint, new Hello(), (FrameType)PeerFrame.Arrival, body.WrittenMemory, JoinAnswer.Decode,
+                var welcome = s_members.AskAsync(nodes[0].Endpoint, new Hello(), (FrameType)PeerFrame.Arrival, body.WrittenMemory, JoinAnswer.Decode,
                     TimeSpan.FromSeconds(5), null, default).GetAwaiter().GetResult();
                 self = self with { Reached = [.. welcome.Arrived.Select(node => node.Incarnation)] };
                 return File.Exists(Path.Combine(nodes[1].DataDirectory, "cluster"));
@@ -75,7 +78,7 @@ public sealed class BootstrapTests
 
             using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(30));
             var pending = new PendingCluster { Address = third.Address, Invitation = invitation.Proof, Hosts = [nodes[0].Endpoint, nodes[1].Endpoint] };
-            var cluster = new JoinClient(pending, self, _ => { }, NullLogger.Instance).WaitAsync(timeout.Token).GetAwaiter().GetResult();
+            var cluster = new JoinClient(pending, self, _ => { }, LoneMember.Platform(), NullLogger.Instance).WaitAsync(timeout.Token).GetAwaiter().GetResult();
             cluster.Topology.Members.Select(member => member.Name).ShouldBe(["n1", "n2", "n3"]);
         });
     }
@@ -122,7 +125,7 @@ public sealed class BootstrapTests
             {
                 var body = new ArrayBufferWriter<byte>();
                 self.Encode(body);
-                return MemberClient.AskAsync(nodes[0].Endpoint, new Hello(), (FrameType)PeerFrame.Arrival, body.WrittenMemory, JoinAnswer.Decode,
+                return s_members.AskAsync(nodes[0].Endpoint, new Hello(), (FrameType)PeerFrame.Arrival, body.WrittenMemory, JoinAnswer.Decode,
                     TimeSpan.FromSeconds(10), null, default).GetAwaiter().GetResult();
             }
         });
@@ -155,7 +158,7 @@ public sealed class BootstrapTests
         KvdCluster.Within(60, () => Kvctl.Run(nodes[1].Endpoint, "cluster", "status"), r => r.ExitCode == 0).Out.ShouldStartWith("healthy: all 3 nodes are up");
         if (successor == 3)
             foreach (var option in (string[][])[[], ["--plan"]])
-                Kvctl.Run(nodes[1].LocalSocket, ["cluster", "replace", "n1", .. option]).Out.ShouldStartWith("n4 replaces n1: done already\n");
+                Kvctl.Run(nodes[1].LocalSocket, ["cluster", "replace", "n1", .. option]).Out.ShouldStartWith("n4 replaces n1: already done\n");
 
         string Replacing(string name) => Kvctl.Run(nodes[1].LocalSocket, "cluster", "replace", name, "--json").Json.GetProperty("invitation").GetString()!;
     });
@@ -175,7 +178,7 @@ public sealed class BootstrapTests
         var invitation = Found(nodes[0]);
         Refusal(nodes[0], invitation).ShouldContain("on the other hosts");
         Refusal(nodes[1], invitation.Replace(nodes[0].Endpoint, nodes[2].Endpoint, StringComparison.Ordinal))
-            .ShouldContain("n3 is not a member of a cluster, and has founded none");
+            .ShouldContain("n3 is not a member of a cluster, and is not bootstrapping one");
         Refusal(nodes[1], invitation.Replace(nodes[0].Endpoint, nodes[1].Endpoint, StringComparison.Ordinal)).ShouldContain("is this node itself");
         Refusal(nodes[1], invitation[..^4] + "0000").ShouldContain("for another cluster");
         Refusal(nodes[1], "kvd-join:").ShouldContain("not a whole invitation");

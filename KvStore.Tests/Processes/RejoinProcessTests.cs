@@ -30,7 +30,7 @@ internal sealed class RejoinProcessTests
         var kept = Path.Combine(node.DataDirectory, part == "wal" ? "store" : "wal");
         node.Start(cluster.Options);
         var status = KvdCluster.Within(30, () => Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status", "--json").Out,
-            status => status.Contains("cannot begin anew yet", StringComparison.Ordinal));
+            status => status.Contains("cannot rejoin yet", StringComparison.Ordinal));
         status.ShouldContain("\"standing_still\"");
         status.ShouldContain(reason);
         Kvctl.Run(node.Endpoint, "get", "key").Error.ShouldContain("n2 is quarantined");

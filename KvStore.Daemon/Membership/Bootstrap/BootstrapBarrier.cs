@@ -1,11 +1,12 @@
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
+using KvStore.Daemon.Peers;
 
 namespace KvStore.Daemon.Membership.Bootstrap;
 
 /// <summary>
-/// Where a founder collects those who arrive, itself included. The cluster can begin when as many as planned are there and all reach each other.
+/// The seed node collects the applications here, its own included. The cluster can begin when the planned number of nodes all reach each other.
 /// Any thread. The time in milliseconds is handed in, from a clock that never runs back.
 /// </summary>
 internal sealed class BootstrapBarrier(BootstrapPlan plan)
@@ -49,7 +50,8 @@ internal sealed class BootstrapBarrier(BootstrapPlan plan)
         lock (_gate)
         {
             var members = Chosen.ToArray();
-            if (members.Length < plan.Size || !Array.TrueForAll(members, one => members.All(other => other == one || one.Reached.Contains(other.Incarnation)))) return null;
+            if (members.Length < plan.Size) return null;
+            if (!Array.TrueForAll(members, one => members.All(other => other == one || one.Reached.Contains(other.Incarnation)))) return null;
             return new ClusterFile(Topology.Form(plan.ClusterId, plan.Partitions, MembersOf(members), plan.IsSecured), plan.Secret);
         }
     }
@@ -62,7 +64,8 @@ internal sealed class BootstrapBarrier(BootstrapPlan plan)
         {
             var (number, name) = (members.Count + 1, arrival.Name);
             while (members.Exists(member => member.Name == name)) name = $"{name}-{number}";
-            members.Add(new ClusterMember { Id = new NodeId((ushort)number), Name = name, Address = arrival.Address, Zone = arrival.Zone, Incarnation = arrival.Incarnation });
+            var id = new NodeId((ushort)number);
+            members.Add(new ClusterMember { Id = id, Name = name, Address = arrival.Address, Zone = arrival.Zone, Incarnation = arrival.Incarnation });
         }
 
         return [.. members];

@@ -5,19 +5,16 @@ using KvStore.Core.Node;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Membership.Bootstrap;
 using KvStore.Daemon.Peers;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
-using KvStore.Protocol.Messages;
-using KvStore.Protocol.Wire;
 using Microsoft.Extensions.Logging;
 
 namespace KvStore.Daemon.Membership.Lifecycle;
 
 /// <summary>
-/// The cluster knows each member by an address. This node looks who answers at its own: another process there is the member, so this one must stop. If
-/// the others find nobody there either, for a while, this node has a new address, and tells them.
+/// Probes the address by which the cluster knows this node. If another process answers there as this member, this one must stop. If no process answers
+/// there for a while, not even to the other members, this node has a new address, and announces it.
 /// </summary>
 internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files, KvdConfig config, ILogger log) : IDisposable
 {
@@ -27,25 +24,26 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
     /// <summary>Until then, the original of a copied directory may still start.</summary>
     private static readonly TimeSpan s_timeout = TimeSpan.FromMinutes(1);
 
-    /// <summary>This directory is the original, so nobody else can start.</summary>
+    /// <summary>This directory is the original, so no other process can start as this member.</summary>
     private static readonly TimeSpan s_timeoutOfOriginal = TimeSpan.FromSeconds(3);
 
-    private readonly PeerTimeouts _timeouts = new(config.TimeoutMs);
+    private readonly MemberClient _members = MemberClient.OverSockets(new PeerTimeouts(config.TimeoutMs));
     private readonly CancellationTokenSource _stop = new();
     private long? _missingSince;
 
     /// <summary>When this node was last found, only another member reached its address.</summary>
     private bool _isBehindNat;
 
-    /// <summary>Looks again and again.</summary>
-    /// <param name="fatal">Called if this is a copy. Nothing else is a reason to stop: this host may lack descriptors or space for a moment.</param>
+    /// <summary>Probes until the monitor is disposed.</summary>
+    /// <param name="fatal">Called if this directory is a clone. Nothing else is a reason to stop: this host may lack descriptors or space for a moment.</param>
     public async Task WatchAsync(Action<Exception> fatal)
     {
         var stop = _stop.Token;
         for (long? lookedAt = null; !stop.IsCancellationRequested; await Task.Delay(s_whileAlone, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing))
         {
             var isAlone = _missingSince is not null || lifecycle.Node is { ReachesMajority: false };
-            if ((!isAlone && lookedAt is { } last && Stopwatch.GetElapsedTime(last) < s_every) || lifecycle.Cluster is not { } cluster || cluster.Topology.Find(lifecycle.Self) is not { } self) continue;
+            if (!isAlone && lookedAt is { } last && Stopwatch.GetElapsedTime(last) < s_every) continue;
+            if (lifecycle.Cluster is not { } cluster || cluster.Topology.Find(lifecycle.Self) is not { } self) continue;
             try
             {
                 if (isAlone) await RequireNoSuccessorAsync(cluster, self, stop);
@@ -57,10 +55,11 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
                 fatal(copy);
                 return;
             }
-            catch (Exception blockedReason)
+            catch (Exception e)
             {
-                // A question that was cut short has failed, too.
-                if (!stop.IsCancellationRequested) log.LogWarning("{Name} could not check or change its address {Address}, and tries again: {Reason}", self.Name, self.Address, blockedReason.Message);
+                // A cancelled request fails, too.
+                if (!stop.IsCancellationRequested)
+                    log.LogWarning("{Name} could not check or change its address {Address}, and tries again: {Reason}", self.Name, self.Address, e.Message);
             }
         }
     }
@@ -69,18 +68,19 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
 
     private async Task LookAsync(ClusterFile cluster, ClusterMember self, CancellationToken stop)
     {
-        var probe = await AddressProbe.RunAsync(self, cluster, lifecycle.Identity, _timeouts, stop);
+        var probe = await AddressProbe.RunAsync(self, cluster, lifecycle.Identity, _members, stop);
         if (probe.Boot is { } boot)
         {
             if (boot != lifecycle.Identity.Boot) throw new ClonedDirectoryException(DuplicateNodeCheck.Explain(self));
             OriginalMark.Put(files, config.DataDirectory);
             (_missingSince, _isBehindNat) = (null, probe.IsIndirect);
-            if (config.IsAdvertiseGiven && $"{config.Advertise}" != self.Address) await TellAsync(cluster.Topology.Members.Where(member => member.Id != self.Id), cluster, self, stop);
+            if (config.IsAdvertiseGiven && $"{config.Advertise}" != self.Address)
+                await TellAsync(cluster.Topology.Members.Where(member => member.Id != self.Id), cluster, self, stop);
             else lifecycle.Node?.ReportAddressBlockedReason("");
             return;
         }
 
-        // Without another member, nobody can be told. And behind NAT, this node alone cannot know whether its address works.
+        // A new address needs another member to take it. And behind NAT, this node alone cannot know whether its address works.
         var isAlone = probe.Unreaching.Count == 0;
         if (isAlone && _isBehindNat) return;
         _missingSince ??= Stopwatch.GetTimestamp();
@@ -90,8 +90,8 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
     }
 
     /// <summary>
-    /// While this process was stopped, or its host was off the network, one on a copy of its directory may have told the others a new address. They do not call this
-    /// one any more, so it asks them.
+    /// While this process was stopped, or its host was off the network, a process on a cloned directory may have announced a new address. The
+    /// other members no longer dial this one then, so it asks them.
     /// </summary>
     /// <exception cref="ClonedDirectoryException">That is so.</exception>
     private async Task RequireNoSuccessorAsync(ClusterFile cluster, ClusterMember self, CancellationToken stop)
@@ -100,11 +100,13 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
         {
             try
             {
-                var topology = await MemberClient.AskMemberAsync(other.Address, FrameType.Topology, default, TopologyReply.Decode, _timeouts.Probe, cluster, stop);
-                if (topology.Version <= cluster.Topology.Version || topology.Members.FirstOrDefault(member => member.Node == self.Id.Value) is not { } known || known.Address == self.Address) continue;
-                if (await DuplicateNodeCheck.BootAtAddressOfAsync(self with { Address = known.Address }, cluster, lifecycle.Identity, _timeouts, stop) is { } boot && boot != lifecycle.Identity.Boot)
-                    throw new ClonedDirectoryException($"{self.Name} runs at {known.Address} now, on a copy of this data directory: it took over while this process was silent. Only one of them may run");
-                return;
+                var topology = await _members.TopologyAsync(other.Address, _members.Timeouts.Probe, cluster, stop);
+                if (topology.Version <= cluster.Topology.Version) continue;
+                if (topology.Members.FirstOrDefault(member => member.Node == self.Id.Value) is not { } known || known.Address == self.Address) continue;
+                var boot = await _members.BootAtAsync(known.Address, self.Incarnation, cluster, lifecycle.Identity, stop);
+                if (boot is null || boot == lifecycle.Identity.Boot) return;
+                throw new ClonedDirectoryException($"{self.Name} runs at {known.Address} now, on a copy of this data directory: "
+                    + "it took over while this process was silent. Only one of them may run");
             }
             catch (KvException) when (!stop.IsCancellationRequested)
             {
@@ -115,17 +117,19 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
 
     /// <summary>A name may lead to the new address in a moment, or the name service may be down.</summary>
     private TimeSpan TimeoutAt(string address) =>
-        HostPort.TryParse(address, out var known) && IPAddress.TryParse(known.Host, out _) && OriginalMark.IsIn(files, config.DataDirectory) ? s_timeoutOfOriginal : s_timeout;
+        HostPort.TryParse(address, out var known) && IPAddress.TryParse(known.Host, out _) && OriginalMark.IsIn(files, config.DataDirectory)
+            ? s_timeoutOfOriginal : s_timeout;
 
     private async Task TellAsync(IEnumerable<ClusterMember> others, ClusterFile cluster, ClusterMember self, CancellationToken stop)
     {
         var blockedReason = "";
         foreach (var other in others)
         {
-            if (!HostPort.TryParse(other.Address, out var known) || OwnAddress.Of("", config, known.Host) is not { } address || $"{address}" == self.Address) continue;
+            if (!HostPort.TryParse(other.Address, out var known) || OwnAddress.Of("", config, known.Host) is not { } address) continue;
+            if ($"{address}" == self.Address) continue;
             try
             {
-                var newer = await Rejoin.AskForClusterAsync(other, cluster, self with { Address = $"{address}" }, _timeouts, stop);
+                var newer = await _members.ClusterFileAsync(other, self with { Address = $"{address}" }, cluster, DateTimeOffset.UtcNow, stop);
                 if (newer?.Topology.Find(self.Id)?.Address != $"{address}") continue;
                 log.LogWarning("the cluster knows {Name} by its new address {Address}", self.Name, address);
                 lifecycle.Adopt(newer.Topology);

@@ -1,3 +1,4 @@
+using KvStore.Core.Io;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Requests.Admin;
 using KvStore.Protocol.Client;
@@ -6,17 +7,21 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Membership.Lifecycle;
 
-/// <summary>A change of the topology that this node itself asks for.</summary>
+/// <summary>A topology change that this node requests from its own coordinator.</summary>
 internal sealed class AwaitedChange : IReplySink
 {
+    private const long TimeoutNs = 3_000_000_000;
+
     private readonly TaskCompletionSource<ChangeReply> _reply = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <param name="deadlineNs">Nanoseconds since boot.</param>
-    /// <exception cref="KvException">The change is refused, or its outcome is unknown. It may be asked for again.</exception>
-    public static Task<ChangeReply> MakeAsync(Coordinator coordinator, ChangeRequest change, long deadlineNs)
+    /// <summary>How long a caller waits for a committed change to reach this node's cluster file.</summary>
+    public static TimeSpan ArrivesWithin { get; } = TimeSpan.FromSeconds(5);
+
+    /// <exception cref="KvException">The change is refused, or its outcome is unknown. The request may be repeated.</exception>
+    public static Task<ChangeReply> MakeAsync(Coordinator coordinator, ChangeRequest change, IClock clock)
     {
         var awaited = new AwaitedChange();
-        coordinator.Submit(new ChangeTopology(change), new RequestContext { Sink = awaited, Id = 0, DeadlineNs = deadlineNs });
+        coordinator.Submit(new ChangeTopology(change), new RequestContext { Sink = awaited, Id = 0, DeadlineNs = clock.BootTimeNs + TimeoutNs });
         return awaited._reply.Task;
     }
 

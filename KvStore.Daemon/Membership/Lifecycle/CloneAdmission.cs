@@ -3,11 +3,9 @@ using KvStore.Core.Node;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
-using KvStore.Daemon.Peers;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Wire;
 using Microsoft.Extensions.Logging;
 
 namespace KvStore.Daemon.Membership.Lifecycle;
@@ -16,13 +14,13 @@ namespace KvStore.Daemon.Membership.Lifecycle;
 /// Keeps a node on a cloned directory away from the other members, until all of them or an operator admit it (<see cref="CloneVerdict"/>). The clone may be
 /// old, and the only member that knows this may be down. Meanwhile the node runs without peer connections, like one that is cut off.
 /// </summary>
-internal sealed class CloneAdmission(NodeLifecycle lifecycle, IFileSystem files, string directory, PeerTimeouts timeouts, ILogger log) : IDisposable
+internal sealed class CloneAdmission(NodeLifecycle lifecycle, IPlatform platform, string directory, OriginFile found, ILogger log) : IDisposable
 {
     private static readonly TimeSpan s_askEvery = TimeSpan.FromMilliseconds(250);
 
     private readonly Lock _gate = new();
     private readonly CancellationTokenSource _stop = new();
-    private volatile OriginFile _origin = CloneDetection.Examine(files, directory);
+    private volatile OriginFile _origin = found;
 
     /// <summary>A successor of the member has another incarnation and none of its state, so it does not wait.</summary>
     public bool IsPending => _origin.Unadmitted == lifecycle.Identity.Incarnation;
@@ -78,7 +76,7 @@ internal sealed class CloneAdmission(NodeLifecycle lifecycle, IFileSystem files,
 
             if (reason != told) log.LogWarning("this node runs on a cloned directory, and waits to be admitted. {Advice}", OldCopy.Admit(reason));
             told = reason;
-            await Task.Delay(s_askEvery, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await platform.DelayAsync(s_askEvery, stop);
         }
     }
 
@@ -93,7 +91,7 @@ internal sealed class CloneAdmission(NodeLifecycle lifecycle, IFileSystem files,
         var reports = answers.OfType<StatusReply>().ToList();
         var verdict = CloneVerdict.Of(cluster.Topology, self.Id, recovered, reports);
 
-        // After an operator has admitted the node, the others hear of its new writes.
+        // After an operator has admitted the node, the others learn of its new writes.
         if (!IsPending) return new CloneVerdict.Admitted();
         switch (verdict)
         {
@@ -119,7 +117,7 @@ internal sealed class CloneAdmission(NodeLifecycle lifecycle, IFileSystem files,
     {
         var informed = reports.Find(report => report.ClusterId == cluster.Topology.ClusterId && report.TopologyVersion > cluster.Topology.Version);
         if (informed is null || cluster.Topology.Find(new NodeId(informed.Node)) is not { } member) return false;
-        if (await Rejoin.AskForClusterAsync(member, cluster, self, timeouts, stop) is { } newer) lifecycle.Adopt(newer.Topology);
+        if (await platform.Members.ClusterFileAsync(member, self, cluster, platform.WallTime(), stop) is { } newer) lifecycle.Adopt(newer.Topology);
         return true;
     }
 
@@ -127,7 +125,7 @@ internal sealed class CloneAdmission(NodeLifecycle lifecycle, IFileSystem files,
     {
         try
         {
-            return await MemberClient.AskMemberAsync(member.Address, FrameType.Status, default, StatusReply.Decode, timeouts.Handshake, cluster, stop);
+            return await platform.Members.StatusAsync(member.Address, platform.Members.Timeouts.Handshake, cluster, stop);
         }
         catch (KvException)
         {
@@ -137,7 +135,7 @@ internal sealed class CloneAdmission(NodeLifecycle lifecycle, IFileSystem files,
 
     private void Keep(OriginFile origin)
     {
-        origin.Write(files, directory);
+        origin.Write(platform.Files, directory);
         _origin = origin;
     }
 }

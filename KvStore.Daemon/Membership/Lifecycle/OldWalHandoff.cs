@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using KvStore.Core.Io;
 using KvStore.Core.Node;
 using KvStore.Core.Node.DataDirectory;
@@ -6,9 +5,10 @@ using KvStore.Core.Node.Replicas.Detached;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
+using KvStore.Core.Raft;
+using KvStore.Core.Ring;
 using KvStore.Core.Storage.Wal;
-using KvStore.Daemon.Hosting;
-using KvStore.Daemon.Peers;
+using KvStore.Daemon.Diagnostics;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -17,124 +17,126 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Daemon.Membership.Lifecycle;
 
 /// <summary>
-/// What former members have left on this host. Fast writes that only their logs may have go to the cluster, and then their files go. Everything
-/// here can begin again, because the cluster knows how far it has merged these writes.
+/// Sends the cluster the fast writes that only the WALs of previous members on this host may have, and then deletes their files. Every step can be repeated,
+/// because each partition records how far it has merged a member's writes.
 /// </summary>
 internal sealed class OldWalHandoff : IDisposable
 {
-    /// <summary>In front of a <see cref="PeerFrame.Former"/> message: u16 node that acknowledged the writes, u64 time of the last one.</summary>
-    public const int HeadBytes = 10;
-
-    /// <summary>A copy that finds too little room here waits so long at most for the old files to go.</summary>
-    private static readonly TimeSpan s_tidyEvery = TimeSpan.FromMinutes(1);
-    private static readonly TimeSpan s_tryAgainAfter = TimeSpan.FromSeconds(1);
+    /// <summary>A Raft snapshot that lacks disk space here waits at most this long for the old files to be deleted.</summary>
+    private static readonly TimeSpan s_deleteInterval = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan s_retryInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(5);
 
-    private readonly IFileSystem _files;
+    private readonly IPlatform _platform;
     private readonly string _directory;
     private readonly ILogger _log;
-    private readonly Action _again;
-    private readonly Timer _timer;
+    private readonly Action _deleteOldFiles;
     private readonly HashSet<string> _begun = [];
     private readonly CancellationTokenSource _stop = new();
-    private int _needed;
+    private int _inFlight;
 
-    /// <param name="again">Calls <see cref="Tidy"/>, if a node runs here.</param>
-    public OldWalHandoff(IFileSystem files, string directory, ILogger log, Action again)
+    /// <param name="deleteOldFiles">Calls <see cref="DeleteOldFiles"/> if a node runs.</param>
+    public OldWalHandoff(IPlatform platform, string directory, ILogger log, Action deleteOldFiles)
     {
-        (_files, _directory, _log, _again) = (files, directory, log, again);
-        _timer = new Timer(_ => again(), state: null, s_tidyEvery, s_tidyEvery);
+        (_platform, _directory, _log, _deleteOldFiles) = (platform, directory, log, deleteOldFiles);
+        _ = DeletePeriodicallyAsync();
     }
 
-    /// <summary>A log that cannot be read is tried again so much later.</summary>
+    /// <summary>The time after which an unreadable WAL is tried again.</summary>
     public TimeSpan ReadAgainAfter { get; init; } = TimeSpan.FromMinutes(1);
 
-    /// <summary>Deletes what nobody needs any more. Called when a node has begun, when its topology has changed, and now and then. One caller at a time.</summary>
-    public void Tidy(KvNode node, ClusterFile cluster)
+    /// <summary>
+    /// Begins to hand over old WALs, and deletes the old files that are no longer needed. One thread at a time calls this: when the node starts, when its
+    /// topology changes, and periodically.
+    /// </summary>
+    public void DeleteOldFiles(KvNode node, ClusterFile cluster)
     {
         try
         {
-            var logs = DataReset.FormerLogs(_files, _directory).Where(_begun.Add).ToList();
-            if (logs.Count > 0) _ = TidyAfterAsync(logs, cluster, node.Counters);
-            DataReset.Tidy(_files, _directory, node.Topology, node.Topology.Find(node.Self)!, areLogsNeeded: Volatile.Read(ref _needed) > 0);
+            var wals = DataReset.FormerLogs(_platform.Files, _directory).Where(_begun.Add).ToList();
+            if (wals.Count > 0) _ = HandOverAndDeleteAsync(wals, cluster, node.Counters);
+            DataReset.Tidy(_platform.Files, _directory, node.Topology, node.Topology.Find(node.Self)!, areLogsNeeded: Volatile.Read(ref _inFlight) > 0);
         }
         catch (DiskException e)
         {
-            _log.LogInformation("the files of this node's earlier life are still there: {Reason}", e.Message);
+            _log.LogInformation("cannot delete the previous member's files yet: {Reason}", e.Message);
         }
     }
 
     /// <summary>
-    /// For a node that was removed from the cluster, and does not run any more: returns when the others have everything that only this host may have. While a
-    /// log cannot be read, it does not return.
+    /// Hands over all WALs of a removed node, which must be closed. Returns the version of the cluster's topology when the cluster has their writes, and
+    /// does not return while a WAL is unreadable.
     /// </summary>
-    /// <param name="cluster">As the node knew it last.</param>
-    /// <returns>The version of the topology with which they go on.</returns>
-    /// <exception cref="OperationCanceledException">Disposed.</exception>
-    public Task<ulong> HandOverAllAsync(ClusterFile cluster) => HandOverAsync(["", .. DataReset.FormerLogs(_files, _directory)], cluster, counters: null);
+    /// <exception cref="OperationCanceledException">The object was disposed.</exception>
+    public Task<ulong> HandOverAllAsync(ClusterFile cluster) =>
+        HandOverAsync(["", .. DataReset.FormerLogs(_platform.Files, _directory)], cluster, counters: null);
 
     /// <summary>
-    /// For a node that was removed: shows a member the starts that this node has admitted. Returns why this node has to keep its data, or null.
-    /// Does not return before a member has answered.
+    /// Shows a member the starts that this removed node has admitted. Returns why this node has to keep its data, or null. Does not return before a member
+    /// has answered.
     /// </summary>
-    /// <exception cref="OperationCanceledException">Disposed.</exception>
+    /// <exception cref="OperationCanceledException">The object was disposed.</exception>
     public async Task<string?> FindRollbackAsync(NodeId self, ClusterFile cluster)
     {
-        for (; ; await Task.Delay(s_tryAgainAfter, _stop.Token))
+        for (; ; await _platform.DelayAsync(s_retryInterval, _stop.Token))
         {
             try
             {
-                var witness = new RemovedWitness(_files, _directory, new NodeLogger(_log));
-                var question = MemberSignature.Put(cluster, PeerFrame.CompareStarts, witness.Encode());
+                var witness = new RemovedWitness(_platform.Files, _directory, new NodeLogger(_log));
                 var (member, _) = await NewestTopologyAsync(self, cluster);
-                return witness.ReasonToKeepData(await AskAsync(cluster, member, (FrameType)PeerFrame.CompareStarts, question, answer => answer.ToArray()));
+                return witness.ReasonToKeepData(await AskAsync(member, PeerFrame.CompareStarts, witness.Encode(), answer => answer.ToArray(), cluster));
             }
             catch (KvException refusal) when (refusal.Code == KvError.InvalidRequest)
             {
-                // A member of an earlier release does not know the question, and keeps no history of starts.
+                // A member of an earlier release does not know the request, and keeps no history of starts.
                 return null;
             }
-            catch (Exception blockedReason) when (blockedReason is KvException or DiskException or WireException && !_stop.IsCancellationRequested)
+            catch (Exception e) when (e is KvException or DiskException or WireException && !_stop.IsCancellationRequested)
             {
-                _log.LogWarning("this node cannot check yet whether the cluster lacks any of its writes: {Reason}", blockedReason.Message);
+                _log.LogWarning("this node cannot check yet whether the cluster lacks any of its writes: {Reason}", e.Message);
             }
         }
     }
 
-    public void Dispose()
+    public void Dispose() => _stop.Cancel();
+
+    private async Task DeletePeriodicallyAsync()
     {
-        _timer.Dispose();
-        _stop.Cancel();
+        while (true)
+        {
+            await _platform.DelayAsync(s_deleteInterval, _stop.Token);
+            _deleteOldFiles();
+        }
     }
 
-    private async Task TidyAfterAsync(List<string> logs, ClusterFile cluster, NodeCounters counters)
+    private async Task HandOverAndDeleteAsync(List<string> wals, ClusterFile cluster, NodeCounters counters)
     {
-        Interlocked.Increment(ref _needed);
-        await HandOverAsync(logs, cluster, counters);
-        Interlocked.Decrement(ref _needed);
-        _again();
+        Interlocked.Increment(ref _inFlight);
+        await HandOverAsync(wals, cluster, counters);
+        Interlocked.Decrement(ref _inFlight);
+        _deleteOldFiles();
     }
 
-    /// <summary>Returns when the cluster has the writes of all these logs. One that cannot be read now may be readable later.</summary>
-    /// <param name="logs">What stands in front of the names of their files.</param>
-    /// <returns>The version of the cluster's topology.</returns>
-    private async Task<ulong> HandOverAsync(IEnumerable<string> logs, ClusterFile cluster, NodeCounters? counters)
+    /// <summary>Returns the version of the cluster's topology when the cluster has the writes of all these WALs.</summary>
+    /// <param name="wals">The prefixes of their file names.</param>
+    private async Task<ulong> HandOverAsync(IEnumerable<string> wals, ClusterFile cluster, NodeCounters? counters)
     {
-        var (left, version) = (new Queue<string>(logs), 0UL);
+        var (left, version) = (new Queue<string>(wals), 0UL);
         while (left.TryDequeue(out var prefix))
         {
-            // Until the log has been read, it counts as one write, because nobody knows.
+            // The number of writes is unknown until the WAL has been read, so it counts as one.
             counters?.AddDetached(1, 0);
-            OldWalWrites writes;
+            OldWalWrites? writes = null;
             try
             {
-                writes = await Task.Run(() => OldWalWrites.Read(_files, Path.Combine(_directory, DataDirectoryInspection.LogName), prefix), _stop.Token);
+                _stop.Token.ThrowIfCancellationRequested();
+                await _platform.RunAsync(() => writes = OldWalWrites.Read(_platform.Files, Path.Combine(_directory, DataDirectoryInspection.LogName), prefix));
             }
             catch (Exception unreadable) when (unreadable is IOException or WalRefusedException)
             {
-                _log.LogError("fast writes that only this host may have wait, because a former log cannot be read: {Reason}", unreadable.Message);
+                _log.LogError("cannot read the previous member's WAL: {Reason}. Its fast writes are not merged yet; retrying in 1 min", unreadable.Message);
                 left.Enqueue(prefix);
-                await Task.Delay(ReadAgainAfter, _stop.Token);
+                await _platform.DelayAsync(ReadAgainAfter, _stop.Token);
                 continue;
             }
             finally
@@ -142,17 +144,17 @@ internal sealed class OldWalHandoff : IDisposable
                 counters?.AddDetached(-1, 0);
             }
 
-            version = await HandOverAsync(writes, cluster, counters);
+            version = await HandOverAsync(writes!, cluster, counters);
         }
 
         return version;
     }
 
-    /// <param name="writes">Of one log.</param>
-    /// <param name="counters">Of the node that runs here. The writes count as its own.</param>
+    /// <param name="counters">The counters of the running node, which reports these writes as its own.</param>
     private async Task<ulong> HandOverAsync(OldWalWrites writes, ClusterFile cluster, NodeCounters? counters)
     {
-        if (writes.Corruption is { } corruption) _log.LogWarning("fast writes behind a damaged place of a former log are lost, unless others have them: {Damage}", corruption);
+        if (writes.Corruption is { } corruption)
+            _log.LogWarning("the previous member's WAL is corrupt. Fast writes after this point are lost, unless other nodes have them: {Where}", corruption);
         if (writes.Count > 0) _log.LogInformation("{Count} fast writes that only this host may have are handed to the cluster", writes.Count);
         var (counted, version) = ((Count: 0, Bytes: 0L), 0UL);
         try
@@ -161,16 +163,16 @@ internal sealed class OldWalHandoff : IDisposable
             while ((version = await TrySendAsync(writes, cluster)) == 0)
             {
                 Count(writes.Count, writes.Bytes, writes.Oldest);
-                await Task.Delay(s_tryAgainAfter, _stop.Token);
+                await _platform.DelayAsync(s_retryInterval, _stop.Token);
             }
         }
         finally
         {
-            // They are merged, or the log is read again later.
+            // The writes are merged, or the WAL is read again later.
             Count(0, 0, 0);
         }
 
-        _log.LogInformation("the cluster has all fast writes of a former log");
+        _log.LogInformation("the cluster has all fast writes of the previous member's WAL");
         return version;
 
         void Count(int count, long bytes, ulong oldest)
@@ -182,7 +184,7 @@ internal sealed class OldWalHandoff : IDisposable
         }
     }
 
-    /// <summary>The version of the cluster's topology, when it has all writes, and waits for no others. 0 before that.</summary>
+    /// <summary>Returns the version of the cluster's topology if the cluster has all writes and knows it, and otherwise 0.</summary>
     private async Task<ulong> TrySendAsync(OldWalWrites writes, ClusterFile cluster)
     {
         try
@@ -190,18 +192,20 @@ internal sealed class OldWalHandoff : IDisposable
             var (member, topology) = await NewestTopologyAsync(writes.Node, cluster);
             await SendAsync(writes, topology, cluster);
             if (writes.Count > 0) return 0;
-            await EndWaitingAsync(writes.Node, member, cluster);
+
+            // The GC horizon no longer has to wait for the previous member.
+            await _platform.Members.ChangeAsync(member, new ChangeRequest.Forget(writes.Node.Value), s_timeout, cluster, _stop.Token);
             return topology.Version;
         }
-        catch (KvException blockedReason) when (!_stop.IsCancellationRequested)
+        catch (KvException e) when (!_stop.IsCancellationRequested)
         {
-            _log.LogWarning("the cluster still waits for what a former log may have ({Count} fast writes): {Reason}", writes.Count, blockedReason.Message);
+            _log.LogWarning("the cluster still waits for the previous member's WAL ({Count} fast writes): {Reason}", writes.Count, e.Message);
             return 0;
         }
     }
 
-    /// <summary>Sends each partition's writes to its primary, as long as that one merges them at once.</summary>
-    /// <exception cref="KvException">Somebody does not answer, or refuses.</exception>
+    /// <summary>Sends each partition's writes to its primary, as long as the primary merges them at once.</summary>
+    /// <exception cref="KvException">A primary refuses, or does not answer.</exception>
     private async Task SendAsync(OldWalWrites writes, TopologyReply topology, ClusterFile cluster)
     {
         foreach (var partition in writes.Partitions)
@@ -209,35 +213,22 @@ internal sealed class OldWalHandoff : IDisposable
             if (topology.Members.FirstOrDefault(member => member.Node == topology.Leaders[partition.Value]) is not { } primary) continue;
             while (writes.Next(partition) is var (message, through))
             {
-                var body = new byte[HeadBytes + message.Length];
-                BinaryPrimitives.WriteUInt16LittleEndian(body, writes.Node.Value);
-                BinaryPrimitives.WriteUInt64LittleEndian(body.AsSpan(2), through);
-                message.CopyTo(body, HeadBytes);
-                var merged = await AskAsync(cluster, primary.Address, (FrameType)PeerFrame.Former, MemberSignature.Put(cluster, PeerFrame.Former, body), answer => answer.ToArray());
-                writes.OnMerged(partition, BinaryPrimitives.ReadUInt64LittleEndian(merged));
-                if (BinaryPrimitives.ReadUInt64LittleEndian(merged) < through) break;
+                var batch = new OldWalBatch(writes.Node, through, message);
+                var merged = await AskAsync(primary.Address, PeerFrame.Former, batch.Encode(), OldWalBatch.DecodeReply, cluster);
+                writes.OnMerged(partition, merged);
+                if (merged < through) break;
             }
         }
     }
 
-    /// <summary>Nothing is left of a former member, so deleted records need not wait for it.</summary>
-    /// <param name="member">The address of one that answers.</param>
-    /// <exception cref="KvException">Nobody knows it yet.</exception>
-    private Task EndWaitingAsync(NodeId former, string member, ClusterFile cluster)
-    {
-        var change = new ByteBuffer();
-        new ChangeRequest.Forget(former.Value).Encode(change);
-        return AskAsync(cluster, member, FrameType.ChangeTopology, change.Written.ToArray(), ChangeReply.Decode);
-    }
-
-    /// <summary>The members may have changed while this host was off. Also returns the address of the one that has told it.</summary>
+    /// <summary>Returns the newest topology, and the address of a member that has it. The members may have changed while this host was off.</summary>
     private async Task<(string Member, TopologyReply Topology)> NewestTopologyAsync(NodeId former, ClusterFile cluster)
     {
         var answers = await Task.WhenAll(cluster.Topology.Members.Where(member => member.Id != former).Select(async member =>
         {
             try
             {
-                return (member.Address, Topology: await AskAsync(cluster, member.Address, FrameType.Topology, [], TopologyReply.Decode));
+                return (member.Address, Topology: await _platform.Members.TopologyAsync(member.Address, s_timeout, cluster, _stop.Token));
             }
             catch (KvException) when (!_stop.IsCancellationRequested)
             {
@@ -248,6 +239,6 @@ internal sealed class OldWalHandoff : IDisposable
         return (address, newest ?? throw new KvException(KvError.Unreachable, "no other member answers"));
     }
 
-    private Task<T> AskAsync<T>(ClusterFile cluster, string address, FrameType type, byte[] body, Func<ReadOnlySpan<byte>, T> decode)
-        where T : class => MemberClient.AskMemberAsync(address, type, body, decode, s_timeout, cluster, _stop.Token);
+    private Task<T> AskAsync<T>(string address, PeerFrame type, byte[] payload, Func<ReadOnlySpan<byte>, T> decode, ClusterFile cluster) =>
+        _platform.Members.AskSignedAsync(address, type, payload, decode, s_timeout, cluster, _stop.Token);
 }

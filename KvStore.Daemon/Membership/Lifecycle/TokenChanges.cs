@@ -11,7 +11,8 @@ internal static class TokenChanges
         var before = older.ToDictionary(token => token.Name);
         foreach (var token in newer)
         {
-            if (!before.Remove(token.Name, out var old) || !old.Has(token.Hash.Span)) yield return $"the token {token.Name} was created: it allows to {TokenText.Rights(token)}";
+            if (!before.Remove(token.Name, out var old) || !old.Has(token.Hash.Span))
+                yield return $"the token {token.Name} was created: it allows to {TokenText.Rights(token)}";
             else if (token.IsBeingReplaced && !old.Has(token.NextHash.Span)) yield return $"the token {token.Name} has a second line";
             else if (old.IsBeingReplaced && !token.Has(old.Hash.Span)) yield return $"the older line of the token {token.Name} has ended";
         }

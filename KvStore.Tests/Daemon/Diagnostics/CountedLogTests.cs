@@ -1,6 +1,5 @@
 using KvStore.Core.Io;
 using KvStore.Daemon.Diagnostics;
-using KvStore.Daemon.Hosting;
 using Microsoft.Extensions.Logging;
 using NUnit.Framework;
 using Shouldly;

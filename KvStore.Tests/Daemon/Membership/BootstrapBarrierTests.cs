@@ -1,5 +1,6 @@
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Daemon.Membership.Bootstrap;
+using KvStore.Daemon.Peers;
 using NUnit.Framework;
 using Shouldly;
 

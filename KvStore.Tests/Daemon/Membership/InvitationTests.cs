@@ -1,5 +1,5 @@
 using KvStore.Core.Primitives;
-using KvStore.Daemon.Membership.Bootstrap;
+using KvStore.Daemon.Peers;
 using KvStore.Protocol.Links;
 using NUnit.Framework;
 using Shouldly;

@@ -1,6 +1,7 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Daemon.Membership.Bootstrap;
+using KvStore.Daemon.Peers;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Daemon.Ctl;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -11,6 +12,8 @@ namespace KvStore.Tests.Daemon.Membership;
 
 public sealed class JoinClientTests
 {
+    private static readonly JoinApplication s_self = new() { Proof = default, Incarnation = 2, Name = "n2", Address = "b:1" };
+
     /// <summary>An error would end the process: another `join` takes the place of the first one while that one still waits for a dead host.</summary>
     [TestCase(FrameType.Hello)]
     [TestCase((FrameType)0x48)]
@@ -24,8 +27,8 @@ public sealed class JoinClientTests
             return ScriptedReply.Silence;
         });
         var pending = new PendingCluster { Address = "b:1", Hosts = [host.Address], Invitation = default };
-        var newcomer = new JoinClient(pending, new JoinApplication { Proof = default, Incarnation = 2, Name = "n2", Address = "b:1" }, _ => { }, NullLogger.Instance);
-        await Should.ThrowAsync<OperationCanceledException>(newcomer.WaitAsync(stop.Token));
+        var client = new JoinClient(pending, s_self, _ => { }, LoneMember.Platform(), NullLogger.Instance);
+        await Should.ThrowAsync<OperationCanceledException>(client.WaitAsync(stop.Token));
     }
 
     [Test]
@@ -33,11 +36,13 @@ public sealed class JoinClientTests
     {
         using var stop = new CancellationTokenSource();
         await using var host = new ScriptedNode();
-        host.On((FrameType)0x48, _ => ScriptedReply.Of((FrameType)0x49, new JoinAnswer { Size = 3, Arrived = [new WaitingNode(3, "n3", "127.0.0.1:1")] }.Encode));
+        var answer = new JoinAnswer { Size = 3, Arrived = [new WaitingNode(3, "n3", "127.0.0.1:1")] };
+        host.On((FrameType)0x48, _ => ScriptedReply.Of((FrameType)0x49, answer.Encode));
         var attempts = 0;
-        var newcomer = new JoinClient(new PendingCluster { Address = "b:1", Hosts = [host.Address], Invitation = default }, new JoinApplication { Proof = default, Incarnation = 2, Name = "n2", Address = "b:1" }, Keep, NullLogger.Instance);
-        await Should.ThrowAsync<OperationCanceledException>(newcomer.WaitAsync(stop.Token));
-        newcomer.Pending.Hosts.ShouldBe([host.Address, "127.0.0.1:1"]);
+        var pending = new PendingCluster { Address = "b:1", Hosts = [host.Address], Invitation = default };
+        var client = new JoinClient(pending, s_self, Keep, LoneMember.Platform(), NullLogger.Instance);
+        await Should.ThrowAsync<OperationCanceledException>(client.WaitAsync(stop.Token));
+        client.Pending.Hosts.ShouldBe([host.Address, "127.0.0.1:1"]);
 
         void Keep(PendingCluster pending)
         {

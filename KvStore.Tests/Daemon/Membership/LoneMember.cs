@@ -16,15 +16,24 @@ internal static class LoneMember
 {
     /// <summary>The configuration names another address than the cluster knows, so the node wants to tell the others.</summary>
     public static NodeLifecycle In(
-        string directory, string address, string other, NodeMetrics metrics, Action<Exception> fatal, out KvdConfig config, IFileSystem? files = null)
+        string directory, string address, string other, NodeMetrics metrics, Action<Exception> fatal, out KvdConfig config, IFileSystem? files = null,
+        Action<NodeRunner>? created = null)
     {
         config = KvdConfig.Load(new ConfigSources { Flags = [new("--data-dir", directory), new("--advertise", "host1:7400")] });
         files ??= new OsFileSystem();
         var incarnation = NodeIdentity.Open(files, directory, new Prng(1)).Incarnation;
         var self = SimCluster.Member(1) with { Address = address, Incarnation = incarnation };
-        new ClusterFile(Topology.Form(1, 16, [self, SimCluster.Member(2) with { Address = other }, SimCluster.Member(3)]), new byte[ClusterFile.SecretBytes]).Write(files, directory);
-        var lifecycle = new NodeLifecycle(config, SimCluster.SmallOptions, files, new SystemClock(), new EventLoops(1, fatal), new MetricsObserver(metrics), NullLogger.Instance, fatal);
-        if (!lifecycle.TryTakePlace()) throw new InvalidOperationException("it is no member");
+        var topology = Topology.Form(1, 16, [self, SimCluster.Member(2) with { Address = other }, SimCluster.Member(3)]);
+        new ClusterFile(topology, new byte[ClusterFile.SecretBytes]).Write(files, directory);
+        var platform = new OsPlatform(config, files, new SystemClock(), fatal);
+        var runner = new NodeRunner(directory, SimCluster.SmallOptions, platform, new EventLoops(1, fatal), new MetricsObserver(metrics), NullLogger.Instance);
+        created?.Invoke(runner);
+        var lifecycle = new NodeLifecycle(config, SimCluster.SmallOptions, platform, runner, NullLogger.Instance);
+        if (!lifecycle.TryFindSelf()) throw new InvalidOperationException("it is no member");
         return lifecycle;
     }
+
+    /// <summary>Returns the real platform with the default settings.</summary>
+    public static OsPlatform Platform(IFileSystem? files = null) =>
+        new(KvdConfig.Load(new ConfigSources()), files ?? new OsFileSystem(), new SystemClock(), _ => { });
 }

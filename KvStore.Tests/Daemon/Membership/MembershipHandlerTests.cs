@@ -1,12 +1,11 @@
 using System.Buffers;
-using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Daemon.Membership;
-using KvStore.Daemon.Membership.Bootstrap;
+using KvStore.Daemon.Peers;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Simulation;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -32,12 +31,13 @@ public sealed class MembershipHandlerTests
     {
         using var metrics = new NodeMetrics("1");
         using var lifecycle = LoneMember.In(_directory, "127.0.0.1:1", "127.0.0.1:2", metrics, _ => { }, out var config);
-        using var membershipHandler = new MembershipHandler(lifecycle, new OsFileSystem(), config, new SystemClock(), NullLogger.Instance);
+        using var membershipHandler = new MembershipHandler(lifecycle, LoneMember.Platform(), config, NullLogger.Instance);
         var proof = Invitation.ProofOf(new byte[ClusterFile.SecretBytes], DateTimeOffset.UtcNow.AddDays(-2), new NodeId((ushort)replaced));
         var body = new ArrayBufferWriter<byte>();
         new JoinApplication { Proof = proof, Incarnation = 44, Name = "n4", Address = "127.0.0.1:4" }.Encode(body);
         var reply = new SimReply();
-        membershipHandler.Handle(new RequestFrame { Type = (FrameType)PeerFrame.Arrival, Body = body.WrittenSpan, Context = new RequestContext { Sink = reply, Id = 1, DeadlineNs = long.MaxValue } });
+        var context = new RequestContext { Sink = reply, Id = 1, DeadlineNs = long.MaxValue };
+        membershipHandler.Handle(new RequestFrame { Type = (FrameType)PeerFrame.Arrival, Body = body.WrittenSpan, Context = context });
         Eventually.Holds(() => reply.Body.Length > 0);
         reply.Error!.Message.ShouldContain(order);
     }

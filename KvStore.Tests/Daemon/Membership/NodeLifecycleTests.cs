@@ -1,5 +1,6 @@
 using KvStore.Core.Ring;
 using KvStore.Daemon.Diagnostics;
+using KvStore.Daemon.Hosting;
 using KvStore.Tests.Simulation;
 using NUnit.Framework;
 using Shouldly;
@@ -16,18 +17,19 @@ public sealed class NodeLifecycleTests
     [TearDown]
     public void DeleteDirectory() => Directory.Delete(_directory, recursive: true);
 
-    /// <summary>The next node of the process counts from 0, and the metrics must not stand still until it has counted as much.</summary>
+    /// <summary>The next node of the process counts from 0, and the metrics must not stay constant until it has counted as much.</summary>
     [Test]
     public void What_a_node_has_counted_outlives_it()
     {
         using var metrics = new NodeMetrics("1");
-        using var lifecycle = LoneMember.In(_directory, "127.0.0.1:1", "127.0.0.1:2", metrics, _ => { }, out _);
+        NodeRunner? runner = null;
+        using var lifecycle = LoneMember.In(_directory, "127.0.0.1:1", "127.0.0.1:2", metrics, _ => { }, out _, created: each => runner = each);
         lifecycle.Open();
         Interlocked.Increment(ref lifecycle.Node!.Counters.SnapshotsSent);
         var topology = lifecycle.Cluster!.Topology;
         ClusterMember[] others = [topology.Members[1], topology.Members[2], SimCluster.Member(4)];
         lifecycle.Adopt(topology.Next([topology.Members[0], .. others]).Next(others, Placement.Place(others, topology.PartitionCount)));
-        Eventually.Holds(() => lifecycle.FormerTotals.SnapshotsSent == 1);
+        Eventually.Holds(() => runner!.FormerTotals.SnapshotsSent == 1);
         lifecycle.Node.ShouldBeNull();
     }
 }

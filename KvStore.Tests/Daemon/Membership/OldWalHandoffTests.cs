@@ -13,7 +13,7 @@ public sealed class OldWalHandoffTests
     private const string Directory = "/data";
     private const int TooManyFiles = 24;
 
-    /// <summary>Whoever removes a node empties its disk when its process has ended with 0.</summary>
+    /// <summary>The operator who removes a node empties its disk when its process has ended with 0.</summary>
     [Test]
     public void Nothing_is_handed_over_before_it_was_read()
     {
@@ -24,11 +24,11 @@ public sealed class OldWalHandoffTests
         var refused = 0;
         wal.Disk.Fault = (call, _, _) => call == DiskCall.Open && ++refused > 0 ? TooManyFiles : 0;
         var log = new CollectedLog();
-        using var lives = new OldWalHandoff(wal.Disk, Directory, log, () => { }) { ReadAgainAfter = TimeSpan.FromMilliseconds(1) };
+        using var lives = new OldWalHandoff(LoneMember.Platform(wal.Disk), Directory, log, () => { }) { ReadAgainAfter = TimeSpan.FromMilliseconds(1) };
         var handedOver = lives.HandOverAllAsync(new ClusterFile(SmallFileWork.Topology, new byte[ClusterFile.SecretBytes]));
         Eventually.Holds(() => Volatile.Read(ref refused) > 2);
         handedOver.IsCompleted.ShouldBeFalse();
-        log.Messages.ShouldContain(message => message.Contains("a former log cannot be read", StringComparison.Ordinal));
+        log.Messages.ShouldContain(message => message.Contains("cannot read the previous member's WAL", StringComparison.Ordinal));
         log.Messages.Any(IsToldToOthers).ShouldBeFalse();
         wal.Disk.Fault = null;
         Eventually.Holds(() => log.Messages.Any(IsToldToOthers));

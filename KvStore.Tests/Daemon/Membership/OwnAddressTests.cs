@@ -1,5 +1,6 @@
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Membership.Bootstrap;
+using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Protocol.Client;
 using KvStore.Tests.Processes;
 using NUnit.Framework;

@@ -13,7 +13,7 @@ namespace KvStore.Tests.Daemon.Membership;
 
 public sealed class RejoinTests
 {
-    /// <summary>An error would end the process: an operator rescues the cluster while this node asks the others to let it begin anew.</summary>
+    /// <summary>An error would end the process: an operator forces a recovery while this node asks the others to let it rejoin.</summary>
     [Test]
     public async Task It_can_be_stopped_while_another_member_is_asked()
     {
@@ -21,8 +21,9 @@ public sealed class RejoinTests
         var members = Enumerable.Range(1, 3).Select(id => SimCluster.Member(id) with { Address = id == 2 ? node.Address : $"127.0.0.1:{id}" }).ToList();
         var self = members[0] with { Address = node.Address };
         var cluster = new ClusterFile(Topology.Form(1, 16, members), new byte[ClusterFile.SecretBytes]);
-        using var rejoin = new Rejoin(self, new NodeIdentity(self.Incarnation, Boot: 8), cluster, timeouts: default, NullLogger.Instance);
-        node.On(FrameType.Hello, _ => ScriptedReply.Of(FrameType.HelloAck, new HelloAck { Node = 1, ClusterId = 1, Incarnation = self.Incarnation, BootId = 8 }.Encode));
+        using var rejoin = new Rejoin(self, new NodeIdentity(self.Incarnation, Boot: 8), cluster, LoneMember.Platform(), NullLogger.Instance);
+        node.On(FrameType.Hello, _ =>
+            ScriptedReply.Of(FrameType.HelloAck, new HelloAck { Node = 1, ClusterId = 1, Incarnation = self.Incarnation, BootId = 8 }.Encode));
         node.On(FrameType.Topology, _ =>
         {
             rejoin.Dispose();

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text;
+using KvStore.Core.Primitives;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Arguments;
@@ -7,11 +8,13 @@ using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Input;
 using KvStore.Daemon.Ctl.Load;
 using KvStore.Daemon.Listeners.Http;
-using KvStore.Daemon.Membership.Bootstrap;
+using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Daemon.Notation;
+using KvStore.Daemon.Peers;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Tests.Fuzzing.Targets;
 
@@ -51,6 +54,19 @@ internal static class DaemonTargets
         Text("host-port", ["HostPort.TryParse"], ["127.0.0.1:7400", "[::1]:80", "host:65535"], t => HostPort.TryParse(t, out var value) ? $"{value}" : null),
         Text("connection-string", ["ConnectionString.Parse", "KeyPin.TryParse", "KeyPin.TryRead"], [$"kvd://shop:c07d1be2@a,b:7400/{new string('A', 43)}"], t => ConnectionString.Parse(t).Reveal(), typeof(FormatException)),
         Text("invitation", ["Invitation.TryParse"], ["kvd-join:a:7400/0102030405060708090a0b0c0d0e0f10111213141516"], t => Invitation.TryParse(t, out var value) ? $"{value}" : null),
+        new DecoderTarget
+        {
+            Name = "peer-old-wal",
+            Covers = [nameof(OldWalBatch)],
+            Valid = random => new OldWalBatch(new NodeId(3), (ulong)random.NextInt64(), [1, 2, 3]).Encode(),
+            Read = bytes =>
+            {
+                _ = OldWalBatch.DecodeReply(bytes.Span);
+                return Decoded.Of(OldWalBatch.Decode(bytes.Span).Encode());
+            },
+            Refuses = [typeof(WireException)],
+            RoundTrips = true,
+        },
         Text("nearest-name", ["NearestName.Of"], ["node.nam", "storage.memtabel"], t => NearestName.Of(t).Key) with { BytesPerByte = 4000 },
         Text("ctl-endpoints", ["EndpointText.Parse"], ["a:1,b:2", "[::1]:7400"], t => EndpointText.Parse(t, out _) is { } list ? string.Join(',', list) : null) with { BytesPerByte = 4000 },
         Text("ctl-mix", ["OperationMix.TryParse"], ["get=95,put=5", "put=1"], t => OperationMix.TryParse(t, out var mix) ? $"{mix}" : null) with { BytesPerByte = 200 },

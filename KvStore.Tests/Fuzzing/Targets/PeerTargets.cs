@@ -9,7 +9,7 @@ using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
-using KvStore.Daemon.Membership.Bootstrap;
+using KvStore.Daemon.Peers;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Protocol.Messages;

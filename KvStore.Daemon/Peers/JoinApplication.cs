@@ -1,7 +1,7 @@
 using System.Buffers;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Daemon.Membership.Bootstrap;
+namespace KvStore.Daemon.Peers;
 
 /// <summary>
 /// A new node asks to get into a cluster, and says who it is. It repeats that until it has the cluster file.
@@ -53,6 +53,15 @@ internal sealed record JoinApplication
         for (var i = 0; i < reached.Length; i++) reached[i] = reader.ReadUInt64();
         var blockedReason = reader.ReadString();
         reader.End();
-        return new JoinApplication { Proof = proof, Incarnation = incarnation, Name = name, Zone = zone, Address = address, Reached = reached, BlockedReason = blockedReason };
+        return new JoinApplication
+        {
+            Proof = proof,
+            Incarnation = incarnation,
+            Name = name,
+            Zone = zone,
+            Address = address,
+            Reached = reached,
+            BlockedReason = blockedReason,
+        };
     }
 }

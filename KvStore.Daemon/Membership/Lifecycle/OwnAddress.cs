@@ -4,7 +4,7 @@ using System.Net.Sockets;
 using KvStore.Daemon.Config;
 using KvStore.Protocol.Links;
 
-namespace KvStore.Daemon.Membership.Bootstrap;
+namespace KvStore.Daemon.Membership.Lifecycle;
 
 /// <summary>Finds the address at which the other nodes and the clients reach this node.</summary>
 internal static class OwnAddress
@@ -24,14 +24,16 @@ internal static class OwnAddress
         {
             // An IPv6 address without a port needs no brackets.
             var port = config.Listen.Port;
-            return HostPort.TryParse(named, out var whole) || HostPort.TryParse($"{named}:{port}", out whole) || HostPort.TryParse($"[{named}]:{port}", out whole) ? whole : null;
+            return HostPort.TryParse(named, out var whole) || HostPort.TryParse($"{named}:{port}", out whole)
+                || HostPort.TryParse($"[{named}]:{port}", out whole) ? whole : null;
         }
 
         if (config.Advertise is { } advertised) return advertised;
 
         // A port at 0.0.0.0 is open for IPv4 alone, one at [::] for both.
         var family = config.ListenOn.AddressFamily == AddressFamily.InterNetwork ? AddressFamily.InterNetwork : AddressFamily.Unspecified;
-        return (towards is null ? s_outside : [towards]).SelectMany(host => AddressesOf(host, family)).Select(SourceTowards).FirstOrDefault(address => address is not null) is { } source
+        return (towards is null ? s_outside : [towards]).SelectMany(host => AddressesOf(host, family))
+            .Select(SourceTowards).FirstOrDefault(address => address is not null) is { } source
             ? new HostPort($"{source}", config.Listen.Port)
             : towards is null && OnlyOne(family) is { } only ? new HostPort($"{only}", config.Listen.Port) : null;
     }
@@ -51,13 +53,15 @@ internal static class OwnAddress
             if (ListensAt(each, address.Port, config.ListenOn) || !IsOfThisHost(each) || await IsForwardedAsync(new IPEndPoint(each, address.Port))) return "";
         if (resolved.Count == 0) return "";
         var all = resolved.Exists(each => each.AddressFamily == AddressFamily.InterNetwork) ? "0.0.0.0" : "[::]";
-        return $"this node does not listen at {address}, because network.listen is {config.Listen}: name another address, or set listen = {all}:{address.Port} and restart kvd";
+        return $"this node does not listen at {address}, because network.listen is {config.Listen}: "
+            + $"name another address, or set listen = {all}:{address.Port} and restart kvd";
     }
 
     private static bool IsAny(IPAddress address) => address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any);
 
     private static bool ListensAt(IPAddress address, int port, IPEndPoint listen) => port == listen.Port
-        && (listen.Address.Equals(address) || listen.Address.Equals(IPAddress.IPv6Any) || (listen.Address.Equals(IPAddress.Any) && address.AddressFamily == AddressFamily.InterNetwork));
+        && (listen.Address.Equals(address) || listen.Address.Equals(IPAddress.IPv6Any)
+            || (listen.Address.Equals(IPAddress.Any) && address.AddressFamily == AddressFamily.InterNetwork));
 
     private static bool IsOfThisHost(IPAddress address) => IPAddress.IsLoopback(address) || address.Equals(SourceTowards(address));
 

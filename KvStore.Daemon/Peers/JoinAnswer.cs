@@ -1,7 +1,8 @@
 using System.Buffers;
+using KvStore.Core.Node.DataDirectory;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Daemon.Membership.Bootstrap;
+namespace KvStore.Daemon.Peers;
 
 /// <summary>Another node that waits for the same cluster.</summary>
 internal readonly record struct WaitingNode(ulong Incarnation, string Name, string Address);
@@ -47,7 +48,8 @@ internal sealed record JoinAnswer
         {
             ClusterFile = reader.ReadBytes32().ToArray(),
             Size = reader.ReadUInt16(),
-            Arrived = reader.ReadList(static (ref WireReader element) => new WaitingNode(element.ReadUInt64(), element.ReadString(), element.ReadString()), 1000),
+            Arrived = reader.ReadList(
+                static (ref WireReader element) => new WaitingNode(element.ReadUInt64(), element.ReadString(), element.ReadString()), 1000),
             BlockedReason = reader.ReadString(),
         };
     }

@@ -1,17 +1,8 @@
 using KvStore.Core.Node.Runtime;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Protocol.Messages;
-using Microsoft.Extensions.Logging;
 
 namespace KvStore.Daemon.Hosting;
-
-/// <summary>Writes the node's messages to the log of the process.</summary>
-internal sealed class NodeLogger(ILogger log) : INodeLog
-{
-    public void Info(string message) => log.LogInformation(CountedLog.AnyMessage, message);
-
-    public void Warn(string message) => log.LogWarning(CountedLog.AnyMessage, message);
-}
 
 /// <summary>Records the node's requests and syncs in its metrics.</summary>
 internal sealed class MetricsObserver(NodeMetrics metrics) : INodeObserver

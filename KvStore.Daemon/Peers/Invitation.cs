@@ -4,19 +4,19 @@ using KvStore.Core.Primitives;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Membership.Bootstrap;
+namespace KvStore.Daemon.Peers;
 
 /// <summary>
-/// What a new node needs to get into a cluster: the address of a node that lets it in, and a proof that somebody allowed it. The cluster's secret signs
-/// the proof, so every member can make and check one, and none has to be kept.
+/// What a new node needs to get into a cluster: the address of a node that lets it in, and a proof that an operator allowed it. The cluster's secret
+/// signs the proof, so every member can make and check one, and none has to be kept.
 /// </summary>
 /// <remarks>
-/// As text: <c>kvd-join:HOST:PORT/KEY/PROOF</c>, without the key if the cluster is open, the proof in hexadecimal digits: u32 end in minutes since 1970, u16 member to replace (0 = none), 16 bytes
-/// of an HMAC-SHA256 of both.
+/// As text: <c>kvd-join:HOST:PORT/KEY/PROOF</c>, without the key if the cluster is open, the proof in hexadecimal digits: u32 end in minutes
+/// since 1970, u16 member to replace (0 = none), 16 bytes of an HMAC-SHA256 of both.
 /// </remarks>
 /// <param name="Host">Where the new node asks.</param>
 /// <param name="Key">Of the cluster. Null if it is open.</param>
-/// <param name="Proof">That somebody allowed it.</param>
+/// <param name="Proof">The proof that an operator allowed it.</param>
 internal sealed record Invitation(HostPort Host, KeyPin? Key, ReadOnlyMemory<byte> Proof)
 {
     private const string Scheme = JoinRequest.InvitationScheme;
@@ -62,12 +62,13 @@ internal sealed record Invitation(HostPort Host, KeyPin? Key, ReadOnlyMemory<byt
         proof.Length == ProofBytes && CryptographicOperations.FixedTimeEquals(proof[TermsBytes..], Sign(proof[..TermsBytes], clusterSecret));
 
     /// <summary>The same for the secrets of a cluster that changes its key.</summary>
-    public static bool IsGenuine(ReadOnlyMemory<byte> proof, IEnumerable<ReadOnlyMemory<byte>> clusterSecrets) => clusterSecrets.Any(secret => IsGenuine(proof.Span, secret.Span));
+    public static bool IsGenuine(ReadOnlyMemory<byte> proof, IEnumerable<ReadOnlyMemory<byte>> clusterSecrets) =>
+        clusterSecrets.Any(secret => IsGenuine(proof.Span, secret.Span));
 
     /// <summary>When a genuine proof ends.</summary>
     public static DateTimeOffset EndOf(ReadOnlySpan<byte> proof) => DateTimeOffset.FromUnixTimeSeconds(BinaryPrimitives.ReadUInt32BigEndian(proof) * 60L);
 
-    /// <summary>Whom a genuine proof names.</summary>
+    /// <summary>Returns the member that a genuine proof allows to replace.</summary>
     public static NodeId ReplacedIn(ReadOnlySpan<byte> proof) => new(BinaryPrimitives.ReadUInt16BigEndian(proof[4..]));
 
     public override string ToString() => $"{Scheme}{Host}/{(Key is { } key ? $"{key}/" : "")}{Convert.ToHexStringLower(Proof.Span)}";
