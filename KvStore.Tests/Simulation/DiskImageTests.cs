@@ -78,7 +78,7 @@ public sealed class DiskImageTests
         foreach (var node in (int[])[1, 3]) cluster.Crash(node);
         cluster.Restart(2);
 
-        cluster.ForceRecovery().Partitions.Length.ShouldBe(16);
+        cluster.ForceRecovery().Partitions.Count.ShouldBe(16);
         cluster.World.RunFor(10 * Second);
         failures.ShouldBeEmpty(cluster.Told);
         cluster.EveryPartitionIsLed().ShouldBeTrue(cluster.Told);
@@ -94,7 +94,7 @@ public sealed class DiskImageTests
         cluster.World.RunFor(3 * Second);
         foreach (var node in (int[])[1, 3]) cluster.Crash(node);
 
-        cluster.ForceRecovery().Partitions.Length.ShouldBe(16);
+        cluster.ForceRecovery().Partitions.Count.ShouldBe(16);
         cluster.World.RunFor(10 * Second);
         failures.ShouldBeEmpty(cluster.Told);
         cluster.EveryPartitionIsLed().ShouldBeTrue(cluster.Told);

@@ -2,7 +2,7 @@ using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Recovery;
 using KvStore.Core.Primitives;
-using KvStore.Core.Ring;
+using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;
@@ -10,7 +10,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>An operator lets a cluster go on that has lost most copies of its data.</summary>
+/// <summary>An operator forces the recovery of a cluster that has lost most replicas of its data.</summary>
 internal sealed class ForcedRecoveryTests
 {
     private const long Second = 1_000_000_000;
@@ -25,8 +25,8 @@ internal sealed class ForcedRecoveryTests
         cluster.Crash(3);
         cluster.World.RunFor(3 * Second);
         var plan = cluster.ForceRecovery(2, 3);
-        plan.Partitions.Length.ShouldBe(16);
-        plan.Partitions.ShouldAllBe(partition => partition.Node == new NodeId(1));
+        plan.Partitions.Count.ShouldBe(16);
+        plan.Partitions.ShouldAllBe(partition => partition.Node == "sim1");
         cluster.World.RunUntil(cluster.EveryPartitionIsLed, 20 * Second).ShouldBeTrue(Told(cluster));
 
         // Everything that a majority had was on n1, too, or was on its way.
@@ -38,7 +38,7 @@ internal sealed class ForcedRecoveryTests
 
         // New nodes take the places of the lost ones. Then it is a cluster like any other.
         foreach (var name in (string[])["sim2", "sim3"]) Replace(cluster, name);
-        cluster.World.RunUntil(() => cluster.Running.Count() == 3 && cluster.IsSettled() && cluster.EveryPartitionIsLed(), 120 * Second).ShouldBeTrue(Told(cluster));
+        AwaitThreeSettled(cluster);
         Write(cluster, 1, "again", 50).Count.ShouldBe(50);
     }
 
@@ -65,16 +65,15 @@ internal sealed class ForcedRecoveryTests
         cluster.Timeline.ShouldContain(line => line.Contains("has forgotten what it promised", StringComparison.Ordinal));
 
         var plan = cluster.ForceRecovery();
-        plan.Partitions.Length.ShouldBe(16);
+        plan.Partitions.Count.ShouldBe(16);
         cluster.World.RunUntil(cluster.EveryPartitionIsLed, 30 * Second).ShouldBeTrue(Told(cluster));
 
         // The second and the third image have all that was written before the second one.
-        foreach (var key in acknowledged) cluster.Await(cluster.Get(cluster.Running.First().Self.Value, key)).Value!.ShouldStartWith("during", Case.Sensitive, key);
+        foreach (var key in acknowledged)
+            cluster.Await(cluster.Get(cluster.Running.First().Self.Value, key)).Value!.ShouldStartWith("during", Case.Sensitive, key);
 
-        // The nodes whose data is not needed begin anew.
-        var left = cluster.Running.Select(node => node.Self).ToList();
-        foreach (var member in plan.Topology.Members.Where(member => !left.Contains(member.Id))) Replace(cluster, member.Name);
-        cluster.World.RunUntil(() => cluster.Running.Count() == 3 && cluster.IsSettled() && cluster.EveryPartitionIsLed(), 120 * Second).ShouldBeTrue(Told(cluster));
+        // The nodes whose data is not needed rejoin by themselves.
+        AwaitThreeSettled(cluster);
         Write(cluster, cluster.Running.First().Self.Value, "again", 50).Count.ShouldBe(50);
     }
 
@@ -89,10 +88,10 @@ internal sealed class ForcedRecoveryTests
         cluster.Crash(5);
         cluster.World.RunFor(5 * Second);
         var plan = cluster.ForceRecovery(4, 5);
-        plan.Partitions.Length.ShouldBeInRange(1, 15);
-        plan.Topology.Members.Select(member => member.Id.Value).ShouldBe([(ushort)1, (ushort)2, (ushort)3]);
+        plan.Partitions.Count.ShouldBeInRange(1, 15);
+        cluster.Topology.Members.Select(member => member.Id.Value).ShouldBe([(ushort)1, (ushort)2, (ushort)3]);
 
-        // Somebody repeats the command while the nodes that have just started elect their primaries.
+        // The operator repeats the command while the nodes that have just started elect their primaries.
         cluster.ForceRecovery(4, 5).Partitions.ShouldBeEmpty("it is done already");
         cluster.World.RunUntil(() => cluster.IsSettled() && cluster.EveryPartitionIsLed(), 120 * Second).ShouldBeTrue(Told(cluster));
         for (var i = 0; i < 100; i++) cluster.Await(cluster.Get(2, $"k{i}")).Value.ShouldBe("v", $"k{i}");
@@ -111,20 +110,21 @@ internal sealed class ForcedRecoveryTests
         var late = nodes.SelectMany(node => Enumerable.Range(0, 100).Select(i => cluster.Put(node, $"k{i}", "late", WriteMode.Fast))).ToList();
         cluster.World.RunFor(Second / 10);
         foreach (var node in nodes) cluster.Kill(node);
-        cluster.Network.IsLost = (_, _, _) => false;
         var first = cluster.ForceRecovery(3).Partitions;
         var keepers = first.Select(partition => partition.Node).Distinct().ToList();
         keepers.Count.ShouldBe(2, "both have something that the other one lacks");
 
-        // One of them is lost before anybody else has its data.
-        cluster.Crash(keepers[0].Value);
-        var second = cluster.ForceRecovery(keepers[0].Value).Partitions;
-        second.Length.ShouldBe(first.Count(partition => partition.Node == keepers[0]));
+        // One of them is lost before another node has its data.
+        var ids = keepers.ConvertAll(name => cluster.Hosts.Single(host => host.Name == name).Id);
+        cluster.Crash(ids[0]);
+        var second = cluster.ForceRecovery(ids[0]).Partitions;
+        cluster.Network.IsLost = (_, _, _) => false;
+        second.Count.ShouldBe(first.Count(partition => partition.Node == keepers[0]));
         second.ShouldAllBe(partition => partition.TimeMs > 0);
         cluster.World.RunUntil(cluster.EveryPartitionIsLed, 20 * Second).ShouldBeTrue(Told(cluster));
-        for (var i = 0; i < 100; i++) cluster.Await(cluster.Get(keepers[1].Value, $"k{i}")).Value.ShouldBeOneOf("v", "late");
+        for (var i = 0; i < 100; i++) cluster.Await(cluster.Get(ids[1], $"k{i}")).Value.ShouldBeOneOf("v", "late");
         foreach (var member in cluster.Topology.Members.Where(member => member.State == MemberState.Vacant)) Replace(cluster, member.Name);
-        cluster.World.RunUntil(() => cluster.Running.Count() == 3 && cluster.IsSettled() && cluster.EveryPartitionIsLed(), 120 * Second).ShouldBeTrue(Told(cluster));
+        AwaitThreeSettled(cluster);
     }
 
     /// <summary>One node has acknowledged fast writes, and was cut off. The cluster goes on from the log of the next primary, which never had them.</summary>
@@ -148,14 +148,15 @@ internal sealed class ForcedRecoveryTests
         cluster.ForceRecovery(others[1]).Partitions.ShouldNotBeEmpty();
         cluster.World.RunUntil(cluster.EveryPartitionIsLed, 30 * Second).ShouldBeTrue(Told(cluster));
         cluster.World.RunFor(3 * Second);
-        cluster.World.RunUntil(() => cluster.HandingOver == 0 && cluster.Running.All(node => node.Counters.DetachedWrites == 0), 20 * Second).ShouldBeTrue(Told(cluster));
+        cluster.World.RunUntil(() => cluster.HandingOver == 0 && cluster.Running.All(node => node.Counters.DetachedWrites == 0), 20 * Second)
+            .ShouldBeTrue(Told(cluster));
         var asked = cluster.Running.First().Self.Value;
         for (var i = 0; i < 10; i++) cluster.Await(cluster.Get(asked, $"{tag}{i}")).Value.ShouldBe(i == 0 ? "later" : "fast", $"{tag}{i}");
     }
 
     /// <summary>The others have heard of later terms than the copy that is left. Some hold nothing of the partition, and go on as they are.</summary>
     [Test]
-    public void Everybody_accepts_the_primary_of_a_copy_that_was_off_for_long()
+    public void All_nodes_accept_the_primary_of_a_replica_that_was_off_for_long()
     {
         const string key = "key";
         using var cluster = Led(1, nodes: 8);
@@ -176,7 +177,7 @@ internal sealed class ForcedRecoveryTests
         foreach (var node in lost) cluster.Crash(node);
         cluster.Restart(kept);
         cluster.World.RunFor(3 * Second);
-        cluster.ForceRecovery([.. lost]).Partitions.Select(forceRecovered => forceRecovered.Partition).ShouldContain(partition);
+        cluster.ForceRecovery([.. lost]).Partitions.ShouldContain(recovered => recovered.Partition == partition.Value);
         cluster.World.RunUntil(cluster.EveryPartitionIsLed, 30 * Second).ShouldBeTrue(Told(cluster));
         foreach (var node in cluster.Running) cluster.Await(cluster.Get(node.Self.Value, key)).Value.ShouldBe("v");
     }
@@ -198,13 +199,16 @@ internal sealed class ForcedRecoveryTests
 
         disk.Fault = (call, _, path) => call == DiskCall.Write && path.Contains("/store/", StringComparison.Ordinal) ? 28 : 0;
         var full = Should.Throw<DiskException>(() => ForcedRecoveryOrder.Finish(
-            disk, SimCluster.Directory, () => new OfflineReplicas(disk, SimCluster.Directory, SimCluster.SmallOptions, new NodeScheduler(cluster.World), new SimClock(cluster.World))));
+            disk, SimCluster.Directory, () => new OfflineReplicas(
+                disk, SimCluster.Directory, SimCluster.SmallOptions, new NodeScheduler(cluster.World), new SimClock(cluster.World))));
         disk.Fault = null;
-        ForcedRecoveryOrder.TryWithdraw(disk, SimCluster.Directory, new CorruptionException("store", 0, "")).ShouldBeFalse("the next rescue must not take it for empty");
+        ForcedRecoveryOrder.TryWithdraw(disk, SimCluster.Directory, new CorruptionException("store", 0, ""))
+            .ShouldBeFalse("the next forced recovery must not take it for empty");
         ForcedRecoveryOrder.TryWithdraw(disk, SimCluster.Directory, full).ShouldBeTrue();
         ForcedRecoveryOrder.IsPending(disk, SimCluster.Directory).ShouldBeFalse();
         cluster.Restart(1);
-        cluster[1].WhatIsLeft().Replicas.Select(replica => (replica.Partition, replica.Last)).ShouldBe(left.Replicas.Select(replica => (replica.Partition, replica.Last)));
+        cluster[1].WhatIsLeft().Replicas.Select(replica => (replica.Partition, replica.Last))
+            .ShouldBe(left.Replicas.Select(replica => (replica.Partition, replica.Last)));
     }
 
     /// <summary>Reading would be a bad moment to change a disk that may be all that is left.</summary>
@@ -215,7 +219,8 @@ internal sealed class ForcedRecoveryTests
         Write(cluster, 1, "v", 100).Count.ShouldBe(100);
         cluster.Kill(1);
         var disk = cluster.DiskOf(1);
-        long Changes() => new[] { DiskCall.Write, DiskCall.Allocate, DiskCall.Truncate, DiskCall.Rename, DiskCall.Delete, DiskCall.CreateDirectory }.Sum(call => disk.Count(call));
+        long Changes() => new[] { DiskCall.Write, DiskCall.Allocate, DiskCall.Truncate, DiskCall.Rename, DiskCall.Delete, DiskCall.CreateDirectory }
+            .Sum(call => disk.Count(call));
         var before = Changes();
         OfflineReplicas.LookAt(disk, SimCluster.Directory).Count.ShouldBe(16);
         Changes().ShouldBe(before);
@@ -233,9 +238,9 @@ internal sealed class ForcedRecoveryTests
         cluster.ForceRecovery(2, 3).Partitions.ShouldAllBe(partition => partition.TimeMs > 0);
     }
 
-    /// <summary>It ran until the rescue, so nobody had noticed.</summary>
+    /// <summary>The node ran until the forced recovery, so the fault was not noticed.</summary>
     [Test]
-    public void A_store_that_cannot_be_read_stops_the_rescue([Values] bool isMissing)
+    public void A_store_that_cannot_be_read_stops_the_forced_recovery([Values] bool isMissing)
     {
         using var cluster = Led(1);
         Write(cluster, 1, "v", 100).Count.ShouldBe(100);
@@ -243,12 +248,12 @@ internal sealed class ForcedRecoveryTests
         var disk = cluster.DiskOf(1);
         if (isMissing) disk.Delete($"{Store}/CURRENT");
         else disk.FlipBit($"{Store}/{disk.List(Store).Last(name => name.StartsWith("MANIFEST", StringComparison.Ordinal))}", 20, 1);
-        var stopped = Should.Throw<IOException>(() => cluster.ForceRecovery(2, 3)).Message;
+        var stopped = Should.Throw<KvException>(() => cluster.ForceRecovery(2, 3)).Message;
         stopped.ShouldContain(Store);
         stopped.ShouldContain("'sudo kvctl cluster recover --lost NAME' on another node");
     }
 
-    /// <summary>The operator has heard that nothing is left of them.</summary>
+    /// <summary>The operator was told that nothing is left of them.</summary>
     [Test]
     public void Partitions_of_which_nothing_is_left_begin_empty()
     {
@@ -265,7 +270,7 @@ internal sealed class ForcedRecoveryTests
         using var cluster = Led(1);
         cluster.Crash(3);
         cluster.World.RunUntil(cluster.EveryPartitionIsLed, 20 * Second).ShouldBeTrue();
-        Should.Throw<ChangeRefusedException>(() => cluster.ForceRecovery(3)).Message.ShouldContain("kvctl cluster replace sim3");
+        Should.Throw<KvException>(() => cluster.ForceRecovery(3)).Message.ShouldContain("kvctl cluster replace sim3");
     }
 
     private static SimCluster Led(ulong seed, int nodes = 3)
@@ -276,7 +281,7 @@ internal sealed class ForcedRecoveryTests
         return cluster;
     }
 
-    /// <summary>Long enough ago that node 1 hears them no more.</summary>
+    /// <summary>Waits until node 1 has detected the failures.</summary>
     private static void CrashOthers(SimCluster cluster)
     {
         cluster.Crash(2);
@@ -291,7 +296,7 @@ internal sealed class ForcedRecoveryTests
         return [.. replies.Where(write => write.Reply.Type == FrameType.WriteReply).Select(write => write.Key)];
     }
 
-    /// <summary>As nodes do it that begin anew: they ask again until the others can do without their data.</summary>
+    /// <summary>Puts a new host in the place of a lost member, as soon as the cluster accepts that.</summary>
     private static void Replace(SimCluster cluster, string name)
     {
         var asked = cluster.Running.First();
@@ -301,12 +306,16 @@ internal sealed class ForcedRecoveryTests
         SimReply? reply = null;
         cluster.World.RunUntil(() =>
         {
-            if (reply is null or { IsDone: true, Type: FrameType.Error }) reply = cluster.Send(asked.Self.Value, FrameType.ChangeTopology, body.Written.ToArray());
+            if (reply is null or { IsDone: true, Type: FrameType.Error })
+                reply = cluster.Send(asked.Self.Value, FrameType.ChangeTopology, body.Written.ToArray());
             return reply.Type == FrameType.ChangeTopologyReply;
         }, 20 * Second).ShouldBeTrue($"{reply}");
         cluster.World.RunUntil(() => asked.Topology.Find(new NodeId(next)) is not null, 20 * Second).ShouldBeTrue();
         cluster.Join(next, asked.Topology);
     }
+
+    private static void AwaitThreeSettled(SimCluster cluster) => cluster.World
+        .RunUntil(() => cluster.Running.Count() == 3 && cluster.IsSettled() && cluster.EveryPartitionIsLed(), 120 * Second).ShouldBeTrue(Told(cluster));
 
     private static string Told(SimCluster cluster) => string.Join('\n', cluster.Timeline.TakeLast(40));
 }

@@ -1,5 +1,4 @@
 using KvStore.Core.Node;
-using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Protocol.Wire;
 using NUnit.Framework;
@@ -123,7 +122,9 @@ public sealed class OldDiskTests
         var disk = cluster.DiskOf(3);
         foreach (var name in disk.List(Store)) disk.Delete($"{Store}/{name}");
         foreach (var name in old.List(Store)) disk.SetContent($"{Store}/{name}", old.Content($"{Store}/{name}"));
-        Should.Throw<DurableStateLostException>(() => cluster.Restart(3)).Message.ShouldContain($"{Store} is older than the log");
+        cluster.Restart(3);
+        cluster.IsUp(3).ShouldBeFalse();
+        cluster.QuarantineOf(3).ShouldContain($"{Store} is older than the log");
     }
 
     private static SimCluster Led(ulong seed)

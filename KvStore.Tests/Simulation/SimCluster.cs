@@ -1,96 +1,101 @@
 using System.Buffers;
-using System.Text.RegularExpressions;
-using KvStore.Core.Io;
+using System.Text;
 using KvStore.Core.Node;
 using KvStore.Core.Node.DataDirectory;
-using KvStore.Core.Node.Recovery;
-using KvStore.Core.Node.Replicas.Detached;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
+using KvStore.Core.Raft;
 using KvStore.Core.Ring;
+using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Tracing;
 using KvStore.Protocol.Wire;
+using KvStore.Tests.Simulation.Hosts;
 using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>Whole production nodes in one simulated world: a disk, a clock and a scheduler each, one network.</summary>
+/// <summary>Hosts that run the production node and the daemon's membership code, in one simulated world with one network.</summary>
 internal sealed class SimCluster : IDisposable
 {
     public const string Directory = "/data";
 
-    /// <summary>As long as kvd waits at most. It ends earlier if all requests are answered.</summary>
-    private const long AnswersWithinNs = 3_000_000_000;
+    private readonly List<SimHost> _hosts = [];
+    private readonly Dictionary<int, SimHost> _hostsById = [];
 
-    private readonly Dictionary<NodeId, SimNode> _nodes = [];
-    private readonly HashSet<KvNode> _removed = [];
-    private readonly Topology _first;
+    /// <summary>Draws incarnations and boot numbers, so that they do not shift the world's own numbers.</summary>
+    private readonly Prng _identities;
 
-    /// <param name="seed">Everything follows from it.</param>
-    /// <param name="nodes">3 or more.</param>
-    /// <param name="partitions">A power of two.</param>
-    /// <param name="blockCacheBytes">0: every block that is read is forgotten at once.</param>
+    /// <inheritdoc cref="SimCluster(ulong, int, int, NodeOptions)"/>
     public SimCluster(ulong seed, int nodes = 3, int partitions = 16, long blockCacheBytes = 128L << 20)
         : this(seed, nodes, partitions, SmallOptions with { BlockCacheBytes = blockCacheBytes })
     {
     }
 
-    /// <param name="holdsPages"><see cref="SimDisk.HoldsPages"/> of all disks.</param>
-    public SimCluster(ulong seed, int nodes, int partitions, NodeOptions options, bool holdsPages = false)
+    /// <summary>Starts nodes that get their first cluster file at once, so that a test knows their identities (<see cref="Member"/>).</summary>
+    public SimCluster(ulong seed, int nodes, int partitions, NodeOptions options)
+        : this(seed, options)
+    {
+        var members = Enumerable.Range(1, nodes).Select(Member).ToArray();
+        var first = Topology.Form(1, partitions, members, level: options.FeatureLevel == 0 ? new FeatureLevel(0, "0.0") : null);
+        foreach (var member in members) Join(member.Id.Value, first);
+    }
+
+    /// <summary>Creates a world without hosts, for <see cref="SimKvctl.Bootstrap"/> or <see cref="AddHost(string)"/>.</summary>
+    public SimCluster(ulong seed, NodeOptions options)
     {
         Options = options;
         World = new SimWorld(seed);
         Network = new SimNetwork(World);
-        var members = Enumerable.Range(1, nodes).Select(Member).ToArray();
-        Topology = _first = Topology.Form(1, partitions, members, level: options.FeatureLevel == 0 ? new FeatureLevel(0, "0.0") : null);
-        foreach (var member in members)
-        {
-            _nodes.Add(member.Id, new SimNode(new SimDisk(World.Random.NextUInt64()) { HoldsPages = holdsPages }, member.Incarnation));
-            Start(member.Id);
-        }
+        _identities = new Prng(seed ^ 0x1DE7_7177);
     }
 
-    /// <summary>So small that a few hundred writes bring about flushes, compactions and new segments.</summary>
+    /// <summary>So small that a few hundred writes cause flushes, compactions and new segments.</summary>
     public static NodeOptions SmallOptions { get; } = new() { Shards = 1, WalSegmentBytes = 1 << 20, WalRetentionBytes = 4 << 20, MemTableBytes = 1 << 20 };
 
-    /// <summary>What nodes start with from now on.</summary>
+    /// <summary>The options of the nodes that start from now on.</summary>
     public NodeOptions Options { get; set; }
+
+    /// <summary><see cref="SimDisk.HoldsPages"/> of the hosts that are added from now on.</summary>
+    public bool HoldsPages { get; init; }
 
     public SimWorld World { get; }
 
-    /// <summary>Told when a node has found that it must stop. Its process ends with the call.</summary>
+    /// <summary>Called when a running node has stopped itself or was quarantined. The handler must end its process.</summary>
     public Action<int, Exception>? Failed { get; set; }
 
-    /// <summary>Told when the power of a node went off in the middle of an I/O call (<see cref="SimDisk.PowerCutAtStep"/>).</summary>
-    public Action<int>? PowerCut { get; set; }
+    /// <summary>Called when a host has lost power in the middle of an I/O call (<see cref="SimDisk.PowerCutAtStep"/>).</summary>
+    public Action<SimHost>? PowerCut { get; set; }
+
+    /// <summary>Says which hosts cannot exchange membership requests. Unlike <see cref="SimNetwork.Cut"/>, this works before they have ids.</summary>
+    public Func<SimHost, SimHost, bool> AreSeparated { get; set; } = (_, _) => false;
 
     public SimNetwork Network { get; }
 
-    /// <summary>The newest document. A node may have an older one.</summary>
-    public Topology Topology { get; private set; }
+    /// <summary>The newest topology that any node has had. It is not set before the first node has opened.</summary>
+    public Topology Topology { get; private set; } = null!;
 
     public List<string> Timeline { get; } = [];
 
-    /// <summary>When each process of a node began.</summary>
+    /// <summary>The times at which nodes opened their stores.</summary>
     public List<(ushort Node, long AtNs)> Starts { get; } = [];
 
-    /// <summary>Nodes that are no members any more, and whose fast writes the others have got.</summary>
+    /// <summary>The previous members whose hosts have reported that the cluster has all their fast writes.</summary>
     public HashSet<ushort> HandedOver { get; } = [];
 
-    /// <summary>How many other such nodes there are.</summary>
-    public int HandingOver { get; private set; }
+    /// <summary>The number of removed nodes whose processes have not ended yet.</summary>
+    public int HandingOver => _hosts.Count(host => host.Process?.Lifecycle.State is LifecycleState.Retiring or LifecycleState.Stopping);
 
-    public KvNode this[int id] => _nodes[new NodeId((ushort)id)].Node!;
+    public IReadOnlyList<SimHost> Hosts => _hosts;
 
-    public SimClock ClockOf(int id) => _nodes[new NodeId((ushort)id)].Clock!;
+    public IEnumerable<KvNode> Running => _hosts.Select(host => host.Node).OfType<KvNode>();
 
-    public SimDisk DiskOf(int id) => _nodes[new NodeId((ushort)id)].Disk;
+    /// <summary>The last lines of the timeline, for a test that fails.</summary>
+    public string Told => string.Join('\n', Timeline.TakeLast(30));
 
-    public NodeScheduler SchedulerOf(int id) => _nodes[new NodeId((ushort)id)].Scheduler!;
-
-    public IEnumerable<KvNode> Running => _nodes.Values.Where(n => n.Node is not null).Select(n => n.Node!);
+    public KvNode this[int id] => HostOf(id).Node!;
 
     public static ClusterMember Member(int id) => new()
     {
@@ -100,45 +105,121 @@ internal sealed class SimCluster : IDisposable
         Incarnation = (ulong)id * 1000,
     };
 
-    /// <summary>A new host gets the document that names it, and starts.</summary>
-    public void Join(int id, Topology document)
+    /// <param name="id">A present or previous member.</param>
+    public SimHost HostOf(int id) => _hostsById[id];
+
+    public SimHost? HostAt(string address) => _hosts.FindLast(host => host.Address == address);
+
+    public SimClock ClockOf(int id) => HostOf(id).Clock;
+
+    public SimDisk DiskOf(int id) => HostOf(id).Disk;
+
+    public NodeScheduler SchedulerOf(int id) => HostOf(id).Scheduler;
+
+    /// <summary>Returns why a host's process is quarantined, or an empty string.</summary>
+    public string QuarantineOf(int id) => HostOf(id).Process?.Lifecycle.OwnQuarantineReason ?? "";
+
+    public bool IsUp(int id) => _hostsById.GetValueOrDefault(id)?.Node?.Self.Value == id;
+
+    /// <summary>Returns whether the newest topology names the node, and its host exists.</summary>
+    public bool IsMember(int id) => _hostsById.ContainsKey(id) && Topology.Find(new NodeId((ushort)id)) is not null;
+
+    public bool IsCut(SimHost a, SimHost b)
     {
-        var member = document.Find(new NodeId((ushort)id))!;
-        var state = new SimNode(new SimDisk(World.Random.NextUInt64()), member.Incarnation);
-        _nodes[member.Id] = state;
-        Keep(state, document);
-        Start(member.Id);
+        var (from, to) = (new NodeId((ushort)a.Id), new NodeId((ushort)b.Id));
+        return AreSeparated(a, b) || Network.IsCut(from, to) || Network.IsCut(to, from);
     }
 
-    /// <summary>A node gets a newer document: on its disk first.</summary>
-    public void Adopt(int id, Topology document)
+    /// <summary>Adds a host with an empty disk, and starts kvd there.</summary>
+    public SimHost AddHost(string name)
     {
-        var state = _nodes[new NodeId((ushort)id)];
-        var older = state.Node!.Topology;
-        if (older.Version >= document.Version) return;
-        Keep(state, document);
-        state.Node!.Adopt(document);
-        foreach (var member in older.Members)
-            if (document.Find(member.Id) is null) Network.CloseRemoved(new NodeId((ushort)id), member.Id);
+        var host = AddHost(name, $"{name}:7400");
+        Start(host);
+        return host;
     }
 
-    /// <summary>Gives a newer document to every node that runs. The others ask for it when they have started.</summary>
-    /// <param name="withinNs">Each node gets it at another moment.</param>
-    public void Spread(Topology document, long withinNs = 0)
+    /// <summary>Adds a host for a member of a topology that the test has made, and gives it the cluster file without an application.</summary>
+    public void Join(int id, Topology topology)
     {
-        Topology = document;
-        foreach (var id in Running.Select(node => node.Self).Where(id => document.Find(id) is not null).ToList())
+        var member = topology.Find(new NodeId((ushort)id))!;
+        var host = _hostsById[id] = AddHost(member.Name, member.Address);
+        host.Ids.Add(id);
+        host.Disk.CreateDirectory(Directory);
+        new NodeIdentity(member.Incarnation, Boot: 0).Successor(host.Disk, Directory, member.Incarnation);
+        Start(host);
+        var process = host.Process!;
+        process.Enter(() => _ = process.Lifecycle.EnterAsync(Task.FromResult(new ClusterFile(topology, new byte[ClusterFile.SecretBytes]))));
+        host.Node.ShouldNotBeNull(Told);
+    }
+
+    /// <summary>Starts kvd on a host that is down. The node may come up quarantined.</summary>
+    /// <exception cref="Exception">The start failed, and the host is still down.</exception>
+    /// <param name="opensForNs">The time between opening the store and contacting the peers.</param>
+    public void Start(SimHost host, long opensForNs = 0)
+    {
+        var process = host.Process = new SimProcess(this, host);
+        try
         {
-            if (withinNs == 0) Adopt(id.Value, document);
-            else World.After((long)(World.Random.NextUInt64() % (ulong)withinNs), () => Tell(id, document));
+            process.Start(_identities.Fork(), opensForNs);
+        }
+        catch
+        {
+            End(host, disk => disk.Kill());
+            throw;
         }
     }
 
-    /// <summary>As if another member sent it.</summary>
-    private void Tell(NodeId id, Topology document)
+    /// <inheritdoc cref="Start"/>
+    public void Restart(int id, long opensForNs = 0) => Start(HostOf(id), opensForNs);
+
+    /// <summary>Cuts the power, also of a host that is down: what was not synced may be gone.</summary>
+    public void Crash(SimHost host) => End(host, disk => disk.Crash());
+
+    /// <inheritdoc cref="Crash(SimHost)"/>
+    public void Crash(int id) => Crash(HostOf(id));
+
+    /// <summary>kill -9: what was written stays in the page cache.</summary>
+    public void Kill(int id) => End(HostOf(id), disk => disk.Kill());
+
+    /// <summary>Puts another disk into a host that is down.</summary>
+    public void PutDisk(int id, SimDisk disk) => HostOf(id).Disk = disk;
+
+    /// <summary>Marks the directory of a host that is down as having lost acknowledged state, so that it starts in quarantine.</summary>
+    public void MarkStateLost(int id) => NodeIdentity.Peek(DiskOf(id), Directory).Forgetful(DiskOf(id), Directory);
+
+    /// <summary>Gives a running node a newer topology.</summary>
+    public void Adopt(int id, Topology topology)
     {
-        if (_nodes[id] is not { Node: { } node, Scheduler: { } scheduler }) return;
-        scheduler.Deliver(() => node.OnPeerFrame(document.Members.First(member => member.Id != id).Id, PeerFrame.Topology, 0, document.Encode()));
+        var process = HostOf(id).Process!;
+        process.Enter(() => process.Lifecycle.Adopt(topology));
+    }
+
+    /// <summary>Gives a newer topology to every running node. The others ask for it when they have started.</summary>
+    /// <param name="withinNs">Each node gets it at a random moment within this time.</param>
+    public void Spread(Topology topology, long withinNs = 0)
+    {
+        Note(Topology = topology);
+        foreach (var id in Running.Select(node => node.Self).Where(id => topology.Find(id) is not null).ToList())
+        {
+            if (withinNs == 0) Adopt(id.Value, topology);
+            else World.After((long)(World.Random.NextUInt64() % (ulong)withinNs), () => Tell(id, topology));
+        }
+    }
+
+    /// <summary>Records a topology that a node acts on, and finds the hosts of its members by their addresses.</summary>
+    public void Note(Topology topology)
+    {
+        if (Topology is null || topology.Version > Topology.Version) Topology = topology;
+        foreach (var member in topology.Members.Where(member => !member.IsVacant))
+            if (HostAt(member.Address) is { } host && _hostsById.TryAdd(member.Id.Value, host)) host.Ids.Add(member.Id.Value);
+    }
+
+    /// <summary>Ends the process of a removed node, which has nothing left to hand over.</summary>
+    public void OnRetired(SimProcess process)
+    {
+        if (process.Host.Process != process) return;
+        HandedOver.Add(process.Lifecycle.Self.Value);
+        End(process.Host, disk => disk.Kill());
     }
 
     public void Want(PartitionId partition, params int[] nodes) => Want(partition, 0, nodes);
@@ -153,7 +234,7 @@ internal sealed class SimCluster : IDisposable
 
     public NodeId[] WantedOf(PartitionId partition) => [.. Topology.ReplicasOf(partition)];
 
-    /// <summary>The group of each partition is what the document wants, and no other node holds anything of it.</summary>
+    /// <summary>The group of each partition is what the topology wants, and no other node holds anything of it.</summary>
     public bool IsSettled() => Topology.Partitions.All(IsSettled);
 
     public bool IsSettled(PartitionId partition)
@@ -165,222 +246,17 @@ internal sealed class SimCluster : IDisposable
                 && group.Voters.Select(voter => voter.Node).Order().SequenceEqual(wanted.Order()));
     }
 
-    private void Keep(SimNode state, Topology document)
-    {
-        state.Disk.CreateDirectory(Directory);
-        new ClusterFile(document, new byte[ClusterFile.SecretBytes]).Write(state.Disk, Directory);
-        if (document.Version > Topology.Version) Topology = document;
-    }
-
     public bool EveryPartitionIsLed() => Enumerable.Range(0, Topology.PartitionCount).All(p =>
-        Running.Count(n => n.StatusOf(new PartitionId((ushort)p))?.Read().Role == Core.Raft.RaftRole.Leader) == 1
+        Running.Count(n => n.StatusOf(new PartitionId((ushort)p))?.Read().Role == RaftRole.Leader) == 1
         && Running.All(n => !n.LeaderOf(new PartitionId((ushort)p)).IsNone));
 
-    /// <summary>Goes on until every partition has a primary that all nodes know, and then for some time.</summary>
+    /// <summary>Runs the world until every partition has a primary that all nodes know, and then for some time.</summary>
     public SimCluster Led(long thenForNs = 0)
     {
         World.RunUntil(EveryPartitionIsLed, 10_000_000_000).ShouldBeTrue(string.Join('\n', Timeline));
         if (thenForNs > 0) World.RunFor(thenForNs);
         return this;
     }
-
-    public bool IsUp(int id) => _nodes.TryGetValue(new NodeId((ushort)id), out var state) && state.Node is not null;
-
-    /// <summary>Whether the newest document names the node, and its host is there.</summary>
-    public bool IsMember(int id) => new NodeId((ushort)id) is var node && _nodes.ContainsKey(node) && Topology.Find(node) is not null;
-
-    /// <summary>Starts a node on its disk.</summary>
-    /// <exception cref="Exception">It could not open its data directory. Then it is down.</exception>
-    /// <param name="id">Which.</param>
-    /// <param name="opensForNs">How long its store and log are open before it begins to speak to others.</param>
-    public void Start(NodeId id, long opensForNs = 0)
-    {
-        var state = _nodes[id];
-        state.Boot += 1UL << 32;
-        Starts.Add((id.Value, World.NowNs));
-        var scheduler = state.Scheduler = new NodeScheduler(World);
-        scheduler.PowerCut = () =>
-        {
-            PowerCut?.Invoke(id.Value);
-            return PowerCut is not null;
-        };
-        scheduler.Fatal = cause =>
-        {
-            OnFatal(id, scheduler, cause);
-            return Failed is not null;
-        };
-        var seams = new NodeSeams(
-            state.Disk, state.Clock ??= new SimClock(World), state.Scheduler, Network.For(id), new Log(this, id), new DeafObserver(),
-            World.Random.Fork(), cause => OnFatal(id, scheduler, cause));
-        var document = ClusterFile.Read(state.Disk, Directory)?.Topology ?? _first;
-        try
-        {
-            state.Node = KvNode.Open(seams, Options, new NodeIdentity(state.Incarnation, state.Boot, state.HasData), id, document, Directory);
-        }
-        catch
-        {
-            state.Scheduler.Kill();
-            throw;
-        }
-
-        state.HasData = true;
-        state.Node.Learned = newer =>
-        {
-            if (newer.Find(id) is not null) Adopt(id.Value, newer);
-            else OnRemoved(id);
-        };
-        if (opensForNs > 0) World.RunFor(opensForNs);
-        state.Node.Start();
-        Network.Attach(id, state.Node, state.Scheduler, seams.Fatal);
-    }
-
-    /// <summary>Power cut: what was not synced may be gone. Of a node that is down as well.</summary>
-    public void Crash(int id) => End(id, disk => disk.Crash());
-
-    /// <summary>kill -9: what was written stays in the page cache.</summary>
-    public void Kill(int id) => End(id, disk => disk.Kill());
-
-    /// <summary>Somebody puts another disk into a host that is down.</summary>
-    public void PutDisk(int id, SimDisk disk) => _nodes[new NodeId((ushort)id)].Disk = disk;
-
-    /// <summary>
-    /// An operator rescues the cluster. Nodes that are down, and not lost, stand still: they go on if they have something that the others lack. Such a
-    /// node has another id then.
-    /// </summary>
-    /// <param name="lost">Their disks are gone.</param>
-    public ForcedRecoveryPlan ForceRecovery(params int[] lost)
-    {
-        var survivors = _nodes.Where(node => Topology.Find(node.Key) is not null && !lost.Contains(node.Key.Value)).ToDictionary(node => node.Value, node => node.Value.Node is { } running
-            ? running.WhatIsLeft()
-            : WhatIsLeftOn(node.Value));
-        var plan = ForcedRecoveryPlan.Make([.. survivors.Values], [.. lost.Select(id => Topology.NameOf(new NodeId((ushort)id)))], () => World.Random.NextUInt64() | 1, (ulong)World.NowNs / 1_000_000);
-        if (plan.Partitions.IsEmpty) return plan;
-        var old = Topology;
-        Topology = plan.Topology;
-        foreach (var (state, survivor) in survivors)
-        {
-            var before = old.Members.First(member => member.Incarnation == survivor.Incarnation);
-            var after = plan.Topology.Members.First(member => member.Name == before.Name);
-            var order = plan.OrderFor(survivor, new byte[ClusterFile.SecretBytes]);
-            if (state.Node is null && after.Id == before.Id) continue;
-            if (state.Node?.IsConcernedBy(order) == false)
-            {
-                Adopt(before.Id.Value, plan.Topology);
-                continue;
-            }
-
-            if (state.Node is not null) Kill(before.Id.Value);
-            order.Write(state.Disk, Directory);
-            new NodeIdentity(state.Incarnation, state.Boot, state.HasData).Successor(state.Disk, Directory, state.Incarnation);
-            ForcedRecoveryOrder.Finish(state.Disk, Directory, () => Dormant(state));
-            _nodes.Remove(before.Id);
-            _nodes.Add(after.Id, new SimNode(state.Disk, after.Incarnation) { Boot = state.Boot, HasData = after.Id == before.Id, Clock = state.Clock });
-            Start(after.Id);
-            foreach (var prefix in DataReset.FormerLogs(state.Disk, Directory)) HandOver(state.Disk, prefix);
-        }
-
-        return plan;
-    }
-
-    /// <summary>As a host does whose node is no member any more: the others get the fast writes that only its log may have.</summary>
-    /// <param name="disk">Nobody writes to this log.</param>
-    public void HandOver(SimDisk disk, string prefix = "")
-    {
-        HandingOver++;
-        Read();
-
-        void Read()
-        {
-            try
-            {
-                Continue(OldWalWrites.Read(disk, $"{Directory}/{DataDirectoryInspection.LogName}", prefix));
-            }
-            catch (DiskException) when (!disk.IsOff)
-            {
-                World.After(1_000_000_000, Read); // As a host does, until its disk is better.
-            }
-        }
-
-        void Continue(OldWalWrites writes)
-        {
-            foreach (var partition in writes.Partitions)
-            {
-                if (disk.IsOff || writes.Next(partition) is not var (message, _)) continue;
-                if (Running.FirstOrDefault(node => node.StatusOf(partition)?.Read().Role == Core.Raft.RaftRole.Leader) is not { } primary) continue;
-                SchedulerOf(primary.Self.Value).Deliver(() => writes.OnMerged(partition, primary.Coordinator.MergeFormer(writes.Node, message)()));
-            }
-
-            if (writes.Count > 0 && !disk.IsOff)
-            {
-                World.After(50_000_000, () => Continue(writes));
-                return;
-            }
-
-            HandingOver--;
-            if (writes.Count == 0 && writes.Corruption is null) HandedOver.Add(writes.Node.Value);
-            if (writes.Count == 0) EndWaiting(writes.Node.Value);
-        }
-    }
-
-    /// <summary>Nothing is left of a former member. It says so until somebody knows it.</summary>
-    private void EndWaiting(ushort former)
-    {
-        SimReply? reply = null;
-        if (Running.FirstOrDefault(node => Topology.Find(node.Self) is not null)?.Self.Value is { } member)
-            SchedulerOf(member).Deliver(() => reply = SendChange(member, new ChangeRequest.Forget(former), timeoutMs: 2_000));
-        World.After(AnswersWithinNs, () =>
-        {
-            if (reply is not { IsDone: true, Error: null or { Code: KvError.InvalidRequest } }) EndWaiting(former);
-        });
-    }
-
-    private Survivor WhatIsLeftOn(SimNode state) =>
-        new(state.Incarnation, ClusterFile.Read(state.Disk, Directory)?.Topology ?? _first, IsQuarantined: true, OfflineReplicas.LookAt(state.Disk, Directory));
-
-    private OfflineReplicas Dormant(SimNode state) => new(state.Disk, Directory, Options, new NodeScheduler(World), state.Clock!);
-
-    private void End(int id, Func<SimDisk, SimDisk> disk)
-    {
-        var state = _nodes[new NodeId((ushort)id)];
-        Network.Detach(new NodeId((ushort)id));
-        state.Scheduler!.Kill();
-        (var before, state.Disk) = (state.Disk, disk(state.Disk));
-        before.SwitchOff();
-        state.Node?.Abandon();
-        state.Node = null;
-    }
-
-    /// <summary>As kvd does it: its process takes no more requests, answers those that it has taken, and ends.</summary>
-    private void OnRemoved(NodeId id)
-    {
-        if (_nodes[id].Node is not { } node || !_removed.Add(node)) return;
-        node.Leave();
-        World.After(AnswersWithinNs, () =>
-        {
-            if (!_nodes.TryGetValue(id, out var state) || (state.Node is not null && state.Node != node)) return; // It has started again, and hears it again.
-            Kill(id.Value);
-            HandOver(state.Disk);
-        });
-    }
-
-    private void OnFatal(NodeId id, NodeScheduler scheduler, Exception cause)
-    {
-        if (cause is RemovedException)
-        {
-            OnRemoved(id);
-            return;
-        }
-
-        Timeline.Add($"{World.NowNs / 1_000_000} ms {id} fatal: {cause}");
-        if (Failed is null) return;
-        scheduler.Kill();
-        World.After(0, () =>
-        {
-            if (_nodes[id].Scheduler == scheduler) Failed(id.Value, cause);
-        });
-    }
-
-    public void Restart(int id, long opensForNs = 0) => Start(new NodeId((ushort)id), opensForNs);
 
     /// <summary>Sends a request to a node; the result is filled in when the reply comes.</summary>
     public SimReply Send(int node, FrameType type, byte[] body, long timeoutMs = 5_000, ClientAddress client = default)
@@ -407,25 +283,22 @@ internal sealed class SimCluster : IDisposable
         int node, string key, string value, WriteMode mode = WriteMode.Strong, long timeoutMs = 5_000, WriteCondition condition = default,
         IdempotencyId id = default) =>
         Send(node, FrameType.Write, body => WriteRequest.Encode(
-            body, mode, WriteKind.Put, System.Text.Encoding.UTF8.GetBytes(key), System.Text.Encoding.UTF8.GetBytes(value), condition: condition, requestId: id.Encoded.Span), timeoutMs);
+            body, mode, WriteKind.Put, Utf8(key), Utf8(value), condition: condition, requestId: id.Encoded.Span), timeoutMs);
 
     /// <summary>Asks what became of a write.</summary>
     public SimReply Ask(int node, IdempotencyId id, string key) =>
-        Send(node, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, WriteKind.Check, System.Text.Encoding.UTF8.GetBytes(key), default, requestId: id.Encoded.Span));
+        Send(node, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, WriteKind.Check, Utf8(key), default, requestId: id.Encoded.Span));
 
     public SimReply Delete(int node, string key, WriteMode mode = WriteMode.Strong, WriteCondition condition = default) =>
-        Send(node, FrameType.Write, body => WriteRequest.Encode(body, mode, WriteKind.Delete, System.Text.Encoding.UTF8.GetBytes(key), default, condition: condition));
+        Send(node, FrameType.Write, body => WriteRequest.Encode(body, mode, WriteKind.Delete, Utf8(key), default, condition: condition));
 
-    public PartitionId PartitionOf(string key) => Topology.PartitionOf(System.Text.Encoding.UTF8.GetBytes(key));
+    public PartitionId PartitionOf(string key) => Topology.PartitionOf(Utf8(key));
 
     /// <summary>The node that leads a key's partition.</summary>
-    public int LeaderOf(string key) => Running.First(n => n.StatusOf(PartitionOf(key))?.Read().Role == Core.Raft.RaftRole.Leader).Self.Value;
+    public int LeaderOf(string key) => Running.First(n => n.StatusOf(PartitionOf(key))?.Read().Role == RaftRole.Leader).Self.Value;
 
     public SimReply Get(int node, string key, ReadConsistency consistency = ReadConsistency.Quorum) =>
-        Send(node, FrameType.Get, body => GetRequest.Encode(body, consistency, System.Text.Encoding.UTF8.GetBytes(key)));
-
-    /// <summary>The last lines of the story, for a test that fails.</summary>
-    public string Told => string.Join('\n', Timeline.TakeLast(30));
+        Send(node, FrameType.Get, body => GetRequest.Encode(body, consistency, Utf8(key)));
 
     /// <summary>Runs the world until the reply is there.</summary>
     public SimReply Await(SimReply reply, long withinMs = 20_000)
@@ -436,43 +309,38 @@ internal sealed class SimCluster : IDisposable
 
     public void Dispose()
     {
-        foreach (var state in _nodes.Values)
+        foreach (var host in _hosts)
         {
-            state.Scheduler?.Kill();
-            state.Disk.SwitchOff();
-            state.Node?.Abandon();
+            host.Process?.Halt();
+            host.Disk.SwitchOff();
+            host.Process?.Dispose();
         }
     }
 
-    private sealed class SimNode(SimDisk disk, ulong incarnation)
+    private static byte[] Utf8(string text) => Encoding.UTF8.GetBytes(text);
+
+    private SimHost AddHost(string name, string address)
     {
-        public SimDisk Disk { get; set; } = disk;
-
-        public ulong Incarnation { get; } = incarnation;
-
-        public ulong Boot { get; set; }
-
-        public bool HasData { get; set; }
-
-        public SimClock? Clock { get; set; }
-
-        public NodeScheduler? Scheduler { get; set; }
-
-        public KvNode? Node { get; set; }
+        var host = new SimHost(World, name, address, new SimDisk(World.Random.NextUInt64()) { HoldsPages = HoldsPages });
+        _hosts.Add(host);
+        return host;
     }
 
-    private sealed class Log(SimCluster cluster, NodeId id) : INodeLog
+    /// <summary>Delivers a topology as if another member had sent it.</summary>
+    private void Tell(NodeId id, Topology topology)
     {
-        /// <summary>n3, but not the end of a revision (7.318@1764000000123.0.n1).</summary>
-        private static readonly Regex s_nodeNumber = new(@"(?<![\w.])n\d+\b");
+        if (!IsUp(id.Value)) return;
+        var (node, from) = (this[id.Value], topology.Members.First(member => member.Id != id).Id);
+        SchedulerOf(id.Value).Deliver(() => node.OnPeerFrame(from, PeerFrame.Topology, 0, topology.Encode()));
+    }
 
-        public void Info(string message)
-        {
-            // People know nodes by their names: a number in the log sends them to the wrong host.
-            if (s_nodeNumber.IsMatch(message)) throw new InvalidOperationException($"a node's number in the log: {message}");
-            cluster.Timeline.Add($"{cluster.World.NowNs / 1_000_000} ms {id} {message}");
-        }
-
-        public void Warn(string message) => Info("WARN " + message);
+    private void End(SimHost host, Func<SimDisk, SimDisk> disk)
+    {
+        if (host.Id != 0) Network.Detach(host.Node?.Self ?? new NodeId((ushort)host.Id));
+        host.Process?.Halt();
+        (var before, host.Disk) = (host.Disk, disk(host.Disk));
+        before.SwitchOff();
+        host.Process?.Dispose();
+        host.Process = null;
     }
 }

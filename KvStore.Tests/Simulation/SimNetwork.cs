@@ -67,6 +67,8 @@ internal sealed class SimNetwork(SimWorld world)
         foreach (var other in _nodes.Keys.Where(o => o != id).Order().ToList()) Connect(id, other);
     }
 
+    public bool IsAttached(NodeId id) => _nodes.ContainsKey(id);
+
     public void Detach(NodeId id)
     {
         foreach (var other in _nodes.Keys.Where(o => o != id).Order().ToList()) Break(id, other);

@@ -13,7 +13,7 @@ internal sealed class PlantedBuild : IDisposable
         _sources = new SourceCopy(file => edits.Contains(file.Path) ? PlantedSources.Rewrite(file.Text, edits[file.Path]) : file.Text);
         try
         {
-            _sources.Write(PlantedSources.SwitchFile, PlantedSources.SwitchClass(bugs));
+            foreach (var project in PlantedSources.Projects) _sources.Write($"{project}/Planted.cs", PlantedSources.SwitchClass(project, bugs));
             Program = Path.Combine(_sources.Build("KvStore.Tests"), "KvStore.Tests.dll");
         }
         catch

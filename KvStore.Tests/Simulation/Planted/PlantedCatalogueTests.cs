@@ -20,7 +20,7 @@ internal sealed class PlantedCatalogueTests
         PlantedCatalogue.All.Count.ShouldBeGreaterThanOrEqualTo(18);
         PlantedCatalogue.All.Select(bug => bug.Identifier).ShouldBeUnique();
         PlantedCatalogue.All.Where(bug => bug.Edits.Length == 0 || bug.Edits.Any(edit => edit.Original == edit.Replacement)).ShouldBeEmpty();
-        PlantedCatalogue.All.SelectMany(bug => bug.Edits).Where(edit => !edit.File.StartsWith("KvStore.Core/", StringComparison.Ordinal)).ShouldBeEmpty();
+        PlantedCatalogue.All.SelectMany(bug => bug.Edits).ShouldAllBe(edit => PlantedSources.Projects.Any(edit.File.StartsWith));
     }
 
     [Test]

@@ -8,8 +8,8 @@ internal static class PlantedSources
     /// <summary>Names the bug that is on; unset or empty: none.</summary>
     public const string Variable = "KVD_PLANTED";
 
-    /// <summary>Where <see cref="SwitchClass"/> goes: the project that every edit must lie in, because its names are known there.</summary>
-    public const string SwitchFile = "KvStore.Core/Planted.cs";
+    /// <summary>The projects in which edits may lie. Each gets its own <see cref="SwitchClass"/>.</summary>
+    public static IReadOnlyList<string> Projects { get; } = ["KvStore.Core", "KvStore.Daemon"];
 
     /// <summary>The edits of a file, and which bug each belongs to.</summary>
     public static ILookup<string, (PlantedBug Bug, PlantedEdit Edit)> ByFile(IEnumerable<PlantedBug> bugs) =>
@@ -35,9 +35,9 @@ internal static class PlantedSources
     }
 
     /// <summary>The switches: constants of the process, so that the just-in-time compiler drops what is off.</summary>
-    public static string SwitchClass(IEnumerable<PlantedBug> bugs)
+    public static string SwitchClass(string project, IEnumerable<PlantedBug> bugs)
     {
-        var text = new StringBuilder("namespace KvStore.Core;\n\ninternal static class Planted\n{\n");
+        var text = new StringBuilder($"namespace {project};\n\ninternal static class Planted\n{{\n");
         text.Append($"    private static readonly string On = System.Environment.GetEnvironmentVariable(\"{Variable}\") ?? \"\";\n");
         text.Append("    /// <summary>What a bug needs to know where it cannot be seen.</summary>\n    [System.ThreadStatic]\n    public static long WallMs;\n");
         foreach (var bug in bugs) text.Append($"    public static readonly bool {bug.Identifier} = On == \"{bug.Name}\";\n");

@@ -55,12 +55,16 @@ internal sealed class DiskFaults(SimCluster cluster)
     /// <summary>Nodes that may find damage.</summary>
     public HashSet<int> Corrupt { get; } = [];
 
+    /// <summary>Nodes whose WAL may be unreadable in parts: the fast writes in these parts cannot be handed over.</summary>
+    public HashSet<int> WalUnreadable { get; } = [];
+
     /// <summary>Does nothing if the fault is not one of these.</summary>
     public void Begin(ActiveFault active)
     {
         var (fault, disk) = (active.Fault, cluster.DiskOf(active.Fault.Node));
         var corruptions = fault.Kind is FaultKind.BitRot or FaultKind.ReadError or FaultKind.DeadDisk or FaultKind.LogRot or FaultKind.ManifestRot;
         if (corruptions) Corrupt.Add(fault.Node);
+        if (fault.Kind is FaultKind.ReadError or FaultKind.DeadDisk or FaultKind.LogRot) WalUnreadable.Add(fault.Node);
         if (corruptions || fault.Kind is FaultKind.FullDisk or FaultKind.WriteError or FaultKind.SyncError) Troubled.Add(fault.Node);
         switch (fault.Kind)
         {
@@ -87,11 +91,11 @@ internal sealed class DiskFaults(SimCluster cluster)
     /// <summary>Makes the node suffer from what is on, no more and no less: after a change, and before a start.</summary>
     public void Apply(int node)
     {
-        var troubles = _active.Where(trouble => trouble.Fault.Node == node).ToList();
+        var troubles = _active.Where(trouble => cluster.HostOf(node).Ids.Contains(trouble.Fault.Node)).ToList();
         var disk = cluster.DiskOf(node);
         disk.CapacityBytes = troubles.Select(trouble => trouble.CapacityBytes).DefaultIfEmpty(long.MaxValue).Min();
         disk.Fault = troubles.Count == 0 ? null : (call, _, _) => troubles.Any(trouble => trouble.Fails(call)) ? Eio : 0;
-        if (!cluster.IsUp(node)) return;
+        if (cluster.HostOf(node).Node is null) return;
         var scheduler = cluster.SchedulerOf(node);
         scheduler.LaneDelays.Clear();
         foreach (var slow in troubles.Where(trouble => trouble.Fault.Kind == FaultKind.SlowDisk))

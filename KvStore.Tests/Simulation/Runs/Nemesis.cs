@@ -1,11 +1,12 @@
 using KvStore.Core.Io;
-using KvStore.Core.Node;
+using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Replicas.Replication;
-using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Core.Storage.Wal;
+using KvStore.Daemon.Membership.Lifecycle;
+using KvStore.Tests.Simulation.Hosts;
 
 namespace KvStore.Tests.Simulation.Runs;
 
@@ -30,6 +31,9 @@ internal sealed class Nemesis
     private readonly int[] _downReasons = new int[Topology.MaxMembers];
     private readonly int[] _failedStarts = new int[Topology.MaxMembers];
     private readonly List<ActiveFault> _active = [];
+
+    /// <summary>The last member that was made to lose its acknowledged state, or 0.</summary>
+    private int _rejoining;
     private bool _isOver;
 
     /// <param name="hosts">The highest number that a node gets.</param>
@@ -41,19 +45,19 @@ internal sealed class Nemesis
         _operator = new SimOperator(cluster, Say);
         cluster.Failed = (node, cause) =>
         {
-            if (!_disks.Troubled.Contains(node)) Stops.Add($"n{node} stops itself, and nothing is wrong with its disk: {cause}");
-            GoDown(node, crash: false, RestartMs);
+            if (!IsIn(_disks.Troubled, node)) Stops.Add($"n{node} stops itself, and nothing is wrong with its disk: {cause}");
+            OnProcessEnded(cluster.HostOf(node), crash: false);
         };
-        cluster.PowerCut = node => GoDown(node, crash: true, RestartMs);
+        cluster.PowerCut = host => OnProcessEnded(host, crash: true);
     }
 
     /// <summary>A node's process is about to end, or has just started: what it knows by itself can be seen now, before others tell it more.</summary>
     public Action? Turning { get; set; }
 
-    /// <summary>A node's process has ended: whoever waits for it hears no more.</summary>
+    /// <summary>Called when a node's process has ended, so that its clients get no answer.</summary>
     public Action<int>? Gone { get; set; }
 
-    /// <summary>A node is being cut off from others, or stands still, until a moment.</summary>
+    /// <summary>A node is being cut off from others, or is paused, until a moment.</summary>
     public Action<int, long>? CutsOff { get; set; }
 
     public Dictionary<FaultKind, int> Counts { get; } = [];
@@ -61,7 +65,7 @@ internal sealed class Nemesis
     /// <summary>Nodes that refuse to start for ever, as they must. In the end others take their places.</summary>
     private readonly HashSet<int> _lost = [];
 
-    /// <summary>Whether all members run, and no other node does, and nobody waits for an answer about them.</summary>
+    /// <summary>Whether all members run, and no other node does, and no command of the operator is in flight.</summary>
     public bool AreMembersUp => _operator.IsIdle && Members.All(_cluster.IsUp) && _cluster.Running.All(node => _cluster.IsMember(node.Self.Value));
 
     private IEnumerable<int> Members => _cluster.Topology.Members.Select(member => (int)member.Id.Value);
@@ -70,7 +74,10 @@ internal sealed class Nemesis
     public List<string> Stops { get; } = [];
 
     /// <summary>Whether something has been done to the node's files, or to reading them.</summary>
-    public bool MayFindCorruption(int node) => _disks.Corrupt.Contains(node);
+    public bool MayFindCorruption(int node) => IsIn(_disks.Corrupt, node);
+
+    /// <inheritdoc cref="DiskFaults.WalUnreadable"/>
+    public bool MayFailToReadWal(int node) => IsIn(_disks.WalUnreadable, node);
 
     /// <summary>Starts that failed for no reason that a fault explains.</summary>
     public List<string> Refusals { get; } = [];
@@ -89,11 +96,16 @@ internal sealed class Nemesis
         _cluster.Network.Heal();
         foreach (var node in Members.Where(_cluster.IsMember).ToList())
         {
-            _downReasons[node]++;
+            _downReasons[_cluster.HostOf(node).Ids[0]]++;
             _cluster.DiskOf(node).PowerCutAtStep = 0;
+            if (MayRejoin(node)) _lost.Remove(node);
             if (_lost.Contains(node)) _operator.Replace(node);
-            else if (!_cluster.IsUp(node)) TryStart(node);
+            else if (_cluster.HostOf(node).Process is null) TryStart(node);
         }
+
+        // A removed node that could not read its WAL tries again only after a minute. It counts as one that was down when it was removed.
+        foreach (var host in _cluster.Hosts.Where(host => host.Process?.Lifecycle.State == LifecycleState.Retiring && MayFailToReadWal(host.Id)))
+            _cluster.Kill(host.Id);
 
         _cluster.Spread(_cluster.Topology);
         Say("all is healed");
@@ -111,7 +123,8 @@ internal sealed class Nemesis
         _network.Begin(active);
         _disks.Begin(active);
         Act(active);
-        if (fault.Kind is FaultKind.Isolate or FaultKind.StuckHeart or FaultKind.Cut or FaultKind.OneWay or FaultKind.Pause or FaultKind.Split) CutsOff?.Invoke(CutOffBy(fault), active.EndNs);
+        if (fault.Kind is FaultKind.Isolate or FaultKind.StuckHeart or FaultKind.Cut or FaultKind.OneWay or FaultKind.Pause or FaultKind.Split)
+            CutsOff?.Invoke(CutOffBy(fault), active.EndNs);
         _cluster.World.At(active.EndNs, () => End(active));
     }
 
@@ -157,7 +170,7 @@ internal sealed class Nemesis
                 break;
             case FaultKind.BeginRejoin:
                 GoDown(node, crash: false, fault.DurationMs);
-                _operator.BeginRejoin(node);
+                LoseState(node);
                 break;
             case FaultKind.PowerCutInMove:
                 CutMover(active);
@@ -191,7 +204,7 @@ internal sealed class Nemesis
         if (fault.DurationMs > 0) Say($"end of {fault.Kind} n{node}");
     }
 
-    /// <summary>As soon as somebody plays the part.</summary>
+    /// <summary>Cuts the power as soon as a node plays the part.</summary>
     private void CutMover(ActiveFault active)
     {
         if (active.IsOver) return;
@@ -203,6 +216,15 @@ internal sealed class Nemesis
 
         End(active);
         GoDown(node, crash: true, active.Fault.DurationMs);
+    }
+
+    /// <summary>Makes a node rejoin at its next start. One at a time does, because two quarantined voters of a partition need a forced recovery.</summary>
+    private void LoseState(int node)
+    {
+        var isLastDone = _rejoining == 0 || (!_cluster.IsMember(_rejoining) && !_cluster.Topology.Operations.Any(operation => operation.IsOpen));
+        if (!isLastDone || !NodeIdentity.Peek(_cluster.DiskOf(node), SimCluster.Directory).HasData || !_operator.TryCountNewMember()) return;
+        _cluster.MarkStateLost(node);
+        _rejoining = node;
     }
 
     private void KillAgain(ActiveFault active)
@@ -238,7 +260,7 @@ internal sealed class Nemesis
         GoDown(fault.Node, crash: true, fault.DurationMs);
         var random = new Prng((ulong)fault.Amount);
         var where = fault.Kind == FaultKind.LogRot ? _disks.RotLog(fault.Node, random) : _disks.RotManifest(fault.Node, random);
-        if (where is not null) Say($"damage in {where} of n{fault.Node}");
+        if (where is not null) Say($"corruption in {where} of n{fault.Node}");
     }
 
     /// <summary>A node has handed a frame to the network.</summary>
@@ -247,8 +269,9 @@ internal sealed class Nemesis
         if (type != PeerFrame.Raft || Awaited(FaultKind.PowerCutWhenSaid, from.Value) is null) return;
         while (RaftBatch.TryTake(ref body, out _, out var bytes))
         {
-            if (!RaftBatch.TryDecode(bytes, out var message, out _) || Awaited(FaultKind.PowerCutWhenSaid, from.Value, (int)message.Type) is not { } heard) continue;
-            CutSoon(heard);
+            if (!RaftBatch.TryDecode(bytes, out var message, out _)
+                || Awaited(FaultKind.PowerCutWhenSaid, from.Value, (int)message.Type) is not { } awaited) continue;
+            CutSoon(awaited);
             return;
         }
     }
@@ -256,7 +279,7 @@ internal sealed class Nemesis
     /// <summary>A node has acknowledged a write to its client.</summary>
     public void OnAnswered(int node)
     {
-        if (Awaited(FaultKind.PowerCutWhenAnswered, node) is { } heard) CutSoon(heard);
+        if (Awaited(FaultKind.PowerCutWhenAnswered, node) is { } awaited) CutSoon(awaited);
     }
 
     /// <param name="said">The type of a Raft message; null for whatever is awaited.</param>
@@ -271,26 +294,35 @@ internal sealed class Nemesis
         return null;
     }
 
-    /// <summary>Before the disk has done what is under way, or just after.</summary>
-    private void CutSoon(ActiveFault heard)
+    /// <summary>Cuts the power just before or after the I/O in flight is done.</summary>
+    private void CutSoon(ActiveFault awaited)
     {
-        End(heard);
-        _cluster.World.After(_cluster.World.Random.Next(100_000), () => GoDown(heard.Fault.Node, crash: true, heard.Fault.DurationMs));
+        End(awaited);
+        _cluster.World.After(_cluster.World.Random.Next(100_000), () => GoDown(awaited.Fault.Node, crash: true, awaited.Fault.DurationMs));
+    }
+
+    /// <summary>The host of a removed node stays down.</summary>
+    private void OnProcessEnded(SimHost host, bool crash)
+    {
+        if (_cluster.IsMember(host.Id)) GoDown(host.Id, crash, RestartMs);
+        else _cluster.Crash(host);
     }
 
     private void GoDown(int node, bool crash, int forMs)
     {
         if (_lost.Contains(node) || !_cluster.IsMember(node)) return;
         Turning?.Invoke();
-        var wasUp = _cluster.IsUp(node);
+        var (host, wasUp) = (_cluster.HostOf(node), _cluster.IsUp(node));
         if (crash) _cluster.Crash(node);
-        else if (wasUp) _cluster.Kill(node);
+        else if (host.Process is not null) _cluster.Kill(node);
         if (wasUp) Gone?.Invoke(node);
         Say($"n{node} is down");
-        var reason = ++_downReasons[node];
+
+        // The host has another id at its next start if its rejoin was accepted meanwhile.
+        var reason = ++_downReasons[host.Ids[0]];
         _cluster.World.After(forMs * NsPerMs, () =>
         {
-            if (reason == _downReasons[node] && !_cluster.IsUp(node) && _cluster.IsMember(node)) TryStart(node);
+            if (reason == _downReasons[host.Ids[0]] && host.Process is null && _cluster.IsMember(host.Id)) TryStart(host.Id);
         });
     }
 
@@ -300,32 +332,59 @@ internal sealed class Nemesis
         try
         {
             _cluster.Restart(node);
-            _disks.Apply(node);
-            Say($"n{node} has started");
-            Turning?.Invoke();
-            _failedStarts[node] = 0;
         }
         catch (PowerCutException)
         {
             GoDown(node, crash: true, RestartMs);
-        }
-        catch (Exception corruption) when (_disks.Rotten.Contains(node) && IsCorruption(corruption))
-        {
-            _lost.Add(node);
-            if (_isOver) _operator.Replace(node);
-            Say($"n{node} refuses to start for ever: {corruption.Message}");
+            return;
         }
         catch (Exception refusal) when (refusal is not InvariantException)
         {
-            Say($"n{node} does not start: {refusal.Message}");
-
-            // A full disk or an I/O error is a reason; a service manager tries again and again.
-            if (_isOver && ++_failedStarts[node] > FailedStartsAllowed) Refusals.Add($"n{node} does not start: {refusal}");
-            else GoDown(node, crash: false, RestartMs);
+            OnFailedStart(node, $"{refusal}", IsCorruption(refusal));
+            return;
         }
+
+        if (_cluster.QuarantineOf(node) is { Length: > 0 } reason)
+        {
+            if (!MayRejoin(node))
+            {
+                _cluster.Kill(node);
+                OnFailedStart(node, reason, isCorruption: true);
+                return;
+            }
+
+            _operator.Remind(node);
+        }
+
+        _disks.Apply(node);
+        Say($"n{node} has started");
+        Turning?.Invoke();
+        _failedStarts[node] = 0;
     }
 
-    private static bool IsCorruption(Exception failure) => failure is DurableStateLostException or CorruptionException or WalRefusedException;
+    /// <summary>Of the nodes with a corrupt WAL or manifest, half rejoin when the faults are over. The operator replaces the others.</summary>
+    private bool MayRejoin(int node) => _cluster.HostOf(node).Ids.Contains(_rejoining) || (_isOver && _disks.Rotten.Contains(node) && node % 2 == 0);
+
+    private void OnFailedStart(int node, string reason, bool isCorruption)
+    {
+        if (isCorruption && _disks.Rotten.Contains(node))
+        {
+            _lost.Add(node);
+            if (_isOver) _operator.Replace(node);
+            Say($"n{node} refuses to start for ever: {reason.Split('\n')[0]}");
+            return;
+        }
+
+        // A full disk or an I/O error is a reason, and a service manager keeps trying.
+        Say($"n{node} does not start: {reason.Split('\n')[0]}");
+        if (_isOver && ++_failedStarts[node] > FailedStartsAllowed) Refusals.Add($"n{node} does not start: {reason}");
+        else GoDown(node, crash: false, RestartMs);
+    }
+
+    /// <summary>The faults of a disk stay with its host, whose member may have had other ids.</summary>
+    private bool IsIn(HashSet<int> nodes, int node) => _cluster.HostOf(node).Ids.Exists(nodes.Contains);
+
+    private static bool IsCorruption(Exception failure) => failure is CorruptionException or WalRefusedException;
 
     private void Say(string text) => _cluster.Timeline.Add($"{_cluster.World.NowNs / NsPerMs} ms {text}");
 }

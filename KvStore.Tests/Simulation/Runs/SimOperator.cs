@@ -1,147 +1,136 @@
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
+using KvStore.Tests.Simulation.Hosts;
 
 namespace KvStore.Tests.Simulation.Runs;
 
-/// <summary>
-/// Changes the members as people do: asks any node, asks again as long as there is no clear answer, and starts the hosts that have joined.
-/// </summary>
-/// <param name="say">For the timeline.</param>
+/// <summary>Changes the members as an operator does: asks any node, repeats a command that has no clear answer, and joins new hosts by invitation.</summary>
+/// <param name="say">Writes to the timeline.</param>
 internal sealed class SimOperator(SimCluster cluster, Action<string> say)
 {
-    /// <summary>So many join during a run. More cost time and find nothing else.</summary>
+    /// <summary>The number of joins and rejoins in a run. More cost time and find nothing else.</summary>
     public const int MaxNewHosts = 4;
 
     private const long NsPerMs = 1_000_000;
     private const int TimeoutMs = 5_000;
-    private const int LookEveryMs = 20;
+    private const int PollMs = 20;
     private const int RetryMs = 500;
     private const int RemindMs = 10_000;
-    private readonly HashSet<string> _rejoining = [];
+
+    /// <summary>After so many polls of a waiting host, the operator fetches an invitation from another member: the first one may be gone.</summary>
+    private const int PollsPerInvitation = 20;
+
     private int _joined;
-    private int _underWay;
+    private int _inFlight;
     private int _asked;
 
-    /// <summary>Every change has been accepted or refused, and whoever joined has started.</summary>
-    public bool IsIdle => _underWay == 0;
+    /// <summary>Whether every command has been accepted or refused.</summary>
+    public bool IsIdle => _inFlight == 0;
 
-    private bool MayJoin => _joined < MaxNewHosts;
+    /// <summary>Counts a new member, unless the run has had enough.</summary>
+    public bool TryCountNewMember() => _joined < MaxNewHosts && ++_joined > 0;
 
-    /// <summary>Wants a change of this kind, or one that is possible instead.</summary>
+    /// <summary>Asks for a change of this kind, or for a rebalance if that kind is not possible.</summary>
     public void Want(MemberChange kind, Prng random)
     {
-        var document = cluster.Topology;
-        var member = document.Members[random.Next(document.Members.Length)].Name;
-        var open = document.Operations.Where(operation => operation.IsOpen).ToList();
-        Ask(kind switch
-        {
-            MemberChange.Join when MayJoin => new ChangeRequest.Join(NewHost()),
-            MemberChange.Replace when MayJoin => new ChangeRequest.Replace(member, NewHost()),
-            MemberChange.Leave => new ChangeRequest.Leave(member),
-            MemberChange.Cancel when open.Count > 0 => new ChangeRequest.Cancel(open[random.Next(open.Count)].Id),
-            _ => new ChangeRequest.Rebalance([(member, (uint)random.Next(2, 5))]),
-        });
+        var topology = cluster.Topology;
+        var member = topology.Members[random.Next(topology.Members.Length)].Name;
+        var open = topology.Operations.Where(operation => operation.IsOpen).ToList();
+        if (kind is MemberChange.Join or MemberChange.Replace && TryCountNewMember()) AddHost(kind == MemberChange.Join ? "" : member);
+        else if (kind == MemberChange.Leave) Ask(new ChangeRequest.Leave(member));
+        else if (kind == MemberChange.Cancel && open.Count > 0) Ask(new ChangeRequest.Cancel(open[random.Next(open.Count)].Id));
+        else Ask(new ChangeRequest.Rebalance([(member, (uint)random.Next(2, 5))]));
     }
 
-    /// <summary>The member is gone for ever, and another host takes its place. If one does already, it waits for the member until somebody says that it is gone.</summary>
+    /// <summary>Replaces a member that is gone for good. If it is leaving already, the cluster only has to be told not to wait for it.</summary>
     public void Replace(int node)
     {
         var member = cluster.Topology.Find(new NodeId((ushort)node))!;
-        Ask(member.State == MemberState.Leaving ? new ChangeRequest.Leave(member.Name) : new ChangeRequest.Replace(member.Name, NewHost()));
+        if (member.State == MemberState.Leaving) Ask(new ChangeRequest.Leave(member.Name));
+        else AddHost(member.Name);
         Remind(node);
     }
 
-    /// <summary>Most members had not noticed yet that it was gone, so they wait for it to come back.</summary>
-    private void Remind(int node) => cluster.World.After(RemindMs * NsPerMs, () =>
+    /// <summary>Repeats the removal of a member that will not return. The cluster waits for one that fell silent after it was told to leave.</summary>
+    public void Remind(int node) => cluster.World.After(RemindMs * NsPerMs, () =>
     {
         if (cluster.Topology.Find(new NodeId((ushort)node)) is not { } member) return;
         if (member.State == MemberState.Leaving) Ask(new ChangeRequest.Leave(member.Name));
         Remind(node);
     });
 
-    /// <summary>A host is to get an empty disk. The cluster refuses that while it needs what is on the old one.</summary>
-    public void BeginRejoin(int node)
-    {
-        var member = cluster.Topology.Find(new NodeId((ushort)node))!;
-
-        // As a real host, it asks for one new life at a time. A second request would replace a life that has not begun, and has no disk.
-        if (MayJoin && cluster.IsMember(node) && _rejoining.Add(member.Name)) Ask(new ChangeRequest.Replace(member.Name, new NewMember(member.Name, member.Address, NewIncarnation())));
-    }
-
-    private NewMember NewHost()
-    {
-        var incarnation = NewIncarnation();
-        return new NewMember($"new{incarnation}", $"new{incarnation}:7400", incarnation);
-    }
-
-    private ulong NewIncarnation() => 1_000_000 + (ulong)++_asked;
+    private static bool IsFinal(SimReply? reply) =>
+        reply is { Error: null or { Code: KvError.InvalidRequest or KvError.NotFound or KvError.AlreadyInitialized } };
 
     private void Ask(ChangeRequest change)
     {
-        _underWay++;
+        _inFlight++;
         say($"wanted: {change}");
-        Try(change);
+        AskAnyNode(
+            node => cluster.SendChange(node, change, TimeoutMs),
+            reply => End(reply.Error is { } refusal ? $"refused: {refusal.Message}" : $"accepted: {ChangeReply.Decode(reply.Body).Operation?.Title}"));
     }
 
-    private void Try(ChangeRequest change)
+    /// <param name="replaced">The name of the member to replace, or empty.</param>
+    private void AddHost(string replaced)
+    {
+        _inFlight++;
+        var host = cluster.AddHost($"new{cluster.Hosts.Count + 1}");
+        say($"wanted: {host.Name} {(replaced.Length > 0 ? $"replaces {replaced}" : "joins")}");
+        Invite(host, replaced);
+    }
+
+    private void Invite(SimHost host, string replaced) => AskAnyNode(node => cluster.HostOf(node).Invite(replaced), reply =>
+    {
+        if (reply.Error is null && InitReply.Decode(reply.Body).Invitation is { Length: > 0 } invitation) Join(host, replaced, invitation, PollsPerInvitation);
+        else End($"no invitation for {host.Name}: {reply}");
+    });
+
+    /// <summary>Repeats the request as kvctl does, until the host is a member or was refused for good.</summary>
+    private void Join(SimHost host, string replaced, string invitation, int pollsLeft)
+    {
+        var sent = host.Join(invitation);
+        Await(() => sent, reply =>
+        {
+            if (reply is { Error: null } && InitReply.Decode(reply.Body).IsMember) End($"accepted: {host.Name} is n{host.Id}");
+            else if (IsFinal(reply) && reply!.Error is { } refusal) End($"refused: {refusal.Message}");
+            else if (host.Process is null && !cluster.IsMember(host.Id)) End($"{host.Name} was removed");
+            else if (reply is { Error: null } && pollsLeft > 0) Later(() => Join(host, replaced, invitation, pollsLeft - 1));
+            else Later(() => Invite(host, replaced));
+        });
+    }
+
+    /// <summary>Sends a request to one running node after the other, until the answer is clear.</summary>
+    private void AskAnyNode(Func<int, SimReply> send, Action<SimReply> answered)
     {
         var running = cluster.Running.Select(node => (int)node.Self.Value).ToList();
-        SimReply? reply = null;
+        SimReply? sent = null;
         if (running.Count > 0)
         {
             var node = running[++_asked % running.Count];
-            cluster.SchedulerOf(node).Deliver(() => reply = cluster.SendChange(node, change, TimeoutMs));
+            cluster.SchedulerOf(node).Deliver(() => sent = send(node));
         }
 
-        Await(change, () => reply, cluster.World.NowNs + ((TimeoutMs + RetryMs) * NsPerMs));
+        Await(() => sent, reply =>
+        {
+            if (IsFinal(reply)) answered(reply!);
+            else Later(() => AskAnyNode(send, answered));
+        });
     }
 
-    private void Await(ChangeRequest change, Func<SimReply?> reply, long untilNs) => cluster.World.After(LookEveryMs * NsPerMs, () =>
+    /// <param name="then">Gets the reply, or null after the timeout.</param>
+    private void Await(Func<SimReply?> sent, Action<SimReply?> then, int leftMs = TimeoutMs + RetryMs) => cluster.World.After(PollMs * NsPerMs, () =>
     {
-        if (reply() is { IsDone: true } answered) OnAnswer(change, answered);
-        else if (cluster.World.NowNs < untilNs) Await(change, reply, untilNs);
-        else Try(change);
+        if (sent() is { IsDone: true } reply) then(reply);
+        else if (leftMs > 0) Await(sent, then, leftMs - PollMs);
+        else then(null);
     });
 
-    private void OnAnswer(ChangeRequest change, SimReply answer)
+    private void Later(Action action) => cluster.World.After(RetryMs * NsPerMs, action);
+
+    private void End(string result)
     {
-        if (answer.Error is { Code: not (KvError.InvalidRequest or KvError.NotFound) })
-        {
-            cluster.World.After(RetryMs * NsPerMs, () => Try(change));
-            return;
-        }
-
-        say(answer.Error is { } refusal ? $"refused: {refusal.Message}" : $"accepted: {ChangeReply.Decode(answer.Body).Operation?.Title}");
-        var newcomer = change switch { ChangeRequest.Join join => join.Node, ChangeRequest.Replace replace => replace.By, _ => null };
-        if (answer.Error is null && newcomer is not null) StartHost(newcomer, ChangeReply.Decode(answer.Body).Version);
-        else End(newcomer);
-    }
-
-    private void End(NewMember? newcomer)
-    {
-        if (newcomer is not null) _rejoining.Remove(newcomer.Name);
-        _underWay--;
-    }
-
-    /// <summary>As soon as a member has the document that names it. The host may have been removed again by then.</summary>
-    private void StartHost(NewMember host, ulong version)
-    {
-        var newest = cluster.Running.Select(node => node.Topology).MaxBy(document => document.Version);
-        if (newest is null || newest.Version < version)
-        {
-            cluster.World.After(LookEveryMs * NsPerMs, () => StartHost(host, version));
-            return;
-        }
-
-        // It may be a host that begins anew.
-        foreach (var old in cluster.Running.Where(node => node.Topology.Find(node.Self)!.Address == host.Address).ToList()) cluster.Kill(old.Self.Value);
-        _joined++;
-        if (newest.Members.FirstOrDefault(member => member.Incarnation == host.Incarnation) is { } member)
-        {
-            cluster.Join(member.Id.Value, newest);
-            if (newest.Operations.FirstOrDefault(operation => operation.Successor == member.Id.Value && operation.Name == host.Name) is { } rejoin) cluster.HandOver(cluster.DiskOf(rejoin.Node));
-        }
-
-        End(host);
+        say(result);
+        _inFlight--;
     }
 }

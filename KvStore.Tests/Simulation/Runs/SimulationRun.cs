@@ -3,6 +3,7 @@ using System.IO.Hashing;
 using System.Text;
 using KvStore.Core.Node;
 using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Detached;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -40,7 +41,7 @@ internal sealed class SimulationRun : IDisposable
     private SimulationRun(Scenario scenario)
     {
         _scenario = scenario;
-        _cluster = new SimCluster(scenario.Seed, scenario.Nodes, scenario.Partitions, scenario.Options, holdsPages: true);
+        _cluster = new SimCluster(scenario.Seed, scenario.Options) { HoldsPages = true };
         _cluster.Network.MinDelayNs = scenario.MinDelayNs;
         _cluster.Network.JitterNs = scenario.JitterNs;
         _promises = new DurableStateChecker(_acknowledged);
@@ -73,6 +74,7 @@ internal sealed class SimulationRun : IDisposable
         try
         {
             Look();
+            _cluster.Bootstrap(_scenario.Nodes, _scenario.Partitions);
             _nemesis.Plan(_scenario.Faults);
             foreach (var client in _clients) client.Start();
             var liveness = SlowPlan.IsFor(_scenario.Seed) ? new LivenessProbe(_cluster, _scenario) : null;
@@ -88,7 +90,9 @@ internal sealed class SimulationRun : IDisposable
             _violations.Add(new Violation("crash", failure.ToString()));
         }
 
-        return Judged(_history.With(replicas, _scenario.ClockErrorMs, _cluster.Starts, isFaultless: _scenario.Faults.All(fault => fault.IsPlanned), _merges, _cluster.Running.Select(node => node.Self.Value).Concat(_cluster.HandedOver), _scenario.DropsDead));
+        var survivors = _cluster.Running.Select(node => node.Self.Value).Concat(_cluster.HandedOver.Where(node => !_nemesis.MayFailToReadWal(node)));
+        var isFaultless = _scenario.Faults.All(fault => fault.IsPlanned);
+        return Judged(_history.With(replicas, _scenario.ClockErrorMs, _cluster.Starts, isFaultless, _merges, survivors, _scenario.DropsDead));
     }
 
     /// <summary>Everybody must agree, and take writes again, within a while.</summary>
