@@ -37,7 +37,7 @@ internal sealed record NodeData(
             seams.FileSystem, Path.Combine(directory, DataDirectoryInspection.LogName),
             new WalOptions { SegmentBytes = options.WalSegmentBytes, RetentionBytes = options.WalRetentionBytes },
             owner, seams.Random.Fork(), seams.Clock, seams.Scheduler, listener, replay);
-        var problem = log is null ? $"its log is damaged: {report.Corruption}" : DescribeStaleStore(replicas, directory);
+        var problem = log is null ? $"its WAL is corrupt: {report.Corruption}" : DescribeStaleStore(replicas, directory);
         if (problem is null) return new NodeData(storage, log!, report, replicas, replay.Abandoned, replay.Detached);
         log?.Dispose();
         storage.Dispose();

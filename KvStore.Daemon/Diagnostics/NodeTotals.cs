@@ -16,8 +16,6 @@ public sealed record NodeTotals
     /// <summary>This total is kept apart, because it also counts corruption that prevented a node from opening.</summary>
     public long Corruptions { get; init; }
 
-    internal long SnapshotsSent => Sum(counters => counters.SnapshotsSent);
-
     private ImmutableArray<(NodeCounters Counters, StorageStatistics Storage)> Nodes { get; init; } = [];
 
     public static NodeTotals operator +(NodeTotals earlier, NodeTotals later) =>

@@ -15,7 +15,7 @@ internal sealed class RejoinProcessTests
         new object[] { "wal", (string path) => Directory.Delete(path, recursive: true), "wal is missing" },
         new object[] { "store", (string path) => Directory.Delete(path, recursive: true), "store is missing" },
         new object[] { "store", (string path) => StorageCommandTests.Flip(Newest(path, "MANIFEST*"), 20), "is corrupt at offset 0" },
-        new object[] { "wal", (string path) => StorageCommandTests.Flip(Newest(path, "*.wal"), 4100), "its log is damaged" },
+        new object[] { "wal", (string path) => StorageCommandTests.Flip(Newest(path, "*.wal"), 4100), "its WAL is corrupt" },
     ];
 
     [TestCaseSource(nameof(s_losses))]

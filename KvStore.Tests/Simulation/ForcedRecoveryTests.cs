@@ -62,7 +62,7 @@ internal sealed class ForcedRecoveryTests
         for (var node = 1; node <= 3; node++) cluster.Restart(node);
         cluster.World.RunFor(10 * Second);
         cluster.Running.Count().ShouldBeLessThan(2, Told(cluster));
-        cluster.Timeline.ShouldContain(line => line.Contains("has forgotten what it promised", StringComparison.Ordinal));
+        cluster.Timeline.ShouldContain(line => line.Contains("has lost acknowledged state", StringComparison.Ordinal));
 
         var plan = cluster.ForceRecovery();
         plan.Partitions.Count.ShouldBe(16);

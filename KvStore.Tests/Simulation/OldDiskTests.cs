@@ -32,7 +32,7 @@ public sealed class OldDiskTests
         cluster.Restart(3);
         cluster.World.RunFor(5 * Second);
         cluster.IsUp(3).ShouldBeFalse();
-        cluster.Timeline.ShouldContain(line => line.Contains("sim3 has forgotten what it promised", StringComparison.Ordinal));
+        cluster.Timeline.ShouldContain(line => line.Contains("sim3 has lost acknowledged state", StringComparison.Ordinal));
 
         cluster.Restart(1);
         cluster.Network.Delay = (_, _, _) => 0;

@@ -29,7 +29,7 @@ public sealed class NodeLifecycleTests
         var topology = lifecycle.Cluster!.Topology;
         ClusterMember[] others = [topology.Members[1], topology.Members[2], SimCluster.Member(4)];
         lifecycle.Adopt(topology.Next([topology.Members[0], .. others]).Next(others, Placement.Place(others, topology.PartitionCount)));
-        Eventually.Holds(() => runner!.FormerTotals.SnapshotsSent == 1);
+        Eventually.Holds(() => runner!.FormerTotals.Sum(counters => counters.SnapshotsSent) == 1);
         lifecycle.Node.ShouldBeNull();
     }
 }

@@ -67,7 +67,7 @@ internal sealed class PeerWatermarks(IFileSystem fileSystem, string directory, I
 
     /// <summary>Admits a start of a peer and returns null, or returns the reason for its refusal. Any thread.</summary>
     public string? RefusalOf(NodeId peer, string name, ulong boot, Lsn recovered) => TryAdmit(peer, boot, recovered, out var known) ? null
-        : $"{name} has forgotten what it promised: its WAL was durable up to LSN {known}, but this start recovered it only up to {recovered}. "
+        : $"{name} has lost acknowledged state: its WAL was durable up to LSN {known}, but this start recovered it only up to {recovered}. "
             + "It runs on an old copy of its data directory, or its disk lost synced writes";
 
     /// <summary>Whether this is the peer's start that was admitted last. Any thread.</summary>
