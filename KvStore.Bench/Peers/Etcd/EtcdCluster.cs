@@ -1,6 +1,7 @@
 using Grpc.Core;
 using Grpc.Net.Client;
 using KvStore.Bench.Load;
+using KvStore.Bench.Peers.Etcd.Wire;
 using KvStore.Bench.Processes;
 
 namespace KvStore.Bench.Peers.Etcd;

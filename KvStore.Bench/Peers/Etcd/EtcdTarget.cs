@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
 using KvStore.Bench.Load;
+using KvStore.Bench.Peers.Etcd.Wire;
 
 namespace KvStore.Bench.Peers.Etcd;
 
