@@ -11,7 +11,7 @@ using KvStore.Bench.Processes;
 
 namespace KvStore.Bench;
 
-/// <summary>The benchmarks, one verb each; `./build.sh bench VERB` builds what they need first.</summary>
+/// <summary>The benchmarks, one command each; `./build.sh bench COMMAND` builds what they need first.</summary>
 internal static class Program
 {
     private const int UsageExitCode = 2;

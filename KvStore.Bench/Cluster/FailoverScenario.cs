@@ -10,7 +10,7 @@ namespace KvStore.Bench.Cluster;
 /// <summary>
 /// kill -9 of one node under strong load: how long until a strong put that began after the kill
 /// has succeeded on every partition. One probe per partition beside the load, so that no
-/// partition waits for its turn in the load.
+/// partition is queued behind the load.
 /// </summary>
 internal sealed class FailoverScenario(ServerCluster cluster, KeySpace keys, int partitions)
 {

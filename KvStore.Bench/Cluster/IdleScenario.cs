@@ -3,7 +3,7 @@ using KvStore.Bench.Reports;
 
 namespace KvStore.Bench.Cluster;
 
-/// <summary>What a cluster costs while nobody asks anything: CPU and memory of its most expensive node.</summary>
+/// <summary>What a cluster costs without requests: CPU and memory of its most expensive node.</summary>
 internal static class IdleScenario
 {
     private static readonly TimeSpan Settling = TimeSpan.FromSeconds(5);

@@ -4,7 +4,10 @@ using KvStore.Bench.Reports;
 
 namespace KvStore.Bench.Engine;
 
-/// <summary>Many gibibytes of overwrites on one thread, each with a log record: how long a put may take, how much space and memory the data take, how fast it opens again.</summary>
+/// <summary>
+/// Many gibibytes of overwrites on one thread, each with a log record: how long a put may take, how much space and memory the data take, how fast it opens
+/// again.
+/// </summary>
 internal sealed class EnduranceRun(string dataParent, double gibibytes, int valueBytes, double zipf, TextWriter progress)
 {
     private const long MemTableBytes = 64L << 20;

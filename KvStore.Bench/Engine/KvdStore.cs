@@ -6,12 +6,15 @@ using KvStore.Core.Storage.Wal;
 
 namespace KvStore.Bench.Engine;
 
-/// <summary>Log and storage engine as a node uses them: an entry goes to the log and, as soon as it may, to its partition's memtable. 16 partitions, each written by one thread.</summary>
+/// <summary>
+/// Log and storage engine as a node uses them: an entry goes to the log and, as soon as it may, to its partition's memtable. 16 partitions, each written by one
+/// thread.
+/// </summary>
 internal sealed class KvdStore : IStore
 {
     public const int Partitions = 16;
 
-    /// <summary>Of the log: submitted and not yet synced.</summary>
+    /// <summary>The limit on WAL bytes that are submitted and not yet synced.</summary>
     private const long MaxPendingBytes = 16 << 20;
 
     private readonly OsFileSystem _fs = new();
@@ -135,7 +138,7 @@ internal sealed class KvdStore : IStore
         _engine.Dispose();
     }
 
-    /// <summary>What a node does before it lets a write into the log.</summary>
+    /// <summary>Applies the write throttling that a node applies before a write enters the log.</summary>
     private void Hold(int bytes)
     {
         if (_engine.Pressure >= WritePressure.Stall) _longestStallNs = Math.Max(_longestStallNs, TimeOf(() => _engine.Pressure >= WritePressure.Stall));

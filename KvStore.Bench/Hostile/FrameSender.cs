@@ -32,7 +32,7 @@ internal sealed class FrameSender(string name, int connections, byte[] frame) : 
             }
             catch (Exception error) when (error is SocketException or OperationCanceledException)
             {
-                // Thrown out, or told to stop.
+                // The node closed the connection, or the run was cancelled.
             }
             await Task.Delay(PauseAfterRefusal, CancellationToken.None);
         }
@@ -55,7 +55,7 @@ internal sealed class FrameSender(string name, int connections, byte[] frame) : 
         }
         catch (Exception error) when (error is SocketException or OperationCanceledException or ObjectDisposedException)
         {
-            // The sender finds out, too.
+            // The sending task sees the failure too.
         }
     }
 }

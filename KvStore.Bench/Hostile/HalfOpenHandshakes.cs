@@ -21,7 +21,7 @@ internal sealed class HalfOpenHandshakes(int connections) : IHostileClient
         await Task.WhenAll(Enumerable.Range(0, connections).Select(i => GreetForeverAsync(node, handshake, Silence * i / connections, stop)));
     }
 
-    /// <summary>The first bytes of a real one. They can be sent again.</summary>
+    /// <summary>Returns the first bytes of a real TLS handshake, which can be replayed.</summary>
     private static async Task<byte[]> HandshakeAsync(IPEndPoint node)
     {
         using var written = new FirstWrite();
@@ -32,7 +32,7 @@ internal sealed class HalfOpenHandshakes(int connections) : IHostileClient
         }
         catch (IOException)
         {
-            // Nobody answers.
+            // The stream never answers, so the handshake fails.
         }
         return written.ToArray();
     }
@@ -50,7 +50,7 @@ internal sealed class HalfOpenHandshakes(int connections) : IHostileClient
             }
             catch (Exception error) when (error is SocketException or OperationCanceledException)
             {
-                // Thrown out, or told to stop.
+                // The node closed the connection, or the run was cancelled.
             }
             await Task.Delay(Silence, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }

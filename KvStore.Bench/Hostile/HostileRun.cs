@@ -6,10 +6,12 @@ using KvStore.Bench.Reports;
 
 namespace KvStore.Bench.Hostile;
 
-/// <summary>What 16 ordinary clients notice of hostile ones: their latency beside each, and alone in turn with it, so that a busy machine disturbs both alike.</summary>
+/// <summary>
+/// What 16 ordinary clients notice of hostile ones: their latency beside each, and alone in turn with it, so that a busy machine disturbs both alike.
+/// </summary>
 internal sealed class HostileRun(KvdCluster cluster, KeySpace keys, TextWriter progress)
 {
-    /// <summary>Of a node with the default configuration: memtables, block cache, large requests, and what waits for answers.</summary>
+    /// <summary>The memory budget of a node with the default configuration: memtables, block cache, large requests, and what waits for answers.</summary>
     private const double MemoryBudgetMegabytes = 768;
 
     private const double MaxTimesSlower = 3;
@@ -17,7 +19,7 @@ internal sealed class HostileRun(KvdCluster cluster, KeySpace keys, TextWriter p
     private static readonly (LoadOperation Operation, int Clients)[] Mix =
         [(LoadOperation.StrongPut, 8), (LoadOperation.QuorumGet, 4), (LoadOperation.LocalGet, 4)];
 
-    /// <summary>Of each measurement.</summary>
+    /// <summary>The warm-up and duration of each measurement.</summary>
     public required LoadTiming Timing { get; init; }
 
     /// <summary>How often each hostile client is measured; the median counts.</summary>
@@ -77,7 +79,7 @@ internal sealed class HostileRun(KvdCluster cluster, KeySpace keys, TextWriter p
     private static string Describe(LoadResult[] results) =>
         string.Join(", ", results.Zip(Mix, static (result, part) => FormattableString.Invariant($"{part.Operation} {result.P99Us / 1000:0.0} ms")));
 
-    /// <summary>How often nodes have said of others that they are down.</summary>
+    /// <summary>Returns how often nodes have reported a peer as down.</summary>
     private int TimesDown() =>
         cluster.Processes.Sum(static process => File.ReadLines(process.LogPath).Count(static line => line.Contains(" is down", StringComparison.Ordinal)));
 }

@@ -5,7 +5,7 @@ namespace KvStore.Bench.Hostile;
 /// <summary>One way to misbehave. To add another: implement this, and name it in <see cref="HostileCatalog"/>.</summary>
 internal interface IHostileClient
 {
-    /// <summary>As on the command line: `17mb-frames`.</summary>
+    /// <summary>The name on the command line, such as `17mb-frames`.</summary>
     string Name { get; }
 
     /// <summary>For how many writes of 16 MiB others may rightly wait, in addition to what is allowed them anyway: a disk does one thing at a time.</summary>

@@ -46,7 +46,7 @@ internal sealed class LargeValues(string name, int clients, Func<KvClient, byte[
             }
             catch (Exception error) when (error is KvException or OperationCanceledException)
             {
-                // Refused, or told to stop.
+                // The request was refused, or the run was cancelled.
             }
         }
     }
@@ -54,7 +54,7 @@ internal sealed class LargeValues(string name, int clients, Func<KvClient, byte[
     private static Task<KvClient> ConnectAsync(KvdCluster cluster, CancellationToken cancellation) =>
         KvClient.ConnectAsync(new KvClientOptions { Endpoints = cluster.Endpoints, Name = "hostile", Timeout = Timeout }, cancellation);
 
-    /// <summary>Does not compress.</summary>
+    /// <summary>Returns an incompressible value.</summary>
     private static byte[] NewValue()
     {
         var value = new byte[Limits.ValueBytes];

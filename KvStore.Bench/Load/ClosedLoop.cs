@@ -60,7 +60,7 @@ internal sealed class ClosedLoop
 
     /// <summary>
     /// Writes every key once with <paramref name="clients"/> loops; throws
-    /// <see cref="LoadFailedException"/> if a single write fails, because later figures would lie.
+    /// <see cref="LoadFailedException"/> if a single write fails, because later measurements would be wrong.
     /// </summary>
     public static async Task FillAsync(ILoadTarget target, KeySpace keys, LoadOperation operation, int clients, CancellationToken cancellation)
     {

@@ -9,7 +9,7 @@ internal interface ILoadTarget : IAsyncDisposable
     /// <summary>TCP connections that carry the load; valid after <see cref="ConnectAsync"/>.</summary>
     int Connections { get; }
 
-    /// <summary>True if the store has a request that keeps the operation's promise.</summary>
+    /// <summary>True if the store has a request that gives the operation's guarantee.</summary>
     bool Supports(LoadOperation operation);
 
     /// <summary>Opens the connections for clients 0..<paramref name="clients"/>-1.</summary>

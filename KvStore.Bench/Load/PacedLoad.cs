@@ -10,7 +10,7 @@ namespace KvStore.Bench.Load;
 /// </summary>
 internal sealed class PacedLoad(ILoadTarget target, KeySpace keys, LoadOperation operation, double perSecond)
 {
-    /// <summary>Operations that may be under way; further ones wait, and their latency grows.</summary>
+    /// <summary>Operations that may be in flight; further ones wait, and their latency grows.</summary>
     public const int Clients = 256;
 
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(1);

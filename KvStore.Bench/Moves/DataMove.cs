@@ -9,10 +9,10 @@ internal static class DataMove
 {
     private static readonly TimeSpan LookEvery = TimeSpan.FromMilliseconds(100);
 
-    /// <param name="cluster">Nothing moves in it.</param>
+    /// <param name="cluster">A cluster in which no data is moving.</param>
     /// <param name="begin">Orders the change.</param>
-    /// <param name="look">Called again and again from then on.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="look">Is called repeatedly while the data moves.</param>
+    /// <param name="cancellation">Cancels the wait.</param>
     public static async Task RunAsync(KvdCluster cluster, Func<Task> begin, Action look, CancellationToken cancellation)
     {
         await using KvClient client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = cluster.Endpoints, CoordinatorOnly = true }, cancellation);

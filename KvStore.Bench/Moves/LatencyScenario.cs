@@ -11,7 +11,7 @@ internal sealed class LatencyScenario(KvdCluster cluster, KeySpace keys, TextWri
     private const double Share = 0.4;
     private const double MaxTimesSlower = 2;
 
-    /// <summary>Of the measurement before each move, and of that of the capacity.</summary>
+    /// <summary>The duration of the baseline before each move, and of the capacity measurement.</summary>
     public required TimeSpan Quiet { get; init; }
 
     /// <summary>A node joins, leaves, joins, and so on.</summary>

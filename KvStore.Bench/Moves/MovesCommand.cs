@@ -47,7 +47,7 @@ internal static class MovesCommand
         return command;
     }
 
-    /// <summary>Of three copies of everything, four nodes have three quarters each.</summary>
+    /// <summary>With three replicas on four nodes, each node holds three quarters of the data.</summary>
     private static async Task FillAsync(KvdCluster cluster, long share, CancellationToken cancellation)
     {
         long bytes = share * (ServerCluster.Servers + 1) / ServerCluster.Servers;

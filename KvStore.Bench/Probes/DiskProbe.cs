@@ -38,7 +38,9 @@ internal static class DiskProbe
         return Statistics.Median(times.Skip(1));
     });
 
-    /// <summary>MB (10^6 bytes) a second of one large file of random bytes, written from front to back and then synced. Throws <see cref="DiskException"/>.</summary>
+    /// <summary>
+    /// MB (10^6 bytes) a second of one large file of random bytes, written from front to back and then synced. Throws <see cref="DiskException"/>.
+    /// </summary>
     public static double WriteRate(string directory) => InNewFile(directory, static file =>
     {
         var part = new byte[FileBytes];

@@ -48,7 +48,7 @@ internal abstract class ServerCluster : IAsyncDisposable
 
     /// <summary>
     /// Starts every server that does not run and returns when all answer. Throws
-    /// <see cref="ServerStartException"/> if one ends or the patience does.
+    /// <see cref="ServerStartException"/> if one ends or the timeout expires.
     /// </summary>
     public async Task StartAsync(CancellationToken cancellation)
     {

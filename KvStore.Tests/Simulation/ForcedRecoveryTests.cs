@@ -29,7 +29,7 @@ internal sealed class ForcedRecoveryTests
         plan.Partitions.ShouldAllBe(partition => partition.Node == "sim1");
         cluster.World.RunUntil(cluster.EveryPartitionIsLed, 20 * Second).ShouldBeTrue(Told(cluster));
 
-        // Everything that a majority had was on n1, too, or was on its way.
+        // Everything that a majority had was on n1, too, or was in flight.
         var missing = acknowledged.Where(key => cluster.Await(cluster.Get(1, key)).Value != "v").ToList();
         missing.Count.ShouldBeLessThan(5);
         cluster.Await(cluster.Put(1, "k", "w")).Error!.Code.ShouldBe(KvError.NoQuorum, "one copy is not what a strong write promises");
@@ -77,7 +77,7 @@ internal sealed class ForcedRecoveryTests
         Write(cluster, cluster.Running.First().Self.Value, "again", 50).Count.ShouldBe(50);
     }
 
-    /// <summary>Some partitions have lost most of their replicas, and the others go on as they are.</summary>
+    /// <summary>Some partitions have lost most of their replicas, and the others continue as they are.</summary>
     [Test]
     public void With_two_of_five_disks_lost_three_nodes_go_on([Range(1, 3)] int seed)
     {
@@ -127,7 +127,7 @@ internal sealed class ForcedRecoveryTests
         AwaitThreeSettled(cluster);
     }
 
-    /// <summary>One node has acknowledged fast writes, and was cut off. The cluster goes on from the log of the next primary, which never had them.</summary>
+    /// <summary>One node has acknowledged fast writes, and was cut off. The cluster continues from the log of the next primary, which never had them.</summary>
     /// <param name="isDown">The node with the fast writes does not run, and is another member afterwards.</param>
     [Test]
     public void Fast_writes_in_a_log_that_does_not_count_are_merged([Values] bool isDown, [Range(1, 3)] int seed)
@@ -154,7 +154,7 @@ internal sealed class ForcedRecoveryTests
         for (var i = 0; i < 10; i++) cluster.Await(cluster.Get(asked, $"{tag}{i}")).Value.ShouldBe(i == 0 ? "later" : "fast", $"{tag}{i}");
     }
 
-    /// <summary>The others have heard of later terms than the copy that is left. Some hold nothing of the partition, and go on as they are.</summary>
+    /// <summary>The others have seen later terms than the replica that is left. Some hold nothing of the partition, and continue as they are.</summary>
     [Test]
     public void All_nodes_accept_the_primary_of_a_replica_that_was_off_for_long()
     {

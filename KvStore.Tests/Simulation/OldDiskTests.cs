@@ -6,14 +6,16 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>A node that starts on an old copy of its disk has forgotten what it acknowledged and whom it voted for.</summary>
+/// <summary>A node that starts on an old copy of its disk has lost acknowledged entries and its vote.</summary>
 public sealed class OldDiskTests
 {
     private const long Second = 1_000_000_000;
     private const long Ms = 1_000_000;
     private const string Store = $"{SimCluster.Directory}/store";
 
-    /// <summary>n2 gets entries late, so n1 and n3 acknowledge most writes. With n1 down, n2 and an n3 that has forgotten would be a majority that lacks them.</summary>
+    /// <summary>
+    /// n2 gets entries late, so n1 and n3 acknowledge most writes. With n1 down, n2 and an n3 that has lost them would be a majority that lacks them.
+    /// </summary>
     [Test]
     public void No_acknowledged_write_is_lost([Range(1, 10)] int seed)
     {
@@ -39,7 +41,7 @@ public sealed class OldDiskTests
         cluster.World.RunUntil(cluster.EveryPartitionIsLed, 30 * Second).ShouldBeTrue();
         foreach (var key in acknowledged) cluster.Await(cluster.Get(2, key)).Value.ShouldBe("v", key);
 
-        // With what it had last it is welcome.
+        // With its newest disk it is accepted.
         cluster.PutDisk(3, newest);
         cluster.Restart(3);
         cluster.World.RunUntil(() => cluster[3].HasCaughtUp, 30 * Second).ShouldBeTrue();
@@ -76,8 +78,8 @@ public sealed class OldDiskTests
     }
 
     /// <summary>
-    /// Only n1 knows that n3 is old, and n1 is off. So n2 and n3 go on without what n1 and n3 had acknowledged. Nobody may then choose between the two histories
-    /// without saying so.
+    /// Only n1 knows that n3 is old, and n1 is off. So n2 and n3 continue without what n1 and n3 had acknowledged. Nobody may then choose between the two
+    /// histories without saying so.
     /// </summary>
     [Test]
     public void Nodes_that_have_committed_different_entries_do_not_go_on_together([Range(1, 4)] int seed, [Values(0, 1, 10)] int secondsOfWrites)

@@ -34,7 +34,7 @@ internal sealed class SimNetwork(SimWorld world)
 
     public ulong Delivered { get; private set; }
 
-    /// <summary>Pieces of large frames that arrived.</summary>
+    /// <summary>The number of fragments of large frames that arrived.</summary>
     public long Fragments { get; private set; }
 
     public long MinDelayNs { get; set; } = 20_000;
@@ -75,7 +75,7 @@ internal sealed class SimNetwork(SimWorld world)
         _nodes.Remove(id);
     }
 
-    /// <summary>Breaks the streams between two nodes; a cut lasts until it was mended as often as it was made.</summary>
+    /// <summary>Breaks the streams between two nodes; a cut lasts until it was restored as often as it was made.</summary>
     public void Cut(NodeId from, NodeId to)
     {
         _cut[(from, to)] = _cut.GetValueOrDefault((from, to)) + 1;
@@ -89,7 +89,7 @@ internal sealed class SimNetwork(SimWorld world)
         else if (_cut.Remove((from, to))) Connect(from, to);
     }
 
-    /// <summary>Mends all cuts.</summary>
+    /// <summary>Restores all links.</summary>
     public void Heal()
     {
         var cut = _cut.Keys.Order(Comparer<(NodeId From, NodeId To)>.Default).ToList();
@@ -157,7 +157,9 @@ internal sealed class SimNetwork(SimWorld world)
         });
     }
 
-    /// <summary>A node has learned that another one was removed, and closes its connections: a little later, because what that one has taken from clients needs answers.</summary>
+    /// <summary>
+    /// A node has learned that another one was removed, and closes its connections: a little later, because what that one has taken from clients needs answers.
+    /// </summary>
     public void CloseRemoved(NodeId self, NodeId removed) => world.After(FarewellNs, () =>
     {
         if (!_nodes.ContainsKey(removed)) return;
@@ -165,7 +167,7 @@ internal sealed class SimNetwork(SimWorld world)
         Connect(self, removed);
     });
 
-    /// <summary>As far as the document says.</summary>
+    /// <summary>As far as the topology says.</summary>
     private static bool WasRemoved(NodeId node, Topology document) => document.Find(node) is null && node.CompareTo(document.NextNodeId) < 0;
 
     /// <summary>When the link has taken the frame; false when so much waits for it that the sender's queue is full.</summary>

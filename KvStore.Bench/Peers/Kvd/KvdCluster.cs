@@ -76,7 +76,7 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
         return await AllAnswerAsync("/readyz", cancellation) && await IsHealthyAsync(cancellation);
     }
 
-    /// <summary>The first node founds the cluster, and the others join.</summary>
+    /// <summary>The first node bootstraps the cluster, and the others join.</summary>
     private async Task InitialiseAsync(CancellationToken cancellation)
     {
         string invitation = InvitationIn(await OrderAsync(0, cancellation, "init", "--size", $"{Servers}", "--partitions", $"{partitions}"));
@@ -90,7 +90,7 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
         return document.RootElement.GetProperty("invitation").GetString()!;
     }
 
-    /// <summary>Through the node's local socket.</summary>
+    /// <summary>Runs kvctl through the node's local socket.</summary>
     private async Task<string> OrderAsync(int server, CancellationToken cancellation, params string[] order)
     {
         string socket = Path.Combine(Data.Sub(NameOf(server)), "kvd.sock");
@@ -121,7 +121,7 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
         }
     }
 
-    /// <summary>Every partition has a primary and every node is up, by the cluster's own word (kvd.status/1).</summary>
+    /// <summary>Every partition has a primary and every node is up, according to its status (kvd.status/1).</summary>
     private async Task<bool> IsHealthyAsync(CancellationToken cancellation)
     {
         CommandRun status = await CommandRun.RunAsync(binary.ControlPath, ["--endpoints", Endpoint(0), "--json", "cluster", "status"], cancellation);

@@ -5,7 +5,7 @@ namespace KvStore.Bench.Peers.Redis;
 
 /// <summary>
 /// One connection to a Redis server, shared by any number of clients: requests that arrive while
-/// a send is under way, or while replies are being handed out, leave in one packet. Replies come
+/// a send is in flight, or while replies are being handed out, leave in one packet. Replies come
 /// in request order. Works on the socket directly: a pipe in between would only cost the machine
 /// that is being measured.
 /// </summary>

@@ -52,7 +52,7 @@ internal sealed class DiskFaults(SimCluster cluster)
     /// <summary>Nodes whose disk has refused something, or had reason to: these may stop themselves.</summary>
     public HashSet<int> Troubled { get; } = [];
 
-    /// <summary>Nodes that may find damage.</summary>
+    /// <summary>Nodes that may find corruption.</summary>
     public HashSet<int> Corrupt { get; } = [];
 
     /// <summary>Nodes whose WAL may be unreadable in parts: the fast writes in these parts cannot be handed over.</summary>

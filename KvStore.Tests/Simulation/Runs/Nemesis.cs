@@ -62,7 +62,7 @@ internal sealed class Nemesis
 
     public Dictionary<FaultKind, int> Counts { get; } = [];
 
-    /// <summary>Nodes that refuse to start for ever, as they must. In the end others take their places.</summary>
+    /// <summary>Nodes that refuse to start forever, as they must. In the end others take their places.</summary>
     private readonly HashSet<int> _lost = [];
 
     /// <summary>Whether all members run, and no other node does, and no command of the operator is in flight.</summary>

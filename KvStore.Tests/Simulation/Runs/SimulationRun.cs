@@ -95,12 +95,12 @@ internal sealed class SimulationRun : IDisposable
         return Judged(_history.With(replicas, _scenario.ClockErrorMs, _cluster.Starts, isFaultless, _merges, survivors, _scenario.DropsDead));
     }
 
-    /// <summary>Everybody must agree, and take writes again, within a while.</summary>
+    /// <summary>All replicas must agree, and take writes again, within a while.</summary>
     private List<ReplicaContent> Rest()
     {
         var isAtRest = false;
 
-        // Large writes that only one node has take longer over a slow link. So it goes on while they become fewer.
+        // Large writes that only one node has take longer over a slow link. So it continues while they become fewer.
         for (var (before, left) = (long.MaxValue, DetachedWrites); !isAtRest && left < before; (before, left) = (left, DetachedWrites))
             isAtRest = _cluster.World.RunUntil(HasComeToRest, RestWithinNs);
         foreach (var stop in _nemesis.Stops) _violations.Add(new Violation("stop", stop));
@@ -236,7 +236,7 @@ internal sealed class SimulationRun : IDisposable
 
     private void Note(string check, string problem)
     {
-        // One broken promise is broken at each look from then on.
+        // A violation is found again by every later check, so the list is capped.
         if (_violations.Count < 20) _violations.Add(new Violation(check, $"{_cluster.World.NowNs / NsPerMs} ms: {problem}"));
     }
 
