@@ -5,8 +5,8 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Health;
 
 /// <summary>
-/// Decides how a cluster is, from the answers of its members alone. `kvctl cluster status`, the HTTP pages, the metrics, the log and exit codes all
-/// use this.
+/// Derives the health of a cluster from its members' status replies alone. `kvctl cluster status`, the HTTP pages, the metrics, the log and the exit codes all
+/// use it.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ClusterHealth
@@ -16,17 +16,17 @@ public sealed class ClusterHealth
     private readonly ushort[] _leaders;
     private readonly HashSet<ushort> _members;
 
-    /// <summary>Who has answered with what the same topology means to its partitions.</summary>
+    /// <summary>The members that answered from the same topology version, so their reports about partitions are comparable.</summary>
     private readonly HashSet<ushort> _informed;
 
-    /// <summary>Who says that it hears whom.</summary>
+    /// <summary>Each pair says that one member receives heartbeats from another.</summary>
     private readonly HashSet<(ushort By, ushort Node)> _heard;
     private readonly int _withoutMajority;
     private readonly int _withMissing;
     private readonly HashSet<int> _undecided = [];
     private readonly int _refusingForSpace;
 
-    /// <summary>By how much records expire too late. Empty if they do not.</summary>
+    /// <summary>How late records expire. Empty if they expire on time.</summary>
     private readonly string _expiryDelay;
 
     /// <param name="answers">One for each member, in the topology's order.</param>
@@ -34,15 +34,23 @@ public sealed class ClusterHealth
     {
         Topology = topology;
         _members = [.. topology.Members.Select(member => member.Node)];
-        _informed = [.. answers.Where(answer => answer.Status is { } status && status.Node == answer.Member.Node && status.TopologyVersion == topology.Version).Select(answer => answer.Member.Node)];
+        _informed =
+        [
+            .. answers.Where(answer => answer.Status is { } status && status.Node == answer.Member.Node && status.TopologyVersion == topology.Version)
+                .Select(answer => answer.Member.Node),
+        ];
         _heard = [.. answers.SelectMany(answer => (answer.Status?.Peers ?? []).Where(view => view.IsHeard).Select(view => (answer.Member.Node, view.Node)))];
         var leaders = _leaders = Leaders(topology, answers);
-        Moves = answers.SelectMany(answer => (answer.Status?.Moves ?? []).Where(move => move.Partition < leaders.Length && (leaders[move.Partition] == 0 || leaders[move.Partition] == answer.Member.Node)))
+        Moves = answers
+            .SelectMany(answer => (answer.Status?.Moves ?? [])
+                .Where(move => move.Partition < leaders.Length && (leaders[move.Partition] == 0 || leaders[move.Partition] == answer.Member.Node)))
             .OrderByDescending(move => move.VotersIndex).DistinctBy(move => move.Partition).ToDictionary(move => (int)move.Partition);
-        var isLinkCut = answers.Any(answer => MemberHealth.IsHeard(answer.Member, ViewsOf(answer.Member.Node, answers)) == true && Deaf(answer.Member.Node, answers).Count > 0);
+        var isLinkCut = answers.Any(answer =>
+            MemberHealth.IsHeard(answer.Member, ViewsOf(answer.Member.Node, answers)) == true && CutPeers(answer.Member.Node, answers).Count > 0);
         var maySpare = topology.Members.Count(member => member.State != MemberState.Leaving) > Limits.Replicas;
         Members = [.. answers.Select(answer => new MemberHealth(
-            answer, ViewsOf(answer.Member.Node, answers), Deaf(answer.Member.Node, answers), isLinkCut ? 0 : Awaited(topology, leaders, Moves, answer.Member.Node), maySpare))];
+            answer, ViewsOf(answer.Member.Node, answers), CutPeers(answer.Member.Node, answers),
+            isLinkCut ? 0 : Awaited(topology, leaders, Moves, answer.Member.Node), maySpare))];
         Mentioned =
         [
             .. Members.Where(member => member.State != HealthState.Up && member.IsWell == Members.All(other => other.IsWell))
@@ -63,7 +71,7 @@ public sealed class ClusterHealth
         var delayMs = answers.Max(answer => answer.Status?.ExpiryDelayMs) ?? 0;
         _expiryDelay = delayMs == 0 ? "" : SpokenDuration.Of(TimeSpan.FromMilliseconds(Math.Min(delayMs, MemberHealth.MaxAgeMs)));
 
-        // As long as a node runs that was given up, nobody should fill vacant places.
+        // While a node that was declared lost is running, the operator should not fill vacant member slots.
         if (Members.Any(member => member is { IsVacant: true, State: HealthState.CutOff }))
             foreach (var lost in Members.Where(member => member is { IsVacant: true, State: HealthState.Down })) lost.AwaitDecision();
         if (Members.Any(member => member is { IsVacant: false, Status.State: NodeState.Superseded }))
@@ -77,8 +85,8 @@ public sealed class ClusterHealth
         }
         else if (_withoutMajority > 0)
         {
-            // A clone that waits needs the other nodes started, or an operator's word. Once admitted, it votes, so one quarantined node beside it
-            // is no reason for a forced recovery.
+            // A waiting clone needs the other nodes started, or an operator's admission. Once admitted, it votes, so one quarantined node beside it is no
+            // reason for a forced recovery.
             var clones = Members.Count(member => member.Status?.State == NodeState.Cloned);
             var quarantined = Members.Count(member => member.State == HealthState.StandingStill) - clones;
             Advice = clones > 0 && quarantined < 2 ? "" : Remedy.For(Members);
@@ -88,13 +96,13 @@ public sealed class ClusterHealth
             if (Remedy.AloneWithKey(Members) is not null)
                 foreach (var member in Members) member.AwaitDecision();
         }
-        else if (Members.FirstOrDefault(member => member.State == HealthState.CutOff && member.DisagreesAboutForcedRecovery(topology.Version)) is { } parted)
+        else if (Members.FirstOrDefault(member => member.State == HealthState.CutOff && member.DisagreesAboutForcedRecovery(topology.Version)) is { } split)
         {
-            parted.Part();
+            split.ReportSplitBrain();
         }
         else if (CountsFormerMembers)
         {
-            Advice = "The copies of a node that was removed are still being replaced. Stop no other node before that has ended.";
+            Advice = "The replicas of a removed node are still being rebuilt. Stop no other node until that has finished.";
         }
         else if (_expiryDelay.Length > 0)
         {
@@ -111,32 +119,32 @@ public sealed class ClusterHealth
     /// <inheritdoc cref="StatusReply.RolledBack"/>
     public IReadOnlyList<string> RolledBack { get; }
 
-    /// <summary>Locks and sessions stay longer than they should. The data is as safe as ever.</summary>
+    /// <summary>Whether TTLs expire late, so that locks and sessions outlive them. Durability is not affected.</summary>
     public bool ExpiresLate => _expiryDelay.Length > 0;
 
-    /// <summary>The partitions whose replicas are not yet where the topology wants them, as their primaries say, or a replica if there is none.</summary>
+    /// <summary>The partitions whose replicas do not match the topology yet, as reported by the primary, or by a replica if there is no primary.</summary>
     public IReadOnlyDictionary<int, PartitionMove> Moves { get; }
 
     /// <summary>In the topology's order.</summary>
     public IReadOnlyList<MemberHealth> Members { get; }
 
-    /// <summary>The members that the sentence names, the worst first: the sick ones. If there are none, all others about which there is something to say.</summary>
+    /// <summary>The members that <see cref="Sentence"/> names, worst first: the unhealthy ones or, if there are none, all that have a finding.</summary>
     public IReadOnlyList<MemberHealth> Mentioned { get; }
 
-    /// <summary>How many partitions nobody leads. Their strong writes and quorum reads wait, or are refused.</summary>
+    /// <summary>The number of partitions without a primary. Their strong writes and quorum reads wait, or are refused.</summary>
     public int WithoutPrimary { get; }
 
     /// <summary>Whether most partitions have no primary. No node can then do much for clients.</summary>
     public bool IsMostlyLeaderless => WithoutPrimary * 2 > Topology.PartitionCount;
 
-    /// <summary>The node that leads a partition. 0 = nobody does.</summary>
+    /// <summary>Returns the node that leads a partition, or 0 if it has no primary.</summary>
     public ushort PrimaryOf(int partition) => _leaders[partition];
 
-    /// <summary>Whether the primary of a partition says which replicas count. Nobody else knows that while data moves.</summary>
+    /// <summary>Whether the primary of a partition has reported its voters. While data moves, only the primary knows them.</summary>
     public bool KnowsVotersOf(int partition) => _informed.Contains(_leaders[partition]);
 
     /// <summary>
-    /// The nodes whose replicas count: the wanted ones, unless the primary names others. While these change there are two lists, and a write needs a
+    /// Returns the voters of a partition: those of the topology, unless the primary reports others. In joint consensus there are two lists, and a write needs a
     /// majority of each.
     /// </summary>
     public IReadOnlyList<IReadOnlyList<ushort>> VotersOf(int partition) =>
@@ -144,28 +152,34 @@ public sealed class ClusterHealth
         : move.VotersOutgoing.Count == 0 ? [move.Voters]
         : [move.Voters, move.VotersOutgoing];
 
-    /// <summary>Whether the replicas of removed nodes still count. They vote until other nodes have the data, but never answer again.</summary>
-    public bool CountsFormerMembers => Enumerable.Range(0, Topology.PartitionCount).Any(partition => VotersOf(partition).Any(half => !half.All(_members.Contains)));
+    /// <summary>Whether removed nodes are still voters. They count towards the quorum until other nodes have their data, but never answer again.</summary>
+    public bool CountsFormerMembers =>
+        Enumerable.Range(0, Topology.PartitionCount).Any(partition => VotersOf(partition).Any(half => !half.All(_members.Contains)));
 
-    /// <summary>Whether a partition can do without some nodes.</summary>
-    public bool KeepsMajority(int partition, IReadOnlySet<ushort> gone) => VotersOf(partition).All(half => half.Count(node => IsGone(node, gone)) * 2 < half.Count);
+    /// <summary>Whether a partition keeps its quorum without the given nodes.</summary>
+    public bool KeepsMajority(int partition, IReadOnlySet<ushort> gone) =>
+        VotersOf(partition).All(half => half.Count(node => IsGone(node, gone)) * 2 < half.Count);
 
     /// <summary>
-    /// Whether a partition can take strong writes without some nodes. One of the others must be able to lead, and hear a majority that hears it, too:
-    /// two replicas between which the link is cut are none.
+    /// Whether a partition accepts strong writes without the given nodes. One remaining voter must be able to lead, and be connected to a majority in both
+    /// directions. Two replicas with a broken link between them are no quorum.
     /// </summary>
     public bool TakesWrites(int partition, IReadOnlySet<ushort> gone) => Members.Any(member =>
         member.TakesWrites && !gone.Contains(member.Member.Node) && VotersOf(partition).Any(half => half.Contains(member.Member.Node))
-        && KeepsMajority(partition, Members.Select(other => other.Member.Node).Where(other => gone.Contains(other) || !AreConnected(member.Member.Node, other)).ToHashSet()));
+        && KeepsMajority(
+            partition,
+            Members.Select(other => other.Member.Node).Where(other => gone.Contains(other) || !AreConnected(member.Member.Node, other)).ToHashSet()));
 
-    /// <summary>The names of the members that run, but do not hear a node, or are not heard by it. Those that did not answer are not among them.</summary>
+    /// <summary>Returns the names of the members that answered, but miss a node's heartbeats or whose heartbeats the node misses.</summary>
     public IReadOnlyList<string> ApartFrom(ushort node) =>
-        [.. Members.Where(other => other is { Status: not null, IsMissing: false } && !AreConnected(node, other.Member.Node)).Select(other => other.Member.Name)];
+    [
+        .. Members.Where(other => other is { Status: not null, IsMissing: false } && !AreConnected(node, other.Member.Node)).Select(other => other.Member.Name),
+    ];
 
-    /// <summary>Whether nothing would be left of a partition without some nodes.</summary>
+    /// <summary>Whether the given nodes hold all replicas of a partition.</summary>
     public bool IsLost(int partition, IReadOnlySet<ushort> gone) => VotersOf(partition).All(half => half.All(node => IsGone(node, gone)));
 
-    /// <summary>Whether most replicas of a partition store nothing. Strong writes are then refused, even if there is a primary.</summary>
+    /// <summary>Whether a majority of a partition's replicas cannot persist entries. Strong writes are then refused, even if there is a primary.</summary>
     public bool IsUndecided(int partition) => _undecided.Contains(partition);
 
     public HealthLevel Level =>
@@ -176,32 +190,33 @@ public sealed class ClusterHealth
     /// <summary>healthy, degraded or critical.</summary>
     public string Word => Level.ToString().ToLowerInvariant();
 
-    /// <summary>What to do about the whole, as sentences. Empty if the advice about single members is enough.</summary>
+    /// <summary>Advice for the whole cluster, as sentences. Empty if the advice about single members is enough.</summary>
     public string Advice { get; } = "";
 
     /// <summary>The state of the cluster in a sentence, without the full stop.</summary>
     public string Sentence => Remedy.AloneWithKey(Members) is { } alone
-        ? $"most nodes have another key than {alone}, so {alone} cannot tell how they are"
-        : $"{Rollback()}{Sick()}; {Consequence()}{Expiring()}{Moving()}";
+        ? $"most nodes have a different cluster key than {alone}, so {alone} cannot report their health"
+        : $"{Rollback()}{MemberSummary()}; {Consequence()}{Expiring()}{Moving()}";
 
     /// <summary>Whether any one node may fail, if partitions take writes at all.</summary>
     private bool IsSound => _withMissing + Differing == 0 && Members.All(member => member.IsWell);
 
-    /// <summary>How many partitions have copies that differ, though nobody knows which one is right.</summary>
+    /// <summary>The number of partitions whose replicas differ, with no majority to say which is right.</summary>
     private int Differing => Members.Sum(member => member.Status?.Differing.Count ?? 0);
 
     /// <summary>
-    /// Whether some nodes may have had their orders in a rescue, and others not. The latter have the data that counts, and the former only older copies,
-    /// which elect nobody.
+    /// Whether a forced recovery may have reached some nodes and not others. The nodes it missed have the newest data, and the nodes it reached have only older
+    /// replicas, which elect no leader.
     /// </summary>
     private bool IsForcedRecoveryCutShort => IsMostlyLeaderless && Members.Any(member => member is { IsMissing: true, IsVacant: false })
-        && (Members.Any(member => member.DisagreesAboutForcedRecovery(Topology.Version)) || (_withoutMajority == 0 && Topology.Version > TopologyReply.VersionsPerRescue));
+        && (Members.Any(member => member.DisagreesAboutForcedRecovery(Topology.Version))
+            || (_withoutMajority == 0 && Topology.Version > TopologyReply.VersionsPerRescue));
 
     private bool AreConnected(ushort one, ushort other) => one == other || (_heard.Contains((one, other)) && _heard.Contains((other, one)));
 
     private bool IsGone(ushort node, IReadOnlySet<ushort> gone) => gone.Contains(node) || !_members.Contains(node);
 
-    private string Sick()
+    private string MemberSummary()
     {
         var said = Mentioned.Select(member => $"{member.Member.Name} {member.Findings[0].What}");
         return string.Join(", ", Members.All(member => member.IsWell) ? said.Prepend($"all {Members.Count} nodes are up") : said);
@@ -217,51 +232,49 @@ public sealed class ClusterHealth
     {
         var of = $"of {Topology.PartitionCount} partitions";
         if (_withoutMajority > 0) return $"{_withoutMajority} {of} cannot reach a majority, and refuse strong writes and quorum reads";
-        if (Members.All(member => member.Status is null)) return "no node has said how it is";
-        if (_undecided.Count > 0) return $"{_undecided.Count} {of} take no strong writes, because fewer than two of their replicas can store them";
+        if (Members.All(member => member.Status is null)) return "no node has reported its status";
+        if (_undecided.Count > 0) return $"{_undecided.Count} {of} refuse strong writes, because fewer than two of their replicas can store them";
         if (WithoutPrimary > 0) return $"{WithoutPrimary} {of} have no primary at the moment";
-        if (_refusingForSpace > 0) return $"{_refusingForSpace} {of} take no writes";
-        if (_withMissing > 0) return $"everything works, but {_withMissing} {of} would take no strong writes after one more failure";
-        if (Differing > 0) return $"everything works, but the copies of {Differing} {of} differ";
+        if (_refusingForSpace > 0) return $"{_refusingForSpace} {of} refuse writes";
+        if (_withMissing > 0) return $"everything works, but {_withMissing} {of} would refuse strong writes after one more failure";
+        if (Differing > 0) return $"everything works, but the replicas of {Differing} {of} differ";
         if (!IsSound && Members.All(member => member.State <= HealthState.Merging)) return "everything works, but these writes would be lost with that disk";
-        if (!IsSound && Members.All(member => member.State <= HealthState.WrongAddress)) return "everything works while the old address does";
+        if (!IsSound && Members.All(member => member.State <= HealthState.WrongAddress)) return "everything works as long as the old address stays reachable";
         return IsSound
-            ? $"each of {Topology.PartitionCount} partitions has a primary and {Limits.Replicas} up-to-date copies"
+            ? $"each of {Topology.PartitionCount} partitions has a primary and {Limits.Replicas} up-to-date replicas"
             : "everything works, but one more failure may interrupt service";
     }
 
     /// <summary>
-    /// How many partitions will return to a node. While a link is cut, none does, because the node in the middle may keep them until the link is
-    /// mended. Those that are still moving to the node do not count.
+    /// Counts the partitions whose leadership will return to a node. Those that are still moving to the node do not count. While a link is cut, the caller
+    /// counts none, because the node in the middle may keep them until the link is back.
     /// </summary>
     private static int Awaited(TopologyReply topology, ushort[] leaders, IReadOnlyDictionary<int, PartitionMove> moves, ushort node)
     {
         var awaited = 0;
         for (var partition = 0; partition < leaders.Length; partition++)
-            if (topology.ReplicasOf(partition)[0] == node && !moves.ContainsKey(partition) && leaders[partition] != node && leaders[partition] != 0) awaited++;
+            if (topology.ReplicasOf(partition)[0] == node && !moves.ContainsKey(partition) && leaders[partition] != node && leaders[partition] != 0)
+                awaited++;
         return awaited;
     }
 
-    /// <summary>The members that do not hear this one. A member that nobody hears is not a witness, nor is one that has just started.</summary>
-    private static List<string> Deaf(ushort node, IReadOnlyList<MemberAnswer> answers) =>
+    /// <summary>Returns the members that miss this node's heartbeats. A member that is itself isolated, or has just started, does not count.</summary>
+    private static List<string> CutPeers(ushort node, IReadOnlyList<MemberAnswer> answers) =>
     [
         .. answers.Where(other => other.Status is { State: NodeState.Up } status && status.Peers.Any(view => view.Node == node && !view.IsHeard)
             && MemberHealth.IsHeard(other.Member, ViewsOf(other.Member.Node, answers)) != false).Select(other => other.Member.Name),
     ];
 
-    /// <summary>
-    /// What the other members say about this one. If a member has just started, it does not count that it does not hear this one yet.
-    /// </summary>
+    /// <summary>Returns what the other members report about this node. A member that has just started may lack its heartbeats, which does not count.</summary>
     private static List<PeerView> ViewsOf(ushort node, IReadOnlyList<MemberAnswer> answers) =>
     [
-        // A clone that waits for admission has no peer connections, so what it does not hear says nothing about the others.
+        // A clone that waits for admission has no peer connections, so its missing heartbeats say nothing about the others.
         .. answers.Where(other => other.Member.Node != node && other.Status is { State: not NodeState.Cloned })
             .SelectMany(other => other.Status!.Peers.Where(view => view.Node == node && (view.IsHeard || !MemberHealth.HasJustStarted(other.Status)))),
     ];
 
     /// <summary>
-    /// Who leads each partition. 0 = nobody. The word of the nodes themselves counts first, and then the topology. A node that nobody hears any more
-    /// leads nothing.
+    /// Returns the leader of each partition, or 0. A node's own claim takes precedence over the topology. A node whose heartbeats reach no peer leads nothing.
     /// </summary>
     private static ushort[] Leaders(TopologyReply topology, IReadOnlyList<MemberAnswer> answers)
     {
@@ -271,7 +284,8 @@ public sealed class ClusterHealth
             var node = answer.Member.Node;
             if (MemberHealth.IsHeard(answer.Member, ViewsOf(node, answers)) == false) continue;
             for (var partition = 0; partition < leaders.Length; partition++)
-                if (answer.Status?.LeaderOf(partition) == node || (leaders[partition] == 0 && topology.Leaders[partition] == node)) leaders[partition] = node;
+                if (answer.Status?.LeaderOf(partition) == node || (leaders[partition] == 0 && topology.Leaders[partition] == node))
+                    leaders[partition] = node;
         }
 
         return leaders;

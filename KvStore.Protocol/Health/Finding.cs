@@ -2,7 +2,7 @@ using System.ComponentModel;
 
 namespace KvStore.Protocol.Health;
 
-/// <summary>One thing to say about a member.</summary>
+/// <summary>One observation about a member's health.</summary>
 /// <param name="What">A clause that follows the member's name: `is down`.</param>
 /// <param name="Advice">What to do about it, as a sentence. Empty if there is nothing to do.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]

@@ -3,9 +3,9 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Health;
 
-/// <summary>How a cluster was at one moment, in the few numbers that graphs need.</summary>
-/// <param name="LagMs">Of the replica that was behind for the longest time.</param>
-/// <param name="Traffic">Of all nodes that could be asked.</param>
+/// <summary>A sample of the cluster's health at one moment, for graphs.</summary>
+/// <param name="LagMs">The largest replication lag.</param>
+/// <param name="Traffic">The sum over all nodes that answered.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record Glance(HealthLevel Level, uint LagMs, Traffic Traffic)
 {

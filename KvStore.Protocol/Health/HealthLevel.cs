@@ -2,7 +2,7 @@ using System.ComponentModel;
 
 namespace KvStore.Protocol.Health;
 
-/// <summary>How a cluster is. The numbers are those of the metric `kvd_cluster_health`.</summary>
+/// <summary>The overall health of a cluster. The numbers are those of the metric `kvd_cluster_health`.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public enum HealthLevel
 {
@@ -15,6 +15,6 @@ public enum HealthLevel
     /// <summary>Everything works, but one more failure may do harm.</summary>
     Degraded = 1,
 
-    /// <summary>Something is refused.</summary>
+    /// <summary>Some requests are refused.</summary>
     Critical = 2,
 }

@@ -8,73 +8,71 @@ public enum HealthState
 {
     Up,
 
-    /// <summary>The node is well. Partitions that it should lead will return to it, unless writes would take too long there.</summary>
+    /// <summary>The node is healthy. Leadership of its preferred partitions will return to it, unless writes would take too long there.</summary>
     Balancing,
 
-    /// <summary>It has acknowledged fast writes that no other node has, longer than a second ago.</summary>
+    /// <summary>The node has unreplicated fast writes that it acknowledged more than a second ago.</summary>
     Merging,
 
-    /// <summary>The others do not take its new address, and still use the old one.</summary>
+    /// <summary>The other nodes have not accepted the node's new address, and still use the old one.</summary>
     WrongAddress,
 
-    /// <summary>It has just started, and may still lack data.</summary>
+    /// <summary>The node has just started, and may still lack data.</summary>
     Starting,
 
-    /// <summary>Replicas there have lacked entries for longer than a second.</summary>
+    /// <summary>The node's replicas have lagged for more than a second.</summary>
     CatchingUp,
 
-    /// <summary>Its disk is slow, or its process does not get to run.</summary>
+    /// <summary>The node's disk is slow, or its process is starved of CPU or memory.</summary>
     Slow,
 
-    /// <summary>Its clock differs from the time of the cluster.</summary>
+    /// <summary>The node's clock is skewed against the cluster time.</summary>
     WrongClock,
 
-    /// <summary>Some of its replicas have halted at damaged records, until they are rebuilt.</summary>
+    /// <summary>Corruption: some of the node's replicas are halted at corrupt records until they are rebuilt.</summary>
     Damaged,
 
-    /// <summary>Some of its replicas have halted, until a newer release runs there.</summary>
+    /// <summary>Some of the node's replicas are halted until it runs a newer release.</summary>
     Outdated,
 
-    /// <summary>Its disk is full.</summary>
+    /// <summary>The node's disk is full.</summary>
     Full,
 
-    /// <summary>An operator drains it, so it leads only what no other node can.</summary>
+    /// <summary>An operator has drained the node, so it leads only what no other node can.</summary>
     Drained,
 
-    /// <summary>It hands over what it leads, because it is about to stop.</summary>
+    /// <summary>The node transfers its leadership, because it is about to stop.</summary>
     Stopping,
 
-    /// <summary>Some other nodes hear it, and some do not.</summary>
+    /// <summary>Only some peers receive the node's heartbeats.</summary>
     LinkCut,
 
-    /// <summary>It does not answer the caller, but other nodes hear it.</summary>
+    /// <summary>The node does not answer the caller, but its peers receive its heartbeats.</summary>
     Silent,
 
-    /// <summary>Other nodes hear it, but it stores nothing that they send: its disk hangs, or is too full for the log.</summary>
+    /// <summary>The node sends heartbeats, but persists no entries: its disk hangs, or is too full for the WAL.</summary>
     NotStoring,
 
-    /// <summary>
-    /// It has lost entries that it had acknowledged, because an old copy of its data directory was started, or its disk lost synced data.
-    /// </summary>
+    /// <summary>The node has lost acknowledged state, because it was started on an old copy of its data directory, or its disk lost synced data.</summary>
     Forgetful,
 
-    /// <summary>It answers the caller, but takes no part in the cluster, because it does not know everything that it promised.</summary>
+    /// <summary>The node is quarantined: it answers the caller, but takes no part in the cluster, because it may have lost acknowledged state.</summary>
     StandingStill,
 
-    /// <summary>It answers the caller, but no other node hears it.</summary>
+    /// <summary>The node answers the caller, but no peer receives its heartbeats.</summary>
     CutOff,
 
-    /// <summary>Another node answers at its address.</summary>
+    /// <summary>A node that is not this member answers at its address.</summary>
     Stranger,
 
-    /// <summary>Nobody hears it.</summary>
+    /// <summary>No peer receives the node's heartbeats.</summary>
     Down,
 }
 
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class HealthStateNames
 {
-    /// <summary>The name in documents and metrics: up, catching_up, cut_off ...</summary>
+    /// <summary>Returns the name in JSON and metrics: up, catching_up, cut_off ...</summary>
     public static string Name(this HealthState state) =>
         string.Concat(state.ToString().Select((c, i) => char.IsUpper(c) ? (i > 0 ? "_" : "") + char.ToLowerInvariant(c) : c.ToString()));
 }

@@ -3,10 +3,10 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Health;
 
-/// <summary>How far an operation is, according to the primaries of the partitions.</summary>
-/// <param name="Operation">As the topology has it.</param>
-/// <param name="Done">0 to 1. Operations that are under way at the same time share what is left to copy.</param>
-/// <param name="WaitsFor">What keeps replicas from moving, each as a clause. Empty if nothing does.</param>
+/// <summary>The progress of an operation, according to the primaries of the partitions.</summary>
+/// <param name="Operation">The operation as the topology records it.</param>
+/// <param name="Done">The completed fraction, 0 to 1. Concurrent operations share what is left to copy.</param>
+/// <param name="WaitsFor">What blocks the moves, each as a clause. Empty if nothing does.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record OperationProgress(ClusterOperation Operation, double Done, IReadOnlyList<string> WaitsFor)
 {
@@ -22,7 +22,7 @@ public sealed record OperationProgress(ClusterOperation Operation, double Done, 
         return new OperationProgress(operation, done, [.. BlockedReasons(moves, cluster).Concat(Absentees(operation, moves, cluster)).Distinct()]);
     }
 
-    /// <summary>How many replicas of a partition are still to be copied. A part of one counts as that part.</summary>
+    /// <summary>Returns how many replicas of a partition are still to be transferred. A partial transfer counts as a fraction.</summary>
     private static double LeftOf(PartitionMove move, TopologyReply topology)
     {
         var missing = 0;
@@ -30,19 +30,22 @@ public sealed record OperationProgress(ClusterOperation Operation, double Done, 
         return missing * (move.Bytes == 0 ? 1 : 1 - Math.Min(1, (double)move.CopiedBytes / move.Bytes));
     }
 
-    /// <summary>A node that leaves has no data any more that others need, but may have the last fast writes.</summary>
+    /// <summary>Names unreachable leaving nodes. Their replicas have moved, but they may have unreplicated fast writes.</summary>
     private static IEnumerable<string> Absentees(ClusterOperation operation, List<PartitionMove> moves, ClusterHealth cluster) => moves.Count > 0 ? []
-        : cluster.Members.Where(member => member.Member.State == MemberState.Leaving && member.State is HealthState.Down or HealthState.CutOff && operation.IsAbout(member.Member.Node))
-            .Where(member => !IsGivenUp(member.Member.Node, cluster))
-            .Select(member => $"{member.Member.Name} is {(member.State == HealthState.Down ? "down" : "cut off")}, and may have fast writes that the others lack ({Remedy.GiveUp(member.Member.Name)} ends the waiting)");
+        : cluster.Members
+            .Where(member => member.Member.State == MemberState.Leaving && member.State is HealthState.Down or HealthState.CutOff)
+            .Where(member => operation.IsAbout(member.Member.Node) && !IsGivenUp(member.Member.Node, cluster))
+            .Select(member => $"{member.Member.Name} is {(member.State == HealthState.Down ? "down" : "cut off")}, "
+                + $"and may have fast writes that the others lack (to stop waiting: {Remedy.Leave(member.Member.Name)})");
 
     /// <summary>The primary of partition 0 ends operations, so its view decides whether the cluster waits.</summary>
     private static bool IsGivenUp(ushort node, ClusterHealth cluster) =>
-        cluster.Members.Any(member => member.Member.Node == cluster.PrimaryOf(0) && member.Status?.Peers.Any(view => view.Node == node && view.IsGivenUp) == true);
+        cluster.Members.Any(member =>
+            member.Member.Node == cluster.PrimaryOf(0) && member.Status?.Peers.Any(view => view.Node == node && view.IsGivenUp) == true);
 
     private static IEnumerable<string> BlockedReasons(List<PartitionMove> moves, ClusterHealth cluster)
     {
-        if (cluster.Topology.IsPaused) yield return "moves are paused ('sudo kvctl op resume' ends that)";
+        if (cluster.Topology.IsPaused) yield return "moves are paused (to continue: 'sudo kvctl op resume')";
         if (cluster.WithoutPrimary > 0) yield return $"{cluster.WithoutPrimary} partitions have no primary";
         foreach (var (blockedReason, node) in moves.Select(move => (move.Obstacle, move.WaitsFor)).Distinct())
         {
@@ -50,9 +53,9 @@ public sealed record OperationProgress(ClusterOperation Operation, double Done, 
             var reason = blockedReason switch
             {
                 MoveObstacle.NodeIsDown => $"{name} is down",
-                MoveObstacle.VoterIsBehind => $"{name} is down or behind, and until it has caught up, no other node may give up its replicas",
-                MoveObstacle.NodeIsFull => $"{name} has too little room on its disk",
-                MoveObstacle.CopyFailed => $"copies to {name} failed, and are tried again later",
+                MoveObstacle.VoterIsBehind => $"{name} is down or behind, and no other replica is removed until it has caught up",
+                MoveObstacle.NodeIsFull => $"{name} has too little disk space",
+                MoveObstacle.CopyFailed => $"snapshot transfers to {name} failed, and will be retried",
                 _ => "",
             };
             if (reason.Length > 0) yield return reason;

@@ -3,16 +3,16 @@ using System.ComponentModel;
 namespace KvStore.Protocol.Health;
 
 /// <summary>
-/// Members whose program was replaced restart one after the other: the one with the smallest number first, and only while all others are well. They know this
-/// from each other's reports, so nobody has to give turns out.
+/// Orders the rolling restart after the binaries were replaced: the member with the smallest id goes first, and only while all others are healthy. Each member
+/// derives this from the status reports, so no coordinator is needed.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class RestartTurn
 {
-    /// <summary>A release that crashes after some seconds must not take the next node with it.</summary>
+    /// <summary>The uptime that the other members need, so that a release that crashes after some seconds does not take the next node down too.</summary>
     private const ulong ProvenMs = 60_000;
 
-    /// <summary>Whether it is the turn of a member that has said for some seconds that it waits for it.</summary>
+    /// <summary>Whether a member that has announced its pending restart for some seconds may restart now.</summary>
     public static bool IsOf(ushort node, ClusterHealth cluster) =>
         cluster.Members.Where(member => member.Status is { AwaitsRestart: true }).Select(member => member.Member.Node).DefaultIfEmpty().Min() == node
         && cluster.Members.All(member => member.Member.Node == node || member is { IsWell: true, Status.UptimeMs: >= ProvenMs })

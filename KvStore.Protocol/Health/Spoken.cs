@@ -7,5 +7,6 @@ namespace KvStore.Protocol.Health;
 public static class Spoken
 {
     /// <summary>"a, b and c".</summary>
-    public static string And(IEnumerable<string> words) => words.ToList() is { Count: > 2 } many ? $"{string.Join(", ", many[..^1])} and {many[^1]}" : string.Join(" and ", words);
+    public static string And(IEnumerable<string> words) =>
+        words.ToList() is { Count: > 2 } many ? $"{string.Join(", ", many[..^1])} and {many[^1]}" : string.Join(" and ", words);
 }

@@ -4,29 +4,29 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Protocol.Health;
 
 /// <summary>What would happen if some nodes stopped now.</summary>
-/// <param name="PartitionCount">All partitions.</param>
-/// <param name="WithoutMajority">How many would take no strong writes, as far as is known.</param>
+/// <param name="PartitionCount">The number of all partitions.</param>
+/// <param name="WithoutMajority">How many would refuse strong writes, as far as is known.</param>
 /// <param name="WithoutReplica">How many of them could not be read at all.</param>
 /// <param name="Reasons">What is missing already, each as a clause: other nodes, and primaries.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record StopSafety(int PartitionCount, int WithoutMajority, int WithoutReplica, IReadOnlyList<string> Reasons)
 {
-    /// <summary>What would be gone with the data of these nodes, or may be, each as a clause. Null if only their processes stop.</summary>
+    /// <summary>What would or might be lost with the data of these nodes, each as a clause. Null if only their processes stop.</summary>
     public IReadOnlyList<string>? Unsaved { get; private init; }
 
     public bool IsSafe => WithoutMajority == 0 && Unsaved is null or [];
 
-    /// <summary>The same if the data of these nodes is deleted, too. Whether a node has writes that no other one has, only that node knows.</summary>
+    /// <summary>Like <see cref="Of"/>, but the nodes' data is deleted too. Only a node itself knows whether it has unreplicated writes.</summary>
     public static StopSafety WithoutData(ClusterHealth cluster, IReadOnlyCollection<ushort> emptied) => Of(cluster, emptied) with
     {
         Unsaved = [.. cluster.Members.Where(member => emptied.Contains(member.Member.Node))
             .Select(member => Mistaken(member.Member, cluster.Topology) ?? UnsavedOn(member, cluster.ApartFrom(member.Member.Node))).OfType<string>()],
     };
 
-    /// <summary>The same for a person, who may meet a node that is about to restart by itself.</summary>
+    /// <summary>Like <see cref="Of"/>, for an operator, whose stop may race with the automatic restart of another node.</summary>
     public static StopSafety ByHand(ClusterHealth cluster, IReadOnlyCollection<ushort> stopping) =>
         cluster.Members.FirstOrDefault(member => !stopping.Contains(member.Member.Node) && RestartTurn.IsOf(member.Member.Node, cluster)) is { } next
-            ? Of(cluster, stopping) with { Unsaved = [$"{next.Member.Name} is about to restart by itself after an upgrade: ask again in a moment"] }
+            ? Of(cluster, stopping) with { Unsaved = [$"{next.Member.Name} is about to restart automatically after an upgrade: retry in a moment"] }
             : Of(cluster, stopping);
 
     public static StopSafety Of(ClusterHealth cluster, IReadOnlyCollection<ushort> stopping)
@@ -45,36 +45,42 @@ public sealed record StopSafety(int PartitionCount, int WithoutMajority, int Wit
         }
 
         var reasons = missing.Select(member => $"{member.Member.Name} {member.Findings.First(CannotStepIn).What}").ToList();
-        reasons.AddRange(cluster.Members.Where(member => hindered.Contains(member.Member.Node)).SelectMany(member => member.Findings.Where(Hinders).Select(finding => $"{member.Member.Name} {finding.What}")));
-        if (cluster.CountsFormerMembers) reasons.Add("the copies of a node that was removed are still being replaced");
-        if (cluster.WithoutPrimary > 0) reasons.Add(cluster.WithoutPrimary == 1 ? "1 partition has no primary at the moment" : $"{cluster.WithoutPrimary} partitions have no primary at the moment");
-        var silent = Enumerable.Range(0, cluster.Topology.PartitionCount).Where(partition => !cluster.KnowsVotersOf(partition)).Select(cluster.PrimaryOf).ToHashSet();
-        reasons.AddRange(cluster.Members.Except(missing).Where(member => silent.Contains(member.Member.Node)).Select(member => $"{member.Member.Name} has not said where the copies of its partitions are"));
+        reasons.AddRange(cluster.Members.Where(member => hindered.Contains(member.Member.Node))
+            .SelectMany(member => member.Findings.Where(Hinders).Select(finding => $"{member.Member.Name} {finding.What}")));
+        if (cluster.CountsFormerMembers) reasons.Add("the replicas of a removed node are still being rebuilt");
+        if (cluster.WithoutPrimary > 0)
+            reasons.Add($"{cluster.WithoutPrimary} {(cluster.WithoutPrimary == 1 ? "partition has" : "partitions have")} no primary at the moment");
+        var silent = Enumerable.Range(0, cluster.Topology.PartitionCount)
+            .Where(partition => !cluster.KnowsVotersOf(partition)).Select(cluster.PrimaryOf).ToHashSet();
+        reasons.AddRange(cluster.Members.Except(missing).Where(member => silent.Contains(member.Member.Node))
+            .Select(member => $"{member.Member.Name} has not reported the voters of its partitions"));
         return new StopSafety(cluster.Topology.PartitionCount, withoutMajority, withoutReplica, reasons);
     }
 
-    /// <summary>A new machine has the name of the one that it replaces. Whoever asks on the old one means that one, and would delete its data.</summary>
+    /// <summary>A replacement takes over the old node's name. An operator who asks on the old host means the old node, and would delete its data.</summary>
     private static string? Mistaken(TopologyMember asked, TopologyReply topology) =>
         topology.Operations.FirstOrDefault(operation => operation.IsOpen && operation.Successor == asked.Node) is { } open
         && open.Name == asked.Name && topology.Members.FirstOrDefault(member => member.Node == open.Node) is { } old
             ? $"{asked.Name} is the new node, and the one that it replaces is called {old.Name} now" : null;
 
     /// <summary>
-    /// A healthy primary always has fast writes that are on their way to the others, so these are no reason to keep its data. If its connection is broken, they do
-    /// not arrive, and it may take more at any time.
+    /// A healthy primary always has fast writes in flight to its followers, so these are no reason to keep its data. If its connection is broken, they do not
+    /// arrive, and it may accept more at any time.
     /// </summary>
     private static string? UnsavedOn(MemberHealth member, IReadOnlyList<string> apart) =>
-        member.Status is not { State: NodeState.Up } status || status.Node != member.Member.Node ? $"{member.Member.Name} may have fast writes that no other node has, and must be up to say so"
+        member.Status is not { State: NodeState.Up } status || status.Node != member.Member.Node
+            ? $"{member.Member.Name} may have fast writes that no other node has, and must be up to report them"
         : status.DetachedWrites > 0 ? $"{member.Member.Name} has fast writes that no other node has yet"
         : apart.Count > 0 ? $"{member.Member.Name} may have fast writes that no other node has, because its connection to {Spoken.And(apart)} is broken"
         : null;
 
     /// <summary>
-    /// A node that has just started, is behind or stops, or whose copies are being replaced, cannot take the place of one that stops. Nor can one whose disk
-    /// is full, because its log has room for a few more seconds only. One whose disk is slow may hang, and one that does not answer may have ended a moment ago.
+    /// A node that is starting, lagging, stopping or being rebuilt cannot make up the quorum for one that stops. Nor can one whose disk is full, because its
+    /// WAL has space for a few more seconds only. A slow disk may be hung, and a node that does not answer may have just exited.
     /// </summary>
     private static bool CannotStepIn(Finding finding) => finding == MemberHealth.SlowDisk
-        || finding.State is HealthState.Starting or HealthState.CatchingUp or HealthState.Damaged or HealthState.Full or HealthState.Stopping or >= HealthState.Silent;
+        || finding.State is HealthState.Starting or HealthState.CatchingUp or HealthState.Damaged or HealthState.Full or HealthState.Stopping
+            or >= HealthState.Silent;
 
     /// <summary>The node has its data, but may not be able to lead, or to follow.</summary>
     private static bool Hinders(Finding finding) => finding.State is HealthState.Outdated or HealthState.LinkCut;

@@ -2,28 +2,33 @@ using System.ComponentModel;
 
 namespace KvStore.Protocol.Health;
 
-/// <summary>What there is to say while some members run a release that can do more than the cluster uses.</summary>
+/// <summary>Describes an upgrade in progress: some members support a higher feature level than the cluster uses.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class UpgradeNews
 {
-    /// <summary>So many hours all members run a newer release before the way back to the older one ends by itself.</summary>
+    /// <summary>How many hours all members run a newer release before the upgrade is finalized automatically, which rules out a downgrade.</summary>
     public const int TrialHours = 7 * 24;
 
-    /// <summary>Sentences for people. Empty if there is nothing to say.</summary>
+    /// <summary>Returns sentences for the operator. Empty if no upgrade is in progress.</summary>
     public static string Of(ClusterHealth cluster)
     {
         if (cluster.Members.Where(member => member.Status is { AwaitsRestart: true }).ToList() is { Count: > 0 } waiting)
-            return $"The program of {NamesOf(waiting)} was replaced. {(waiting.Count == 1 ? "This node restarts" : "These nodes restart one after the other,")} as soon as all others are well.";
+            return $"The binary of {NamesOf(waiting)} was replaced. "
+                + $"{(waiting.Count == 1 ? "This node restarts" : "These nodes restart one after the other,")} as soon as all others are healthy.";
         var level = cluster.Topology.Level;
         var newer = cluster.Members.Where(member => member.Status?.FeatureLevel > level.Number).ToList();
         if (newer.Count == 0) return "";
         var release = string.Join(" or ", newer.Select(member => member.Status!.BuildVersion).Distinct());
         if (cluster.Members.Where(member => member.Status?.FeatureLevel <= level.Number).ToList() is { Count: > 0 } older)
-            return $"{NamesOf(newer)} {(newer.Count == 1 ? "runs" : "run")} kvd {release}, and {NamesOf(older)} an older release. Upgrade {(older.Count == 1 ? "that one" : "these")}, too.";
+            return $"{NamesOf(newer)} {(newer.Count == 1 ? "runs" : "run")} kvd {release}, and {NamesOf(older)} an older release. "
+                + $"Upgrade {(older.Count == 1 ? "that one" : "these")}, too.";
         var hours = level.Trial > level.Number ? level.TrialHours : 0;
         if (cluster.Members.Where(member => member.Status is null).ToList() is { Count: > 0 } away)
-            return $"All that can be reached run kvd {release}. The way back to {level.Release} stays open until {NamesOf(away)} {(away.Count == 1 ? "has" : "have")} run the new release, too, for {Duration(TrialHours - hours)}.";
-        return $"kvd {release} has run everywhere for {Duration(hours)}. The way back to {level.Release} is open for another {Duration(TrialHours - hours)}. To end that now, and use all that is new: 'sudo kvctl cluster finalize-upgrade'.";
+            return $"All reachable nodes run kvd {release}. A downgrade to {level.Release} stays possible until {NamesOf(away)} "
+                + $"{(away.Count == 1 ? "has" : "have")} run the new release, too, for {Duration(TrialHours - hours)}.";
+        return $"kvd {release} has run everywhere for {Duration(hours)}. "
+            + $"A downgrade to {level.Release} is possible for another {Duration(TrialHours - hours)}. "
+            + "To rule that out now, and enable the new features: 'sudo kvctl cluster finalize-upgrade'.";
     }
 
     private static string NamesOf(IEnumerable<MemberHealth> members) => Spoken.And(members.Select(member => member.Member.Name));

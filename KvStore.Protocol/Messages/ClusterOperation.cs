@@ -11,7 +11,7 @@ public enum OperationKind : byte
     Replace = 3,
     Rebalance = 4,
 
-    /// <summary>The cluster gives the places of a member that stays away to others.</summary>
+    /// <summary>The cluster moves the replicas of a dead member to others.</summary>
     Retire = 5,
 }
 
@@ -22,11 +22,11 @@ public enum OperationResult : byte
     Open = 0,
     Done = 1,
 
-    /// <summary>Somebody cancelled it, or wanted something else of the same node.</summary>
+    /// <summary>An operator cancelled it, or began another operation on the same node.</summary>
     Cancelled = 2,
 }
 
-/// <summary>A change of the cluster that takes a while, because data moves. The topology document names the open ones and the last that ended.</summary>
+/// <summary>A change of the cluster that takes a while, because data moves. The topology lists the open ones and the last that ended.</summary>
 /// <remarks>
 /// <code>
 /// u64 id, u8 kind, u8 result, u64 started ms, u64 ended ms, u16 node, string name, u16 successor, string name, u32 replicas, u64 bytes,
@@ -42,7 +42,9 @@ public sealed record ClusterOperation
 
     public OperationResult Result { get; init; }
 
-    /// <summary>In the cluster's time, milliseconds since the Unix epoch. Or when somebody repeated it, because the node that leaves had fallen silent.</summary>
+    /// <summary>
+    /// When it began, in cluster time: milliseconds since the Unix epoch. It is reset when an operator repeats the leave of an unreachable node.
+    /// </summary>
     public required ulong StartedMs { get; init; }
 
     /// <summary>0 = it is open.</summary>
@@ -51,10 +53,10 @@ public sealed record ClusterOperation
     /// <summary>The node that joins, leaves or is replaced. 0 = all nodes take part alike.</summary>
     public ushort Node { get; init; }
 
-    /// <summary>Its name. The topology does not know nodes that have left.</summary>
+    /// <summary>The name of <see cref="Node"/>, because the topology does not list nodes that have left.</summary>
     public string Name { get; init; } = "";
 
-    /// <summary>The node that takes its places, or 0.</summary>
+    /// <summary>The node that replaces <see cref="Node"/>, or 0.</summary>
     public ushort Successor { get; init; }
 
     public string SuccessorName { get; init; } = "";
@@ -62,7 +64,7 @@ public sealed record ClusterOperation
     /// <summary>How many replicas had to be copied when it began.</summary>
     public uint Replicas { get; init; }
 
-    /// <summary>About how large they were.</summary>
+    /// <summary>The approximate size of these replicas.</summary>
     public ulong Bytes { get; init; }
 
     /// <summary>The members whose weights a rebalance has changed, with the weights that they get back if it is cancelled.</summary>
@@ -70,19 +72,19 @@ public sealed record ClusterOperation
 
     public bool IsOpen => Result == OperationResult.Open;
 
-    /// <summary>For people: "n4 joins".</summary>
+    /// <summary>A description for display: "n4 joins".</summary>
     public string Title => Kind switch
     {
         OperationKind.Join => $"{Name} joins",
         OperationKind.Leave => $"{Name} leaves",
-        OperationKind.Replace when Name == SuccessorName => $"{Name} begins anew",
+        OperationKind.Replace when Name == SuccessorName => $"{Name} rejoins with an empty store",
         OperationKind.Replace => $"{SuccessorName} replaces {Name}",
-        OperationKind.Retire => $"{Name} is away, so others take its data",
-        OperationKind.Rebalance => "data is spread again",
+        OperationKind.Retire => $"{Name} is down, so others take its data",
+        OperationKind.Rebalance => "data is rebalanced",
         _ => $"operation of kind {(byte)Kind}",
     };
 
-    /// <summary>The new member that gets data by it. 0 = there is none.</summary>
+    /// <summary>The new member that the operation gives data to, or 0.</summary>
     public ushort Brings => Kind == OperationKind.Join ? Node : Successor;
 
     public bool IsAbout(ushort node) => node != 0 && (Node == node || Successor == node);

@@ -19,7 +19,7 @@ internal sealed class LostDataTests
         node.Kill();
         Directory.Delete(node.DataDirectory, recursive: true);
         node.Start(cluster.Options);
-        AwaitStatus(cluster["n1"], "n3 has lost its data directory: the node at its address is not a member", "type 'sudo kvctl cluster replace n3'");
+        AwaitStatus(cluster["n1"], "n3 has lost its data directory: the node at its address is not a member", "run 'sudo kvctl cluster replace n3'");
         Replace("n3", cluster["n1"], node);
         cluster.WaitUntilWritable();
         Kvctl.Run(node.Endpoint, "get", "key", "--local").Out.ShouldBe("v\n");
@@ -27,7 +27,8 @@ internal sealed class LostDataTests
         // The node's old disk might turn up again.
         KvdCluster.Within(30, () => Kvctl.Run(node.Endpoint, "gc", "why"), why => why.Out.Contains("'sudo kvctl gc forget 3'", StringComparison.Ordinal));
         Told(Kvctl.Run(node.Endpoint, "gc", "forget", "3")).ShouldContain("no longer kept for n3 (node 3)");
-        KvdCluster.Within(30, () => Kvctl.Run(node.Endpoint, "gc", "why"), why => why.Out.StartsWith("Nothing blocks garbage collection", StringComparison.Ordinal));
+        KvdCluster.Within(30, () => Kvctl.Run(node.Endpoint, "gc", "why"),
+            why => why.Out.StartsWith("Nothing blocks garbage collection", StringComparison.Ordinal));
     }
 
     [Test]
@@ -43,7 +44,7 @@ internal sealed class LostDataTests
             Directory.Delete(node.DataDirectory, recursive: true);
         }
 
-        AwaitStatus(left, "n2 and n3 may still run", "'sudo kvctl cluster recover --lost n2 --lost n3 --plan'");
+        AwaitStatus(left, "n2 and n3 may still be running", "'sudo kvctl cluster recover --lost n2 --lost n3 --plan'");
         KvdCluster.Within(30, () => Told(Kvctl.Run(left.LocalSocket, "cluster", "replace", "n2")),
             said => said.Contains("no node can join now: n2 cannot be reached", StringComparison.Ordinal));
         Kvctl.Run(left.Endpoint, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes").Error.ShouldContain("through its local socket");
@@ -57,7 +58,7 @@ internal sealed class LostDataTests
         Told(Kvctl.Run(left.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes")).ShouldContain("16 of 16 partitions recover from");
         Kvctl.Run(left.Endpoint, "get", "alone").Out.ShouldBe("v\n");
         KvdCluster.Within(20, () => Kvctl.Run(left.Endpoint, "get", "key", "--quorum"), read => read.Out == "v\n");
-        AwaitStatus(left, "n2 is lost, n3 is lost", "take no strong writes");
+        AwaitStatus(left, "n2 is lost, n3 is lost", "refuse strong writes");
         Told(Kvctl.Run(left.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes")).ShouldContain("Already done");
 
         foreach (var node in cluster.Nodes.Skip(1))
@@ -96,7 +97,7 @@ internal sealed class LostDataTests
             node.Start(cluster.Options);
         }
 
-        AwaitStatus(cluster["n1"], "n1 stands still", "'sudo kvctl cluster recover --plan'");
+        AwaitStatus(cluster["n1"], "n1 is quarantined", "'sudo kvctl cluster recover --plan'");
         foreach (var node in cluster.Nodes) TestContext.Out.WriteLine($"--- {node.Name}\n{node.Log}");
         Told(Kvctl.Run(cluster["n1"].LocalSocket, "cluster", "recover", "--plan")).ShouldContain("16 of 16 partitions would recover from");
         var recovery = Task.Run(() => Kvctl.Run(cluster["n1"].LocalSocket, "cluster", "recover", "--yes"));
@@ -124,7 +125,7 @@ internal sealed class LostDataTests
         KvdCluster.Within(30, () => Kvctl.Run(cluster["n2"].LocalSocket, "export", "--local"), export => export.Out.AsSpan().Count("second history") == 10);
         cluster["n2"].Stop();
         witness.Start(cluster.Options);
-        AwaitStatus(witness, "n3 stands still");
+        AwaitStatus(witness, "n3 is quarantined");
         cluster["n2"].Start(cluster.Options);
         AwaitStatus(witness, "n1 is quarantined", "Save them first", "'sudo kvctl cluster recover --plan'");
         Told(Kvctl.Run(witness.LocalSocket, "cluster", "recover", "--plan")).ShouldContain("drops acknowledged writes of both");
@@ -215,7 +216,7 @@ internal sealed class LostDataTests
         KvdCluster.Within(30, () => Kvctl.Run(lone.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes"),
             recovered => recovered.ExitCode == 0);
         foreach (var other in others) other.Signal(18);
-        AwaitStatus(others[0], "n1 stands still, because the others go on without it", "'A recover by mistake'");
+        AwaitStatus(others[0], "n1 is quarantined, because the others continue without it", "'A recover by mistake'");
         others.ShouldAllBe(other => other.IsRunning);
         Put(string.Join(',', others.Select(other => other.Endpoint)), "key", "w");
         Kvctl.Run(lone.LocalSocket, "cluster", "join", InvitationFor("n1", others[0])).Error.ReplaceLineEndings(" ").ShouldContain("'A recover by mistake'");
@@ -233,7 +234,7 @@ internal sealed class LostDataTests
         Directory.Delete(lone.DataDirectory, recursive: true);
         Directory.Move(kept, lone.DataDirectory);
         lone.Start(cluster.Options);
-        AwaitStatus(others[0], "n1 stands still, because the others go on without it", "Before you delete any data");
+        AwaitStatus(others[0], "n1 is quarantined, because the others continue without it", "Before you delete any data");
         others.ShouldAllBe(other => other.IsRunning);
         Put(string.Join(',', others.Select(other => other.Endpoint)), "key", "x");
     }
@@ -249,9 +250,9 @@ internal sealed class LostDataTests
         KvdCluster.Within(30, () => Kvctl.Run(lone.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes"),
             recovered => recovered.ExitCode == 0);
         foreach (var other in others) other.Start(cluster.Options);
-        AwaitStatus(others[0], "n2 stands still, because the others go on without it, n3 stands still, because the others go on without it",
+        AwaitStatus(others[0], "n2 is quarantined, because the others continue without it, n3 is quarantined, because the others continue without it",
             "Before you delete any data");
-        AwaitStatus(lone, "n2 was given up, but runs, and may have newer writes", "n3 was given up, but runs, and may have newer writes",
+        AwaitStatus(lone, "n2 was declared lost, but is running and may have newer writes", "n3 was declared lost, but is running and may have newer writes",
             "Before you delete any data");
         Kvctl.Run(others[0].LocalSocket, "cluster", "join", InvitationFor("n2", lone)).Error.ShouldContain("this node still has its data");
 
@@ -284,10 +285,10 @@ internal sealed class LostDataTests
         KvdCluster.Within(30, () => Kvctl.Run(second.LocalSocket, "cluster", "recover", "--lost", "n1", "--lost", "n3", "--yes"),
             recovered => recovered.ExitCode == 0);
         first.Start(cluster.Options);
-        AwaitStatus(first, "n2 was given up, but runs, and may have newer writes", "Before you delete any data");
-        AwaitStatus(second, "n1 was given up, but runs, and may have newer writes", "Before you delete any data");
+        AwaitStatus(first, "n2 was declared lost, but is running and may have newer writes", "Before you delete any data");
+        AwaitStatus(second, "n1 was declared lost, but is running and may have newer writes", "Before you delete any data");
         KvdCluster.Within(30, () => Kvctl.Run(first.Endpoint, "op", "pause"), paused => paused.ExitCode == 0);
-        AwaitStatus(second, "n2 stands still, because the others go on without it", "Before you delete any data");
+        AwaitStatus(second, "n2 is quarantined, because the others continue without it", "Before you delete any data");
 
         // The operator follows the runbook.
         first.Stop();

@@ -56,9 +56,9 @@ internal sealed class StatusTests
 
         Kvctl.Run(cluster.Endpoints, "node", "drain", "n3").ExitCode.ShouldBe(0);
         KvdCluster.Within(10, () => Page("n3", "readyz"),
-            page => page.Text.EndsWith("[-] well: leads nothing, because an operator drains it\n", StringComparison.Ordinal))
+            page => page.Text.EndsWith("[-] well: leads nothing, because it is drained\n", StringComparison.Ordinal))
             .Status.ShouldBe(503);
-        Page("n3", "clusterz").Text.ShouldContain("\nn3 leads nothing, because an operator drains it\n");
+        Page("n3", "clusterz").Text.ShouldContain("\nn3 leads nothing, because it is drained\n");
         Page("n1", "readyz").Status.ShouldBe(200);
         Kvctl.Run(cluster.Endpoints, "node", "drain", "n3", "--undo").ExitCode.ShouldBe(0);
         Page("n3", "readyz", status: 200);

@@ -45,7 +45,7 @@ internal sealed class UpgradeTests
             var news = KvdCluster.Within(30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"),
                 status => status.Json.GetProperty("upgrade").GetString()?.Contains("everywhere", StringComparison.Ordinal) == true);
             news.Json.GetProperty("upgrade").GetString()
-                .ShouldStartWith($"kvd {NewerRelease.Version} has run everywhere for less than an hour. The way back to 0.1 is open for another 7 days.");
+                .ShouldStartWith($"kvd {NewerRelease.Version} has run everywhere for less than an hour. A downgrade to 0.1 is possible for another 7 days.");
             KvdCluster.Within(30, () => Finalize(cluster), end => end.ExitCode == 0); // The leader of partition 0 may not know the last node's release yet.
             KvdCluster.Within(30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status", "--json"),
                 status => status.Json.GetProperty("feature_level").GetInt32() == 2).Json.GetProperty("upgrade").ValueKind.ShouldBe(JsonValueKind.Null);

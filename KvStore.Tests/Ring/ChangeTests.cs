@@ -178,7 +178,7 @@ public sealed class ChangeTests
         var request = new ChangeRequest.Replace("n3", new NewMember("n3", "10.0.0.3:7400", 77));
         var replaced = Change.Apply(three, request, AllIsWell);
         replaced.Topology.Members.Select(member => member.Id.Value).ShouldBe([(ushort)1, (ushort)2, (ushort)4]);
-        replaced.Operation!.Title.ShouldBe("n3 begins anew");
+        replaced.Operation!.Title.ShouldBe("n3 rejoins with an empty store");
         replaced.Replicas.ShouldBe(Partitions);
         Refused(three, request, AllIsWell with { Down = [new NodeId(1)] }).ShouldBe(
             "the data of n3 is still needed: without it, 64 of 64 partitions have no majority, because n1 cannot be reached. Start n1 first");

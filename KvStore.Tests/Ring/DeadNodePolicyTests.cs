@@ -32,7 +32,7 @@ public sealed class DeadNodePolicyTests
     {
         var four = Form(4);
         var retired = Change.Apply(four, new ChangeRequest.Retire("n2"), s_n2IsAway);
-        retired.Operation!.Title.ShouldBe("n2 is away, so others take its data");
+        retired.Operation!.Title.ShouldBe("n2 is down, so others take its data");
         Next(retired.Topology, Timeout).ShouldBeNull("it is in progress");
 
         // Nothing has been copied yet.

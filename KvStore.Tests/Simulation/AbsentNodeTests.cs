@@ -24,7 +24,7 @@ internal sealed class AbsentNodeTests
         cluster[1].Topology.Operations.ShouldBeEmpty();
         cluster.World.RunUntil(() => cluster.Running.All(node => node.Topology.Members.Length == 3), 120 * Second).ShouldBeTrue(cluster.Told);
         var operation = cluster[1].Topology.Operations.ShouldHaveSingleItem();
-        (operation.Title, operation.Result).ShouldBe(("sim4 is away, so others take its data", OperationResult.Done));
+        (operation.Title, operation.Result).ShouldBe(("sim4 is down, so others take its data", OperationResult.Done));
         for (var partition = 0; partition < 16; partition++)
             cluster.Running.Count(node => node.StoreOf(new PartitionId((ushort)partition)) is not null).ShouldBe(Topology.ReplicasPerPartition);
         for (var i = 0; i < 30; i++) cluster.Await(cluster.Get(2, $"k{i}")).Value.ShouldBe($"{i}");
@@ -61,7 +61,7 @@ internal sealed class AbsentNodeTests
         var health = cluster[1].Health!;
         var moved = new ClusterHealth(health.Topology,
             [.. health.Members.Select(member => new MemberAnswer(member.Member, member.Status is { } status ? status with { Moves = [] } : null))]);
-        OperationProgress.Of(health.Topology.Operations.Single(), moved).WaitsFor.Any(reason => reason.Contains("ends the waiting")).ShouldBe(!isSilentBefore);
+        OperationProgress.Of(health.Topology.Operations.Single(), moved).WaitsFor.Any(reason => reason.Contains("to stop waiting")).ShouldBe(!isSilentBefore);
 
         cluster.Await(cluster.SendChange(1, new ChangeRequest.Resume())).Type.ShouldBe(FrameType.ChangeTopologyReply);
         cluster.World.RunUntil(() => cluster[1].Topology.Members.Length == 3, 60 * Second).ShouldBe(isSilentBefore, cluster.Told);

@@ -105,7 +105,7 @@ internal sealed class DifferentReplicaTests
         cluster.Running.Sum(node => node.Counters.PartitionHalts).ShouldBe(0);
         StatesOf(cluster).Count(state => state == RepairState.NoMajority).ShouldBe(1);
         cluster[leader].Health!.Members.SelectMany(member => member.Findings).ShouldHaveSingleItem()
-            .What.ShouldStartWith("leads 1 partition whose copies differ");
+            .What.ShouldStartWith("leads 1 partition whose replicas differ");
     }
 
     [Test]

@@ -191,7 +191,7 @@ internal sealed class HealthTests
         cluster.SchedulerOf(3).IsHeld = lane => lane == "wal";
         for (var i = 0; i < 50; i++) cluster.Put(1 + (i % 2), $"k{i}", "v");
         cluster.World.RunUntil(() => States(cluster).Take(2).All(state => state == "degraded: up up not_storing"), 8 * Second).ShouldBeTrue(Told(cluster));
-        cluster[1].Health!.Sentence.ShouldEndWith("everything works, but 16 of 16 partitions would take no strong writes after one more failure");
+        cluster[1].Health!.Sentence.ShouldEndWith("everything works, but 16 of 16 partitions would refuse strong writes after one more failure");
         Explained(cluster, "k1").ShouldSatisfyAllConditions(
             reply => reply.StrongWrite.Possible.ShouldBeTrue(),
             reply => reply.StrongWrite.Why.ShouldEndWith("2 of 3 replicas can store writes"),
@@ -201,7 +201,7 @@ internal sealed class HealthTests
         cluster.Kill(2);
         cluster.World.RunFor(3 * Second);
         States(cluster)[0].ShouldBe("critical: up down not_storing", Told(cluster));
-        cluster[1].Health!.Sentence.ShouldEndWith("16 of 16 partitions take no strong writes, because fewer than two of their replicas can store them");
+        cluster[1].Health!.Sentence.ShouldEndWith("16 of 16 partitions refuse strong writes, because fewer than two of their replicas can store them");
         Explained(cluster, "k1").StrongWrite.Possible.ShouldBeFalse();
 
         // The first writes may not know it yet; later ones are refused at once, and without effect.
@@ -318,7 +318,7 @@ internal sealed class HealthTests
         cluster.World.RunFor(30 * Second);
         IsHealthy(cluster).ShouldBeFalse(Told(cluster));
         cluster.IsUp(3).ShouldBeFalse();
-        cluster.Timeline.Count(line => line.Contains("has forgotten writes that it had acknowledged", StringComparison.Ordinal))
+        cluster.Timeline.Count(line => line.Contains("has lost acknowledged state", StringComparison.Ordinal))
             .ShouldBeLessThanOrEqualTo(6, Told(cluster));
 
         // The others continue, and do not count on it.

@@ -94,7 +94,8 @@ internal sealed class UnhealthyNodeTests
         cluster.Network.Delay = (_, to, _) => to.Value == Unhealthy ? lateMs * Millisecond : 0;
         cluster.World.RunFor(120_000 * Millisecond);
         cluster[Unhealthy].PrimaryCount.ShouldBe(0);
-        cluster[2].Health!.Members[Unhealthy - 1].Findings.ShouldContain(finding => finding.What.StartsWith("does not take back", StringComparison.Ordinal),
+        cluster[2].Health!.Members[Unhealthy - 1].Findings.ShouldContain(
+            finding => finding.What.StartsWith("does not become primary", StringComparison.Ordinal),
             cluster[2].Health!.Sentence);
         probe.LongestGapMs.ShouldBeLessThan(2_500);
         Terms(cluster).Zip(before, (now, then) => now - then).Max().ShouldBeLessThan(5ul, "changes of leadership in two minutes");

@@ -6,11 +6,11 @@ using Shouldly;
 
 namespace KvStore.Tests.Protocol.Health;
 
-/// <summary>Healthy is said only when any one node may fail.</summary>
+/// <summary>The cluster is reported as healthy only when any one node may fail.</summary>
 [TestFixture]
 public sealed class ClusterHealthTests
 {
-    private static readonly object[] s_sick =
+    private static readonly object[] s_unhealthy =
     [
         new object[] { HealthState.CatchingUp, (PeerView view) => view with { Behind = 1, BehindEntries = 3, BehindMs = 2_000 } },
         new object[] { HealthState.Damaged, (PeerView view) => view with { Damaged = 1 } },
@@ -29,11 +29,11 @@ public sealed class ClusterHealthTests
     public void All_nodes_up_and_all_partitions_led_is_healthy()
     {
         HealthSamples.Healthy.Level.ShouldBe(HealthLevel.Healthy);
-        HealthSamples.Healthy.Sentence.ShouldBe("all 3 nodes are up; each of 16 partitions has a primary and 3 up-to-date copies");
+        HealthSamples.Healthy.Sentence.ShouldBe("all 3 nodes are up; each of 16 partitions has a primary and 3 up-to-date replicas");
     }
 
-    [TestCaseSource(nameof(s_sick))]
-    public void What_its_peers_know_of_a_node_counts_whatever_it_says_of_itself(HealthState state, Func<PeerView, PeerView> seen)
+    [TestCaseSource(nameof(s_unhealthy))]
+    public void The_reports_of_its_peers_override_the_report_of_a_node(HealthState state, Func<PeerView, PeerView> seen)
     {
         var cluster = HealthSamples.Third(seen);
         cluster.Level.ShouldNotBe(HealthLevel.Healthy);
@@ -53,24 +53,24 @@ public sealed class ClusterHealthTests
     public void A_drained_node_leads_nothing_only_when_it_has_handed_over()
     {
         static PeerView Drained(PeerView view) => view with { Condition = NodeCondition.Drained };
-        HealthSamples.Third(Drained).Members[2].Findings[0].What.ShouldBe("still leads 5 partitions, although an operator drains it");
+        HealthSamples.Third(Drained).Members[2].Findings[0].What.ShouldBe("still leads 5 partitions, although it is drained");
         HealthSamples.Third(Drained, status => status with { Leaders = [.. status.Leaders.Select(leader => leader == 3 ? (ushort)1 : leader)] })
-            .Members[2].Findings[0].What.ShouldBe("leads nothing, because an operator drains it");
+            .Members[2].Findings[0].What.ShouldBe("leads nothing, because it is drained");
     }
 
     [Test]
-    public void A_new_address_that_the_others_do_not_take_is_a_reason_to_keep_the_old_one()
+    public void A_new_address_that_the_others_have_not_accepted_is_a_reason_to_keep_the_old_one()
     {
         var cluster = HealthSamples.Third(view => view, status => status with { AddressObstacle = "n1 does not reach it at 10.0.0.9:7400" });
         cluster.Level.ShouldBe(HealthLevel.Degraded);
-        cluster.Sentence.ShouldBe("n3 has a new address that the others do not take; everything works while the old address does");
+        cluster.Sentence.ShouldBe("n3 has a new address that the others have not accepted; everything works as long as the old address stays reachable");
         var finding = cluster.Members[2].Findings.ShouldHaveSingleItem();
         finding.State.ShouldBe(HealthState.WrongAddress);
         finding.Advice.ShouldStartWith("N1 does not reach it at 10.0.0.9:7400. ");
     }
 
     [Test]
-    public void Who_answers_with_another_key_is_not_told_to_start()
+    public void A_node_with_a_different_key_is_not_told_to_start()
     {
         var topology = Samples.Topology(Liveness.Down);
         var stranger = Samples.Silent(topology, 3) with { HasOtherKey = true };
@@ -79,9 +79,9 @@ public sealed class ClusterHealthTests
         cluster.Members[2].Findings[0].Advice.ShouldContain("cluster replace n3");
     }
 
-    /// <summary>To recover the cluster without the others would be the end of their data.</summary>
+    /// <summary>A forced recovery without the others would lose their data.</summary>
     [Test]
-    public void Who_has_missed_a_change_of_the_key_is_told_to_begin_anew()
+    public void A_node_that_missed_a_key_rotation_is_told_to_rejoin()
     {
         var topology = Samples.Topology(Liveness.Down);
         topology = topology with { Members = [topology.Members[0], topology.Members[1] with { Liveness = Liveness.Down }, topology.Members[2]] };
@@ -89,8 +89,8 @@ public sealed class ClusterHealthTests
         old = old with { Status = old.Status! with { DetachedWrites = 1, DetachedOldestMs = 60_000 } };
         var cluster = new ClusterHealth(topology,
             [old, Samples.Silent(topology, 2) with { HasOtherKey = true }, Samples.Silent(topology, 3) with { HasOtherKey = true }]);
-        cluster.Sentence.ShouldBe("most nodes have another key than n1, so n1 cannot tell how they are");
-        cluster.Members[1].Findings[0].What.ShouldBe("has another key");
+        cluster.Sentence.ShouldBe("most nodes have a different cluster key than n1, so n1 cannot report their health");
+        cluster.Members[1].Findings[0].What.ShouldBe("has a different cluster key");
         cluster.Members[0].Findings.ShouldSatisfyAllConditions(found => found.ShouldNotBeEmpty(), found => found.ShouldAllBe(finding => finding.Advice == ""));
         cluster.Advice.ShouldStartWith("Either the other nodes run without their data directories");
         cluster.Advice.ShouldContain("will not be merged");
@@ -99,81 +99,11 @@ public sealed class ClusterHealthTests
     }
 
     [Test]
-    public void If_nobody_answers_nothing_is_said_to_work()
+    public void If_no_node_answers_nothing_is_said_to_work()
     {
         var topology = Samples.Topology();
-        new ClusterHealth(topology, [.. topology.Members.Select(member => new MemberAnswer(member, Status: null, "no answer"))]).Sentence.ShouldEndWith("no node has said how it is");
-    }
-
-    /// <summary>The third node has the newest copy of everything, and was killed when its turn came. The others have older ones, which elect nobody.</summary>
-    [TestCase(true, "disagrees with the others about the last 'kvctl cluster recover'")]
-    [TestCase(false, "cannot be reached")]
-    public void After_half_a_rescue_the_other_half_is_what_to_do(bool runs, string what)
-    {
-        var topology = Samples.Topology(Liveness.Down) with { Version = TopologyReply.VersionsPerRescue + 13, Leaders = new ushort[16] };
-        var third = Samples.Answering(topology, 3);
-        var cluster = new ClusterHealth(topology,
-            [Samples.Answering(topology, 1), Samples.Answering(topology, 2), runs ? third with { Status = third.Status! with { TopologyVersion = 12 } } : Samples.Silent(topology, 3)]);
-        cluster.Members[2].Findings.ShouldHaveSingleItem().ShouldBe(new Finding(runs ? HealthState.CutOff : HealthState.Down, what));
-        cluster.Advice.ShouldContain("type 'sudo kvctl cluster recover' on one of them");
-        cluster.IsMostlyLeaderless.ShouldBeTrue();
-    }
-
-    /// <summary>The first node went on alone, and then gave way to the others.</summary>
-    [Test]
-    public void After_a_rescue_by_mistake_nobody_is_told_to_delete_data()
-    {
-        var topology = Samples.Topology();
-        var first = Samples.Answering(topology, 1);
-        var cluster = new ClusterHealth(topology, [first with { Status = first.Status! with { State = NodeState.Superseded } }, Samples.Answering(topology, 2), Samples.Answering(topology, 3)]);
-        cluster.Members[0].Findings.ShouldHaveSingleItem().ShouldSatisfyAllConditions(
-            finding => finding.What.ShouldBe("stands still, because the others go on without it"), finding => finding.Advice.ShouldContain("'A recover by mistake' in docs/operations.md"));
-
-        // As the first node sees it: the others have its places for lost nodes.
-        topology = HealthSamples.Lost.Topology;
-        MemberAnswer Other(ushort node)
-        {
-            var answer = Samples.Answering(topology, node);
-            return answer with { Status = answer.Status! with { Peers = [] } };
-        }
-
-        cluster = new ClusterHealth(topology, [first with { Status = first.Status! with { State = NodeState.Superseded, Peers = [] } }, Other(2), Other(3)]);
-        cluster.Members.Skip(1).ShouldAllBe(member => member.Findings[0].What == "was given up, but runs, and may have newer writes" && member.Findings[0].Advice == "");
-        cluster.Advice.ShouldBeEmpty();
-    }
-
-    /// <summary>They were off when the first node gave them up, or were restarted since. Nobody can tell which.</summary>
-    [Test]
-    public void Nodes_that_were_given_up_and_came_back_are_not_to_be_replaced()
-    {
-        var lost = HealthSamples.Lost;
-        var cluster = new ClusterHealth(lost.Topology, [.. lost.Members.Select(member => new MemberAnswer(
-            member.Member, member.Member.Node == 1 ? member.Status : new StatusReply { Node = member.Member.Node, State = NodeState.Superseded }))]);
-        cluster.Sentence.ShouldStartWith("n2 was given up, but runs, and may have newer writes, n3 was given up, but runs, and may have newer writes; 16 of 16 partitions take no strong writes");
-        cluster.Members.Skip(1).ShouldAllBe(member => member.IsVacant && member.State == HealthState.CutOff && member.Findings.Single().Advice.EndsWith("Before you delete any data, read 'A recover by mistake' in docs/operations.md."));
-        cluster.Advice.ShouldBeEmpty();
-    }
-
-    /// <summary>n3 was given up, and is back. It does not hide what else is wrong.</summary>
-    [Test]
-    public void A_node_that_was_given_up_and_came_back_changes_no_advice_about_members()
-    {
-        var topology = Samples.Topology(Liveness.Down);
-        topology = topology with { Members = [topology.Members[0], topology.Members[1] with { Liveness = Liveness.Down }, topology.Members[2] with { State = MemberState.Vacant }] };
-        var cluster = new ClusterHealth(topology, [Samples.Answering(topology, 1), Samples.Silent(topology, 2), new MemberAnswer(topology.Members[2], new StatusReply { Node = 3, State = NodeState.Superseded })]);
-        cluster.Advice.ShouldStartWith("n2 may still run: check the network first. Start what does not run.");
-        cluster.Members[2].Findings.ShouldHaveSingleItem().Advice.ShouldContain("'A recover by mistake'");
-    }
-
-    /// <summary>n2 was given up. n3 may come back, too.</summary>
-    [Test]
-    public void Vacant_places_are_not_to_be_filled_while_a_node_runs_that_was_given_up([Values(NodeState.Up, NodeState.Superseded)] NodeState state)
-    {
-        var lost = HealthSamples.Lost;
-        lost.Members[2].Findings[0].Advice.ShouldContain("cluster replace n3");
-        var back = new MemberAnswer(lost.Topology.Members[1], new StatusReply { Node = 2, State = state });
-        new ClusterHealth(lost.Topology, [new MemberAnswer(lost.Topology.Members[0], lost.Members[0].Status), back, Samples.Silent(lost.Topology, 3)])
-            .Members[2].Findings.ShouldHaveSingleItem().ShouldBe(new Finding(HealthState.Down, "is lost"));
+        new ClusterHealth(topology, [.. topology.Members.Select(member => new MemberAnswer(member, Status: null, "no answer"))])
+            .Sentence.ShouldEndWith("no node has reported its status");
     }
 
     [Test]
@@ -182,7 +112,8 @@ public sealed class ClusterHealthTests
         var cluster = HealthSamples.Third(view => view with { StoresNothing = true, Condition = NodeCondition.DiskFull });
         cluster.Members[2].Findings.ShouldHaveSingleItem().State.ShouldBe(HealthState.NotStoring);
         cluster.Level.ShouldBe(HealthLevel.Degraded);
-        cluster.Sentence.ShouldBe("n3 cannot store anything, because its disk is full; everything works, but 16 of 16 partitions would take no strong writes after one more failure");
+        cluster.Sentence.ShouldBe(
+            "n3 cannot store anything, because its disk is full; everything works, but 16 of 16 partitions would refuse strong writes after one more failure");
     }
 
     [Test]
@@ -190,7 +121,7 @@ public sealed class ClusterHealthTests
     {
         var cluster = HealthSamples.Third(view => view, status => status with { Undecided = [2, 5] });
         cluster.Level.ShouldBe(HealthLevel.Critical);
-        cluster.Sentence.ShouldBe("all 3 nodes are up; 2 of 16 partitions take no strong writes, because fewer than two of their replicas can store them");
+        cluster.Sentence.ShouldBe("all 3 nodes are up; 2 of 16 partitions refuse strong writes, because fewer than two of their replicas can store them");
         cluster.IsUndecided(5).ShouldBeTrue();
         cluster.IsUndecided(6).ShouldBeFalse();
     }
@@ -212,7 +143,8 @@ public sealed class ClusterHealthTests
             return new ClusterHealth(topology, [first, Samples.Answering(topology, 2), Samples.Silent(topology, 3), Samples.Answering(topology, 4)]);
         }
 
-        Cluster(1, 2, 3).Sentence.ShouldBe("n3 is down; everything works, but 16 of 16 partitions would take no strong writes after one more failure; 1 partition is moving");
+        Cluster(1, 2, 3).Sentence.ShouldBe(
+            "n3 is down; everything works, but 16 of 16 partitions would refuse strong writes after one more failure; 1 partition is moving");
         Cluster(1, 2, 4).Sentence.ShouldContain("but 15 of 16 partitions");
     }
 
@@ -229,7 +161,8 @@ public sealed class ClusterHealthTests
         MemberAnswer Says(ushort node, ulong index, params ushort[] voters)
         {
             var answer = Samples.Answering(topology, node);
-            return answer with { Status = answer.Status! with { Leaders = [.. topology.Leaders], Moves = [new PartitionMove { Partition = 0, Voters = voters, VotersIndex = index }] } };
+            var move = new PartitionMove { Partition = 0, Voters = voters, VotersIndex = index };
+            return answer with { Status = answer.Status! with { Leaders = [.. topology.Leaders], Moves = [move] } };
         }
 
         var old = Says((ushort)(isFirst ? 1 : 2), 10, 1, 2, 3);
@@ -239,19 +172,19 @@ public sealed class ClusterHealthTests
     }
 
     [Test]
-    public void What_is_sent_nothing_does_not_catch_up_by_itself()
+    public void A_node_that_receives_no_entries_is_not_said_to_catch_up()
     {
         PeerView Behind(PeerView view) => view with { Behind = 1, BehindEntries = 3, BehindMs = 9_000 };
-        HealthSamples.Third(Behind).Members[2].Findings.Single().Advice.ShouldStartWith("It catches up by itself");
+        HealthSamples.Third(Behind).Members[2].Findings.Single().Advice.ShouldStartWith("It catches up automatically");
         var stranger = HealthSamples.Third(Behind, _ => new StatusReply { State = NodeState.NotInitialized });
         var forgetful = HealthSamples.Third(view => Behind(view) with { Forgetful = 1 });
         var full = HealthSamples.Third(view => Behind(view) with { Condition = NodeCondition.DiskFull });
-        foreach (var sick in (ClusterHealth[])[stranger, forgetful, full])
-            sick.Members[2].Findings.Single(finding => finding.State == HealthState.CatchingUp).Advice.ShouldBeEmpty();
+        foreach (var unhealthy in (ClusterHealth[])[stranger, forgetful, full])
+            unhealthy.Members[2].Findings.Single(finding => finding.State == HealthState.CatchingUp).Advice.ShouldBeEmpty();
     }
 
     [Test]
-    public void Of_a_node_that_has_just_started_it_is_not_said_that_nobody_hears_it()
+    public void A_node_that_has_just_started_is_not_reported_as_cut_off()
     {
         StatusReply Started(StatusReply status, ulong agoMs) => status with { State = NodeState.Starting, UptimeMs = agoMs };
         HealthSamples.Third(view => view with { IsHeard = false }, status => Started(status, 500)).Members[2].State.ShouldBe(HealthState.Starting);
@@ -286,12 +219,12 @@ public sealed class ClusterHealthTests
         second = second with { Status = second.Status! with { Peers = [.. second.Status!.Peers.Select(view => view with { IsHeard = view.Node != 3 })] } };
         var cluster = new ClusterHealth(topology, [Samples.Answering(topology, 1), second, Samples.Answering(topology, 3)]);
         cluster.Members.Select(member => member.State).ShouldBe([HealthState.Up, HealthState.Up, HealthState.LinkCut]);
-        cluster.Sentence.ShouldStartWith("n3 is not heard by n2; ");
+        cluster.Sentence.ShouldStartWith("n3 is unreachable from n2; ");
         cluster.Level.ShouldBe(HealthLevel.Degraded);
     }
 
     [Test]
-    public void Of_a_node_that_has_forgotten_entries_nobody_says_that_it_will_be_up_in_a_moment()
+    public void A_node_that_lost_acknowledged_state_is_not_said_to_be_up_in_a_moment()
     {
         var cluster = HealthSamples.Third(view => view with { Forgetful = 1 }, status => status with { State = NodeState.Starting });
         cluster.Members[2].Findings.ShouldHaveSingleItem().State.ShouldBe(HealthState.Forgetful);
@@ -306,41 +239,44 @@ public sealed class ClusterHealthTests
         ClusterHealth Cluster(uint slownessMs)
         {
             var first = Samples.Answering(topology, 1, away);
-            first = first with { Status = first.Status! with { Peers = [.. first.Status!.Peers.Select(view => view.Node == 3 ? view with { SlownessMs = slownessMs } : view)] } };
+            first = first with
+            {
+                Status = first.Status! with { Peers = [.. first.Status!.Peers.Select(view => view.Node == 3 ? view with { SlownessMs = slownessMs } : view)] },
+            };
             return new ClusterHealth(topology, [first, Samples.Answering(topology, 2), third with { Status = third.Status! with { Leaders = [] } }]);
         }
 
         Cluster(0).Level.ShouldBe(HealthLevel.Healthy);
-        Cluster(0).Members[2].Findings.Single().What.ShouldBe("is about to take back 5 partitions");
+        Cluster(0).Members[2].Findings.Single().What.ShouldBe("is about to become primary of 5 partitions again");
         Cluster(130).Level.ShouldBe(HealthLevel.Healthy);
-        Cluster(130).Members[2].Findings.Single().What.ShouldBe("does not take back 5 partitions, because a write would take 130 ms there");
+        Cluster(130).Members[2].Findings.Single().What.ShouldBe("does not become primary of 5 partitions again, because a write would take 130 ms there");
     }
 
     [Test]
-    public void Copies_that_differ_are_told()
+    public void Replicas_that_differ_are_reported()
     {
         var cluster = HealthSamples.Third(view => view, status => status with { Differing = [2] });
         cluster.Level.ShouldBe(HealthLevel.Degraded);
-        cluster.Sentence.ShouldBe("all 3 nodes are up; everything works, but the copies of 1 of 16 partitions differ");
-        cluster.Members[2].Findings.Single().What.ShouldBe("leads 1 partition whose copies differ, and no majority of them agrees");
+        cluster.Sentence.ShouldBe("all 3 nodes are up; everything works, but the replicas of 1 of 16 partitions differ");
+        cluster.Members[2].Findings.Single().What.ShouldBe("leads 1 partition whose replicas differ, and no majority of them agrees");
     }
 
     [TestCase(86_400_000UL, "24 h")]
     [TestCase(ulong.MaxValue, "876000 h")]
-    public void Records_that_expire_late_are_told_with_what_to_do(ulong delayMs, string delay)
+    public void Late_expiry_is_reported_with_advice(ulong delayMs, string delay)
     {
         var cluster = HealthSamples.Third(view => view, status => status with { ExpiryDelayMs = delayMs });
         cluster.Level.ShouldBe(HealthLevel.Healthy);
-        cluster.Sentence.ShouldBe($"all 3 nodes are up; each of 16 partitions has a primary and 3 up-to-date copies; records expire up to {delay} late");
-        cluster.Advice.ShouldContain($"If the clocks are right, this ends by itself in {delay}.");
+        cluster.Sentence.ShouldBe($"all 3 nodes are up; each of 16 partitions has a primary and 3 up-to-date replicas; records expire up to {delay} late");
+        cluster.Advice.ShouldContain($"If the clocks are right, this clears in {delay}.");
     }
 
-    /// <summary>It cannot know that others lead by now, so it does not count them as detached. A healthy node always has some that are on their way.</summary>
+    /// <summary>The node cannot know that others lead by now, so it does not count them as detached. A healthy node always has some in flight.</summary>
     [Test]
     public void The_last_fast_writes_before_a_node_was_cut_off_are_a_reason_to_keep_it()
     {
         HealthSamples.Third(view => view with { IsHeard = false }, status => status with { AtRiskWrites = 8 }).Members[2].Findings[1].ShouldBe(new Finding(
-            HealthState.Merging, "has 8 fast writes that the others may lack", "They are merged when it reaches the others again. Do not remove its data before that."));
+            HealthState.Merging, "has 8 fast writes that the others may lack", "They are merged when it reconnects. Do not delete its data before that."));
         HealthSamples.Third(view => view, status => status with { AtRiskWrites = 8 }).Members[2].Findings.ShouldBeEmpty();
     }
 
@@ -350,8 +286,9 @@ public sealed class ClusterHealthTests
     {
         var cluster = HealthSamples.Third(view => view, status => status with { DetachedWrites = 5, DetachedOldestMs = 180_000 });
         cluster.Level.ShouldBe(HealthLevel.Degraded);
-        cluster.Sentence.ShouldBe("n3 has 5 fast writes that no other node has, the oldest from 3 min ago; everything works, but these writes would be lost with that disk");
-        cluster.Members[2].Findings.ShouldHaveSingleItem().Advice.ShouldBe("They are merged by themselves. Do not remove its data before that.");
+        cluster.Sentence.ShouldBe(
+            "n3 has 5 fast writes that no other node has, the oldest from 3 min ago; everything works, but these writes would be lost with that disk");
+        cluster.Members[2].Findings.ShouldHaveSingleItem().Advice.ShouldBe("They are merged automatically. Do not delete its data before that.");
         HealthSamples.Third(view => view, status => status with { DetachedWrites = 5, DetachedOldestMs = 900 }).Level.ShouldBe(HealthLevel.Healthy);
     }
 
@@ -360,7 +297,7 @@ public sealed class ClusterHealthTests
     {
         var cluster = HealthSamples.Third(view => view with { Condition = NodeCondition.DiskFull });
         cluster.Level.ShouldBe(HealthLevel.Critical);
-        cluster.Sentence.ShouldBe("n3 has a full disk; 5 of 16 partitions take no writes");
+        cluster.Sentence.ShouldBe("n3 has a full disk; 5 of 16 partitions refuse writes");
         var measured = HealthSamples.Third(view => view with { Condition = NodeCondition.DiskFull }, status => status with { FreeBytes = 120 << 20 });
         measured.Members[2].Findings[0].What.ShouldBe("has a full disk: 120 MiB are free");
     }
@@ -369,7 +306,7 @@ public sealed class ClusterHealthTests
     public void One_node_down_is_degraded_and_says_what_one_more_would_do()
     {
         HealthSamples.Degraded.Level.ShouldBe(HealthLevel.Degraded);
-        HealthSamples.Degraded.Sentence.ShouldBe("n3 is down; everything works, but 16 of 16 partitions would take no strong writes after one more failure");
+        HealthSamples.Degraded.Sentence.ShouldBe("n3 is down; everything works, but 16 of 16 partitions would refuse strong writes after one more failure");
     }
 
     [Test]
@@ -378,11 +315,12 @@ public sealed class ClusterHealthTests
         HealthSamples.Degraded.Members[2].Findings.Single().Advice.ShouldNotContain("cluster leave");
         var four = HealthSamples.Moving.Topology;
         four = four with { Members = [.. four.Members.Select(member => member with { Liveness = member.Node == 3 ? Liveness.Down : Liveness.Up })] };
-        var cluster = new ClusterHealth(four, [.. new ushort[] { 1, 2 }.Select(node => Samples.Answering(four, node)), Samples.Silent(four, 3), Samples.Answering(four, 4)]);
-        cluster.Members[2].Findings.Single().Advice.ShouldEndWith("To let the others take its data at once: 'sudo kvctl cluster leave n3'.");
+        var cluster = new ClusterHealth(four,
+            [.. new ushort[] { 1, 2 }.Select(node => Samples.Answering(four, node)), Samples.Silent(four, 3), Samples.Answering(four, 4)]);
+        cluster.Members[2].Findings.Single().Advice.ShouldEndWith("To move its replicas to the others now: 'sudo kvctl cluster leave n3'.");
     }
 
-    /// <summary>If nobody does anything, and the cluster is told to wait, it waits for ever.</summary>
+    /// <summary>Without an operator's action, a cluster that is configured to wait does so for ever.</summary>
     [Test]
     public void A_leaving_node_that_is_down_is_named_with_the_command_that_ends_the_waiting()
     {
@@ -392,13 +330,15 @@ public sealed class ClusterHealthTests
             Members = [.. topology.Members.Select(member => member.Node == 3 ? member with { State = MemberState.Leaving, Liveness = Liveness.Down } : member)],
             Operations = [Samples.Joining with { Kind = OperationKind.Leave, Node = 3, Name = "n3" }],
         };
-        var cluster = new ClusterHealth(topology, [.. topology.Members.Select(member => member.Node == 3 ? Samples.Silent(topology, 3) : Samples.Answering(topology, member.Node))]);
+        var cluster = new ClusterHealth(topology,
+            [.. topology.Members.Select(member => member.Node == 3 ? Samples.Silent(topology, 3) : Samples.Answering(topology, member.Node))]);
         cluster.Members[2].Findings.Single().Advice.ShouldBe(
-            "It was leaving, and may have fast writes that the others lack. Start it, and it goes on. If it is lost for good: 'sudo kvctl cluster leave n3'.");
-        OperationProgress.Of(topology.Operations[0], cluster).WaitsFor.ShouldBe(["n3 is down, and may have fast writes that the others lack ('sudo kvctl cluster leave n3' ends the waiting)"]);
+            "It was leaving, and may have fast writes that the others lack. Start it to let it finish. If it is lost for good: 'sudo kvctl cluster leave n3'.");
+        OperationProgress.Of(topology.Operations[0], cluster).WaitsFor.ShouldBe(
+            ["n3 is down, and may have fast writes that the others lack (to stop waiting: 'sudo kvctl cluster leave n3')"]);
     }
 
-    /// <summary>It answers kvctl, but has never heard of the operation.</summary>
+    /// <summary>The node answers kvctl, but its topology lacks the operation.</summary>
     [Test]
     public void A_node_that_is_cut_off_hides_no_progress()
     {
@@ -410,7 +350,8 @@ public sealed class ClusterHealthTests
             Operations = [Samples.Joining with { Id = topology.Version, Kind = OperationKind.Leave, Node = 3, Name = "n3" }],
         };
         var third = Samples.Answering(topology, 3);
-        var cluster = new ClusterHealth(topology, [Samples.Answering(topology, 1), Samples.Answering(topology, 2), third with { Status = third.Status! with { TopologyVersion = topology.Version - 1 } }]);
+        var stale = third with { Status = third.Status! with { TopologyVersion = topology.Version - 1 } };
+        var cluster = new ClusterHealth(topology, [Samples.Answering(topology, 1), Samples.Answering(topology, 2), stale]);
         var progress = OperationProgress.Of(topology.Operations[0], cluster);
         progress.Done.ShouldBe(1);
         progress.WaitsFor.ShouldHaveSingleItem().ShouldStartWith("n3 is cut off, and may have fast writes");
@@ -420,15 +361,16 @@ public sealed class ClusterHealthTests
     public void Two_nodes_down_is_critical()
     {
         HealthSamples.Critical.Level.ShouldBe(HealthLevel.Critical);
-        HealthSamples.Critical.Sentence.ShouldBe("n2 cannot be reached, n3 cannot be reached; 16 of 16 partitions cannot reach a majority, and refuse strong writes and quorum reads");
+        HealthSamples.Critical.Sentence.ShouldBe(
+            "n2 cannot be reached, n3 cannot be reached; 16 of 16 partitions cannot reach a majority, and refuse strong writes and quorum reads");
         HealthSamples.Critical.WithoutPrimary.ShouldBe(10);
     }
 
-    /// <summary>The others may go on without it.</summary>
+    /// <summary>The others may still have a quorum without it.</summary>
     [Test]
     public void A_host_that_sees_no_majority_advises_to_check_the_network_and_nothing_irreversible()
     {
-        HealthSamples.Critical.Advice.ShouldStartWith("n2 and n3 may still run: check the network first.");
+        HealthSamples.Critical.Advice.ShouldStartWith("n2 and n3 may still be running: check the network first.");
         HealthSamples.Critical.Advice.ShouldContain("'sudo kvctl cluster recover --lost n2 --lost n3 --plan'");
         HealthSamples.StandingStill.Advice.ShouldContain("'sudo kvctl cluster recover --plan'");
     }
@@ -441,18 +383,25 @@ public sealed class ClusterHealthTests
         var topology = Samples.Topology(Liveness.Unknown);
         topology = topology with { Members = [.. topology.Members.Select(member => member with { Liveness = Liveness.Down })], Leaders = new ushort[16] };
         var cluster = new ClusterHealth(topology, [.. topology.Members.Select(member => new MemberAnswer(
-            member, new StatusReply { Node = member.Node, State = member.Node <= clones ? NodeState.Cloned : NodeState.StandingStill, Standstill = "reason" }))]);
+            member,
+            new StatusReply { Node = member.Node, State = member.Node <= clones ? NodeState.Cloned : NodeState.StandingStill, Standstill = "reason" }))]);
         cluster.Advice.Contains("cluster recover", StringComparison.Ordinal).ShouldBe(isAdvised, cluster.Advice);
     }
 
-    /// <summary>The first node has told who is in the cluster, through its local socket. Whoever runs may not be given up, and nobody knows who does.</summary>
-    /// <param name="itself">What it says of itself. One that stands still counts itself as down.</param>
+    /// <summary>
+    /// The first node has returned the topology through its local socket. A running node must not be declared lost, and it is unknown which ones run.
+    /// </summary>
+    /// <param name="itself">The node's own view of its liveness. A quarantined node counts itself as down.</param>
     [Test]
-    public void A_node_that_runs_where_nobody_looks_for_it_has_a_new_address([Values] Liveness itself)
+    public void A_running_node_that_does_not_answer_at_its_address_has_a_new_one([Values] Liveness itself)
     {
         var topology = Samples.Topology(Liveness.Down);
-        topology = topology with { Members = [topology.Members[0] with { Liveness = itself }, topology.Members[1] with { Liveness = Liveness.Down }, topology.Members[2]] };
-        new ClusterHealth(topology, [.. new ushort[] { 1, 2, 3 }.Select(node => Samples.Silent(topology, node))]).Advice.ShouldContain("If the hosts have new addresses");
+        topology = topology with
+        {
+            Members = [topology.Members[0] with { Liveness = itself }, topology.Members[1] with { Liveness = Liveness.Down }, topology.Members[2]],
+        };
+        new ClusterHealth(topology, [.. new ushort[] { 1, 2, 3 }.Select(node => Samples.Silent(topology, node))])
+            .Advice.ShouldContain("If the hosts have new addresses");
     }
 
     [Test]
@@ -476,7 +425,7 @@ public sealed class ClusterHealthTests
     }
 
     [Test]
-    public void Partitions_that_nobody_leads_are_critical_even_with_all_nodes_up()
+    public void Partitions_without_a_primary_are_critical_even_with_all_nodes_up()
     {
         HealthSamples.Electing.Level.ShouldBe(HealthLevel.Critical);
         HealthSamples.Electing.Sentence.ShouldBe("all 3 nodes are up; 5 of 16 partitions have no primary at the moment");

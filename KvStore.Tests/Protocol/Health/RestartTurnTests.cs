@@ -18,17 +18,17 @@ public sealed class RestartTurnTests
     }
 
     [Test]
-    public void Nobody_restarts_while_another_one_is_not_well()
+    public void No_node_restarts_while_another_one_is_unhealthy()
     {
         Next(Cluster(2, 3).With(1, status => null)).ShouldBeEmpty("n1 does not come back with the new program");
         Next(Cluster(2, 3).With(1, status => status with { State = NodeState.Starting })).ShouldBeEmpty("n1 has just started");
         Next(Cluster(2, 3).With(1, status => status with { State = NodeState.Draining, Condition = NodeCondition.Leaving })).ShouldBeEmpty("n1 stops");
-        Next(Cluster(2, 3).With(1, status => status with { UptimeMs = 59_000 })).ShouldBeEmpty("nobody knows yet if the new program of n1 goes on running");
+        Next(Cluster(2, 3).With(1, status => status with { UptimeMs = 59_000 })).ShouldBeEmpty("the new binary of n1 may still crash");
         Next(Cluster(2, 3).With(1, status => status with { UptimeMs = 60_000 })).ShouldBe([2]);
     }
 
     [Test]
-    public void A_person_does_not_stop_a_node_while_another_one_is_about_to_restart()
+    public void An_operator_does_not_stop_a_node_while_another_one_is_about_to_restart()
     {
         var cluster = Cluster(2);
         var health = new ClusterHealth(cluster.Topology, cluster.All);
@@ -51,7 +51,8 @@ public sealed class RestartTurnTests
 
     private sealed record Answers(TopologyReply Topology, MemberAnswer[] All)
     {
-        public Answers Each(Func<StatusReply, StatusReply?> change) => this with { All = [.. All.Select(answer => answer with { Status = change(answer.Status!) })] };
+        public Answers Each(Func<StatusReply, StatusReply?> change) =>
+            this with { All = [.. All.Select(answer => answer with { Status = change(answer.Status!) })] };
 
         public Answers With(ushort node, Func<StatusReply, StatusReply?> change) => Each(status => status.Node == node ? change(status) : status);
     }

@@ -22,24 +22,28 @@ public sealed class UpgradeNewsTests
     }
 
     [Test]
-    public void It_says_how_long_the_way_back_is_open()
+    public void It_says_how_long_a_downgrade_is_possible()
     {
-        News(s_level, 2, 2, 2).ShouldStartWith("kvd 0.2.0 has run everywhere for less than an hour. The way back to 0.1 is open for another 7 days.");
-        News(s_level with { Trial = 2, TrialHours = 50 }, 2, 2, 2).ShouldStartWith("kvd 0.2.0 has run everywhere for 2 days. The way back to 0.1 is open for another 4 days.");
-        News(s_level with { Trial = 2, TrialHours = 167 }, 2, 2, 2).ShouldContain("for another 1 hour. To end that now, and use all that is new: 'sudo kvctl cluster finalize-upgrade'.");
-        News(s_level, 2, 2, null).ShouldBe("All that can be reached run kvd 0.2.0. The way back to 0.1 stays open until n3 has run the new release, too, for 7 days.");
-        News(s_level with { Trial = 2, TrialHours = 144 }, 2, 2, null).ShouldEndWith("stays open until n3 has run the new release, too, for 24 hours.");
+        News(s_level, 2, 2, 2).ShouldStartWith("kvd 0.2.0 has run everywhere for less than an hour. A downgrade to 0.1 is possible for another 7 days.");
+        News(s_level with { Trial = 2, TrialHours = 50 }, 2, 2, 2)
+            .ShouldStartWith("kvd 0.2.0 has run everywhere for 2 days. A downgrade to 0.1 is possible for another 4 days.");
+        News(s_level with { Trial = 2, TrialHours = 167 }, 2, 2, 2)
+            .ShouldContain("for another 1 hour. To rule that out now, and enable the new features: 'sudo kvctl cluster finalize-upgrade'.");
+        News(s_level, 2, 2, null)
+            .ShouldBe("All reachable nodes run kvd 0.2.0. A downgrade to 0.1 stays possible until n3 has run the new release, too, for 7 days.");
+        News(s_level with { Trial = 2, TrialHours = 144 }, 2, 2, null).ShouldEndWith("stays possible until n3 has run the new release, too, for 24 hours.");
     }
 
     [Test]
     public void It_says_who_waits_for_a_restart()
     {
         var topology = Samples.Topology();
-        MemberAnswer Waiting(ushort node) => Samples.Answering(topology, node) is var answer ? answer with { Status = answer.Status! with { AwaitsRestart = true } } : null!;
+        MemberAnswer Waiting(ushort node) =>
+            Samples.Answering(topology, node) is var answer ? answer with { Status = answer.Status! with { AwaitsRestart = true } } : null!;
         UpgradeNews.Of(new ClusterHealth(topology, [Samples.Answering(topology, 1), Waiting(2), Waiting(3)]))
-            .ShouldBe("The program of n2 and n3 was replaced. These nodes restart one after the other, as soon as all others are well.");
+            .ShouldBe("The binary of n2 and n3 was replaced. These nodes restart one after the other, as soon as all others are healthy.");
         UpgradeNews.Of(new ClusterHealth(topology, [Samples.Answering(topology, 1), Samples.Answering(topology, 2), Waiting(3)]))
-            .ShouldBe("The program of n3 was replaced. This node restarts as soon as all others are well.");
+            .ShouldBe("The binary of n3 was replaced. This node restarts as soon as all others are healthy.");
     }
 
     private static string News(FeatureLevel level, params byte?[] members)
