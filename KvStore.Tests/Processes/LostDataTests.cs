@@ -143,7 +143,8 @@ internal sealed class LostDataTests
         witness.MetricAsync("kvd_rolled_back_nodes").GetAwaiter().GetResult().ShouldBe(1);
         Kvctl.Run(witness.LocalSocket, "cluster", "acknowledge").Out.ShouldContain("no longer reports that n3");
         cluster.WaitUntilWritable();
-        KvdCluster.Within(60, () => Kvctl.Run(witness.LocalSocket, "repair"), repair => repair.ExitCode == 0).Out.ShouldContain("equal");
+        KvdCluster.Within(60, () => Kvctl.Run(witness.LocalSocket, "repair"), repair => repair.ExitCode == 0)
+            .Out.ShouldContain("identical and intact");
         cluster.Nodes.ShouldAllBe(node => !node.Log.Contains("bug in kvd", StringComparison.Ordinal));
         foreach (var records in saved)
             Kvctl.RunWithInput(witness.LocalSocket, Encoding.UTF8.GetBytes(records), "import", "--if-absent", "-").ExitCode.ShouldBe(0);
