@@ -27,7 +27,8 @@ public sealed class KvAdmin
     public ValueTask<ExplainReply> ExplainAsync(ReadOnlyMemory<byte> key, TimeSpan timeout = default, CancellationToken cancellation = default)
     {
         Require.Key(key, Outcome.None);
-        return _client.AskAsync(Target.AnyNode, new OtherRequest(FrameType.Explain, new ExplainRequest(key).Encode), ExplainReply.Decode, timeout, cancellation);
+        return _client.AskAsync(
+            Target.AnyNode, new OtherRequest(FrameType.Explain, new ExplainRequest(key).Encode), ExplainReply.Decode, timeout, cancellation);
     }
 
     /// <summary>Returns when the nodes did their parts of a request that was answered a moment ago.</summary>
@@ -62,7 +63,8 @@ public sealed class KvAdmin
     /// <summary>Removes a conflict from the journal. Returns false if it was not there.</summary>
     public ValueTask<bool> EndConflictAsync(ConflictId id, TimeSpan timeout = default, CancellationToken cancellation = default) =>
         _client.AskAsync(
-            new Target(id.Partition, ToPrimary: true), new OtherRequest(FrameType.EndConflict, id.Encode), static body => body is [1, ..], timeout, cancellation);
+            new Target(id.Partition, ToPrimary: true), new OtherRequest(FrameType.EndConflict, id.Encode), static body => body is [1, ..],
+            timeout, cancellation);
 
     /// <summary>Changes the topology, or plans a change. The same request again returns the operation that it began.</summary>
     public ValueTask<ChangeReply> ChangeAsync(ChangeRequest change, TimeSpan timeout = default, CancellationToken cancellation = default) =>
