@@ -7,15 +7,15 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Peers;
 
 /// <summary>
-/// What a new node needs to get into a cluster: the address of a node that lets it in, and a proof that an operator allowed it. The cluster's secret
-/// signs the proof, so every member can make and check one, and none has to be kept.
+/// The join token of a new node: the address of a node that admits it, and a proof that an operator allowed the join. The cluster's secret signs the proof, so
+/// every member can make and verify one, and none is stored.
 /// </summary>
 /// <remarks>
-/// As text: <c>kvd-join:HOST:PORT/KEY/PROOF</c>, without the key if the cluster is open, the proof in hexadecimal digits: u32 end in minutes
-/// since 1970, u16 member to replace (0 = none), 16 bytes of an HMAC-SHA256 of both.
+/// The text is <c>kvd-join:HOST:PORT/KEY/PROOF</c>, without the key if the cluster is open. The proof is hexadecimal: u32 expiry in minutes since 1970, u16
+/// member to replace (0 = none), and 16 bytes of an HMAC-SHA256 of both.
 /// </remarks>
-/// <param name="Host">Where the new node asks.</param>
-/// <param name="Key">Of the cluster. Null if it is open.</param>
+/// <param name="Host">The node that the new node contacts.</param>
+/// <param name="Key">The cluster's key. Null if the cluster is open.</param>
 /// <param name="Proof">The proof that an operator allowed it.</param>
 internal sealed record Invitation(HostPort Host, KeyPin? Key, ReadOnlyMemory<byte> Proof)
 {
@@ -25,9 +25,9 @@ internal sealed record Invitation(HostPort Host, KeyPin? Key, ReadOnlyMemory<byt
 
     public static readonly TimeSpan Lifetime = TimeSpan.FromHours(24);
 
-    /// <param name="clusterSecret">Of the cluster that the node gets into.</param>
-    /// <param name="now">Of the node that invites.</param>
-    /// <param name="replaced">The member whose places the new node takes.</param>
+    /// <param name="clusterSecret">The secret of the cluster that the node joins.</param>
+    /// <param name="now">The time on the inviting node.</param>
+    /// <param name="replaced">The member that the new node replaces.</param>
     public static byte[] ProofOf(ReadOnlySpan<byte> clusterSecret, DateTimeOffset now, NodeId replaced = default)
     {
         var proof = new byte[ProofBytes];
@@ -57,15 +57,15 @@ internal sealed record Invitation(HostPort Host, KeyPin? Key, ReadOnlyMemory<byt
         return true;
     }
 
-    /// <summary>Whether a proof was made with this secret, whenever that was.</summary>
+    /// <summary>Whether a proof was signed with this secret. Expiry is not checked.</summary>
     public static bool IsGenuine(ReadOnlySpan<byte> proof, ReadOnlySpan<byte> clusterSecret) =>
         proof.Length == ProofBytes && CryptographicOperations.FixedTimeEquals(proof[TermsBytes..], Sign(proof[..TermsBytes], clusterSecret));
 
-    /// <summary>The same for the secrets of a cluster that changes its key.</summary>
+    /// <summary>Whether a proof was signed with any of the secrets that are valid during a key rotation.</summary>
     public static bool IsGenuine(ReadOnlyMemory<byte> proof, IEnumerable<ReadOnlyMemory<byte>> clusterSecrets) =>
         clusterSecrets.Any(secret => IsGenuine(proof.Span, secret.Span));
 
-    /// <summary>When a genuine proof ends.</summary>
+    /// <summary>When a verified proof expires.</summary>
     public static DateTimeOffset EndOf(ReadOnlySpan<byte> proof) => DateTimeOffset.FromUnixTimeSeconds(BinaryPrimitives.ReadUInt32BigEndian(proof) * 60L);
 
     /// <summary>Returns the member that a genuine proof allows to replace.</summary>

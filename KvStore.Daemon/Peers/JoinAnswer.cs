@@ -8,21 +8,21 @@ namespace KvStore.Daemon.Peers;
 internal readonly record struct WaitingNode(ulong Incarnation, string Name, string Address);
 
 /// <summary>
-/// The answer to an <see cref="JoinApplication"/>: the cluster file, or whom the cluster still waits for.
+/// The answer to a <see cref="JoinApplication"/>: the cluster file, or the progress of the bootstrap.
 /// <code>
-/// u32 length and cluster file (0 = not yet), u16 size, list of arrived, each: u64 incarnation, string name, string address; string obstacle
+/// u32 length and cluster file (0 = not yet), u16 size, list of arrived, each: u64 incarnation, string name, string address; string blocked reason
 /// </code>
 /// </summary>
 internal sealed record JoinAnswer
 {
     public ReadOnlyMemory<byte> ClusterFile { get; init; }
 
-    /// <summary>The cluster begins when so many nodes have arrived and reach each other.</summary>
+    /// <summary>The cluster is formed when this many nodes have arrived and reach each other.</summary>
     public int Size { get; init; }
 
     public IReadOnlyList<WaitingNode> Arrived { get; init; } = [];
 
-    /// <summary>Why it has not begun although enough have arrived.</summary>
+    /// <summary>Why the cluster is not formed although enough nodes have arrived.</summary>
     public string BlockedReason { get; init; } = "";
 
     public void Encode(IBufferWriter<byte> output)
@@ -30,11 +30,11 @@ internal sealed record JoinAnswer
         var writer = new WireWriter(output);
         writer.Bytes32(ClusterFile.Span);
         writer.UInt16((ushort)Size);
-        writer.List(Arrived, static (ref WireWriter element, WaitingNode neighbour) =>
+        writer.List(Arrived, static (ref WireWriter element, WaitingNode node) =>
         {
-            element.UInt64(neighbour.Incarnation);
-            element.String(neighbour.Name);
-            element.String(neighbour.Address);
+            element.UInt64(node.Incarnation);
+            element.String(node.Name);
+            element.String(node.Address);
         });
         writer.String(BlockedReason);
         writer.Complete();

@@ -4,9 +4,9 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Daemon.Peers;
 
 /// <summary>
-/// A new node asks to get into a cluster, and says who it is. It repeats that until it has the cluster file.
+/// The request of a new node to join a cluster. The node repeats it until it receives the cluster file.
 /// <code>
-/// bytes proof, u64 incarnation, string name, string zone, string address, u16 count and u64 incarnations reached, string obstacle
+/// bytes proof, u64 incarnation, string name, string zone, string address, u16 count and u64 incarnations reached, string blocked reason
 /// </code>
 /// </summary>
 internal sealed record JoinApplication
@@ -20,13 +20,13 @@ internal sealed record JoinApplication
 
     public string Zone { get; init; } = "";
 
-    /// <summary>"host:port" at which the others will reach it.</summary>
+    /// <summary>The "host:port" at which the other nodes will reach the new node.</summary>
     public required string Address { get; init; }
 
-    /// <summary>Those of <see cref="JoinAnswer.Arrived"/> that it has reached at their addresses.</summary>
+    /// <summary>The nodes of <see cref="JoinAnswer.Arrived"/> that the new node has reached at their addresses.</summary>
     public IReadOnlyList<ulong> Reached { get; init; } = [];
 
-    /// <summary>Why it does not reach another one, for people. Empty: no reason is known.</summary>
+    /// <summary>Why the new node does not reach another one, as text for the operator. Empty if no reason is known.</summary>
     public string BlockedReason { get; init; } = "";
 
     public void Encode(IBufferWriter<byte> output)

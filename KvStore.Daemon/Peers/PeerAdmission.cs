@@ -10,30 +10,31 @@ using Microsoft.Extensions.Logging;
 
 namespace KvStore.Daemon.Peers;
 
-/// <summary>Which start of a peer greets.</summary>
-/// <param name="Boot">Its boot number.</param>
-/// <param name="Recovered">The last LSN that it found in its log.</param>
-/// <param name="FeatureLevel">The highest that its program has.</param>
-/// <param name="IsAtItsAddress">This node has called it, by the address that the cluster knows.</param>
+/// <summary>The start of a peer that is in a handshake with this node.</summary>
+/// <param name="Boot">The boot number of the start.</param>
+/// <param name="Recovered">The last LSN that the start found in its WAL.</param>
+/// <param name="FeatureLevel">The highest feature level that the peer's release supports.</param>
+/// <param name="IsAtItsAddress">Whether this node has dialled the peer at its address in the topology.</param>
 internal readonly record struct PeerStart(ClusterMember Member, ulong Boot, Lsn Recovered, byte FeatureLevel, bool IsAtItsAddress);
 
-/// <summary>Decides which starts of the other members this node talks to, and tells the others why it does not.</summary>
-/// <param name="cluster">As this node knows it now.</param>
+/// <summary>Decides which starts of other members this node accepts, and sends a refused peer the reason.</summary>
+/// <param name="cluster">Returns the current cluster file.</param>
 internal sealed class PeerAdmission(IPeerListener node, NodeIdentity identity, Func<ClusterFile> cluster, PeerTimeouts timeouts, ILogger log)
 {
-    private string _told = "";
+    private string _lastLogged = "";
 
-    /// <summary>Why a node cannot be a member as long as it runs that release.</summary>
+    /// <summary>The refusal for a node whose release is too old for the cluster.</summary>
     public static string TooOld(string name, FeatureLevel needed) =>
         $"{name} runs an older release than this cluster allows: install kvd {needed.Release} or newer there";
 
-    /// <summary>For a peer that has proved that it knows the cluster's secret. False: it was refused, and the connection is closed.</summary>
+    /// <summary>Admits an authenticated peer. Returns false after refusing the peer and closing its connection.</summary>
     public async Task<bool> TryAdmitAsync(FrameConnection connection, PeerStart start, CancellationToken stop)
     {
         if (await RefusalOfAsync(start, stop) is not var (reason, message)) return true;
 
-        // It calls again and again, on each lane.
-        if (Interlocked.Exchange(ref _told, message) != message) log.LogWarning("refused a connection from {Remote}: {Reason}", connection.RemoteName, message);
+        // A refused peer keeps redialling on each lane, so the reason is logged once.
+        if (Interlocked.Exchange(ref _lastLogged, message) != message)
+            log.LogWarning("refused a connection from {Remote}: {Reason}", connection.RemoteName, message);
         ServerReplies.SendError(connection, 0, reason, message);
         await connection.CloseAfterSendingAsync();
         return false;
@@ -42,12 +43,12 @@ internal sealed class PeerAdmission(IPeerListener node, NodeIdentity identity, F
     private async Task<(KvError Reason, string Message)?> RefusalOfAsync(PeerStart start, CancellationToken stop)
     {
         if (start.FeatureLevel < cluster().Topology.Level.Number) return (KvError.UnsupportedVersion, TooOld(start.Member.Name, cluster().Topology.Level));
-        if (!start.IsAtItsAddress && !node.HasMet(start.Member.Id, start.Boot) && await DoubtAboutAsync(start, stop) is { } doubt) return doubt;
-        return node.RefusalOf(start.Member.Id, start.Boot, start.Recovered) is { } forgot ? (KvError.Forgot, forgot) : null;
+        if (!start.IsAtItsAddress && !node.HasMet(start.Member.Id, start.Boot) && await CheckAddressAsync(start, stop) is { } refusal) return refusal;
+        return node.RefusalOf(start.Member.Id, start.Boot, start.Recovered) is { } lost ? (KvError.Forgot, lost) : null;
     }
 
-    /// <summary>A copy of a directory knows all that the original knows. What tells them apart is where they run.</summary>
-    private async Task<(KvError Reason, string Message)?> DoubtAboutAsync(PeerStart start, CancellationToken stop)
+    /// <summary>A cloned directory has all the secrets of the original. Only the address tells the two apart.</summary>
+    private async Task<(KvError Reason, string Message)?> CheckAddressAsync(PeerStart start, CancellationToken stop)
     {
         var member = start.Member;
         try
@@ -55,11 +56,11 @@ internal sealed class PeerAdmission(IPeerListener node, NodeIdentity identity, F
             var there = await MemberClient.OverSockets(timeouts).BootAtAsync(member.Address, member.Incarnation, cluster(), identity, stop);
             if (there is not null) return there == start.Boot ? null : (KvError.Copy, DuplicateNodeCheck.Explain(member));
             return (KvError.Unavailable,
-                $"{member.Name} has to wait: it does not answer at {member.Address}, by which the cluster knows it, so it may be a copy");
+                $"{member.Name} is not admitted yet: it does not answer at its address {member.Address}, so it may run on a cloned directory");
         }
         catch (KvException shortage)
         {
-            return (KvError.Unavailable, $"{member.Name} has to wait: {shortage.Message}");
+            return (KvError.Unavailable, $"{member.Name} is not admitted yet: {shortage.Message}");
         }
     }
 }

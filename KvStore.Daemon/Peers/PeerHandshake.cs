@@ -14,14 +14,14 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Daemon.Peers;
 
 /// <summary>
-/// How two members meet: each says who it is, and proves that it knows the cluster's secret. Which starts of a member are let in is the next question
-/// (<see cref="PeerAdmission"/>).
+/// The handshake between two members. Each side states its identity, and proves that it knows the cluster's secret. <see cref="PeerAdmission"/> then decides
+/// whether this start of the peer is accepted.
 /// </summary>
 /// <param name="self">This node.</param>
-/// <param name="identity">Of its data directory.</param>
+/// <param name="identity">The identity of this node's data directory.</param>
 /// <param name="recovered">The last record that this start found in its log.</param>
-/// <param name="loops">Serve the connections that this node makes.</param>
-/// <param name="log">For the operator.</param>
+/// <param name="loops">The event loops that serve outgoing connections.</param>
+/// <param name="log">Receives refusals.</param>
 internal sealed class PeerHandshake(NodeId self, NodeIdentity identity, Lsn recovered, EventLoops loops, PeerTimeouts timeouts, ILogger log)
 {
     /// <summary>The accepting half. Returns null after sending the reason if the Hello is not from another member of the cluster.</summary>
@@ -31,7 +31,7 @@ internal sealed class PeerHandshake(NodeId self, NodeIdentity identity, Lsn reco
         var isRemoved = hello.ClusterId == cluster.Topology.ClusterId && member is null && hello.Node < cluster.Topology.NextNodeId.Value;
         if (!cluster.Takes(connection.Key))
         {
-            ServerReplies.SendError(connection, 0, KvError.Unauthorized, "members of this cluster encrypt what they say, with its newest key");
+            ServerReplies.SendError(connection, 0, KvError.Unauthorized, "members of this cluster must use TLS with its newest key");
             return null;
         }
 
@@ -59,13 +59,15 @@ internal sealed class PeerHandshake(NodeId self, NodeIdentity identity, Lsn reco
             RecoveredLsn = recovered.Value,
         }.Encode(body);
         connection.TrySend(FrameType.HelloAck, 0, body.Written);
-        return new PendingPeer((PeerLane)hello.Lane, PeerProof.OfDialer(secret, hello.AuthNonce.Span, nonce), new PeerStart(member!, hello.BootId, new Lsn(hello.RecoveredLsn), hello.FeatureLevel, IsAtItsAddress: false));
+        return new PendingPeer((PeerLane)hello.Lane, PeerProof.OfDialer(secret, hello.AuthNonce.Span, nonce),
+            new PeerStart(member!, hello.BootId, new Lsn(hello.RecoveredLsn), hello.FeatureLevel, IsAtItsAddress: false));
     }
 
     /// <summary>The dialling half. The caller owns the connection.</summary>
-    /// <param name="lane">Null: only asks whether the member would let this node in.</param>
+    /// <param name="lane">Null only checks whether the member would accept this node.</param>
     /// <exception cref="KvPeerException">Another node answers there.</exception>
-    public async Task<(FrameConnection Connection, PeerStart Start)> DialAsync(ClusterMember member, PeerLane? lane, ClusterFile cluster, CancellationToken ended)
+    public async Task<(FrameConnection Connection, PeerStart Start)> DialAsync(ClusterMember member, PeerLane? lane, ClusterFile cluster,
+        CancellationToken ended)
     {
         var nonce = PeerProof.NewNonce();
         var hello = new Hello
@@ -92,7 +94,8 @@ internal sealed class PeerHandshake(NodeId self, NodeIdentity identity, Lsn reco
             throw;
         }
 
-        if (lane is not null) connection.TrySend((FrameType)PeerFrame.Proof, 0, PeerProof.OfDialer(cluster.ProofSecret(connection.Key), nonce, ack.AuthNonce.Span));
+        if (lane is not null)
+            connection.TrySend((FrameType)PeerFrame.Proof, 0, PeerProof.OfDialer(cluster.ProofSecret(connection.Key), nonce, ack.AuthNonce.Span));
         return (connection, new PeerStart(member, ack.BootId, new Lsn(ack.RecoveredLsn), ack.FeatureLevel, IsAtItsAddress: true));
     }
 
@@ -115,20 +118,22 @@ internal sealed class PeerHandshake(NodeId self, NodeIdentity identity, Lsn reco
         hello.ClusterId != cluster.Topology.ClusterId ? $"this node belongs to cluster {cluster.Topology.ClusterId:x32}, not {hello.ClusterId:x32}"
         : member is null || member.Id == self ? $"no other member of this cluster has the number {hello.Node}"
         : member.Incarnation != hello.Incarnation ? $"{member.Name} is known with data directory {member.Incarnation:x16}, this one is {hello.Incarnation:x16}"
-        : hello.Lane == 0 || hello.AuthNonce.Length != PeerProof.NonceBytes ? "not a peer's Hello"
+        : hello.Lane == 0 || hello.AuthNonce.Length != PeerProof.NonceBytes ? "the Hello is not a valid peer handshake"
         : null;
 
     private static void Check(HelloAck ack, ClusterMember member, ClusterFile cluster, byte[] proof)
     {
         if (ack.Node != member.Id.Value || ack.ClusterId != cluster.Topology.ClusterId || ack.Incarnation != member.Incarnation)
-            throw new KvPeerException($"another node than {member.Name} answers there: its data directory is {ack.Incarnation:x16} of cluster {ack.ClusterId:x32}, and that of {member.Name} is {member.Incarnation:x16}");
+            throw new KvPeerException(
+                $"a node other than {member.Name} answers there: its data directory is {ack.Incarnation:x16} of cluster {ack.ClusterId:x32}, "
+                + $"and that of {member.Name} is {member.Incarnation:x16}");
         if (!PeerProof.Matches(proof, ack.AuthProof.Span))
-            throw new KvPeerException("it does not know the cluster's secret");
+            throw new KvPeerException("peer authentication failed: it does not know the cluster's secret");
     }
 }
 
 /// <summary>A peer whose Hello was answered and whose proof is due.</summary>
 internal sealed record PendingPeer(PeerLane Lane, byte[] ExpectedProof, PeerStart Start);
 
-/// <summary>A peer refused this node, or is not the one it should be.</summary>
+/// <summary>A peer refused this node, or is not the expected member.</summary>
 internal sealed class KvPeerException(string message) : Exception(message);

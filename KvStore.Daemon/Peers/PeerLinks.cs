@@ -14,33 +14,34 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Daemon.Peers;
 
 /// <summary>
-/// The connections between this node and the other members: one per lane and peer, dialled by the node with the smaller id, used both ways.
-/// A broken one is dialled again with back-off; frames are never resent.
+/// The connections between this node and the other members. Each peer has one per lane, dialled by the node with the smaller id and used in both directions. A
+/// broken connection is redialled with backoff. Frames are never resent.
 /// </summary>
 /// <param name="self">This node.</param>
-/// <param name="identity">Of its data directory.</param>
-/// <param name="first">The cluster as it is at the start; see <see cref="Adopt"/>.</param>
-/// <param name="loops">Serve the connections.</param>
-/// <param name="log">For the operator.</param>
-/// <param name="silenceMs">A peer that sends no heartbeat for this long is not there any more, whatever TCP believes: its connections are closed.</param>
-internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile first, EventLoops loops, ILogger log, int silenceMs, PeerTimeouts timeouts = default)
+/// <param name="identity">The identity of this node's data directory.</param>
+/// <param name="first">The cluster file at the start. <see cref="Adopt"/> replaces it.</param>
+/// <param name="loops">The event loops that serve the connections.</param>
+/// <param name="log">Receives connection failures.</param>
+/// <param name="silenceMs">The connections of a peer are closed when it sends no heartbeat for this long, even if TCP reports no error.</param>
+internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile first, EventLoops loops, ILogger log, int silenceMs,
+    PeerTimeouts timeouts = default)
     : IPeerTransport, IDisposable
 {
     private static readonly PeerLane[] s_lanes = Enum.GetValues<PeerLane>();
-    private static readonly TimeSpan WatchEvery = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan AskEvery = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(10);
 
-    /// <summary>The first question comes soon: clients ask a removed node in vain until it stops.</summary>
-    private static readonly TimeSpan FirstAskAfter = TimeSpan.FromSeconds(1);
+    /// <summary>The first probe comes soon, because a removed node fails its clients' requests until it stops.</summary>
+    private static readonly TimeSpan FirstProbeDelay = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan FirstBackOff = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan LongestBackOff = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan GoodbyeTimeout = TimeSpan.FromSeconds(1);
 
-    /// <summary>A removed member stops by itself. Until then it needs answers for its clients.</summary>
-    private static readonly TimeSpan FarewellTimeout = TimeSpan.FromSeconds(5);
+    /// <summary>A removed member stops by itself. Until then it needs replies for its clients.</summary>
+    private static readonly TimeSpan RemovedPeerTimeout = TimeSpan.FromSeconds(5);
 
-    // Replaced as a whole.
+    // The dictionary is never changed, only replaced.
     private volatile Dictionary<NodeId, PeerLink> _links = [];
     private volatile ClusterFile _cluster = first;
     private readonly Lock _gate = new();
@@ -48,7 +49,7 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
     private IPeerListener? _node;
     private PeerHandshake? _handshake;
     private PeerAdmission? _admission;
-    private Timer? _watch;
+    private Timer? _checkTimer;
     private bool _isStarted;
 
     public bool TrySend(NodeId to, PeerLane lane, PeerFrame type, ulong requestId, ReadOnlySpan<byte> body)
@@ -58,10 +59,11 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
 
     public long WaitingBytes(NodeId to, PeerLane lane) => _links.TryGetValue(to, out var link) && link[lane] is { } connection ? connection.PendingBytes : 0;
 
-    /// <summary>Says whom the frames are for. From then on, peers may connect.</summary>
+    /// <summary>Sets the receiver of incoming frames. Peers may connect from then on.</summary>
     public void Attach(IPeerListener node)
     {
-        (_node, _handshake, _admission) = (node, new PeerHandshake(self, identity, node.Recovered, loops, timeouts, log), new PeerAdmission(node, identity, () => _cluster, timeouts, log));
+        (_node, _handshake, _admission) =
+            (node, new PeerHandshake(self, identity, node.Recovered, loops, timeouts, log), new PeerAdmission(node, identity, () => _cluster, timeouts, log));
         _links = _cluster.Topology.Members.Where(member => member.Id != self).ToDictionary(member => member.Id, member => new PeerLink(member, _stop.Token));
     }
 
@@ -70,11 +72,11 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
     {
         lock (_gate) _isStarted = true;
         Dial(_links.Values);
-        _watch = new Timer(_ => Watch(), null, WatchEvery, WatchEvery);
-        _ = AskWhyNobodyCallsAsync();
+        _checkTimer = new Timer(_ => CheckLinks(), null, CheckInterval, CheckInterval);
+        _ = ProbeSilentPeersAsync();
     }
 
-    /// <summary>Goes on with a newer cluster file: members that came are let in and dialled, as are those that moved; those that went are cut off a little later.</summary>
+    /// <summary>Applies a newer cluster file. New members and those with a new address are dialled. Removed members are disconnected a little later.</summary>
     public void Adopt(ClusterFile newer)
     {
         List<PeerLink> moved, begun;
@@ -83,7 +85,8 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
             _cluster = newer;
             var older = _links;
             var links = newer.Topology.Members.Where(member => member.Id != self).ToDictionary(
-                member => member.Id, member => older.TryGetValue(member.Id, out var link) && IsStillAt(link, member) ? link : new PeerLink(member, _stop.Token));
+                member => member.Id, member =>
+                    older.TryGetValue(member.Id, out var link) && IsStillAt(link, member) ? link : new PeerLink(member, _stop.Token));
             begun = _isStarted ? [.. links.Values.Except(older.Values)] : [];
             foreach (var left in older.Values.Where(link => newer.Topology.Find(link.Member.Id) is null))
             {
@@ -95,10 +98,10 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
             moved = [.. older.Values.Except(links.Values)];
         }
 
-        CutOff(moved);
+        Disconnect(moved);
         Dial(begun);
 
-        // What the cluster encrypts now, or with another key, is said on a new connection.
+        // Connections are reopened when the cluster has become secured, or has changed its key.
         foreach (var connection in _links.Values.SelectMany(link => link.Connections))
             if (!newer.Takes(connection.Key)) _ = connection.CloseAfterSendingAsync();
     }
@@ -142,7 +145,7 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
         }
     }
 
-    /// <summary>Tells the peers that what they forwarded and has no answer has no effect. They close the connection; it waits for that, a second at most.</summary>
+    /// <summary>Tells the peers that their unanswered forwarded requests have no effect. Waits up to a second until the peers close the connections.</summary>
     public void SayGoodbye()
     {
         _stop.Cancel();
@@ -154,7 +157,7 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
     public void Dispose()
     {
         _stop.Cancel();
-        _watch?.Dispose();
+        _checkTimer?.Dispose();
         foreach (var connection in _links.Values.SelectMany(link => link.Connections)) connection.Dispose();
         _stop.Dispose();
     }
@@ -167,10 +170,10 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
 
     private bool IsDialled(ClusterMember member) => member.Id.CompareTo(self) > 0;
 
-    /// <summary>Where it is only matters to who dials it.</summary>
+    /// <summary>A peer's address matters only to the node that dials it.</summary>
     private bool IsStillAt(PeerLink link, ClusterMember member) => link.Member.Address == member.Address || !IsDialled(member);
 
-    /// <summary>False if the peer was removed meanwhile, or the key of the connection has ended.</summary>
+    /// <summary>Returns false if the peer was removed meanwhile, or the connection uses a retired key.</summary>
     private bool TryPut(FrameConnection connection, NodeId peer, PeerLane lane)
     {
         FrameConnection? old;
@@ -187,24 +190,26 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
         return true;
     }
 
-    private void Watch()
+    private void CheckLinks()
     {
         CloseDeadLinks();
         foreach (var link in _links.Values)
         {
             var problem = DnsCache.Shared.ProblemOf(link.Member.Address);
-            if (problem.Length > 0 && problem != link.DnsProblem) log.LogWarning("new connections to {Peer} are delayed or fail, because {Problem}", link.Member.Name, problem);
+            if (problem.Length > 0 && problem != link.DnsProblem)
+                log.LogWarning("new connections to {Peer} are delayed or fail, because {Problem}", link.Member.Name, problem);
             link.DnsProblem = problem;
         }
     }
 
     /// <summary>
-    /// TCP holds on to a connection whose other end vanished for many minutes, and after a network fault it waits about as long again as the
-    /// fault lasted before it sends. Heartbeats flow on the control lane all the time, so silence there tells; a new connection works at once.
+    /// Closes connections that TCP has not given up yet. TCP keeps a connection to a vanished host for many minutes. After a network fault, it waits about as
+    /// long as the fault lasted before it retransmits. Heartbeats flow on the control lane all the time, so silence there shows the failure, and a new
+    /// connection works at once.
     /// </summary>
     private void CloseDeadLinks()
     {
-        CutOff(TakeLeft());
+        Disconnect(TakeLeft());
         foreach (var link in _links.Values)
         {
             var control = link[PeerLane.Control];
@@ -214,19 +219,20 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
         }
     }
 
-    /// <summary>Those that went long enough ago, or have closed their connections.</summary>
+    /// <summary>Takes the links of removed members that have timed out or closed their connections.</summary>
     private List<PeerLink> TakeLeft()
     {
         lock (_gate)
         {
-            var left = _links.Values.Where(link => link.LeftAtMs is { } atMs && (!link.Connections.Any() || Environment.TickCount64 - atMs > FarewellTimeout.TotalMilliseconds)).ToList();
+            var left = _links.Values.Where(link => link.LeftAtMs is { } atMs
+                && (!link.Connections.Any() || Environment.TickCount64 - atMs > RemovedPeerTimeout.TotalMilliseconds)).ToList();
             if (left.Count > 0) _links = _links.Values.Except(left).ToDictionary(link => link.Member.Id);
             return left;
         }
     }
 
-    /// <summary>They are no longer among the links.</summary>
-    private void CutOff(List<PeerLink> links)
+    /// <summary>Closes links that were taken out of the table.</summary>
+    private void Disconnect(List<PeerLink> links)
     {
         foreach (var link in links)
         {
@@ -251,15 +257,16 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
         _node!.OnPeerLane(peer, lane, false);
     }
 
-    /// <summary>Nobody calls a node that was removed while it was away. So it asks those that should call it, and do not.</summary>
-    private async Task AskWhyNobodyCallsAsync()
+    /// <summary>No peer dials a node that was removed while it was down. So the node probes the peers that should have dialled it.</summary>
+    private async Task ProbeSilentPeersAsync()
     {
         try
         {
-            for (var pause = FirstAskAfter; ; pause = AskEvery)
+            for (var pause = FirstProbeDelay; ; pause = ProbeInterval)
             {
                 await Task.Delay(pause, _stop.Token);
-                await Task.WhenAll(_links.Values.Where(link => !IsDialled(link.Member) && link[PeerLane.Control] is null).Select(link => TryDialAsync(link, lane: null)));
+                await Task.WhenAll(_links.Values.Where(link => !IsDialled(link.Member) && link[PeerLane.Control] is null)
+                    .Select(link => TryDialAsync(link, lane: null)));
             }
         }
         catch (Exception e) when (e is OperationCanceledException or ObjectDisposedException)
@@ -268,8 +275,8 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
         }
     }
 
-    /// <summary>Returns when the connection has ended, or there was none, with the reason.</summary>
-    /// <param name="lane">Null: only asks whether the peer would let this node in.</param>
+    /// <summary>Runs a connection until it ends or fails to open, and returns the reason.</summary>
+    /// <param name="lane">Null only checks whether the peer would accept this node.</param>
     private async Task<Exception?> TryDialAsync(PeerLink link, PeerLane? lane)
     {
         try
@@ -293,14 +300,16 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
         {
             var (started, cluster) = (Environment.TickCount64, _cluster);
 
-            // Whatever ended the connection, the link is tried again; an end that is not an ordinary one is said once.
+            // The link is redialled after any failure. An unusual failure is logged once.
             var end = await TryDialAsync(link, lane);
             if (end is not null && !IsOrdinary(end) && end.Message != lastReason)
                 log.LogWarning("the connection to {Peer} at {Address} ended: {Reason}", member.Name, member.Address, end.Message);
             lastReason = end?.Message;
 
-            // A connection that lasted is dialled again at once, and so is one that may have ended because the cluster has another key. All others a little later each time.
-            backOff = Environment.TickCount64 - started > 5_000 || _cluster != cluster ? FirstBackOff : TimeSpan.FromTicks(Math.Min(backOff.Ticks * 2, LongestBackOff.Ticks));
+            // The backoff starts again after a long-lived connection, and after a change of the cluster file, which may have brought a new key.
+            backOff = Environment.TickCount64 - started > 5_000 || _cluster != cluster
+                ? FirstBackOff
+                : TimeSpan.FromTicks(Math.Min(backOff.Ticks * 2, LongestBackOff.Ticks));
             try
             {
                 await Task.Delay(backOff, link.Ended);
@@ -312,7 +321,7 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
         }
     }
 
-    /// <summary>A node that cannot be reached, is starting, or is no member yet, will be there in a moment: nothing to report.</summary>
+    /// <summary>Failures that are expected while a peer is down, starting or joining are not logged.</summary>
     private static bool IsOrdinary(Exception end) => end is SocketException or IOException or InvalidOperationException or OperationCanceledException
         or KvException { Code: KvError.Unreachable or KvError.Cancelled or KvError.NotInitialized or KvError.Starting };
 

@@ -61,7 +61,7 @@ internal sealed class FailureTests
 
             // n1 dials the others. They dial n3, at the address of the original.
             if (name == "n1")
-                KvdCluster.Within(10, () => cluster["n2"].Log, log => log.Contains("n1 has to wait: it does not answer at", StringComparison.Ordinal));
+                KvdCluster.Within(10, () => cluster["n2"].Log, log => log.Contains("n1 is not admitted yet: it does not answer at", StringComparison.Ordinal));
             KvdCluster.Within(10, () => Kvctl.Run(cluster["n2"].Endpoint, "cluster", "status").Out,
                 status => status.Contains($"{name} is down", StringComparison.Ordinal));
         }

@@ -45,7 +45,7 @@ internal sealed class MovedNodeTests
         node.Start("--advertise", wrong);
         KvdCluster.Within(30, () => Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status", "--json"),
             status => status.ExitCode == 10 && status.Out.Contains($"does not reach it at {wrong}", StringComparison.Ordinal));
-        node.Log.ShouldContain($"does not take the new address {wrong} of n2 yet");
+        node.Log.ShouldContain($"does not accept the new address {wrong} of n2 yet");
         node.Stop();
         node.Start();
         KvdCluster.Within(30, () => Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status"), status => status.ExitCode == 0);

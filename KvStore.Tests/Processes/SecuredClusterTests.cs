@@ -123,8 +123,8 @@ public sealed class SecuredClusterTests
         Create("twice", "--prefix", "a/");
         string[] changes =
         [
-            "the token twice was created: it allows to see the cluster status", "the token twice has a second line",
-            "the older line of the token twice has ended",
+            "the token twice was created: it allows to see the cluster status", "the token twice has a second connection string",
+            "the older connection string of the token twice was revoked",
             "the token twice was revoked", "the token twice was created: it allows to read and write keys that begin with a/",
         ];
         KvdCluster.Within(10, () => _cluster.Nodes[0].Log,

@@ -18,20 +18,20 @@ namespace KvStore.Daemon.Membership.Lifecycle;
 /// </summary>
 internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files, KvdConfig config, ILogger log) : IDisposable
 {
-    private static readonly TimeSpan s_every = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan s_whileAlone = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan s_intervalWhileAlone = TimeSpan.FromSeconds(1);
 
-    /// <summary>Until then, the original of a copied directory may still start.</summary>
+    /// <summary>The wait before a node announces a new address. Until then, the original of a cloned directory may still start.</summary>
     private static readonly TimeSpan s_timeout = TimeSpan.FromMinutes(1);
 
-    /// <summary>This directory is the original, so no other process can start as this member.</summary>
+    /// <summary>The wait if this directory is known to be the original.</summary>
     private static readonly TimeSpan s_timeoutOfOriginal = TimeSpan.FromSeconds(3);
 
     private readonly MemberClient _members = MemberClient.OverSockets(new PeerTimeouts(config.TimeoutMs));
     private readonly CancellationTokenSource _stop = new();
     private long? _missingSince;
 
-    /// <summary>When this node was last found, only another member reached its address.</summary>
+    /// <summary>Whether only another member reached this node's address at the last successful probe.</summary>
     private bool _isBehindNat;
 
     /// <summary>Probes until the monitor is disposed.</summary>
@@ -39,20 +39,21 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
     public async Task WatchAsync(Action<Exception> fatal)
     {
         var stop = _stop.Token;
-        for (long? lookedAt = null; !stop.IsCancellationRequested; await Task.Delay(s_whileAlone, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing))
+        for (long? probedAt = null; !stop.IsCancellationRequested; await Task.Delay(s_intervalWhileAlone, stop)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing))
         {
             var isAlone = _missingSince is not null || lifecycle.Node is { ReachesMajority: false };
-            if (!isAlone && lookedAt is { } last && Stopwatch.GetElapsedTime(last) < s_every) continue;
+            if (!isAlone && probedAt is { } last && Stopwatch.GetElapsedTime(last) < s_interval) continue;
             if (lifecycle.Cluster is not { } cluster || cluster.Topology.Find(lifecycle.Self) is not { } self) continue;
             try
             {
                 if (isAlone) await RequireNoSuccessorAsync(cluster, self, stop);
-                await LookAsync(cluster, self, stop);
-                lookedAt = Stopwatch.GetTimestamp();
+                await ProbeAsync(cluster, self, stop);
+                probedAt = Stopwatch.GetTimestamp();
             }
-            catch (ClonedDirectoryException copy) when (!stop.IsCancellationRequested)
+            catch (ClonedDirectoryException clone) when (!stop.IsCancellationRequested)
             {
-                fatal(copy);
+                fatal(clone);
                 return;
             }
             catch (Exception e)
@@ -66,7 +67,7 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
 
     public void Dispose() => _stop.Cancel();
 
-    private async Task LookAsync(ClusterFile cluster, ClusterMember self, CancellationToken stop)
+    private async Task ProbeAsync(ClusterFile cluster, ClusterMember self, CancellationToken stop)
     {
         var probe = await AddressProbe.RunAsync(self, cluster, lifecycle.Identity, _members, stop);
         if (probe.Boot is { } boot)
@@ -75,7 +76,7 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
             OriginalMark.Put(files, config.DataDirectory);
             (_missingSince, _isBehindNat) = (null, probe.IsIndirect);
             if (config.IsAdvertiseGiven && $"{config.Advertise}" != self.Address)
-                await TellAsync(cluster.Topology.Members.Where(member => member.Id != self.Id), cluster, self, stop);
+                await AnnounceAsync(cluster.Topology.Members.Where(member => member.Id != self.Id), cluster, self, stop);
             else lifecycle.Node?.ReportAddressBlockedReason("");
             return;
         }
@@ -85,15 +86,15 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
         if (isAlone && _isBehindNat) return;
         _missingSince ??= Stopwatch.GetTimestamp();
         if (isAlone) lifecycle.Node?.ReportAddressBlockedReason($"this host does not reach {self.Address}, and no other member answers");
-        else if (Stopwatch.GetElapsedTime(_missingSince.Value) >= TimeoutAt(self.Address)) await TellAsync(probe.Unreaching, cluster, self, stop);
+        else if (Stopwatch.GetElapsedTime(_missingSince.Value) >= TimeoutAt(self.Address)) await AnnounceAsync(probe.Unreaching, cluster, self, stop);
         else lifecycle.Node?.ReportAddressBlockedReason("");
     }
 
     /// <summary>
-    /// While this process was stopped, or its host was off the network, a process on a cloned directory may have announced a new address. The
-    /// other members no longer dial this one then, so it asks them.
+    /// While this process was paused, or its host was off the network, a process on a clone of its directory may have announced a new address. The other
+    /// members then no longer dial this one, so it asks them.
     /// </summary>
-    /// <exception cref="ClonedDirectoryException">That is so.</exception>
+    /// <exception cref="ClonedDirectoryException">A clone has taken over.</exception>
     private async Task RequireNoSuccessorAsync(ClusterFile cluster, ClusterMember self, CancellationToken stop)
     {
         foreach (var other in cluster.Topology.Members.Where(member => member.Id != self.Id))
@@ -110,17 +111,17 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
             }
             catch (KvException) when (!stop.IsCancellationRequested)
             {
-                // The next one may answer.
+                // The next member may answer.
             }
         }
     }
 
-    /// <summary>A name may lead to the new address in a moment, or the name service may be down.</summary>
+    /// <summary>A host name gets the long timeout, because DNS may be down, or may soon return the new address.</summary>
     private TimeSpan TimeoutAt(string address) =>
         HostPort.TryParse(address, out var known) && IPAddress.TryParse(known.Host, out _) && OriginalMark.IsIn(files, config.DataDirectory)
             ? s_timeoutOfOriginal : s_timeout;
 
-    private async Task TellAsync(IEnumerable<ClusterMember> others, ClusterFile cluster, ClusterMember self, CancellationToken stop)
+    private async Task AnnounceAsync(IEnumerable<ClusterMember> others, ClusterFile cluster, ClusterMember self, CancellationToken stop)
     {
         var blockedReason = "";
         foreach (var other in others)
@@ -139,7 +140,7 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
             catch (KvException refusal) when (!stop.IsCancellationRequested)
             {
                 blockedReason = refusal.Message;
-                log.LogWarning("{Other} does not take the new address {Address} of {Name} yet: {Reason}", other.Name, address, self.Name, refusal.Message);
+                log.LogWarning("{Other} does not accept the new address {Address} of {Name} yet: {Reason}", other.Name, address, self.Name, refusal.Message);
             }
         }
 

@@ -269,7 +269,7 @@ internal sealed class NodeLifecycle : IDisposable
 
             // The state changes first. Otherwise a request in between would be told that the node is starting.
             Quarantine(
-                LifecycleState.Superseded, $"it went on alone after a 'kvctl cluster recover', but {others} were alive, and go on without it. {WhatToDo}");
+                LifecycleState.Superseded, $"it continued alone after a 'kvctl cluster recover', but {others} were alive, and continue without it. {WhatToDo}");
             _ = _runner.TryDetach();
         }
 
@@ -413,7 +413,7 @@ internal sealed class NodeLifecycle : IDisposable
             else if (Math.Max(version, Cluster!.Topology.Version) <= TopologyReply.VersionsPerRescue) _platform.Fatal(removed);
             else
             {
-                const string reason = "the cluster goes on without it, and may lack writes that are here, because there was a 'kvctl cluster recover'";
+                const string reason = "the cluster continues without it, and may lack writes that are here, because there was a 'kvctl cluster recover'";
                 Quarantine(LifecycleState.Superseded, $"{reason}. {WhatToDo}");
             }
         }

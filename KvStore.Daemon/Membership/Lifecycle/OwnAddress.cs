@@ -9,14 +9,14 @@ namespace KvStore.Daemon.Membership.Lifecycle;
 /// <summary>Finds the address at which the other nodes and the clients reach this node.</summary>
 internal static class OwnAddress
 {
-    /// <summary>No host has these addresses (RFC 5737, RFC 3849). The route to them is the route out of this network.</summary>
+    /// <summary>No host has these addresses (RFC 5737, RFC 3849), so the route to them is the default route.</summary>
     private static readonly string[] s_outside = ["192.0.2.1", "2001:db8::1"];
 
     private static readonly TimeSpan s_localConnectTimeout = TimeSpan.FromSeconds(1);
 
-    /// <summary>The one that the operator names, else the one in the configuration, else the one that the system uses towards others.</summary>
-    /// <param name="named">HOST or HOST:PORT; empty: none.</param>
-    /// <param name="towards">A host that reaches this node; null: any other.</param>
+    /// <summary>Returns the address that the operator names, else the configured one, else the source address of the route to other hosts.</summary>
+    /// <param name="named">HOST or HOST:PORT. Empty if the operator names none.</param>
+    /// <param name="towards">A host that must reach this node. Null stands for any host.</param>
     /// <returns>Null if <paramref name="named"/> is no address, or if the system has no route by which others could reach the port.</returns>
     public static HostPort? Of(string named, KvdConfig config, string? towards)
     {
@@ -39,8 +39,8 @@ internal static class OwnAddress
     }
 
     /// <summary>
-    /// Why no other node could reach this one at an address, with the remedy. Empty if nothing speaks against it. An address that this host does not have
-    /// may lead here through NAT.
+    /// Explains why no other node could reach this one at an address, with the remedy. Returns an empty string if no problem is known. An address that this
+    /// host does not have may lead here through NAT.
     /// </summary>
     public static async Task<string> FaultOfAsync(HostPort address, KvdConfig config)
     {
@@ -81,7 +81,7 @@ internal static class OwnAddress
         }
     }
 
-    /// <summary>A private network may have no way out.</summary>
+    /// <summary>A private network may have no default route.</summary>
     private static IPAddress? OnlyOne(AddressFamily family)
     {
         var all = NetworkInterface.GetAllNetworkInterfaces()

@@ -3,7 +3,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Membership.Lifecycle;
 
-/// <summary>What has become of the tokens between two topology documents, for the log of each node.</summary>
+/// <summary>Describes how the tokens differ between two versions of the topology, for the log of each node.</summary>
 internal static class TokenChanges
 {
     public static IEnumerable<string> Between(IReadOnlyList<AccessToken> older, IReadOnlyList<AccessToken> newer)
@@ -13,8 +13,8 @@ internal static class TokenChanges
         {
             if (!before.Remove(token.Name, out var old) || !old.Has(token.Hash.Span))
                 yield return $"the token {token.Name} was created: it allows to {TokenText.Rights(token)}";
-            else if (token.IsBeingReplaced && !old.Has(token.NextHash.Span)) yield return $"the token {token.Name} has a second line";
-            else if (old.IsBeingReplaced && !token.Has(old.Hash.Span)) yield return $"the older line of the token {token.Name} has ended";
+            else if (token.IsBeingReplaced && !old.Has(token.NextHash.Span)) yield return $"the token {token.Name} has a second connection string";
+            else if (old.IsBeingReplaced && !token.Has(old.Hash.Span)) yield return $"the older connection string of the token {token.Name} was revoked";
         }
 
         foreach (var name in before.Keys) yield return $"the token {name} was revoked";

@@ -32,7 +32,7 @@ internal sealed class ForcedRecoveryLock(string node) : IDisposable
     public void Dispose() => _free.Dispose();
 
     private KvException Refusal() =>
-        new(KvError.InvalidRequest, $"a 'kvctl cluster recover' is under way on {node}. When it has ended, 'kvctl cluster status' says what is left to do");
+        new(KvError.InvalidRequest, $"a 'kvctl cluster recover' is in progress on {node}. When it has ended, 'kvctl cluster status' says what is left to do");
 
     /// <summary>Releases the lock when it is disposed.</summary>
     public sealed class Holder(SemaphoreSlim free) : IDisposable

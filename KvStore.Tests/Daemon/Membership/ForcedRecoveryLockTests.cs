@@ -14,7 +14,7 @@ public sealed class ForcedRecoveryLockTests
         Task<ForcedRecoveryLock.Holder> order;
         using (turn.Take())
         {
-            Should.Throw<KvException>(turn.Take).Message.ShouldContain("under way on n1");
+            Should.Throw<KvException>(turn.Take).Message.ShouldContain("in progress on n1");
             Should.Throw<KvException>(turn.RequireFree);
             order = turn.WaitAsync();
             order.IsCompleted.ShouldBeFalse();
