@@ -14,11 +14,13 @@ internal sealed class CommonOptions
     public Option<string[]> Stores { get; } = new("--stores") { Description = "which stores, in this order", AllowMultipleArgumentsPerToken = true };
 
     /// <summary>/var/tmp, not /tmp: it is on a disk where /tmp is in memory.</summary>
-    public Option<string> DataParent { get; } = new("--data-dir") { Description = "where to make the data directories", DefaultValueFactory = static _ => "/var/tmp" };
+    public Option<string> DataParent { get; } =
+        new("--data-dir") { Description = "where to make the data directories", DefaultValueFactory = static _ => "/var/tmp" };
 
     private Option<int> FirstPort { get; } = new("--port") { Description = "first of thirty loopback ports to use", DefaultValueFactory = static _ => 17400 };
 
-    public Option<int> Partitions { get; } = new("--partitions") { Description = "partitions of the kvd cluster", DefaultValueFactory = static _ => Topology.PartitionsFor(ServerCluster.Servers) };
+    public Option<int> Partitions { get; } =
+        new("--partitions") { Description = "partitions of the kvd cluster", DefaultValueFactory = static _ => Topology.PartitionsFor(ServerCluster.Servers) };
 
     private Option<string?> Kvd { get; } = new("--kvd") { Description = "the kvd binary, with kvctl beside it (default: $KVD_BINARY, else out/kvd)" };
 

@@ -21,10 +21,12 @@ internal static class ToolScenario
         var rows = new List<ReportRow>
         {
             new("limit: /bin/true, whole process", null, null, await MedianMillisecondsAsync("/bin/true", [], cancellation), "ms", null),
-            FigureRow.Of(cluster, $"{Path.GetFileName(program)} get, whole process", await MedianMillisecondsAsync(program, arguments, cancellation), "ms", Goal.AtMost(20)),
+            FigureRow.Of(cluster, $"{Path.GetFileName(program)} get, whole process", await MedianMillisecondsAsync(program, arguments, cancellation), "ms",
+                Goal.AtMost(20)),
         };
         if (cluster.Name == "kvd")
-            rows.Add(FigureRow.Of(cluster, "kvctl version, whole process", await MedianMillisecondsAsync(program, ["version"], cancellation), "ms", Goal.AtMost(20)));
+            rows.Add(FigureRow.Of(cluster, "kvctl version, whole process", await MedianMillisecondsAsync(program, ["version"], cancellation), "ms",
+                Goal.AtMost(20)));
         return rows;
     }
 

@@ -105,7 +105,10 @@ internal sealed class EngineBenchmark(string dataParent, long records, int value
     private EngineResult Measure(IStore store, string workload, int threads, long operations, Action<int, Core.Primitives.Prng, long> operation)
     {
         var result = EngineLoad.Run(threads, operations, operation);
-        progress.WriteLine($"{store.Name,-8} {workload,-28} {result.OperationsPerSecond,12:N0} ops/s  p50 {result.Latencies.QuantileNs(0.5) / 1000.0:N1} us  p99 {result.Latencies.QuantileNs(0.99) / 1000.0:N1} us  p99.9 {result.Latencies.QuantileNs(0.999) / 1000.0:N0} us  max {result.Latencies.QuantileNs(1) / 1000.0:N0} us");
+        progress.WriteLine(
+            $"{store.Name,-8} {workload,-28} {result.OperationsPerSecond,12:N0} ops/s  p50 {result.Latencies.QuantileNs(0.5) / 1000.0:N1} us  p99 "
+            + $"{result.Latencies.QuantileNs(0.99) / 1000.0:N1} us  p99.9 {result.Latencies.QuantileNs(0.999) / 1000.0:N0} us  max "
+            + $"{result.Latencies.QuantileNs(1) / 1000.0:N0} us");
         Note(workload, store.Name, result.OperationsPerSecond);
         return result;
     }

@@ -15,13 +15,16 @@ internal static class EngineCommand
         var records = new Option<long>("--records") { Description = "records of the data set", DefaultValueFactory = static _ => 2_000_000 };
         var valueBytes = new Option<int>("--value-size") { Description = "bytes of a value", DefaultValueFactory = static _ => 256 };
         var rounds = new Option<int>("--rounds") { Description = "how often each store runs; figures are medians", DefaultValueFactory = static _ => 3 };
-        var endurance = new Option<double>("--endurance") { Description = "instead: write this many GiB of 1 KiB values and see how latency, space and memory hold" };
+        var endurance =
+            new Option<double>("--endurance") { Description = "instead: write this many GiB of 1 KiB values and see how latency, space and memory hold" };
         var zipf = new Option<double>("--zipf") { Description = "with --endurance: skew of the keys (0.99 is YCSB's), 0 for none" };
         parent.Validators.Add(static result =>
         {
-            if (DataDirectory.FileSystemOf(result.GetValueOrDefault<string>()) == "tmpfs") result.AddError("the data directory is in memory (tmpfs): choose another with --data-dir");
+            if (DataDirectory.FileSystemOf(result.GetValueOrDefault<string>()) == "tmpfs")
+                result.AddError("the data directory is in memory (tmpfs): choose another with --data-dir");
         });
-        var command = new Command("engine", "measure log and storage engine beside RocksDB") { quick, json, parent, records, valueBytes, rounds, endurance, zipf };
+        var command =
+            new Command("engine", "measure log and storage engine beside RocksDB") { quick, json, parent, records, valueBytes, rounds, endurance, zipf };
         command.SetAction(arguments =>
         {
             var rows = arguments.GetValue(endurance) is var gibibytes && gibibytes > 0
@@ -38,7 +41,8 @@ internal static class EngineCommand
             var isQuick = arguments.GetValue(quick);
             var count = isQuick ? Math.Min(200_000, arguments.GetValue(records)) : arguments.GetValue(records);
             var benchmark = new EngineBenchmark(
-                arguments.GetValue(parent)!, count, arguments.GetValue(valueBytes), isQuick ? 1 : arguments.GetValue(rounds), isQuick ? 4_000 : 40_000, Console.Error);
+                arguments.GetValue(parent)!, count, arguments.GetValue(valueBytes), isQuick ? 1 : arguments.GetValue(rounds), isQuick ? 4_000 : 40_000,
+                Console.Error);
             return benchmark.Run();
         }
     }

@@ -46,7 +46,9 @@ internal sealed class KvdStore : IStore
     {
         var s = _engine.ReadStatistics();
         var levels = string.Join(' ', s.Levels.Select(level => $"{level.Tables}/{level.Bytes >> 20}M"));
-        return $"memtables {s.MemTableBytes >> 20}M arenas {s.ArenaBytes >> 20}+{s.FreeArenaBytes >> 20}M cache {s.CacheBytes >> 20}M levels {levels} {s.Pressure} heap {GC.GetTotalMemory(false) >> 20}M, longest stall {_longestStallNs / 1000000} ms, wait for log {_longestLogWaitNs / 1000000} ms";
+        return $"memtables {s.MemTableBytes >> 20}M arenas {s.ArenaBytes >> 20}+{s.FreeArenaBytes >> 20}M cache {s.CacheBytes >> 20}M levels {levels} "
+            + $"{s.Pressure} heap {GC.GetTotalMemory(false) >> 20}M, longest stall {_longestStallNs / 1000000} ms, "
+            + $"wait for log {_longestLogWaitNs / 1000000} ms";
     }
 
     /// <summary>What belongs to one partition and the thread that writes it.</summary>
@@ -127,7 +129,8 @@ internal sealed class KvdStore : IStore
         }
 
         var identity = new WalIdentity(1, new NodeId(1), 1);
-        _log = WriteAheadLog.Open(_fs, $"{_directory}/wal", new WalOptions(), identity, new Prng((ulong)Environment.TickCount64), new SystemClock(), _scheduler, _listener, new Replay(this)).Log!;
+        _log = WriteAheadLog.Open(_fs, $"{_directory}/wal", new WalOptions(), identity, new Prng((ulong)Environment.TickCount64), new SystemClock(), _scheduler,
+            _listener, new Replay(this)).Log!;
         foreach (var slot in _slots) _log.SetApplied(slot.Store.Id, slot.Store.Durable.Index);
     }
 
@@ -167,7 +170,7 @@ internal sealed class KvdStore : IStore
 
         public void OnFailed(Exception cause) => Environment.FailFast("the disk failed", cause);
 
-        public void OnCorruption(CorruptionException e, PartitionId? p) => Environment.FailFast("damaged", e);
+        public void OnCorruption(CorruptionException e, PartitionId? p) => Environment.FailFast("corrupt", e);
 
         public void OnSpaceMissing(long missingBytes) => store._log.SetMissingSpace(missingBytes);
 

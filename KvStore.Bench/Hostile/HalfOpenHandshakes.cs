@@ -18,7 +18,7 @@ internal sealed class HalfOpenHandshakes(int connections) : IHostileClient
     {
         IPEndPoint node = IPEndPoint.Parse(cluster.Endpoints[0]);
         byte[] handshake = await HandshakeAsync(node);
-        await Task.WhenAll(Enumerable.Range(0, connections).Select(i => GreetForeverAsync(node, handshake, Silence * i / connections, stop)));
+        await Task.WhenAll(Enumerable.Range(0, connections).Select(i => HandshakeForeverAsync(node, handshake, Silence * i / connections, stop)));
     }
 
     /// <summary>Returns the first bytes of a real TLS handshake, which can be replayed.</summary>
@@ -37,7 +37,7 @@ internal sealed class HalfOpenHandshakes(int connections) : IHostileClient
         return written.ToArray();
     }
 
-    private static async Task GreetForeverAsync(IPEndPoint node, byte[] handshake, TimeSpan firstPause, CancellationToken stop)
+    private static async Task HandshakeForeverAsync(IPEndPoint node, byte[] handshake, TimeSpan firstPause, CancellationToken stop)
     {
         await Task.Delay(firstPause, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         while (!stop.IsCancellationRequested)

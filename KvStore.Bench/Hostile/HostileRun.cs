@@ -57,7 +57,9 @@ internal sealed class HostileRun(KvdCluster cluster, KeySpace keys, TextWriter p
             await hostile;
             await progress.WriteLineAsync($"{client.Name}, round {round + 1}: {Describe(alone[^1])} alone; {Describe(beside[^1])} beside it");
         }
-        double diskMs = client.LargeWritesAhead == 0 ? 0 : client.LargeWritesAhead * DiskProbe.MedianLargeWriteMs(Path.GetDirectoryName(cluster.Processes.First().LogPath)!);
+        double diskMs = client.LargeWritesAhead == 0
+            ? 0
+            : client.LargeWritesAhead * DiskProbe.MedianLargeWriteMs(Path.GetDirectoryName(cluster.Processes.First().LogPath)!);
         var rows = new List<ReportRow>();
         for (int part = 0; part < Mix.Length; part++)
         {
@@ -65,9 +67,11 @@ internal sealed class HostileRun(KvdCluster cluster, KeySpace keys, TextWriter p
             double disturbed = Statistics.Median(beside.Select(results => results[part].P99Us / 1000));
             string less = diskMs > 0 ? FormattableString.Invariant($" (less {diskMs:0} ms for the disk)") : "";
             rows.Add(new(
-                $"{client.Name}: p99 of {Mix[part].Operation}, beside it{less} and alone", Math.Max(0, disturbed - diskMs), null, quiet, "ms", Goal.AtMost(MaxTimesSlower)));
+                $"{client.Name}: p99 of {Mix[part].Operation}, beside it{less} and alone", Math.Max(0, disturbed - diskMs), null, quiet, "ms",
+                Goal.AtMost(MaxTimesSlower)));
         }
-        rows.Add(new($"{client.Name}: failed requests of others", beside.Sum(static results => results.Sum(static result => result.Failures)), null, null, "", Goal.AtMost(0)));
+        rows.Add(new($"{client.Name}: failed requests of others", beside.Sum(static results => results.Sum(static result => result.Failures)), null, null, "",
+            Goal.AtMost(0)));
         rows.Add(new($"{client.Name}: nodes declared down", TimesDown() - downBefore, null, null, "", Goal.AtMost(0)));
         rows.Add(new($"{client.Name}: RSS of the largest node", memory, null, null, "MB", Goal.AtMost(MemoryBudgetMegabytes)));
         return rows;

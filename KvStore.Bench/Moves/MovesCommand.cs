@@ -17,9 +17,13 @@ internal static class MovesCommand
     public static Command Create()
     {
         var common = new CommonOptions();
-        var what = new Argument<string>("WHAT") { Description = "rate: how fast a node gets its data, without a limit. latency: what clients notice, with the default limit" };
+        var what = new Argument<string>("WHAT")
+        {
+            Description = "rate: how fast a node gets its data, without a limit. latency: what clients notice, with the default limit",
+        };
         what.AcceptOnlyFromAmong("rate", "latency");
-        var megabytes = new Option<int?>("--megabytes") { Description = "data that a new node receives (default 3072 for rate, 1024 for latency; with --quick 256)" };
+        var megabytes =
+            new Option<int?>("--megabytes") { Description = "data that a new node receives (default 3072 for rate, 1024 for latency; with --quick 256)" };
         var command = new Command("moves", "measure how data moves to new nodes") { what, megabytes };
         common.AddTo(command, ["kvd"]);
         command.SetAction(async (arguments, cancellation) =>

@@ -19,7 +19,12 @@ internal static class PeersCommand
         var common = new CommonOptions();
         var rounds = new Option<int?>("--rounds") { Description = "alternations of all stores (default 3, with --quick 1)" };
         var seconds = new Option<double?>("--seconds") { Description = "measured time per figure (default 3, with --quick 0.7)" };
-        var clients = new Option<int[]>("--clients") { Description = "closed-loop clients", AllowMultipleArgumentsPerToken = true, DefaultValueFactory = static _ => [1, 16, 64, 256] };
+        var clients = new Option<int[]>("--clients")
+        {
+            Description = "closed-loop clients",
+            AllowMultipleArgumentsPerToken = true,
+            DefaultValueFactory = static _ => [1, 16, 64, 256],
+        };
         var keys = new Option<int>("--keys") { Description = "number of keys", DefaultValueFactory = static _ => 100_000 };
         var valueBytes = new Option<int>("--value-size") { Description = "bytes per value", DefaultValueFactory = static _ => 256 };
         var command = new Command("peers", "measure kvd, etcd and Redis in alternation under the same load") { rounds, seconds, clients, keys, valueBytes };

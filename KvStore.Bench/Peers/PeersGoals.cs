@@ -53,7 +53,8 @@ internal static class PeersGoals
     private static void AddLatencies(PeersResult result, List<ReportRow> rows)
     {
         if (result.Find("kvd", ConnectionDesign.Multiplexed, LoadOperation.StrongPut, 1) is { } alone)
-            rows.Add(new ReportRow("strong put p50, N=1, over fdatasync + 2 round trips", alone.P50Us, null, result.Limits.StrongPutUs, "us", Goal.AtMost(1.5)));
+            rows.Add(new ReportRow("strong put p50, N=1, over fdatasync + 2 round trips", alone.P50Us, null, result.Limits.StrongPutUs, "us",
+                Goal.AtMost(1.5)));
         if (result.Find("kvd", ConnectionDesign.Multiplexed, LoadOperation.StrongPut, 64) is { } crowd)
             rows.Add(new ReportRow("strong put p99 / p50, N=64", crowd.P99Us / crowd.P50Us, null, null, "x", Goal.AtMost(3)));
     }

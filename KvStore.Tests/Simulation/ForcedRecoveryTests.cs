@@ -17,7 +17,7 @@ internal sealed class ForcedRecoveryTests
     private const string Store = "/data/store";
 
     [Test]
-    public void With_two_of_three_disks_lost_the_cluster_goes_on_from_the_third([Range(1, 5)] int seed)
+    public void With_two_of_three_disks_lost_the_cluster_continues_from_the_third([Range(1, 5)] int seed)
     {
         using var cluster = Led((ulong)seed);
         var acknowledged = Write(cluster, 1, "v", 200);
@@ -32,7 +32,7 @@ internal sealed class ForcedRecoveryTests
         // Everything that a majority had was on n1, too, or was in flight.
         var missing = acknowledged.Where(key => cluster.Await(cluster.Get(1, key)).Value != "v").ToList();
         missing.Count.ShouldBeLessThan(5);
-        cluster.Await(cluster.Put(1, "k", "w")).Error!.Code.ShouldBe(KvError.NoQuorum, "one copy is not what a strong write promises");
+        cluster.Await(cluster.Put(1, "k", "w")).Error!.Code.ShouldBe(KvError.NoQuorum, "a strong write needs more than one replica");
         cluster.Await(cluster.Put(1, "k", "w", WriteMode.Fast)).Type.ShouldBe(FrameType.WriteReply);
         cluster.Await(cluster.Get(1, "k")).Value.ShouldBe("w");
 
@@ -44,7 +44,7 @@ internal sealed class ForcedRecoveryTests
 
     /// <summary>The images were made one after the other, while clients wrote, so each node remembers more of the others than they have.</summary>
     [Test]
-    public void All_hosts_are_restored_from_images_and_stand_still([Range(1, 5)] int seed)
+    public void All_hosts_are_restored_from_images_and_are_quarantined([Range(1, 5)] int seed)
     {
         using var cluster = Led((ulong)seed);
         var acknowledged = Write(cluster, 1, "old", 100);
@@ -79,7 +79,7 @@ internal sealed class ForcedRecoveryTests
 
     /// <summary>Some partitions have lost most of their replicas, and the others continue as they are.</summary>
     [Test]
-    public void With_two_of_five_disks_lost_three_nodes_go_on([Range(1, 3)] int seed)
+    public void With_two_of_five_disks_lost_three_nodes_continue([Range(1, 3)] int seed)
     {
         using var cluster = Led((ulong)seed, nodes: 5);
         Write(cluster, 1, "v", 100).Count.ShouldBe(100);
@@ -99,7 +99,7 @@ internal sealed class ForcedRecoveryTests
 
     /// <summary>n1 and n2 were cut off from each other when their hosts died. Each has writes that the other one lacks.</summary>
     [Test]
-    public void Copies_that_are_not_the_newest_stay_until_there_are_others([Range(1, 3)] int seed)
+    public void Replicas_that_are_not_the_newest_stay_until_there_are_others([Range(1, 3)] int seed)
     {
         using var cluster = Led((ulong)seed);
         Write(cluster, 1, "v", 100).Count.ShouldBe(100);
@@ -143,7 +143,7 @@ internal sealed class ForcedRecoveryTests
         cluster.World.RunFor(Second);
         cluster.Crash(others[1]);
         cluster.Kill(isDown ? first : others[0]);
-        cluster.World.RunFor(Second); // Until then, the last node still hears the lost one.
+        cluster.World.RunFor(Second); // Until then, the last node still counts the lost one as up.
         cluster.Network.Heal();
         cluster.ForceRecovery(others[1]).Partitions.ShouldNotBeEmpty();
         cluster.World.RunUntil(cluster.EveryPartitionIsLed, 30 * Second).ShouldBeTrue(Told(cluster));
@@ -184,7 +184,7 @@ internal sealed class ForcedRecoveryTests
 
     /// <summary>It is the last one that has the data, and answers reads.</summary>
     [Test]
-    public void A_node_whose_disk_is_too_full_for_its_part_goes_on_as_before()
+    public void A_node_whose_disk_is_too_full_for_its_part_continues_as_before()
     {
         using var cluster = Led(1);
         Write(cluster, 1, "v", 100).Count.ShouldBe(100);
@@ -213,7 +213,7 @@ internal sealed class ForcedRecoveryTests
 
     /// <summary>Reading would be a bad moment to change a disk that may be all that is left.</summary>
     [Test]
-    public void To_look_at_what_is_left_changes_nothing()
+    public void Inspecting_the_survivors_changes_nothing()
     {
         using var cluster = Led(1);
         Write(cluster, 1, "v", 100).Count.ShouldBe(100);

@@ -48,7 +48,7 @@ public sealed class OldDiskTests
     }
 
     [Test]
-    public void The_others_know_it_after_they_have_all_been_started_anew()
+    public void The_others_know_it_after_they_have_all_restarted()
     {
         using var cluster = Led(1);
         var copy = cluster.DiskOf(3).Clone();
@@ -82,7 +82,7 @@ public sealed class OldDiskTests
     /// histories without saying so.
     /// </summary>
     [Test]
-    public void Nodes_that_have_committed_different_entries_do_not_go_on_together([Range(1, 4)] int seed, [Values(0, 1, 10)] int secondsOfWrites)
+    public void Nodes_that_have_committed_different_entries_do_not_continue_together([Range(1, 4)] int seed, [Values(0, 1, 10)] int secondsOfWrites)
     {
         // A replica that is replaced by a snapshot compares no entries.
         using var cluster = new SimCluster((ulong)seed, 3, 16, SimCluster.SmallOptions with { WalRetentionBytes = 64 << 20 }).Led();

@@ -8,7 +8,7 @@ namespace KvStore.Bench.Peers.Kvd;
 internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstPort, int partitions)
     : ServerCluster("kvd", dataParent, firstPort)
 {
-    private const int Newcomer = Servers;
+    private const int FourthNode = Servers;
 
     private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(2) };
 
@@ -33,26 +33,26 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     /// <summary>A fourth node joins. Data moves to it when this returns.</summary>
     public async Task<ServerProcess> JoinAsync(CancellationToken cancellation)
     {
-        ServerProcess process = Add(Newcomer);
-        await WaitUntilAsync(stop => AnswersAsync(Newcomer, "/livez", stop), cancellation);
-        await OrderAsync(Newcomer, cancellation, "join", "--detach", InvitationIn(await OrderAsync(0, cancellation, "invite")));
+        ServerProcess process = Add(FourthNode);
+        await WaitUntilAsync(stop => AnswersAsync(FourthNode, "/livez", stop), cancellation);
+        await OrderAsync(FourthNode, cancellation, "join", "--detach", InvitationIn(await OrderAsync(0, cancellation, "invite")));
         return process;
     }
 
     /// <summary>The fourth node begins to leave.</summary>
-    public Task LeaveAsync(CancellationToken cancellation) => OrderAsync(0, cancellation, "leave", NameOf(Newcomer), "--detach");
+    public Task LeaveAsync(CancellationToken cancellation) => OrderAsync(0, cancellation, "leave", NameOf(FourthNode), "--detach");
 
     /// <summary>The fourth node has left, and may come again as a new one.</summary>
     public async Task ForgetNewcomerAsync()
     {
-        await KillAsync(Newcomer);
-        Directory.Delete(Data.Sub(NameOf(Newcomer)), recursive: true);
+        await KillAsync(FourthNode);
+        Directory.Delete(Data.Sub(NameOf(FourthNode)), recursive: true);
     }
 
     /// <summary>Bytes of the fourth node's tables.</summary>
     public long NewcomerBytes()
     {
-        var store = new DirectoryInfo(Path.Combine(Data.Sub(NameOf(Newcomer)), "store"));
+        var store = new DirectoryInfo(Path.Combine(Data.Sub(NameOf(FourthNode)), "store"));
         return store.Exists ? store.EnumerateFiles("*.sst*").Sum(static file => file.Exists ? file.Length : 0) : 0;
     }
 
@@ -95,7 +95,9 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     {
         string socket = Path.Combine(Data.Sub(NameOf(server)), "kvd.sock");
         CommandRun run = await CommandRun.RunAsync(binary.ControlPath, ["--endpoints", socket, "--json", "cluster", .. order], cancellation);
-        return run.ExitCode == 0 ? run.Output : throw new ServerStartException($"kvctl cluster {order[0]} failed with {run.ExitCode}: {run.Output}{run.Errors}");
+        return run.ExitCode == 0
+            ? run.Output
+            : throw new ServerStartException($"kvctl cluster {order[0]} failed with {run.ExitCode}: {run.Output}{run.Errors}");
     }
 
     private async Task<bool> AllAnswerAsync(string path, CancellationToken cancellation)

@@ -47,7 +47,8 @@ internal sealed class RespConnection : IAsyncDisposable
     /// command, or empty), and completes with the last reply. The task fails with
     /// <see cref="IOException"/> when the connection is lost.
     /// </summary>
-    public ValueTask<RespReply> SendAsync(PendingReply pending, ReadOnlySpan<byte> verb, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool hasValue, ReadOnlySpan<byte> suffix)
+    public ValueTask<RespReply> SendAsync(PendingReply pending, ReadOnlySpan<byte> verb, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool hasValue,
+        ReadOnlySpan<byte> suffix)
     {
         ValueTask<RespReply> reply = pending.Arm(suffix.IsEmpty ? 1 : 2);
         bool send;

@@ -22,11 +22,13 @@ namespace KvStore.Tests.Fuzzing.Targets;
 internal static class DaemonTargets
 {
     private const string ConfigText =
-        "[node]\nname = n1\nzone = z1\ndata_dir = /tmp/x\n[network]\nlisten = 127.0.0.1:7400\nhttp = 127.0.0.1:7401\ninsecure = false\n[storage]\nmemtable = 64MiB\n[replication]\nheartbeat = 100ms\n";
+        "[node]\nname = n1\nzone = z1\ndata_dir = /tmp/x\n[network]\nlisten = 127.0.0.1:7400\nhttp = 127.0.0.1:7401\ninsecure = false\n[storage]\nmemtable = "
+            + "64MiB\n[replication]\nheartbeat = 100ms\n";
 
     private static readonly string[] CommandLines =
     [
-        "put k v --strong --ttl 5s", "get --json k --quorum", "scan --prefix a --limit 10", "delete k --if-version 1.2", "cluster init --size 5 --partitions 64",
+        "put k v --strong --ttl 5s", "get --json k --quorum", "scan --prefix a --limit 10", "delete k --if-version 1.2",
+        "cluster init --size 5 --partitions 64",
         "bench --mix get=95,put=5 --duration 1s --value-size 4KiB", "explain k", "version", "schema put", "completion bash", "put --key-base64 YQ== @file",
     ];
 
@@ -46,14 +48,21 @@ internal static class DaemonTargets
 
     public static IEnumerable<IDecoderTarget> All =>
     [
-        Text("config-file", ["KvdConfig.Load", "ConfigReader.Read"], [ConfigText], LoadConfig, typeof(ConfigException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
-        Text("config-environment", ["EnvironmentFile.Read", "ConfigReader.ReadVariable"], ["KVD_NODE__NAME=n2\n# comment", "KVD_STORAGE__MEMTABLE='1GiB'", "KVD_NETWORK__LISTEN=[::1]:7400"], LoadVariables, typeof(ConfigException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
-        Text("duration", ["DurationText.TryParse", "ScaledNumber.TryParse"], ["250ms", "5s", "2m", "1h"], t => DurationText.TryParse(t, out var ms) ? DurationText.Format(ms) : null),
+        Text("config-file", ["KvdConfig.Load", "ConfigReader.Read"], [ConfigText], LoadConfig,
+            typeof(ConfigException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
+        Text("config-environment", ["EnvironmentFile.Read", "ConfigReader.ReadVariable"], ["KVD_NODE__NAME=n2\n# comment", "KVD_STORAGE__MEMTABLE='1GiB'",
+            "KVD_NETWORK__LISTEN=[::1]:7400"], LoadVariables, typeof(ConfigException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
+        Text("duration", ["DurationText.TryParse", "ScaledNumber.TryParse"], ["250ms", "5s", "2m", "1h"], t => DurationText.TryParse(t, out var ms)
+            ? DurationText.Format(ms)
+            : null),
         Text("moment", ["MomentText.TryParse"], ["2031-03-04T18:00:00.5+01:00", "2031-03-04"], t => MomentText.TryParse(t, out var ms) ? $"{ms}" : null),
         Text("size", ["SizeText.TryParse"], ["64MiB", "1GiB", "17B", "12"], t => SizeText.TryParse(t, out var bytes) ? SizeText.Format(bytes) : null),
         Text("host-port", ["HostPort.TryParse"], ["127.0.0.1:7400", "[::1]:80", "host:65535"], t => HostPort.TryParse(t, out var value) ? $"{value}" : null),
-        Text("connection-string", ["ConnectionString.Parse", "KeyPin.TryParse", "KeyPin.TryRead"], [$"kvd://shop:c07d1be2@a,b:7400/{new string('A', 43)}"], t => ConnectionString.Parse(t).Reveal(), typeof(FormatException)),
-        Text("invitation", ["Invitation.TryParse"], ["kvd-join:a:7400/0102030405060708090a0b0c0d0e0f10111213141516"], t => Invitation.TryParse(t, out var value) ? $"{value}" : null),
+        Text("connection-string", ["ConnectionString.Parse", "KeyPin.TryParse", "KeyPin.TryRead"], [$"kvd://shop:c07d1be2@a,b:7400/{new string('A', 43)}"],
+            t => ConnectionString.Parse(t).Reveal(), typeof(FormatException)),
+        Text("invitation", ["Invitation.TryParse"], ["kvd-join:a:7400/0102030405060708090a0b0c0d0e0f10111213141516"], t => Invitation.TryParse(t, out var value)
+            ? $"{value}"
+            : null),
         new DecoderTarget
         {
             Name = "peer-old-wal",
@@ -68,17 +77,27 @@ internal static class DaemonTargets
             RoundTrips = true,
         },
         Text("nearest-name", ["NearestName.Of"], ["node.nam", "storage.memtabel"], t => NearestName.Of(t).Key) with { BytesPerByte = 4000 },
-        Text("ctl-endpoints", ["EndpointText.Parse"], ["a:1,b:2", "[::1]:7400"], t => EndpointText.Parse(t, out _) is { } list ? string.Join(',', list) : null) with { BytesPerByte = 4000 },
-        Text("ctl-mix", ["OperationMix.TryParse"], ["get=95,put=5", "put=1"], t => OperationMix.TryParse(t, out var mix) ? $"{mix}" : null) with { BytesPerByte = 200 },
-        Text("ctl-cursor", ["ScanDocument.TryParseCursor"], ["AAEC_w", "YWJj"], t => ScanDocument.TryParseCursor(t, out var cursor) ? Convert.ToHexString(cursor.Span) : null),
-        Text("revision", ["WireRevision.TryParse", "WireRevision.TryParseVersion", "WireRevision.Parse"], ["1.2@3.4.n5", "7.8"], ReadRevision, typeof(FormatException)),
-        Text("ctl-request-id", ["IdempotencyId.TryParse", "RequestIds.TryParse"], ["1795360600000:order-7", "1795360600000::"], t => RequestIds.TryParse(t, out var id) ? $"{id}" : null),
-        Text("ctl-command-line", ["CommandTree.Parse", "RawArguments.MarkLiterals", "RawArguments.Printable"], CommandLines, ParseCommand) with { StatedBytes = 4 << 20, BytesPerByte = 20_000 },
+        Text("ctl-endpoints", ["EndpointText.Parse"], ["a:1,b:2", "[::1]:7400"], t => EndpointText.Parse(t, out _) is { } list
+            ? string.Join(',', list)
+            : null) with { BytesPerByte = 4000 },
+        Text("ctl-mix", ["OperationMix.TryParse"], ["get=95,put=5", "put=1"], t => OperationMix.TryParse(t, out var mix)
+            ? $"{mix}"
+            : null) with { BytesPerByte = 200 },
+        Text("ctl-cursor", ["ScanDocument.TryParseCursor"], ["AAEC_w", "YWJj"], t => ScanDocument.TryParseCursor(t, out var cursor)
+            ? Convert.ToHexString(cursor.Span)
+            : null),
+        Text("revision", ["WireRevision.TryParse", "WireRevision.TryParseVersion", "WireRevision.Parse"], ["1.2@3.4.n5", "7.8"], ReadRevision,
+            typeof(FormatException)),
+        Text("ctl-request-id", ["IdempotencyId.TryParse", "RequestIds.TryParse"], ["1795360600000:order-7", "1795360600000::"],
+            t => RequestIds.TryParse(t, out var id) ? $"{id}" : null),
+        Text("ctl-command-line", ["CommandTree.Parse", "RawArguments.MarkLiterals", "RawArguments.Printable"], CommandLines,
+            ParseCommand) with { StatedBytes = 4 << 20, BytesPerByte = 20_000 },
         Text("ctl-batch", ["BatchOperations.ReadAsync", "Conditions.TryParse"], BatchLines, ReadBatch,
             typeof(UsageException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
         Text("ctl-import", ["ImportRecords.PutOf", "JsonRecordReader.NextAsync"], RecordTexts, ReadRecord,
             typeof(FormatException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
-        Text("ctl-value", ["ValueSource.Key", "ValueSource.Text"], ["YWJj", "YQ=="], t => Convert.ToHexString(ValueSource.Key(t, base64: true)), typeof(UsageException)) with { BytesPerByte = 100 },
+        Text("ctl-value", ["ValueSource.Key", "ValueSource.Text"], ["YWJj", "YQ=="], t => Convert.ToHexString(ValueSource.Key(t, base64: true)),
+            typeof(UsageException)) with { BytesPerByte = 100 },
         new DecoderTarget
         {
             Name = "ctl-arguments",
@@ -129,7 +148,8 @@ internal static class DaemonTargets
 
     private static string? ReadRevision(string text)
     {
-        if (!WireRevision.TryParse(text, out var revision)) return WireRevision.TryParseVersion(text, out var term, out var index) ? $"{term}.{index}" : $"{WireRevision.Parse(text)}";
+        if (!WireRevision.TryParse(text, out var revision))
+            return WireRevision.TryParseVersion(text, out var term, out var index) ? $"{term}.{index}" : $"{WireRevision.Parse(text)}";
         if (WireRevision.Parse($"{revision}") != revision) throw new InvalidOperationException($"{revision} is read as another");
         return $"{revision}";
     }
@@ -144,7 +164,8 @@ internal static class DaemonTargets
 
     private static string ReadBatch(string text) =>
         string.Join('\n', (BatchOperations.ReadAsync(StreamOf(text), default).GetAwaiter().GetResult() ?? []).Select(
-        operation => $"{operation.Kind} {Convert.ToHexString(operation.Key.Span)} {Convert.ToHexString(operation.Value.Span)} {operation.TtlMs} {operation.Condition}"));
+        operation =>
+            $"{operation.Kind} {Convert.ToHexString(operation.Key.Span)} {Convert.ToHexString(operation.Value.Span)} {operation.TtlMs} {operation.Condition}"));
 
     private static string ReadRecord(string text)
     {

@@ -39,7 +39,8 @@ internal sealed class PlantedCatalogueTests
     [Test]
     public void A_statement_and_an_expression_are_guarded_each_in_its_way()
     {
-        PlantedBug[] bugs = [new("one-bug", "", new PlantedEdit("f", "Sync();", ""), new PlantedEdit("f", "a < b", "a <= b")), new("other", "", new PlantedEdit("f", "a < b", "true"))];
+        PlantedBug[] bugs = [new("one-bug", "", new PlantedEdit("f", "Sync();", ""), new PlantedEdit("f", "a < b", "a <= b")),
+            new("other", "", new PlantedEdit("f", "a < b", "true"))];
         PlantedSources.Rewrite("if (a < b) Sync();", PlantedSources.ByFile(bugs)["f"])
             .ShouldBe("if ((Planted.Other ? (true) : ((Planted.OneBug ? (a <= b) : (a < b))))) if (Planted.OneBug) {  } else { Sync(); }");
     }

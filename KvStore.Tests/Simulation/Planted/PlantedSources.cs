@@ -39,7 +39,8 @@ internal static class PlantedSources
     {
         var text = new StringBuilder($"namespace {project};\n\ninternal static class Planted\n{{\n");
         text.Append($"    private static readonly string On = System.Environment.GetEnvironmentVariable(\"{Variable}\") ?? \"\";\n");
-        text.Append("    /// <summary>What a bug needs to know where it cannot be seen.</summary>\n    [System.ThreadStatic]\n    public static long WallMs;\n");
+        text.Append(
+            "    /// <summary>What a bug needs to know where it cannot be seen.</summary>\n    [System.ThreadStatic]\n    public static long WallMs;\n");
         foreach (var bug in bugs) text.Append($"    public static readonly bool {bug.Identifier} = On == \"{bug.Name}\";\n");
         return text.Append("}\n").ToString();
     }

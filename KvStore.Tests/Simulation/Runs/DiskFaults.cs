@@ -14,7 +14,8 @@ internal sealed class DiskFaults(SimCluster cluster)
     private const string LogDirectory = SimCluster.Directory + "/wal";
 
     private const string HeartbeatLane = "heartbeat";
-    private static readonly string[] Lanes = ["wal", "wal-supply", "flush", "compaction-0", "compaction-1", "cold-reads-0", "cold-reads-1", "catch-up", "scrub"];
+    private static readonly string[] Lanes =
+        ["wal", "wal-supply", "flush", "compaction-0", "compaction-1", "cold-reads-0", "cold-reads-1", "catch-up", "scrub"];
     private readonly List<Trouble> _active = [];
 
     /// <summary>A fault of a disk, and what is left of it.</summary>

@@ -55,7 +55,9 @@ internal sealed class SimulationRun : IDisposable
             _nemesis.OnSent(from, type, body);
         };
         var random = new Prng(scenario.Seed ^ 0xC11E_4715);
-        for (var i = 1; i <= scenario.Clients; i++) _clients.Add(new SimClient(_cluster, scenario, new ClientNotes(_cluster, _history, i) { Shown = OnShown }, random.Fork()) { Acknowledged = _nemesis.OnAnswered });
+        for (var i = 1; i <= scenario.Clients; i++)
+            _clients.Add(new SimClient(_cluster, scenario, new ClientNotes(_cluster, _history, i) { Shown = OnShown },
+                random.Fork()) { Acknowledged = _nemesis.OnAnswered });
     }
 
     public static RunResult Of(ulong seed, int durationMs) => Of(Scenario.Draw(seed, durationMs));
@@ -105,7 +107,8 @@ internal sealed class SimulationRun : IDisposable
             isAtRest = _cluster.World.RunUntil(HasComeToRest, RestWithinNs);
         foreach (var stop in _nemesis.Stops) _violations.Add(new Violation("stop", stop));
         foreach (var refusal in _nemesis.Refusals) _violations.Add(new Violation("start", refusal));
-        if (!isAtRest) _violations.Add(new Violation("rest", $"not at rest {(_cluster.World.NowNs - _healedNs) / NsPerMs} ms after all was healed:\n{Standing()}"));
+        if (!isAtRest)
+            _violations.Add(new Violation("rest", $"not at rest {(_cluster.World.NowNs - _healedNs) / NsPerMs} ms after all was healed:\n{Standing()}"));
         return isAtRest ? FinalState.Read(_cluster.Running) : [];
     }
 
@@ -136,7 +139,9 @@ internal sealed class SimulationRun : IDisposable
             var running = _cluster.Running.Select(n => (int)n.Self.Value).ToList();
             if (reply is { IsDone: true, Type: FrameType.WriteReply })
             {
-                foreach (var node in running) all &= Answers(node, partition, ReadConsistency.Quorum) & Answers(node, partition, ReadConsistency.Local) & Answers(node, partition, ReadConsistency.Nearest);
+                foreach (var node in running)
+                    all &= Answers(node, partition, ReadConsistency.Quorum) & Answers(node, partition, ReadConsistency.Local) & Answers(node, partition,
+                        ReadConsistency.Nearest);
                 continue;
             }
 
@@ -177,7 +182,8 @@ internal sealed class SimulationRun : IDisposable
     private bool IsAtRest()
     {
         var document = _cluster.Topology;
-        if (document.Operations.Any(operation => operation.IsOpen) || _cluster.Running.Any(node => node.Topology.Version != document.Version) || !_cluster.IsSettled()) return false;
+        if (document.Operations.Any(operation => operation.IsOpen) || _cluster.Running.Any(node => node.Topology.Version != document.Version)
+            || !_cluster.IsSettled()) return false;
         if (_cluster.HandingOver > 0 || _cluster.Running.Any(node => node.Counters.DetachedWrites > 0)) return false;
         foreach (var replicas in Replicas().GroupBy(r => r.Replica.Id))
         {
@@ -195,8 +201,11 @@ internal sealed class SimulationRun : IDisposable
     {
         var raft = r.Replica.Raft;
         var halt = r.Replica.Status.Halt is null ? "" : " halted";
-        return $"partition {r.Replica.Id} {r.Node.Self}: {raft.Role} term {raft.Term} leader {raft.Leader} last {raft.Log.LastIndex} durable {raft.Durable} commit {raft.Commit} applied {raft.Applied}{halt}";
-    })) + $"\n{_cluster.Running.Sum(node => node.Counters.DetachedWrites)} writes wait to be merged; {_clients.Count(c => !c.IsIdle)} clients wait; last writes: {string.Join(", ", _lastWrites.Where(w => !w.Value.IsDone || w.Value.Error is not null).Select(w => $"{w.Key}: {w.Value}"))}; last reads: {string.Join(", ", _lastReads.Where(r => r.Value.Value is null).Select(r => $"{r.Key}: {r.Value}"))}";
+        return $"partition {r.Replica.Id} {r.Node.Self}: {raft.Role} term {raft.Term} leader {raft.Leader} last {raft.Log.LastIndex} durable {raft.Durable} "
+            + $"commit {raft.Commit} applied {raft.Applied}{halt}";
+    })) + $"\n{_cluster.Running.Sum(node => node.Counters.DetachedWrites)} writes wait to be merged; {_clients.Count(c => !c.IsIdle)} clients wait; "
+        + $"last writes: {string.Join(", ", _lastWrites.Where(w => !w.Value.IsDone || w.Value.Error is not null).Select(w => $"{w.Key}: {w.Value}"))}; "
+        + $"last reads: {string.Join(", ", _lastReads.Where(r => r.Value.Value is null).Select(r => $"{r.Key}: {r.Value}"))}";
 
     private void OnGone(int node)
     {
@@ -212,7 +221,7 @@ internal sealed class SimulationRun : IDisposable
     {
         var isShownTooEarly = read.IsQuorum && !read.Version.IsNone
             && !_raft.HasCommitted(_cluster.Running, new PartitionId(read.Partition), new LogIndex(read.Version.Index));
-        if (isShownTooEarly) Note("uncommitted", $"what nobody has committed is read: {read}");
+        if (isShownTooEarly) Note("uncommitted", $"an uncommitted value is read: {read}");
     }
 
     private void Look()
@@ -229,8 +238,9 @@ internal sealed class SimulationRun : IDisposable
         _merges.Look(_cluster.Running);
         foreach (var node in _cluster.Running)
         {
-            if (node.Storage.Counters.Corruptions > 0 && !_nemesis.MayFindCorruption(node.Self.Value)) Note("damage", $"{node.Self} has found damage, and nothing has damaged it");
-            if (node.Counters.DifferentReplicas > 0) Note("different", $"{node.Self} has found replicas that differ though no file is damaged");
+            if (node.Storage.Counters.Corruptions > 0 && !_nemesis.MayFindCorruption(node.Self.Value))
+                Note("damage", $"{node.Self} has found corruption, and no fault caused any");
+            if (node.Counters.DifferentReplicas > 0) Note("different", $"{node.Self} has found replicas that differ though no file is corrupt");
         }
     }
 
@@ -243,14 +253,18 @@ internal sealed class SimulationRun : IDisposable
     private RunResult Judged(ObservedHistory history)
     {
         var checks = (IHistoryCheck[])
-            [new LinearizabilityCheck(), new DurabilityCheck(), new DivergenceCheck(), new ConvergenceCheck(), new VersionOrderCheck(), new OutcomeCheck(), new StalenessCheck(), new AtomicityCheck(), new TimeToLiveCheck(), new PageCheck(), new ReplicaOrderCheck(), new AckedByCheck(_acknowledged), new ServiceCheck()];
+            [new LinearizabilityCheck(), new DurabilityCheck(), new DivergenceCheck(), new ConvergenceCheck(), new VersionOrderCheck(), new OutcomeCheck(),
+                new StalenessCheck(), new AtomicityCheck(), new TimeToLiveCheck(), new PageCheck(), new ReplicaOrderCheck(), new AckedByCheck(_acknowledged),
+                new ServiceCheck()];
         foreach (var check in checks)
             foreach (var problem in check.Check(history).Take(3)) _violations.Add(new Violation(check.Name, problem));
         return new RunResult(
             _scenario, _violations, _cluster.World.Random.NextUInt64(), HashOf(history), _cluster.World.Steps,
             history.Writes.Count(w => w.IsApplied), history.Writes.Count(w => w.Outcome == Outcome.NotApplied),
-            history.Writes.Count(w => w.Outcome == Outcome.Unknown), history.Reads.Count, CountBatches(history, w => w.IsApplied), CountBatches(history, w => w.Error == KvError.ConditionFailed),
-            CountBatches(history, w => w is { IsApplied: true, IsStrong: false }), _history.GetsOfMany, history.Pages.Count(p => p.After.Length > 0), DurabilityCheck.CutFastWrites(history).Count(), _nemesis.Counts, _cluster.Timeline)
+            history.Writes.Count(w => w.Outcome == Outcome.Unknown), history.Reads.Count, CountBatches(history, w => w.IsApplied),
+            CountBatches(history, w => w.Error == KvError.ConditionFailed),
+            CountBatches(history, w => w is { IsApplied: true, IsStrong: false }), _history.GetsOfMany, history.Pages.Count(p => p.After.Length > 0),
+            DurabilityCheck.CutFastWrites(history).Count(), _nemesis.Counts, _cluster.Timeline)
         {
             Fragments = _cluster.Network.Fragments,
             Merged = _merges.Merged.Count,
@@ -269,7 +283,8 @@ internal sealed class SimulationRun : IDisposable
         foreach (var write in history.Writes) hash.Append(Encoding.UTF8.GetBytes(write.ToString()));
         foreach (var read in history.Reads) hash.Append(Encoding.UTF8.GetBytes(read.ToString()));
         foreach (var replica in history.Replicas)
-            foreach (var (key, record) in replica.Records) hash.Append(Encoding.UTF8.GetBytes($"{replica.Partition} {replica.Node} {replica.Applied} {key} {record}"));
+            foreach (var (key, record) in replica.Records)
+                hash.Append(Encoding.UTF8.GetBytes($"{replica.Partition} {replica.Node} {replica.Applied} {key} {record}"));
         return hash.GetCurrentHashAsUInt64();
     }
 }
