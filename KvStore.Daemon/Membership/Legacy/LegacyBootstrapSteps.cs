@@ -8,7 +8,7 @@ using KvStore.Protocol.Legacy;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Legacy;
+namespace KvStore.Daemon.Membership.Legacy;
 
 /// <summary>Does this node's part of a <see cref="LegacyBootstrap"/>: what `cluster init` and `cluster join` would do on its host.</summary>
 /// <remarks>

@@ -7,7 +7,7 @@ using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Daemon.Legacy;
+namespace KvStore.Daemon.Membership.Legacy;
 
 /// <summary>
 /// `cluster init --nodes` of commit f1293fbd, on top of today's bootstrap: the first named node founds the cluster, and the others join it in order.
