@@ -27,7 +27,7 @@ usage: ./build.sh VERB [arguments]
   bench WHAT [arguments]
                       WHAT is micro, engine, peers, cluster, hostile, 'moves rate' or 'moves latency'; [--quick] [--json FILE]
   format [--verify]   put the sources into the house style, or only check them
-  lint                check the shell scripts with shellcheck
+  lint                check the shell scripts with shellcheck, and build the benchmarks with analyzers
   package             out/kvd_VERSION_ARCHITECTURE.deb
   release             out/release: packages, archives and a list of components for x86-64 and arm64, built twice and compared
   clean               remove everything that was built
@@ -76,7 +76,7 @@ need_linker() {
 apt_install_idle() (
   policy=/usr/sbin/policy-rc.d
   if [[ $(id -u) == 0 && ! -e $policy ]]; then
-    # Also if somebody interrupts this: as long as the file is there, no package starts its service on this host.
+    # The trap also covers an interrupt. As long as the file is there, no package starts its service on this host.
     trap 'rm -f "$policy"' EXIT
     printf '#!/bin/sh\nexit 101\n' > "$policy"
     chmod +x "$policy"
@@ -292,7 +292,7 @@ format() {
   esac
 }
 
-# Checks every file that begins with the line of a shell.
+# Checks every file that begins with the line of a shell, and the one project that the tests do not build.
 lint() {
   need shellcheck shellcheck
   local file scripts=()
@@ -301,6 +301,8 @@ lint() {
   done < <(find . \( -name .git -o -name out -o -name bin -o -name obj \) -prune -o -type f ! -name '*.cs' -print0)
   shellcheck "${scripts[@]}"
   say "shellcheck passed ${#scripts[@]} scripts"
+  need_sdk
+  dotnet build KvStore.Bench -c Release -nologo -v quiet
 }
 
 package() {
@@ -312,7 +314,7 @@ package() {
   say "built $file"
 }
 
-# From a commit, in two folders: nobody has to believe that the files are made of these sources, because everybody can make the same.
+# Builds a commit in two folders, and compares the results. A user can then verify a release by reproducing it.
 release() {
   need_sdk
   need_linker

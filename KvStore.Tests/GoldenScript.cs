@@ -14,7 +14,7 @@ internal static class GoldenScript
     public static IEnumerable<string> In(string folder) =>
         Directory.EnumerateFiles(PathOf(folder), "*.txt").Select(path => Path.GetFileNameWithoutExtension(path)).Order(StringComparer.Ordinal);
 
-    /// <param name="begin">Begins anew, and returns what runs one command and tells what happened.</param>
+    /// <param name="begin">Starts a new run, and returns what runs one command and tells what happened.</param>
     public static void Check(string folder, string name, Func<Func<string, string>> begin)
     {
         var path = Path.Combine(PathOf(folder), name + ".txt");

@@ -1,3 +1,4 @@
+using System.Globalization;
 using KvStore.Bench.Load;
 using KvStore.Bench.Reports;
 
@@ -11,12 +12,12 @@ internal static class PeersReport
         output.WriteLine();
         foreach ((string store, string settings) in result.Settings)
             output.WriteLine($"{store}: {settings}");
-        output.WriteLine(FormattableString.Invariant(
+        output.WriteLine(string.Create(CultureInfo.InvariantCulture,
             $"{options.Keys} keys of 16 B, values of {options.ValueBytes} B, closed loops, medians of {options.Rounds} round(s) of "
-                + $"{options.Timing.Duration.TotalSeconds:0.#} s; {Environment.ProcessorCount} cores carry servers and generator"));
-        output.WriteLine(FormattableString.Invariant(
+            + $"{options.Timing.Duration.TotalSeconds:0.#} s; {Environment.ProcessorCount} cores carry servers and generator"));
+        output.WriteLine(string.Create(CultureInfo.InvariantCulture,
             $"limits: fdatasync of 4 KiB {result.Limits.DataSyncUs:0} us, loopback round trip {result.Limits.RoundTripUs:0} us, "
-                + $"so a strong put at N=1 at best {result.Limits.StrongPutUs:0} us"));
+            + $"so a strong put at N=1 at best {result.Limits.StrongPutUs:0} us"));
         output.WriteLine();
         output.WriteLine(Cells(result));
         output.WriteLine(GoalTable.Format(PeersGoals.Rows(result)));

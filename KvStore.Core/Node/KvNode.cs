@@ -149,7 +149,7 @@ public sealed class KvNode : IPeerListener, IDisposable
         if (DataDirectoryInspection.Missing(seams.FileSystem, directory, identity) is { } missing) throw new DurableStateLostException(missing.What);
         StartReserve.Release(seams.FileSystem, directory);
         var node = new KvNode(seams, options, identity, self, topology, directory);
-        StartReserve.Renew(seams.FileSystem, directory);
+        StartReserve.Restore(seams.FileSystem, directory);
         return node;
     }
 
@@ -258,7 +258,7 @@ public sealed class KvNode : IPeerListener, IDisposable
     /// <summary>Describes this node's replicas for a forced recovery.</summary>
     public Survivor WhatIsLeft() => Survivor.Of(Identity.Incarnation, Topology, _replicaMap, _storage) with
     {
-        Hears = [.. _heartbeats.Peers.Where(peer => peer.Alive).Select(peer => peer.Id.Value)],
+        LivePeers = [.. _heartbeats.Peers.Where(peer => peer.Alive).Select(peer => peer.Id.Value)],
     };
 
     /// <summary>Whether the order changes replicas of this node, so that it has to stop for it.</summary>

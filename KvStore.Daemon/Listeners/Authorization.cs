@@ -18,7 +18,7 @@ internal static class Authorization
             var refusal = principal switch
             {
                 { Identity: Identity.Anonymous or Identity.Operator or Identity.Member } => null,
-                { Identity: Identity.Joining } when (PeerFrame)type == PeerFrame.Arrival => null,
+                { Identity: Identity.Joining } when (PeerFrame)type == PeerFrame.JoinApplication => null,
                 { Token: { } token } => RefusalOf(token, type, body),
                 _ => "this connection has no token",
             };

@@ -61,7 +61,8 @@ internal sealed class MembershipHandler : IDisposable
 
     public static bool Takes(FrameType type) =>
         type is FrameType.Init or FrameType.Join or FrameType.Invite or FrameType.Recover or FrameType.ChangeKey or FrameType.Accept or FrameType.Bootstrap
-        || (PeerFrame)type is PeerFrame.Arrival or PeerFrame.Survey or PeerFrame.ForceRecovery or PeerFrame.Former or PeerFrame.GiveWay or PeerFrame.Probe
+        || (PeerFrame)type is PeerFrame.JoinApplication or PeerFrame.Survey or PeerFrame.ForceRecovery or PeerFrame.OldWalMerge or PeerFrame.Supersede
+        or PeerFrame.Probe
             or PeerFrame.CompareStarts;
 
     /// <inheritdoc cref="ClusterBootstrap.Start"/>
@@ -70,7 +71,7 @@ internal sealed class MembershipHandler : IDisposable
     /// <summary>Replies later, from another thread, because these requests wait for disks and other nodes.</summary>
     public void Handle(in RequestFrame request)
     {
-        if (request.Body.Length > MaxBytes && (PeerFrame)request.Type is not (PeerFrame.Former or PeerFrame.CompareStarts))
+        if (request.Body.Length > MaxBytes && (PeerFrame)request.Type is not (PeerFrame.OldWalMerge or PeerFrame.CompareStarts))
         {
             var message = $"a request of type {(byte)request.Type} has at most {MaxBytes} bytes, and this one has {request.Body.Length}";
             request.Context.Reply(ErrorReply.Refusal(KvError.TooLarge, message, isWrite: true));
@@ -130,7 +131,7 @@ internal sealed class MembershipHandler : IDisposable
         var cluster = _lifecycle.Cluster;
         switch ((PeerFrame)type)
         {
-            case PeerFrame.Arrival:
+            case PeerFrame.JoinApplication:
                 return (await _admission.AdmitAsync(JoinApplication.Decode(body.Span))).Encode;
             case PeerFrame.Probe:
                 return await AddressProbe.AnswerAsync(body, cluster, _lifecycle.Identity, _platform.Members);
@@ -139,15 +140,15 @@ internal sealed class MembershipHandler : IDisposable
             case PeerFrame.ForceRecovery:
                 await _recovery.ObeyAsync(body);
                 return _ => { };
-            case PeerFrame.GiveWay:
-                _lifecycle.GiveWay(Encoding.UTF8.GetString(MemberSignature.PayloadOf(cluster, PeerFrame.GiveWay, body.Span)));
+            case PeerFrame.Supersede:
+                _lifecycle.Supersede(Encoding.UTF8.GetString(MemberSignature.PayloadOf(cluster, PeerFrame.Supersede, body.Span)));
                 return _ => { };
             case PeerFrame.CompareStarts:
                 var starts = MemberSignature.PayloadOf(cluster, PeerFrame.CompareStarts, body.Span);
                 var node = _lifecycle.Node ?? throw new KvException(KvError.Unavailable, "this node takes no part in its cluster now");
                 return node.Coordinator.CompareStarts(starts);
-            case PeerFrame.Former:
-                var merged = await MergeAsync(OldWalBatch.Decode(MemberSignature.PayloadOf(cluster, PeerFrame.Former, body.Span)));
+            case PeerFrame.OldWalMerge:
+                var merged = await MergeAsync(OldWalBatch.Decode(MemberSignature.PayloadOf(cluster, PeerFrame.OldWalMerge, body.Span)));
                 return output => OldWalBatch.EncodeReply(output, merged);
         }
 

@@ -82,7 +82,7 @@ internal sealed class MemberClient(IMemberTransport transport, PeerTimeouts time
             Address = asker.Address,
         };
         var body = Encoded(application.Encode);
-        var answer = await AskMemberAsync(other.Address, (FrameType)PeerFrame.Arrival, body, JoinAnswer.Decode, ChangeTimeout, cluster, stop);
+        var answer = await AskMemberAsync(other.Address, (FrameType)PeerFrame.JoinApplication, body, JoinAnswer.Decode, ChangeTimeout, cluster, stop);
         if (answer.ClusterFile.Length == 0) return null;
         return ClusterFile.TryDecode(answer.ClusterFile.Span)
             ?? throw new KvException(KvError.UnsupportedVersion, $"{other.Name} has a newer release: install that one here, too");
@@ -91,7 +91,7 @@ internal sealed class MemberClient(IMemberTransport transport, PeerTimeouts time
     /// <summary>Sends the application of a node that is not a member yet.</summary>
     public Task<JoinAnswer> ApplyAsync(
         string address, Hello hello, JoinApplication application, TimeSpan timeout, Credentials? credentials, CancellationToken stop) =>
-        AskAsync(address, hello, (FrameType)PeerFrame.Arrival, Encoded(application.Encode), JoinAnswer.Decode, timeout, credentials, stop);
+        AskAsync(address, hello, (FrameType)PeerFrame.JoinApplication, Encoded(application.Encode), JoinAnswer.Decode, timeout, credentials, stop);
 
     /// <summary>Sends a request that only members may send, with a <see cref="MemberSignature"/>.</summary>
     public Task<T> AskSignedAsync<T>(

@@ -35,7 +35,7 @@ public sealed class DataResetTests
         Tidy();
         disk.FileExists(Old).ShouldBeFalse();
 
-        void Tidy() => DataReset.Tidy(disk, "/data", begun, begun.Members[^1], areLogsNeeded: false);
+        void Tidy() => DataReset.DeleteOldFiles(disk, "/data", begun, begun.Members[^1], areLogsNeeded: false);
     }
 
     /// <summary>They may have fast writes that no other node has.</summary>
@@ -47,10 +47,10 @@ public sealed class DataResetTests
         var disk = new SimDisk(1);
         foreach (var directory in (string[])["/data", "/data/wal", "/data/store"]) disk.CreateDirectory(directory);
         foreach (var path in (string[])[Old, log]) disk.SetContent(path, [1]);
-        DataReset.FormerLogs(disk, "/data").ShouldBe(["old-n3-"]);
-        DataReset.Tidy(disk, "/data", members, members.Members[0], areLogsNeeded: true);
+        DataReset.OldWals(disk, "/data").ShouldBe(["old-n3-"]);
+        DataReset.DeleteOldFiles(disk, "/data", members, members.Members[0], areLogsNeeded: true);
         (disk.FileExists(Old), disk.FileExists(log)).ShouldBe((false, true));
-        DataReset.Tidy(disk, "/data", members, members.Members[0], areLogsNeeded: false);
+        DataReset.DeleteOldFiles(disk, "/data", members, members.Members[0], areLogsNeeded: false);
         disk.FileExists(log).ShouldBeFalse();
     }
 }

@@ -80,7 +80,7 @@ public sealed class ForcedRecoveryPlanTests
     [Test]
     public void A_node_whose_heartbeats_reach_another_member_is_not_lost()
     {
-        Survivor Runs(int node, params ushort[] hears) => new(SimCluster.Member(node).Incarnation, s_four, IsQuarantined: false, []) { Hears = hears };
+        Survivor Runs(int node, params ushort[] hears) => new(SimCluster.Member(node).Incarnation, s_four, IsQuarantined: false, []) { LivePeers = hears };
         Should.Throw<ChangeRefusedException>(() => ForcedRecoveryPlan.Make([Runs(1, 2), Runs(2, 1, 3)], ["sim3", "sim4"], () => 77, nowMs: 1))
             .Message.ShouldStartWith("sim2 receives heartbeats from sim3, so sim3 is not lost.");
         ForcedRecoveryPlan.Make([Runs(1, 2), Runs(2, 1)], ["sim3", "sim4"], () => 77, nowMs: 1).Partitions.Length.ShouldBe(16);

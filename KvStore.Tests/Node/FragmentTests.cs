@@ -43,7 +43,7 @@ internal sealed class FragmentTests
     }
 
     [Test]
-    public void No_more_than_the_window_is_under_way()
+    public void No_more_than_the_window_is_in_flight()
     {
         var lane = new Lane();
         lane.TrySend(1, new byte[100 * AppendBytes]).ShouldBeTrue();
@@ -95,7 +95,7 @@ internal sealed class FragmentTests
     }
 
     [Test]
-    public void What_is_under_way_is_not_sent_again()
+    public void What_is_in_flight_is_not_sent_again()
     {
         var lane = new Lane();
         lane.TrySend(1, new byte[10 * AppendBytes]).ShouldBeTrue();

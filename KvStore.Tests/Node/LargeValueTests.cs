@@ -198,7 +198,7 @@ internal sealed class LargeValueTests
     }
 
     [Test]
-    public void Small_writes_to_its_partition_are_taken_while_a_value_of_16_MiB_is_under_way()
+    public void Small_writes_to_its_partition_are_taken_while_a_value_of_16_MiB_is_in_flight()
     {
         using var cluster = Start(5, Options with { WalSegmentBytes = 64 * MiB, WalRetentionBytes = 256 * MiB, MemTableBytes = 64 * MiB });
         cluster.Network.BytesPerSecond = (_, _) => 20_000_000;

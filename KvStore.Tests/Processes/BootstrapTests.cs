@@ -69,7 +69,7 @@ public sealed class BootstrapTests
             {
                 var body = new ArrayBufferWriter<byte>();
                 self.Encode(body);
-                var welcome = s_members.AskAsync(nodes[0].Endpoint, new Hello(), (FrameType)PeerFrame.Arrival, body.WrittenMemory, JoinAnswer.Decode,
+                var welcome = s_members.AskAsync(nodes[0].Endpoint, new Hello(), (FrameType)PeerFrame.JoinApplication, body.WrittenMemory, JoinAnswer.Decode,
                     TimeSpan.FromSeconds(5), null, default).GetAwaiter().GetResult();
                 self = self with { Reached = [.. welcome.Arrived.Select(node => node.Incarnation)] };
                 return File.Exists(Path.Combine(nodes[1].DataDirectory, "cluster"));
@@ -125,7 +125,7 @@ public sealed class BootstrapTests
             {
                 var body = new ArrayBufferWriter<byte>();
                 self.Encode(body);
-                return s_members.AskAsync(nodes[0].Endpoint, new Hello(), (FrameType)PeerFrame.Arrival, body.WrittenMemory, JoinAnswer.Decode,
+                return s_members.AskAsync(nodes[0].Endpoint, new Hello(), (FrameType)PeerFrame.JoinApplication, body.WrittenMemory, JoinAnswer.Decode,
                     TimeSpan.FromSeconds(10), null, default).GetAwaiter().GetResult();
             }
         });

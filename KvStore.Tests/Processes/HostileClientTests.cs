@@ -128,7 +128,7 @@ internal sealed class HostileClientTests : ClusterUnderLoad
     [TestCase(FrameType.Get, false, 256)]
     [TestCase(FrameType.Get, true, 256)]
     [TestCase((FrameType)PeerFrame.Survey, true, 256)]
-    [TestCase((FrameType)PeerFrame.Former, true, 384)]
+    [TestCase((FrameType)PeerFrame.OldWalMerge, true, 384)]
     public async Task Frames_of_17_MB_are_taken_in_bounded_memory(FrameType type, bool compressed, int maxMiB)
     {
         const int connections = 20;

@@ -103,7 +103,7 @@ internal sealed class LostDataTests
         var recovery = Task.Run(() => Kvctl.Run(cluster["n1"].LocalSocket, "cluster", "recover", "--yes"));
         if (isKilled)
         {
-            Eventually.Holds(() => cluster["n1"].Log.Contains("n3 goes on with 16 partitions", StringComparison.Ordinal), TimeSpan.FromSeconds(30));
+            Eventually.Holds(() => cluster["n1"].Log.Contains("n3 continues with 16 partitions", StringComparison.Ordinal), TimeSpan.FromSeconds(30));
             cluster["n3"].Kill();
             cluster["n3"].Start(cluster.Options);
         }

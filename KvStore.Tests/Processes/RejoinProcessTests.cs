@@ -39,7 +39,7 @@ internal sealed class RejoinProcessTests
         using var ready = http.Send(new HttpRequestMessage(HttpMethod.Get, $"http://127.0.0.1:{node.HttpPort}/readyz"));
         ready.Content.ReadAsStringAsync().GetAwaiter().GetResult().ShouldContain("[-] well: quarantined");
         node.MetricAsync("kvd_corruptions_total").GetAwaiter().GetResult()
-            .ShouldBe(reason.Contains("corrupt", StringComparison.Ordinal) || reason.Contains("damaged", StringComparison.Ordinal) ? 1 : 0);
+            .ShouldBe(reason.Contains("corrupt", StringComparison.Ordinal) ? 1 : 0);
 
         other.Start(cluster.Options);
         Rejoins(cluster, node);

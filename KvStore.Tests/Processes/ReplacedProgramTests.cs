@@ -11,7 +11,7 @@ namespace KvStore.Tests.Processes;
 internal sealed class ReplacedProgramTests
 {
     /// <summary>No process listens on this socket. But the variable tells a node that systemd will restart it.</summary>
-    private static readonly Dictionary<string, string> s_service = new() { ["NOTIFY_SOCKET"] = "@kvd-test-nobody" };
+    private static readonly Dictionary<string, string> s_service = new() { ["NOTIFY_SOCKET"] = "@kvd-test-unbound" };
 
     [Test]
     public async Task Nodes_restart_one_by_one_when_all_programs_are_replaced_at_once()

@@ -74,7 +74,7 @@ internal sealed class StoredDataTests
             StorageCommandTests.Kvd([.. string.Format(null, command, KvdBinary.FreePort(), KvdBinary.FreePort()).Split(' '), release.PathOf(directory)]);
         result.ExitCode.ShouldBe(70);
         result.Error.ShouldContain("kvd storage convert DIR... --to FILE");
-        $"{result}".ShouldNotContain("damaged");
+        $"{result}".ShouldNotMatch("damaged|corrupt");
         release.Fingerprint().ShouldBe(before);
     }
 

@@ -17,14 +17,14 @@ public sealed class UpgradeTests
     [Test]
     public void An_operator_can_finalize_when_all_members_run_the_newer_release()
     {
-        Refused(Sight(1, 1, 0)).ShouldBe("n3 runs an older release than other members. Upgrade it first");
-        Refused(Sight(1, 0, 1) with { Down = [new NodeId(3)] }).ShouldBe("n3 cannot be reached, and may still have the older release. Start it first");
-        Refused(Sight(0, 0, 0) with { AwaitRestart = [new NodeId(2)] })
+        Refused(ViewOf(1, 1, 0)).ShouldBe("n3 runs an older release than other members. Upgrade it first");
+        Refused(ViewOf(1, 0, 1) with { Down = [new NodeId(3)] }).ShouldBe("n3 cannot be reached, and may still have the older release. Start it first");
+        Refused(ViewOf(0, 0, 0) with { AwaitRestart = [new NodeId(2)] })
             .ShouldBe("n2 still runs the old program. It restarts by itself as soon as all others are healthy: try again then");
-        var raised = Upgrade.Finalize(s_old, Sight(1, 1, 1));
+        var raised = Upgrade.Finalize(s_old, ViewOf(1, 1, 1));
         raised.Level.ShouldBe(FeatureLevel.Newest);
-        Upgrade.Finalize(raised, Sight(1, 1, 1)).ShouldBeSameAs(raised);
-        Upgrade.Finalize(s_old, Sight(0, 0, 0)).ShouldBeSameAs(s_old, "no member supports a higher level");
+        Upgrade.Finalize(raised, ViewOf(1, 1, 1)).ShouldBeSameAs(raised);
+        Upgrade.Finalize(s_old, ViewOf(0, 0, 0)).ShouldBeSameAs(s_old, "no member supports a higher level");
         raised.Next(Clusters.Of(4)).Level.ShouldBe(FeatureLevel.Newest, "it never falls");
     }
 
@@ -34,22 +34,22 @@ public sealed class UpgradeTests
         var topology = s_old;
         HasNews(topology, 1, 1, 0).ShouldBeFalse("one is older");
         HasNews(topology, 1, 1, 1).ShouldBeTrue("the trial begins");
-        topology = Upgrade.Count(topology, Sight(1, 1, 1));
+        topology = Upgrade.Count(topology, ViewOf(1, 1, 1));
         (topology.Level.Number, topology.Level.Trial, topology.Level.TrialHours).ShouldBe(((byte)0, (byte)1, (ushort)0));
         for (var hour = 1; hour < UpgradeNews.TrialHours; hour++)
         {
             HasNews(topology, 1, 1, 1).ShouldBeFalse("the hour is not over");
-            Upgrade.HasNews(topology, Sight(1, 1, 1), HourMs, HourMs).ShouldBeTrue();
-            topology = Upgrade.Count(topology, Sight(1, 1, 1));
+            Upgrade.HasNews(topology, ViewOf(1, 1, 1), HourMs, HourMs).ShouldBeTrue();
+            topology = Upgrade.Count(topology, ViewOf(1, 1, 1));
             topology.Level.TrialHours.ShouldBe((ushort)hour);
-            Upgrade.Count(topology, Sight(1, 1, 1) with { Down = [new NodeId(2)] }).ShouldBeSameAs(topology, "a member is away");
+            Upgrade.Count(topology, ViewOf(1, 1, 1) with { Down = [new NodeId(2)] }).ShouldBeSameAs(topology, "a member is away");
         }
 
-        Upgrade.Count(topology, Sight(1, 1, 1)).Level.ShouldBe(FeatureLevel.Newest);
+        Upgrade.Count(topology, ViewOf(1, 1, 1)).Level.ShouldBe(FeatureLevel.Newest);
 
         // An operator installs the older release again.
         HasNews(topology, 0, 1, 1).ShouldBeTrue();
-        Upgrade.Count(topology, Sight(0, 1, 1)).Level.ShouldBe(s_old.Level);
+        Upgrade.Count(topology, ViewOf(0, 1, 1)).Level.ShouldBe(s_old.Level);
     }
 
     /// <summary>A second upgrade within the week has a week of its own.</summary>
@@ -57,16 +57,16 @@ public sealed class UpgradeTests
     public void Each_release_has_its_own_trial()
     {
         var topology = s_old.Next(s_old.Members, level: s_old.Level with { Trial = 1, TrialHours = 160 });
-        var next = Upgrade.Count(topology, Sight(2, 3, 2)).Level;
+        var next = Upgrade.Count(topology, ViewOf(2, 3, 2)).Level;
         (next.Number, next.Trial, next.TrialHours).ShouldBe(((byte)0, (byte)2, (ushort)0));
     }
 
-    private static bool HasNews(Topology topology, params byte[] levels) => Upgrade.HasNews(topology, Sight(levels), HourMs - 1, HourMs);
+    private static bool HasNews(Topology topology, params byte[] levels) => Upgrade.HasNews(topology, ViewOf(levels), HourMs - 1, HourMs);
 
     private static string Refused(ClusterView sight) =>
         Should.Throw<ChangeRefusedException>(() => Change.Apply(s_old, new ChangeRequest.FinalizeUpgrade(), sight)).Message;
 
-    private static ClusterView Sight(params byte[] levels) => new()
+    private static ClusterView ViewOf(params byte[] levels) => new()
     {
         NowMs = 1_000,
         Levels = levels.Select((level, i) => (Node: new NodeId((ushort)(i + 1)), level)).ToDictionary(member => member.Node, member => member.level),

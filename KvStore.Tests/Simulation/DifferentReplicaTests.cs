@@ -134,7 +134,7 @@ internal sealed class DifferentReplicaTests
         using var cluster = new SimCluster(16).Led();
         cluster.World.RunUntil(() => StatesOf(cluster).All(state => state == RepairState.Equal), 15 * Second).ShouldBeTrue();
         cluster.World.RunFor(Second / 10);
-        foreach (var node in cluster.Running) node.Coordinator.Scrubber.Hurry(0, default);
+        foreach (var node in cluster.Running) node.Coordinator.Scrubber.Expedite(0, default);
         StatesOf(cluster).ShouldNotContain(RepairState.Equal);
         cluster.World.RunUntil(() => StatesOf(cluster).All(state => state == RepairState.Equal), 5 * Second).ShouldBeTrue();
     }
@@ -241,7 +241,7 @@ internal sealed class DifferentReplicaTests
         return cluster;
     }
 
-    private static RepairState LargeState(SimCluster cluster) => cluster[cluster.LeaderOf(Key)].Coordinator.Scrubber.Hurry(600 * Second, default)
+    private static RepairState LargeState(SimCluster cluster) => cluster[cluster.LeaderOf(Key)].Coordinator.Scrubber.Expedite(600 * Second, default)
         .Single(repair => repair.Partition == cluster.PartitionOf(Key).Value).State;
 
     /// <summary>The next put of "right" reaches so many followers as another value, as if they applied it wrongly.</summary>
@@ -269,7 +269,7 @@ internal sealed class DifferentReplicaTests
     private static int Told(SimCluster cluster, string what) => cluster.Timeline.Count(line => line.Contains(what, StringComparison.Ordinal));
 
     private static IEnumerable<RepairState> StatesOf(SimCluster cluster) =>
-        cluster.Running.SelectMany(node => node.Coordinator.Scrubber.Hurry(20 * Second, default)).Select(partition => partition.State);
+        cluster.Running.SelectMany(node => node.Coordinator.Scrubber.Expedite(20 * Second, default)).Select(partition => partition.State);
 
     /// <summary>Writes everything to tables. Returns their paths.</summary>
     private static List<string> Stored(SimCluster cluster, int node)

@@ -23,7 +23,7 @@ internal sealed class HungDiskTests
         cluster.SchedulerOf(primary).IsHeld = lane => lane is "wal" or "wal-supply" or "flush";
         int[] asked = [primary, other];
         List<SimReply> writes = [.. asked.SelectMany(node => (SimReply[])[
-            cluster.Put(node, Key, "under way", timeoutMs: 30_000), cluster.Put(node, Key, "fast", WriteMode.Fast, timeoutMs: 30_000)])];
+            cluster.Put(node, Key, "in flight", timeoutMs: 30_000), cluster.Put(node, Key, "fast", WriteMode.Fast, timeoutMs: 30_000)])];
         List<SimReply> reads =
             [.. asked.SelectMany(
             node => (SimReply[])[cluster.Get(node, Key), cluster.Send(node, FrameType.Get,
@@ -120,7 +120,7 @@ internal sealed class HungDiskTests
         using var cluster = new SimCluster(1);
         cluster.World.RunUntil(cluster.EveryPartitionIsLed, 5 * Second).ShouldBeTrue();
         cluster.SchedulerOf(1).IsHeld = lane => lane is "wal" or "wal-supply" or "flush";
-        cluster.Put(1, Key, "under way");
+        cluster.Put(1, Key, "in flight");
         cluster.World.RunUntil(() => cluster[1].PendingSyncNs > 60 * Second, 90 * Second).ShouldBeTrue();
         cluster[1].IsLive(10 * Second).ShouldBeTrue();
         cluster.SchedulerOf(1).Pause();

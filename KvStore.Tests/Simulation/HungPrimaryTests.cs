@@ -19,7 +19,7 @@ internal sealed class HungPrimaryTests
         var primary = cluster.LeaderOf(Key);
         var asked = primary == 1 ? 2 : 1;
         cluster.SchedulerOf(primary).Pause();
-        var write = cluster.Put(asked, Key, "under way", timeoutMs: 10_000);
+        var write = cluster.Put(asked, Key, "in flight", timeoutMs: 10_000);
         var read = cluster.Get(asked, Key);
 
         cluster.World.RunUntil(() => write.IsDone && read.IsDone, 3 * Second).ShouldBeTrue("it has a successor by then");

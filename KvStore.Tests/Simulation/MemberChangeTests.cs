@@ -84,7 +84,7 @@ internal sealed class MemberChangeTests
         cluster.Network.IsLost = (from, _, type) => from == node && type == PeerFrame.Status;
         cluster.Restart(3);
         cluster.World.RunUntil(() => cluster[1].IsAlive(node), 5 * Second).ShouldBeTrue(cluster.Told);
-        var sight = cluster[1].Coordinator.Health.Sight(cluster.Topology);
+        var sight = cluster[1].Coordinator.Health.View(cluster.Topology);
         sight.IsUp(node).ShouldBeFalse("it has not reported yet");
         sight.IsGone(node, toldMs: 0).ShouldBeFalse();
     }

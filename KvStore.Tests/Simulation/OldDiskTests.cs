@@ -78,7 +78,7 @@ public sealed class OldDiskTests
     }
 
     /// <summary>
-    /// Only n1 knows that n3 is old, and n1 is off. So n2 and n3 continue without what n1 and n3 had acknowledged. Nobody may then choose between the two
+    /// Only n1 knows that n3 is old, and n1 is off. So n2 and n3 continue without what n1 and n3 had acknowledged. No node may then choose between the two
     /// histories without saying so.
     /// </summary>
     [Test]

@@ -185,7 +185,7 @@ internal sealed class SimCluster : IDisposable
     public void PutDisk(int id, SimDisk disk) => HostOf(id).Disk = disk;
 
     /// <summary>Marks the directory of a host that is down as having lost acknowledged state, so that it starts in quarantine.</summary>
-    public void MarkStateLost(int id) => NodeIdentity.Peek(DiskOf(id), Directory).Forgetful(DiskOf(id), Directory);
+    public void MarkStateLost(int id) => NodeIdentity.Peek(DiskOf(id), Directory).MarkStateLost(DiskOf(id), Directory);
 
     /// <summary>Gives a running node a newer topology.</summary>
     public void Adopt(int id, Topology topology)

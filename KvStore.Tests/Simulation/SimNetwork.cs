@@ -82,7 +82,7 @@ internal sealed class SimNetwork(SimWorld world)
         if (_cut[(from, to)] == 1) Break(from, to);
     }
 
-    public void Mend(NodeId from, NodeId to)
+    public void Heal(NodeId from, NodeId to)
     {
         if (!_cut.TryGetValue((from, to), out var cuts)) return;
         if (cuts > 1) _cut[(from, to)] = cuts - 1;

@@ -45,7 +45,14 @@ public sealed partial class LayeringTests
         ("Daemon.Reporting", ["Protocol"]),
         ("Daemon.Backup", ["Protocol", "Daemon.Config", "Daemon.Reporting"]),
         ("Daemon.Ctl", ["Protocol", "Daemon.Notation", "Daemon.Config", "Daemon.Reporting", "Daemon.Backup"]),
-        ("Daemon", ServerLayers("Reporting", "Backup", "Ctl")),
+        ("Daemon.Diagnostics", ServerLayers("Reporting")),
+        ("Daemon.Framing", ServerLayers()),
+        ("Daemon.Peers", ServerLayers("Framing")),
+        ("Daemon.Listeners", ServerLayers("Reporting", "Framing", "Peers")),
+        ("Daemon.Membership", ServerLayers("Reporting", "Diagnostics", "Peers")),
+        ("Daemon.Hosting", ServerLayers("Reporting", "Backup", "Diagnostics", "Framing", "Peers", "Listeners", "Membership")),
+        ("Daemon.Commands", ServerLayers("Reporting", "Backup", "Ctl", "Diagnostics", "Membership", "Hosting")),
+        ("Daemon", ["Daemon.Ctl", "Daemon.Commands"]),
     ];
 
     /// <summary>The node's context holds the transport, and the transport uses the context's fair queues. So the two folders are one layer.</summary>
@@ -99,6 +106,8 @@ public sealed partial class LayeringTests
     [TestCase("KvStore.Protocol/Wire/X.cs", "namespace KvStore.Protocol.Wire;", "using KvStore.Core.Primitives;")]
     [TestCase("KvStore.Daemon/Ctl/X.cs", "namespace KvStore.Daemon.Ctl;", "using KvStore.Core.Ring;")]
     [TestCase("KvStore.Daemon/Ctl/X.cs", "namespace KvStore.Daemon.Ctl;", "using KvStore.Daemon.Hosting;")]
+    [TestCase("KvStore.Daemon/Hosting/X.cs", "namespace KvStore.Daemon.Hosting;", "using KvStore.Daemon.Ctl.Output;")]
+    [TestCase("KvStore.Daemon/Listeners/Http/X.cs", "namespace KvStore.Daemon.Listeners.Http;", "using KvStore.Daemon.Membership;")]
     [TestCase("KvStore.Core/Node/Replicas/X.cs", "namespace KvStore.Core.Node.Replicas;", "KvNode node = null;")]
     public void A_name_from_above_is_found(string path, string first, string second) =>
         Violations(new SourceFile(path, $"{first}\n{second}\n")).ShouldHaveSingleItem();

@@ -8,6 +8,7 @@ namespace KvStore.Tests.Tidy;
 public sealed partial class StyleTests
 {
     private const int LongestFile = 500;
+    private const int LongestLine = 160;
 
     // The rules would find themselves here.
     private const string ThisFile = "KvStore.Tests/Tidy/StyleTests.cs";
@@ -20,6 +21,19 @@ public sealed partial class StyleTests
     [Test]
     public void No_file_is_longer_than_500_lines() =>
         Sources.Where(f => f.Lines.Count() - 1 > LongestFile).Select(f => $"{f.Path}: {f.Lines.Count() - 1} lines").ShouldBeEmpty();
+
+    [Test]
+    public void No_line_is_longer_than_160_columns() =>
+        Sources.SelectMany(f => f.Lines.Where(l => l.Text.Length > LongestLine).Select(l => $"{f.Path}:{l.Number}")).ShouldBeEmpty();
+
+    /// <summary>docs/reference/glossary.md has the terms. A sentence names its actor: the client, the leader, the operator.</summary>
+    [Test]
+    public void Sources_and_docs_use_the_terms_of_the_field() => Found(Sources.Concat(SourceFiles.With(".md")), PrivateWord()).ShouldBeEmpty();
+
+    [TestCase("// The node stands still until somebody mends it.", true)]
+    [TestCase("A_node_begins_anew", true)]
+    [TestCase("NodeState.StandingStill => \"standing_still\",", false)]
+    public void A_private_word_is_recognised(string line, bool found) => PrivateWord().IsMatch(line).ShouldBe(found);
 
     [Test]
     public void Nothing_is_left_for_later() => Found(Sources, Unfinished()).ShouldBeEmpty();
@@ -62,6 +76,9 @@ public sealed partial class StyleTests
 
     [GeneratedRegex(@"\b(TODO|FIXME|XXX|HACK)\b|NotImplementedException")]
     private static partial Regex Unfinished();
+
+    [GeneratedRegex(@"(?i)(?<![a-z])(st(ands?|ood)[ _]still|anew|former[ _]li(fe|ves)|under[ _]way|somebody|nobody|whoever|mend(s|ed)?)(?![a-z])")]
+    private static partial Regex PrivateWord();
 
     [GeneratedRegex(@"^\s*#(end)?region\b")]
     private static partial Regex RegionDirective();

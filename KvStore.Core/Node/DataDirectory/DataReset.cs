@@ -43,7 +43,7 @@ public static class DataReset
     }
 
     /// <summary>Returns the file name prefix of each previous member's WAL.</summary>
-    public static IReadOnlyList<string> FormerLogs(IFileSystem files, string directory) =>
+    public static IReadOnlyList<string> OldWals(IFileSystem files, string directory) =>
     [
         .. files.List(Path.Combine(directory, DataDirectoryInspection.LogName)).Where(name => name.StartsWith(OldPrefix, StringComparison.Ordinal))
             .Select(name => name[..(name.IndexOf('-', OldPrefix.Length) + 1)]).Distinct(),
@@ -55,7 +55,7 @@ public static class DataReset
     /// </summary>
     /// <param name="areLogsNeeded">Whether some of these writes are not merged yet.</param>
     /// <exception cref="DiskException">Some or all of the files are still there.</exception>
-    public static void Tidy(IFileSystem files, string directory, Topology topology, ClusterMember self, bool areLogsNeeded)
+    public static void DeleteOldFiles(IFileSystem files, string directory, Topology topology, ClusterMember self, bool areLogsNeeded)
     {
         var isOld = s_parts.Select(part => Path.Combine(directory, part)).SelectMany(part => files.List(part).Select(name => Path.Combine(part, name)))
             .ToLookup(path => Path.GetFileName(path).StartsWith(OldPrefix, StringComparison.Ordinal));

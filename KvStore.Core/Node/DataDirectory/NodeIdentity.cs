@@ -63,7 +63,7 @@ public sealed record NodeIdentity(ulong Incarnation, ulong Boot, bool HasData = 
     public NodeIdentity WithData(IFileSystem fileSystem, string directory) => HasData ? this : (this with { HasData = true }).Kept(fileSystem, directory);
 
     /// <summary>Notes that the node has lost acknowledged state, so that it never votes with this directory again.</summary>
-    public NodeIdentity Forgetful(IFileSystem fileSystem, string directory) => (this with { HasForgotten = true }).Kept(fileSystem, directory);
+    public NodeIdentity MarkStateLost(IFileSystem fileSystem, string directory) => (this with { HasForgotten = true }).Kept(fileSystem, directory);
 
     /// <summary>Stores the identity of the new member that replaces this one, and has no data yet.</summary>
     public NodeIdentity Successor(IFileSystem fileSystem, string directory, ulong incarnation) =>

@@ -122,7 +122,7 @@ public sealed record ForcedRecoveryPlan(Topology Topology, ImmutableArray<Recove
     {
         foreach (var survivor in survivors)
         {
-            var alive = survivor.Topology.Members.FirstOrDefault(member => survivor.Hears.Contains(member.Id.Value) && lost.Contains(member.Name));
+            var alive = survivor.Topology.Members.FirstOrDefault(member => survivor.LivePeers.Contains(member.Id.Value) && lost.Contains(member.Name));
             if (alive is null) continue;
             throw new ChangeRefusedException(
                 $"{survivor.Name} receives heartbeats from {alive.Name}, so {alive.Name} is not lost. Check the network. "

@@ -27,7 +27,7 @@ public sealed record Survivor(ulong Incarnation, Topology Topology, bool IsQuara
     public string Name => Topology.Members.First(member => member.Incarnation == Incarnation).Name;
 
     /// <summary>The members from which it receives heartbeats. It is empty if the node is quarantined.</summary>
-    public IReadOnlyList<ushort> Hears { get; init; } = [];
+    public IReadOnlyList<ushort> LivePeers { get; init; } = [];
 
     /// <summary>Returns the report of a running node.</summary>
     internal static Survivor Of(ulong incarnation, Topology topology, ReplicaMap replicaMap, StorageEngine storage)
@@ -57,7 +57,7 @@ public sealed record Survivor(ulong Incarnation, Topology Topology, bool IsQuara
             element.UInt64(replica.Voter.Value);
             element.Bytes16(replica.Voter.IsNone ? [] : replica.Group!.Encode());
         });
-        writer.Numbers(Hears);
+        writer.Numbers(LivePeers);
         writer.Complete();
     }
 
@@ -71,7 +71,7 @@ public sealed record Survivor(ulong Incarnation, Topology Topology, bool IsQuara
                 reader.ReadUInt64(), Topology.Decode(reader.ReadBytes32()), reader.ReadBool(),
                 reader.ReadList(ReadReplica, Topology.MaxPartitions))
             {
-                Hears = reader.ReadNumbers(Limits.MaxNodes),
+                LivePeers = reader.ReadNumbers(Limits.MaxNodes),
             };
         }
         catch (Exception e) when (e is TopologyException or FormatException)

@@ -21,7 +21,7 @@ public sealed class NodeCounters
     public long DetachedBytes;
 
     /// <summary>The HLC ticks of the oldest unmerged write in a previous member's WAL on this host, or 0 if there is none.</summary>
-    public ulong OldestFormer;
+    public ulong OldestOldWalWrite;
 
     /// <summary>Detached writes of any node that this node merged as leader, and that won their keys.</summary>
     public long Merged;

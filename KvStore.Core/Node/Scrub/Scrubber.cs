@@ -56,7 +56,7 @@ internal sealed class Scrubber
 
         public int Failures { get; set; }
 
-        /// <summary>A caller of <see cref="Hurry"/> waits for the next comparison, so the last result does not count any more.</summary>
+        /// <summary>A caller of <see cref="Expedite"/> waits for the next comparison, so the last result does not count any more.</summary>
         public bool IsRequested { get; set; }
     }
 
@@ -79,7 +79,7 @@ internal sealed class Scrubber
         var reader = new ReplicaReader(_context, store => _replicaMap.Find(store.Id)?.Store == store, SendReport);
         _context.ScrubRequested = reader.Begin;
         services.Every(NodeServices.SecondNs, Tick);
-        services.Handle([PeerFrame.Digest, PeerFrame.Different], (from, type, _, body) => Receive(from, type, body));
+        services.Handle([PeerFrame.Digest, PeerFrame.DigestMismatch], (from, type, _, body) => Receive(from, type, body));
         services.Own(reader);
     }
 
@@ -88,7 +88,7 @@ internal sealed class Scrubber
     /// poll it. Any thread.
     /// </summary>
     /// <param name="node">Limits the scrub to the partitions with a replica on this node. None means all partitions.</param>
-    public IReadOnlyList<PartitionRepair> Hurry(long withinNs, NodeId node)
+    public IReadOnlyList<PartitionRepair> Expedite(long withinNs, NodeId node)
     {
         var partitions = new List<PartitionRepair>();
         lock (_gate)
@@ -128,7 +128,7 @@ internal sealed class Scrubber
     private void Receive(NodeId from, PeerFrame type, ReadOnlySpan<byte> body)
     {
         if (type == PeerFrame.Digest && ReplicaReport.TryDecode(body) is { } report) OnReport(from, report);
-        else if (type == PeerFrame.Different && DivergenceNotice.TryDecode(body) is { } notice) Halt(notice);
+        else if (type == PeerFrame.DigestMismatch && DivergenceNotice.TryDecode(body) is { } notice) Halt(notice);
     }
 
     private static bool Leads(LocalReplica held) => held.Status.Read().Role == RaftRole.Leader;
@@ -274,7 +274,7 @@ internal sealed class Scrubber
 
         var body = new ByteBuffer();
         notice.Encode(body);
-        _context.Transport.TrySend(node, PeerLane.Control, PeerFrame.Different, 0, body.Written);
+        _context.Transport.TrySend(node, PeerLane.Control, PeerFrame.DigestMismatch, 0, body.Written);
     }
 
     private void Halt(DivergenceNotice notice)

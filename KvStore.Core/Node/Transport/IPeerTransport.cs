@@ -30,8 +30,8 @@ public enum PeerFrame : byte
     Proof = 0x47,
 
     /// <summary>The join application of a new node, and the answer. Sent on a client connection.</summary>
-    Arrival = 0x48,
-    Welcome = 0x49,
+    JoinApplication = 0x48,
+    JoinAnswer = 0x49,
 
     /// <summary>Asks which replicas a member still has for a forced recovery, and the answer. Sent signed, on a client connection.</summary>
     Survey = 0x4a,
@@ -53,7 +53,7 @@ public enum PeerFrame : byte
     GroupConfigWanted = 0x52,
 
     /// <summary>The request for the receiver's topology, and the topology.</summary>
-    DocumentRequest = 0x54,
+    TopologyRequest = 0x54,
     Topology = 0x55,
 
     /// <summary>The sender's detached writes for the partition's leader, and how far they are merged.</summary>
@@ -61,19 +61,19 @@ public enum PeerFrame : byte
     Merged = 0x59,
 
     /// <summary>The detached writes of a previous member for their leader, and how far they are merged. Sent signed, on a client connection.</summary>
-    Former = 0x56,
-    FormerMerged = 0x57,
+    OldWalMerge = 0x56,
+    OldWalMerged = 0x57,
 
     /// <summary>A replica's digest for the leader that scrubs, and the verdict that the replica differs from the others.</summary>
     Digest = 0x5A,
-    Different = 0x5B,
+    DigestMismatch = 0x5B,
 
     /// <summary>
     /// Tells a node that continued alone after a forced recovery that a majority continues without it, and its confirmation. Sent signed, on a client
     /// connection.
     /// </summary>
-    GiveWay = 0x5C,
-    GaveWay = 0x5D,
+    Supersede = 0x5C,
+    Superseded = 0x5D,
 
     /// <summary>The starts of members that the sender knows to be admitted. Sent first on each connection, and again after a change.</summary>
     Starts = 0x5E,

@@ -70,7 +70,7 @@ internal sealed class MemberDirectory
     public void MarkHasData() => Identity = Identity.WithData(_files, _path);
 
     /// <summary>Records that the node has lost acknowledged state, so that it never votes with this directory again.</summary>
-    public void MarkStateLost() => Identity = Identity.Forgetful(_files, _path);
+    public void MarkStateLost() => Identity = Identity.MarkStateLost(_files, _path);
 
     public void Adopt(Topology newer)
     {

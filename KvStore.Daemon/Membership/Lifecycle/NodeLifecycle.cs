@@ -260,7 +260,7 @@ internal sealed class NodeLifecycle : IDisposable
     /// </summary>
     /// <param name="others">The names of the other members.</param>
     /// <exception cref="KvException">Other nodes have replicas of its data by now, so it may have acknowledged strong writes, too.</exception>
-    public void GiveWay(string others)
+    public void Supersede(string others)
     {
         lock (_changing)
         {

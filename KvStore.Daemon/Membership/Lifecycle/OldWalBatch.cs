@@ -6,7 +6,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Daemon.Membership.Lifecycle;
 
 /// <summary>
-/// Fast writes of one partition from a previous member's WAL: the payload of <see cref="PeerFrame.Former"/>. The reply is the u64 time up to which the
+/// Fast writes of one partition from a previous member's WAL: the payload of <see cref="PeerFrame.OldWalMerge"/>. The reply is the u64 time up to which the
 /// primary has merged that member's writes.
 /// <code>
 /// u16 author, u64 through, then the merge message up to the end

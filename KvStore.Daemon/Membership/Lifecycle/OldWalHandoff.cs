@@ -53,9 +53,10 @@ internal sealed class OldWalHandoff : IDisposable
     {
         try
         {
-            var wals = DataReset.FormerLogs(_platform.Files, _directory).Where(_begun.Add).ToList();
+            var wals = DataReset.OldWals(_platform.Files, _directory).Where(_begun.Add).ToList();
             if (wals.Count > 0) _ = HandOverAndDeleteAsync(wals, cluster, node.Counters);
-            DataReset.Tidy(_platform.Files, _directory, node.Topology, node.Topology.Find(node.Self)!, areLogsNeeded: Volatile.Read(ref _inFlight) > 0);
+            DataReset.DeleteOldFiles(_platform.Files, _directory, node.Topology, node.Topology.Find(node.Self)!,
+                areLogsNeeded: Volatile.Read(ref _inFlight) > 0);
         }
         catch (DiskException e)
         {
@@ -69,7 +70,7 @@ internal sealed class OldWalHandoff : IDisposable
     /// </summary>
     /// <exception cref="OperationCanceledException">The object was disposed.</exception>
     public Task<ulong> HandOverAllAsync(ClusterFile cluster) =>
-        HandOverAsync(["", .. DataReset.FormerLogs(_platform.Files, _directory)], cluster, counters: null);
+        HandOverAsync(["", .. DataReset.OldWals(_platform.Files, _directory)], cluster, counters: null);
 
     /// <summary>
     /// Shows a member the starts that this removed node has admitted. Returns why this node has to keep its data, or null. Does not return before a member
@@ -179,7 +180,7 @@ internal sealed class OldWalHandoff : IDisposable
         {
             if (counters is null) return;
             counters.AddDetached(count - counted.Count, bytes - counted.Bytes);
-            counters.OldestFormer = oldest;
+            counters.OldestOldWalWrite = oldest;
             counted = (count, bytes);
         }
     }
@@ -214,7 +215,7 @@ internal sealed class OldWalHandoff : IDisposable
             while (writes.Next(partition) is var (message, through))
             {
                 var batch = new OldWalBatch(writes.Node, through, message);
-                var merged = await AskAsync(primary.Address, PeerFrame.Former, batch.Encode(), OldWalBatch.DecodeReply, cluster);
+                var merged = await AskAsync(primary.Address, PeerFrame.OldWalMerge, batch.Encode(), OldWalBatch.DecodeReply, cluster);
                 writes.OnMerged(partition, merged);
                 if (merged < through) break;
             }

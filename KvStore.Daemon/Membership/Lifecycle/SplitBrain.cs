@@ -90,7 +90,7 @@ internal sealed class SplitBrain(IPlatform platform, ILogger log)
             try
             {
                 await platform.Members.AskSignedAsync(
-                    member.Address, PeerFrame.GiveWay, Encoding.UTF8.GetBytes(names), _ => "", s_timeout, lifecycle.Cluster!, CancellationToken.None);
+                    member.Address, PeerFrame.Supersede, Encoding.UTF8.GetBytes(names), _ => "", s_timeout, lifecycle.Cluster!, CancellationToken.None);
             }
             catch (KvException refusal)
             {

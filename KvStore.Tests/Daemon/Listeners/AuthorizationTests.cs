@@ -58,7 +58,7 @@ internal sealed partial class AuthorizationTests
     public void A_principal_without_a_token_may_send_all_types_or_none(Identity identity, int allowed) => AllowedTypes(identity).Count.ShouldBe(allowed);
 
     [Test]
-    public void A_joining_node_may_only_apply() => AllowedTypes(Identity.Joining).ShouldBe([(FrameType)PeerFrame.Arrival]);
+    public void A_joining_node_may_only_apply() => AllowedTypes(Identity.Joining).ShouldBe([(FrameType)PeerFrame.JoinApplication]);
 
     [Test]
     public void A_request_whose_keys_cannot_be_read_is_refused() =>

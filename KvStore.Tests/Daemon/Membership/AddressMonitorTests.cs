@@ -31,7 +31,8 @@ public sealed class AddressMonitorTests
         using var lifecycle = LoneMember.In(_directory, self.Address, other.Address, metrics, _ => { }, out var config);
         using var relocation = new AddressMonitor(lifecycle, new OsFileSystem(), config, NullLogger.Instance);
         var identity = lifecycle.Identity;
-        self.On(FrameType.Hello, _ => ScriptedReply.Of(FrameType.HelloAck, new HelloAck { Node = 1, ClusterId = 1, Incarnation = identity.Incarnation, BootId = identity.Boot }.Encode));
+        self.On(FrameType.Hello, _ =>
+            ScriptedReply.Of(FrameType.HelloAck, new HelloAck { Node = 1, ClusterId = 1, Incarnation = identity.Incarnation, BootId = identity.Boot }.Encode));
         var isAsked = false;
         other.On(FrameType.Hello, _ =>
         {
@@ -58,7 +59,8 @@ public sealed class AddressMonitorTests
         self.On(FrameType.Hello, _ =>
         {
             isAsked = true;
-            return ScriptedReply.Of(FrameType.HelloAck, new HelloAck { Node = 1, ClusterId = 1, Incarnation = identity.Incarnation, BootId = identity.Boot }.Encode);
+            return ScriptedReply.Of(FrameType.HelloAck,
+                new HelloAck { Node = 1, ClusterId = 1, Incarnation = identity.Incarnation, BootId = identity.Boot }.Encode);
         });
         Exception? failure = null;
         Task watching;

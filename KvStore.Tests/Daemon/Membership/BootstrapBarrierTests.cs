@@ -26,13 +26,15 @@ public sealed class BootstrapBarrierTests
         _capacity.Admit(Of(2, reached: [1, 3]), 40);
         var cluster = _capacity.Begin()!;
         cluster.Topology.ClusterId.ShouldBe((UInt128)9);
-        cluster.Topology.Members.Select(member => (member.Id.Value, member.Name, member.Address, member.Incarnation)).ShouldBe([(1, "n1", "h1:1", 1), (2, "n2", "h2:1", 2), (3, "n3", "h3:1", 3)]);
+        cluster.Topology.Members.Select(member => (member.Id.Value, member.Name, member.Address, member.Incarnation))
+            .ShouldBe([(1, "n1", "h1:1", 1), (2, "n2", "h2:1", 2), (3, "n3", "h3:1", 3)]);
     }
 
     [Test]
     public void Who_does_not_reach_another_is_named()
     {
-        foreach (var node in (JoinApplication[])[Of(1, reached: [2, 3]), Of(2, reached: [1]) with { BlockedReason = "n2 cannot reach n3" }]) _capacity.Admit(node, 0);
+        foreach (var node in (JoinApplication[])[Of(1, reached: [2, 3]), Of(2, reached: [1]) with { BlockedReason = "n2 cannot reach n3" }])
+            _capacity.Admit(node, 0);
         _capacity.Admit(Of(3, reached: [1, 2]), 0).BlockedReason.ShouldBe("n2 cannot reach n3");
         _capacity.Begin().ShouldBeNull();
     }
@@ -63,7 +65,8 @@ public sealed class BootstrapBarrierTests
     [Test]
     public void A_number_that_another_host_has_in_its_name_is_not_enough()
     {
-        foreach (var (id, name) in ((ulong, string)[])[(1, "web-3"), (2, "web"), (3, "web")]) _capacity.Admit(Of(id, reached: [1, 2, 3]) with { Name = name }, 0);
+        foreach (var (id, name) in ((ulong, string)[])[(1, "web-3"), (2, "web"), (3, "web")])
+            _capacity.Admit(Of(id, reached: [1, 2, 3]) with { Name = name }, 0);
         _capacity.Begin()!.Topology.Members.Select(member => member.Name).ShouldBe(["web-3", "web", "web-3-3"]);
     }
 

@@ -11,7 +11,8 @@ namespace KvStore.Tests.Daemon.Membership;
 public sealed class CloneVerdictTests
 {
     private static readonly Topology s_topology = Topology.Form(
-        7, 16, [.. Enumerable.Range(1, 3).Select(i => new ClusterMember { Id = new NodeId((ushort)i), Name = $"n{i}", Address = $"h{i}:1", Incarnation = (ulong)i })]);
+        7, 16, [.. Enumerable.Range(1, 3)
+            .Select(i => new ClusterMember { Id = new NodeId((ushort)i), Name = $"n{i}", Address = $"h{i}:1", Incarnation = (ulong)i })]);
 
     [Test]
     public void It_is_admitted_when_the_others_work_without_it() => Of(Running(1), Running(3)).ShouldBe(new CloneVerdict.Admitted());

@@ -7,7 +7,7 @@ namespace KvStore.Tests.Daemon.Membership;
 
 public sealed class ClusterBootstrapTests
 {
-    /// <summary>Somebody pastes it at night. It asks first whether others need what it deletes.</summary>
+    /// <summary>An operator may paste the command at night. So it first asks whether other nodes need what it deletes.</summary>
     [Test]
     public void The_guide_and_the_node_empty_a_directory_with_the_same_line() =>
         File.ReadAllText(Path.Combine(SourceFiles.Root, "docs", "how-to", "add-or-replace-a-node.md"))

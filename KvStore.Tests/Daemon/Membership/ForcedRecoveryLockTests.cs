@@ -8,7 +8,7 @@ namespace KvStore.Tests.Daemon.Membership;
 public sealed class ForcedRecoveryLockTests
 {
     [Test]
-    public async Task While_a_rescue_is_under_way_another_one_is_refused_and_an_order_waits()
+    public async Task During_a_forced_recovery_another_one_is_refused_and_an_order_waits()
     {
         using var turn = new ForcedRecoveryLock("n1");
         Task<ForcedRecoveryLock.Holder> order;

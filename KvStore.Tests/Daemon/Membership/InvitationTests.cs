@@ -37,7 +37,7 @@ public sealed class InvitationTests
     public void What_is_none_is_refused(string text) => Invitation.TryParse(text, out _).ShouldBeFalse();
 
     [Test]
-    public void Only_the_secret_of_the_cluster_makes_one_and_nobody_makes_it_last_longer()
+    public void Only_the_secret_of_the_cluster_makes_one_and_its_expiry_cannot_be_changed()
     {
         var proof = Invitation.ProofOf(s_secret, s_now);
         Invitation.IsGenuine(proof, s_secret).ShouldBeTrue();

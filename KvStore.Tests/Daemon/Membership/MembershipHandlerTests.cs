@@ -37,7 +37,7 @@ public sealed class MembershipHandlerTests
         new JoinApplication { Proof = proof, Incarnation = 44, Name = "n4", Address = "127.0.0.1:4" }.Encode(body);
         var reply = new SimReply();
         var context = new RequestContext { Sink = reply, Id = 1, DeadlineNs = long.MaxValue };
-        membershipHandler.Handle(new RequestFrame { Type = (FrameType)PeerFrame.Arrival, Body = body.WrittenSpan, Context = context });
+        membershipHandler.Handle(new RequestFrame { Type = (FrameType)PeerFrame.JoinApplication, Body = body.WrittenSpan, Context = context });
         Eventually.Holds(() => reply.Body.Length > 0);
         reply.Error!.Message.ShouldContain(order);
     }

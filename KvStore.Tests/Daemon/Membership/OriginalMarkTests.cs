@@ -22,7 +22,7 @@ public sealed class OriginalMarkTests
             Directory.CreateDirectory(original);
             using (_files.Lock(Path.Combine(original, "lock")))
             {
-                OriginalMark.IsIn(_files, original).ShouldBeFalse("nobody has marked it");
+                OriginalMark.IsIn(_files, original).ShouldBeFalse("it is not marked yet");
                 OriginalMark.Put(_files, original);
                 OriginalMark.IsIn(_files, original).ShouldBeTrue();
             }

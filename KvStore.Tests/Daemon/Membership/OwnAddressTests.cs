@@ -17,7 +17,8 @@ public sealed class OwnAddressTests
     [TestCase("", "[fd77::1]", "[fd77::1]:7400")]
     [TestCase("host1:7400", "", "host1:7400")]
     [TestCase("host1:7400", "host1", "host1:7400")]
-    public void Either_names_it(string advertise, string named, string address) => $"{ClusterBootstrap.AddressOf(named, ConfigWith(advertise), null)}".ShouldBe(address);
+    public void Either_names_it(string advertise, string named, string address) =>
+        $"{ClusterBootstrap.AddressOf(named, ConfigWith(advertise), null)}".ShouldBe(address);
 
     /// <summary>The node would change its address as soon as it is a member.</summary>
     [Test]
@@ -25,13 +26,14 @@ public sealed class OwnAddressTests
         Should.Throw<KvException>(() => ClusterBootstrap.AddressOf("host1", ConfigWith("10.0.0.3:7400"), null)).Message
             .ShouldBe("--address says host1:7400, but network.advertise is 10.0.0.3:7400: leave out --address, or change the setting and restart kvd");
 
-    /// <summary>Nobody listens at an IPv6 address if the port is open at 0.0.0.0.</summary>
+    /// <summary>A port that is open at 0.0.0.0 is closed at IPv6 addresses.</summary>
     [TestCase("0.0.0.0:7400", "127.0.0.1", "127.0.0.1:7400")]
     [TestCase("[::]:7400", "127.0.0.1", "127.0.0.1:7400")]
     [TestCase("0.0.0.0:7400", "::1", null)]
     public void It_is_one_at_which_this_node_listens(string listen, string towards, string? address)
     {
-        var config = KvdConfig.Load(new ConfigSources { Environment = new Dictionary<string, string> { ["KVD_NETWORK__INSECURE"] = "true" }, Flags = [new("--listen", listen)] });
+        var config = KvdConfig.Load(
+            new ConfigSources { Environment = new Dictionary<string, string> { ["KVD_NETWORK__INSECURE"] = "true" }, Flags = [new("--listen", listen)] });
         if (address is not null) $"{ClusterBootstrap.AddressOf("", config, towards)}".ShouldBe(address);
         else Should.Throw<KvException>(() => ClusterBootstrap.AddressOf("", config, towards)).Message.ShouldContain("set network.listen = [::]:7400");
     }
@@ -52,5 +54,6 @@ public sealed class OwnAddressTests
         else fault.ShouldContain(advice.Replace("PORT", port, StringComparison.Ordinal));
     }
 
-    private static KvdConfig ConfigWith(string advertise) => KvdConfig.Load(new ConfigSources { Flags = [new("--listen", "127.0.0.1:7400"), new("--advertise", advertise)] });
+    private static KvdConfig ConfigWith(string advertise) =>
+        KvdConfig.Load(new ConfigSources { Flags = [new("--listen", "127.0.0.1:7400"), new("--advertise", advertise)] });
 }

@@ -32,20 +32,22 @@ public sealed class SplitBrainTests
     [Test]
     public void A_node_without_a_majority_is_not() => IsOfMajority(Node(1, ForceRecovered, 100, 4, 5)).ShouldBeFalse();
 
-    /// <summary>Somebody has typed 'kvctl cluster leave n2'.</summary>
+    /// <summary>An operator has run 'kvctl cluster leave n2'.</summary>
     [Test]
     public void A_node_that_its_own_side_has_removed_is_removed() =>
         IsOfMajority(Node(1, 8, 100, 3, 4), Node(3, 8, 900, 1, 4)).ShouldBeFalse();
 
-    /// <summary>n3 has heard the same, and was faster than n2. A node that stands still knows of no peers, and says how old its process is.</summary>
+    /// <summary>n3 was told the same, and was faster than n2. A quarantined node reports no peers, and the age of its process.</summary>
     [TestCase(5UL, 2, true)]
     [TestCase(8UL, 4, false, TestName = "A_lone_node_that_has_given_way_says_nothing_of_what_others_have_removed")]
-    public void A_lone_node_that_has_given_way_removes_nobody(ulong version, int peer, bool isOfMajority) =>
+    public void A_lone_node_that_was_superseded_removes_no_member(ulong version, int peer, bool isOfMajority) =>
         IsOfMajority(Node(1, 0, 10_000) with { State = NodeState.Superseded }, Node(3, version, 900, 1, (ushort)peer)).ShouldBe(isOfMajority);
 
-    /// <summary>n1 was replaced, and somebody has started it once more on its old data. It refuses n2, and then stands still, because it hears the same.</summary>
+    /// <summary>
+    /// n1 was replaced, and an operator has started it once more on its old data. It refuses n2, and is then quarantined, because it is refused too.
+    /// </summary>
     [Test]
-    public void A_node_that_has_ended_removes_nobody() =>
+    public void A_node_that_has_ended_removes_no_member() =>
         IsOfMajority(Node(1, 0, 10_000) with { State = NodeState.Leaving }, Node(3, 5, 900, 2, 4)).ShouldBeTrue();
 
     /// <summary>n2 is the lone one, and n4 has its place.</summary>
@@ -53,7 +55,9 @@ public sealed class SplitBrainTests
     public void A_lone_node_that_was_replaced_is_removed() =>
         SplitBrain.IsOfMajority(s_own with { TopologyVersion = ForceRecovered }, 3, [Node(1, 8, 900, 3, 4), Node(3, 8, 900, 1, 4)]).ShouldBeFalse();
 
-    /// <summary>n1 and n2 were cut off from each other, and somebody has given up the other one on both. The versions are the same until one side changes.</summary>
+    /// <summary>
+    /// n1 and n2 were cut off from each other, and an operator has declared the other one lost on both. The versions are the same until one side changes.
+    /// </summary>
     [TestCase(ForceRecovered, true)]
     [TestCase(0UL, true, TestName = "A_node_that_has_just_started_cannot_say_which_side_counts")]
     [TestCase(ForceRecovered + 1, false, TestName = "Of_two_sides_that_gave_each_other_up_the_one_with_fewer_changes_gives_way")]
@@ -67,5 +71,6 @@ public sealed class SplitBrainTests
     private static bool IsOfMajority(params StatusReply[] others) => SplitBrain.IsOfMajority(s_own, 3, others);
 
     private static StatusReply Node(ushort node, ulong version, ulong uptimeMs, params ushort[] peers) =>
-        new() { Node = node, State = NodeState.Up, TopologyVersion = version, UptimeMs = uptimeMs, Peers = [.. peers.Select(peer => new PeerView { Node = peer })] };
+        new() { Node = node, State = NodeState.Up, TopologyVersion = version, UptimeMs = uptimeMs,
+            Peers = [.. peers.Select(peer => new PeerView { Node = peer })] };
 }

@@ -76,7 +76,7 @@ internal static class SmallFileTargets
             Covers = [$"{nameof(Survivor)}.{nameof(Survivor.Decode)}"],
             Valid = random => PeerTargets.BytesOf(new Survivor(
                 (ulong)random.NextInt64(), RandomTopology(random), random.Next(2) == 0,
-                [.. Enumerable.Range(0, random.Next(3)).Select(i => RandomReplica(new PartitionId((ushort)i), random))]) { Hears =
+                [.. Enumerable.Range(0, random.Next(3)).Select(i => RandomReplica(new PartitionId((ushort)i), random))]) { LivePeers =
                     [.. Enumerable.Range(1, random.Next(3)).Select(i => (ushort)i)] }.Encode),
             Read = bytes => Decoded.Of(PeerTargets.BytesOf(Survivor.Decode(bytes.Span).Encode)),
             Refuses = [typeof(WireException)],

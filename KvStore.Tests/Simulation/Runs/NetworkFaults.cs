@@ -46,7 +46,7 @@ internal sealed class NetworkFaults
     {
         if (!_active.Remove(active)) return;
         if (active.Fault.Kind is FaultKind.Isolate or FaultKind.StuckHeart or FaultKind.Split or FaultKind.Cut)
-            foreach (var (from, to) in CutBy(active.Fault)) _cluster.Network.Mend(from, to);
+            foreach (var (from, to) in CutBy(active.Fault)) _cluster.Network.Heal(from, to);
     }
 
     /// <summary>The pairs that do not reach each other.</summary>
@@ -69,7 +69,7 @@ internal sealed class NetworkFaults
         var fault = active.Fault;
         if (cut && active.IsOver) return;
         if (cut) _cluster.Network.Cut(Id(fault.Node), Id(fault.Other));
-        else _cluster.Network.Mend(Id(fault.Node), Id(fault.Other));
+        else _cluster.Network.Heal(Id(fault.Node), Id(fault.Other));
         _cluster.World.After(fault.Amount * NsPerMs, () => Flap(active, !cut));
     }
 

@@ -174,7 +174,7 @@ internal sealed class SimulationRun : IDisposable
     /// <summary>As after `kvctl repair`: all replicas of each partition have been read to their ends, and were equal.</summary>
     private bool IsRepaired()
     {
-        var partitions = _cluster.Running.SelectMany(node => node.Coordinator.Scrubber.Hurry(_cluster.World.NowNs - _healedNs, default)).ToList();
+        var partitions = _cluster.Running.SelectMany(node => node.Coordinator.Scrubber.Expedite(_cluster.World.NowNs - _healedNs, default)).ToList();
         return partitions.Count == _scenario.Partitions && partitions.All(partition => partition.State == RepairState.Equal)
             && _cluster.Running.All(node => node.Storage.ReadStatistics().CorruptTables == 0);
     }

@@ -126,12 +126,12 @@ internal sealed class DataResetWork : FaultWork
     private void Tidy()
     {
         var old = OldFiles();
-        DataReset.FormerLogs(Disk, Directory).ShouldAllBe(log => old.Any(name => name.StartsWith(log, StringComparison.Ordinal)));
+        DataReset.OldWals(Disk, Directory).ShouldAllBe(log => old.Any(name => name.StartsWith(log, StringComparison.Ordinal)));
         Disk.CapacityBytes = long.MaxValue;
-        DataReset.Tidy(Disk, Directory, Rejoined, MemberOf(Rejoined), areLogsNeeded: false);
+        DataReset.DeleteOldFiles(Disk, Directory, Rejoined, MemberOf(Rejoined), areLogsNeeded: false);
         OldFiles().ShouldBe(old);
         Disk.CapacityBytes = 64 << 20;
-        DataReset.Tidy(Disk, Directory, Rejoined, MemberOf(Rejoined), areLogsNeeded: false);
+        DataReset.DeleteOldFiles(Disk, Directory, Rejoined, MemberOf(Rejoined), areLogsNeeded: false);
         OldFiles().ShouldBeEmpty();
     }
 

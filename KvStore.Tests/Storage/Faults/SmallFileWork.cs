@@ -80,12 +80,12 @@ internal sealed class SmallFileWork : FaultWork
     private void StartOnFullDisk()
     {
         var capacity = Disk.CapacityBytes;
-        StartReserve.Renew(Disk, Directory);
+        StartReserve.Restore(Disk, Directory);
         Disk.CapacityBytes = Disk.UsedBytes;
         StartReserve.Release(Disk, Directory);
         Disk.CapacityBytes = Disk.UsedBytes;
-        StartReserve.Renew(Disk, Directory);
+        StartReserve.Restore(Disk, Directory);
         Disk.CapacityBytes = capacity;
-        StartReserve.Renew(Disk, Directory);
+        StartReserve.Restore(Disk, Directory);
     }
 }

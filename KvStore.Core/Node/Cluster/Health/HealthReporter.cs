@@ -110,7 +110,7 @@ internal sealed class HealthReporter(
 
     /// <summary>Returns a view of the cluster from the reports of the live members. Any thread.</summary>
     /// <param name="gone">The address of a member whose last report does not count any more. Null if there is none.</param>
-    public ClusterView Sight(Topology newest, string? gone = null) => WithSilences(ClusterView.Of(
+    public ClusterView View(Topology newest, string? gone = null) => WithSilences(ClusterView.Of(
         newest, [.. heartbeats.Peers.Select(peer => peer.Report).OfType<StatusReply>().Append(Report()).Where(report => report.Address != gone)],
         (ulong)context.Clock.WallMs));
 
@@ -185,7 +185,7 @@ internal sealed class HealthReporter(
 
     private ulong DetachedOldestMs()
     {
-        var oldest = replicaMap.Shards.Select(shard => shard.OldestDetached).Append(context.Counters.OldestFormer)
+        var oldest = replicaMap.Shards.Select(shard => shard.OldestDetached).Append(context.Counters.OldestOldWalWrite)
             .Where(time => time > 0).DefaultIfEmpty().Min();
         if (oldest == 0) return 0;
         var ageMs = context.Clock.WallMs - (long)(oldest >> 16);

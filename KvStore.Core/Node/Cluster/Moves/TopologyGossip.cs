@@ -29,7 +29,7 @@ internal sealed class TopologyGossip(NodeContext context, Heartbeats heartbeats,
     public void Register(NodeServices services)
     {
         services.EveryHeartbeat(RequestIfBehind);
-        services.Handle([PeerFrame.DocumentRequest, PeerFrame.Topology], (from, type, _, body) => Receive(from, type, body));
+        services.Handle([PeerFrame.TopologyRequest, PeerFrame.Topology], (from, type, _, body) => Receive(from, type, body));
     }
 
     /// <summary>Checks whether the local topology record is newer than the adopted topology. Any thread.</summary>
@@ -67,13 +67,13 @@ internal sealed class TopologyGossip(NodeContext context, Heartbeats heartbeats,
         // This asks a different node than last time if possible, because that one may not answer.
         _asked = newer.Find(peer => peer.CompareTo(_asked) > 0) is { IsNone: false } next ? next : newer[0];
         _nextNs = now + TimeoutNs;
-        context.Transport.TrySend(_asked, PeerLane.Log, PeerFrame.DocumentRequest, 0, default);
+        context.Transport.TrySend(_asked, PeerLane.Log, PeerFrame.TopologyRequest, 0, default);
     }
 
     /// <summary>Handles a peer's topology, or its request for this node's. Any thread.</summary>
     private void Receive(NodeId from, PeerFrame type, ReadOnlySpan<byte> body)
     {
-        if (type == PeerFrame.DocumentRequest)
+        if (type == PeerFrame.TopologyRequest)
         {
             SendTo(from);
             return;

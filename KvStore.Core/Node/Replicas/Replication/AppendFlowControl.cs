@@ -6,7 +6,7 @@ namespace KvStore.Core.Node.Replicas.Replication;
 /// <summary>
 /// Decides how much of an append this follower accepts. While a snapshot replaces the state, it accepts nothing, because the snapshot will reset the log.
 /// When memory or the WAL is full, or the disk is behind, it accepts only entries that a new leader needs (<see cref="EntryHandler.BypassesFlowControl"/>),
-/// with all that precede them. It tells the leader when it has capacity again (docs/decisions/006-room.md).
+/// with all that precede them. It tells the leader when it has capacity again (docs/decisions/006-follower-backpressure.md).
 /// </summary>
 internal sealed class AppendFlowControl(Shard shard, RaftNode raft, ApplyQueue applies)
 {

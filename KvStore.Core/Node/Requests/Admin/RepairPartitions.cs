@@ -21,7 +21,7 @@ public readonly ref struct RepairPartitions(RepairRequest request) : IRequest<Re
     void IRequest<RepairPartitions>.Run(Coordinator coordinator, in RequestContext context)
     {
         var withinNs = (long)Math.Min(_request.WithinMs, MaxMs) * 1_000_000;
-        var reply = new RepairReply(coordinator.Scrubber.Hurry(withinNs, new NodeId(_request.Node))) { Events = coordinator.Scrubber.Events(withinNs) };
+        var reply = new RepairReply(coordinator.Scrubber.Expedite(withinNs, new NodeId(_request.Node))) { Events = coordinator.Scrubber.Events(withinNs) };
         context.Reply(FrameType.RepairReply, reply.Encode);
     }
 }

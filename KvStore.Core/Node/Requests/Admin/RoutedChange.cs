@@ -86,15 +86,15 @@ internal sealed class RoutedChange(Coordinator coordinator, in RequestContext co
         if (topology.Version < Coordinator.ThisNode.Topology.Version) topology = Coordinator.ThisNode.Topology;
 
         // Only a leader is sure to know the newest voters. So a member may rejoin only when other nodes lead its partitions.
-        var sight = Coordinator.Health.Sight(topology, gone: (change as ChangeRequest.Replace)?.By.Address);
-        if ((!sight.IsCurrent || sight.WithoutPrimary.Count > 0) && Coordinator.ThisNode.NowNs - StartedNs < TimeoutNs)
+        var view = Coordinator.Health.View(topology, gone: (change as ChangeRequest.Replace)?.By.Address);
+        if ((!view.IsCurrent || view.WithoutPrimary.Count > 0) && Coordinator.ThisNode.NowNs - StartedNs < TimeoutNs)
         {
             Coordinator.ThisNode.Scheduler.PostAfter(LookAgainNs, new WorkItem(() => Coordinator.Route(this)));
             return;
         }
 
-        var result = Change.Apply(topology, change, sight);
-        _reply = result.Reply(topology, sight, Coordinator.ThisNode.Options.MoveRate);
+        var result = Change.Apply(topology, change, view);
+        _reply = result.Reply(topology, view, Coordinator.ThisNode.Options.MoveRate);
         if (change.IsPlan || result.Topology == topology) Reply(_reply);
         else if (!shard.TryPostWrite(WriteOf(result.Topology, revision))) EndWithError(KvError.Overloaded, "too many requests are waiting on this node");
     }

@@ -32,20 +32,20 @@ internal sealed class TopologyController(Coordinator coordinator, HealthReporter
         }
 
         var topology = node.Topology;
-        var sight = health.Sight(topology);
-        var change = Change.Finish(topology, sight) != topology ? new ChangeRequest.Finish()
-            : DeadNodePolicy.Next(topology, sight, away, (ulong)node.Options.DeadNodeTimeoutMs) ?? TrialOf(topology, sight);
+        var view = health.View(topology);
+        var change = Change.Finish(topology, view) != topology ? new ChangeRequest.Finish()
+            : DeadNodePolicy.Next(topology, view, away, (ulong)node.Options.DeadNodeTimeoutMs) ?? TrialOf(topology, view);
         if (change is null) return;
         coordinator.Submit(new ChangeTopology(change), new RequestContext { Sink = this, Id = 0, DeadlineNs = node.NowNs + (2 * RoutedChange.TimeoutNs) });
     }
 
     /// <summary>An hour in which a member was away begins again.</summary>
-    private ChangeRequest.CountTrial? TrialOf(Topology topology, ClusterView sight)
+    private ChangeRequest.CountTrial? TrialOf(Topology topology, ClusterView view)
     {
         var now = coordinator.ThisNode.NowNs;
-        if (sight.LevelOfAll(topology) is null) _hourBeganNs = now;
+        if (view.LevelOfAll(topology) is null) _hourBeganNs = now;
         if (topology.Version == _counted.Version && now - _counted.AtNs < 2 * RoutedChange.TimeoutNs) return null;
-        if (!Upgrade.HasNews(topology, sight, (now - _hourBeganNs) / 1_000_000, coordinator.ThisNode.Options.TrialHourMs)) return null;
+        if (!Upgrade.HasNews(topology, view, (now - _hourBeganNs) / 1_000_000, coordinator.ThisNode.Options.TrialHourMs)) return null;
         _hourBeganNs = now;
         _counted = (topology.Version, now);
         return new ChangeRequest.CountTrial();

@@ -62,7 +62,7 @@ public sealed class DescriptorStreamTests
     {
         using var full = new FileStream("/dev/full", FileMode.Open, FileAccess.Write, FileShare.ReadWrite, bufferSize: 0);
         using var error = new StreamWriter(new DescriptorStream((int)full.SafeFileHandle.DangerousGetHandle(), dispensable: true)) { AutoFlush = true };
-        Should.NotThrow(() => error.WriteLine("nobody reads this"));
+        Should.NotThrow(() => error.WriteLine("without a reader"));
     }
 
     [Test]
