@@ -149,7 +149,7 @@ public sealed class KvNode : IPeerListener, IDisposable
         if (DataDirectoryInspection.Missing(seams.FileSystem, directory, identity) is { } missing) throw new DurableStateLostException(missing.What);
         StartReserve.Release(seams.FileSystem, directory);
         var node = new KvNode(seams, options, identity, self, topology, directory);
-        StartReserve.Restore(seams.FileSystem, directory);
+        StartReserve.Recreate(seams.FileSystem, directory);
         return node;
     }
 

@@ -1,3 +1,5 @@
+using KvStore.Core.Node.DataDirectory;
+using KvStore.Core.Node.Replicas.Detached;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -71,6 +73,27 @@ internal sealed class MembershipFaultTests
         cuts().ShouldBe(1);
         cluster.HostOf(4).ShouldBe(cluster.HostOf(old));
         cluster.Await(cluster.Get(other, "key")).Value.ShouldBe("fast");
+    }
+
+    /// <summary>Each read of the replay and of the handoff fails in turn.</summary>
+    [Test]
+    public void One_read_error_loses_no_fast_write_of_an_old_wal()
+    {
+        using var cluster = new SimCluster(1).Led(Second);
+        var old = cluster.LeaderOf("key");
+        foreach (var peer in cluster.Topology.Members.Where(member => member.Id.Value != old)) cluster.Network.Cut(new NodeId((ushort)old), peer.Id);
+        cluster.Await(cluster.Put(old, "key", "fast", WriteMode.Fast)).Type.ShouldBe(FrameType.WriteReply);
+        cluster.Crash(old);
+
+        var disk = cluster.DiskOf(old);
+        for (var (failing, reads) = (1, 1); failing <= reads; failing++)
+        {
+            reads = 0;
+            disk.Fault = (call, _, _) => call == DiskCall.Read && ++reads == failing ? 5 : 0;
+            var writes = OldWalWrites.Read(disk, Path.Combine(SimCluster.Directory, DataDirectoryInspection.LogName));
+            writes.Next(writes.Partitions.ShouldHaveSingleItem($"read {failing}")).ShouldNotBeNull($"read {failing}");
+            (writes.Node.Value, writes.Lost, writes.Corruption).ShouldBe(((ushort)old, 0, null), $"read {failing}");
+        }
     }
 
     /// <summary>Returns three hosts, of which the first is the seed, and the second has applied.</summary>

@@ -25,7 +25,7 @@ public static class StartReserve
     /// Call this when the start has written everything that it needs. If there is no disk space for the reserve, the node continues without it.
     /// </summary>
     /// <exception cref="DiskException">The disk failed.</exception>
-    public static void Restore(IFileSystem fileSystem, string directory) => In(fileSystem, directory).Restore(leaveFree: 0);
+    public static void Recreate(IFileSystem fileSystem, string directory) => In(fileSystem, directory).Restore(leaveFree: 0);
 
     private static Ballast In(IFileSystem fileSystem, string directory) => new(fileSystem, Path.Combine(directory, FileName), Bytes);
 }

@@ -173,7 +173,9 @@ internal sealed class OldWalHandoff : IDisposable
             Count(0, 0, 0);
         }
 
-        _log.LogInformation("the cluster has all fast writes of the previous member's WAL");
+        if (writes.Lost > 0)
+            _log.LogError("{Count} fast writes of the previous member's WAL are unreadable, and lost unless other nodes have them", writes.Lost);
+        else _log.LogInformation("the cluster has all fast writes of the previous member's WAL");
         return version;
 
         void Count(int count, long bytes, ulong oldest)
@@ -198,7 +200,7 @@ internal sealed class OldWalHandoff : IDisposable
             await _platform.Members.ChangeAsync(member, new ChangeRequest.Forget(writes.Node.Value), s_timeout, cluster, _stop.Token);
             return topology.Version;
         }
-        catch (KvException e) when (!_stop.IsCancellationRequested)
+        catch (Exception e) when (e is KvException or DiskException && !_stop.IsCancellationRequested)
         {
             _log.LogWarning("the cluster still waits for the previous member's WAL ({Count} fast writes): {Reason}", writes.Count, e.Message);
             return 0;

@@ -65,7 +65,7 @@ internal sealed class DiskFaults(SimCluster cluster)
         var (fault, disk) = (active.Fault, cluster.DiskOf(active.Fault.Node));
         var corruptions = fault.Kind is FaultKind.BitRot or FaultKind.ReadError or FaultKind.DeadDisk or FaultKind.LogRot or FaultKind.ManifestRot;
         if (corruptions) Corrupt.Add(fault.Node);
-        if (fault.Kind is FaultKind.ReadError or FaultKind.DeadDisk or FaultKind.LogRot) WalUnreadable.Add(fault.Node);
+        if (fault.Kind is FaultKind.DeadDisk or FaultKind.LogRot) WalUnreadable.Add(fault.Node);
         if (corruptions || fault.Kind is FaultKind.FullDisk or FaultKind.WriteError or FaultKind.SyncError) Troubled.Add(fault.Node);
         switch (fault.Kind)
         {

@@ -80,12 +80,12 @@ internal sealed class SmallFileWork : FaultWork
     private void StartOnFullDisk()
     {
         var capacity = Disk.CapacityBytes;
-        StartReserve.Restore(Disk, Directory);
+        StartReserve.Recreate(Disk, Directory);
         Disk.CapacityBytes = Disk.UsedBytes;
         StartReserve.Release(Disk, Directory);
         Disk.CapacityBytes = Disk.UsedBytes;
-        StartReserve.Restore(Disk, Directory);
+        StartReserve.Recreate(Disk, Directory);
         Disk.CapacityBytes = capacity;
-        StartReserve.Restore(Disk, Directory);
+        StartReserve.Recreate(Disk, Directory);
     }
 }

@@ -17,6 +17,9 @@ namespace KvStore.Core.Node.Replicas.Detached;
 /// </remarks>
 public sealed class OldWalWrites
 {
+    /// <summary>A read error may be transient, and the WAL is deleted after the handoff. So data counts as lost only after this many failed reads.</summary>
+    private const int ReadAttempts = 3;
+
     private readonly IFileSystem _files;
     private readonly string _directory;
     private readonly string _prefix;
@@ -37,6 +40,9 @@ public sealed class OldWalWrites
     /// <summary>The corruption at which reading stopped, or null if the WAL was read to its end.</summary>
     public WalCorruption? Corruption { get; }
 
+    /// <summary>The number of writes that the disk has lost since the WAL was read.</summary>
+    public int Lost { get; private set; }
+
     public IReadOnlyList<PartitionId> Partitions => [.. _lists.Keys];
 
     /// <summary>The number of writes that are not merged yet.</summary>
@@ -51,7 +57,14 @@ public sealed class OldWalWrites
     /// <param name="prefix">The prefix of its file names, if the files were set aside.</param>
     /// <exception cref="DiskException">It cannot be read now.</exception>
     /// <exception cref="WalRefusedException">A newer release wrote it.</exception>
-    public static OldWalWrites Read(IFileSystem files, string directory, string prefix = "") => new(files, directory, prefix);
+    public static OldWalWrites Read(IFileSystem files, string directory, string prefix = "")
+    {
+        for (var attempt = 1; ; attempt++)
+        {
+            var writes = new OldWalWrites(files, directory, prefix);
+            if (writes.Corruption is null || attempt == ReadAttempts) return writes;
+        }
+    }
 
     /// <summary>
     /// Returns a <see cref="MergeMessage"/> with the oldest writes of a partition, and the time of the last one in it. Returns null if there are none.
@@ -82,18 +95,23 @@ public sealed class OldWalWrites
     {
         var isEntry = write.Entry > LogIndex.Zero;
         var record = new ByteBuffer();
-        try
+        var sought = isEntry ? SoughtRecord.Entry(partition, write.Entry) : SoughtRecord.DetachedWrite(partition, write.Time);
+        for (var attempt = 0; attempt < ReadAttempts; attempt++)
         {
-            var sought = isEntry ? SoughtRecord.Entry(partition, write.Entry) : SoughtRecord.DetachedWrite(partition, write.Time);
-            WalInspection.Read(_files, _directory, _prefix, write.Address, sought, record);
-        }
-        catch (IOException lost) when (lost is CorruptionException or DiskException { IsShortage: false })
-        {
-            list.Remove(write.Time);
-            return false;
+            try
+            {
+                WalInspection.Read(_files, _directory, _prefix, write.Address, sought, record);
+                operations.Append(isEntry ? record.Written[EntryHeader.Size..] : record.Written);
+                return true;
+            }
+            catch (IOException failure) when (failure is CorruptionException or DiskException { IsShortage: false })
+            {
+                record.Clear();
+            }
         }
 
-        operations.Append(isEntry ? record.Written[EntryHeader.Size..] : record.Written);
-        return true;
+        list.Remove(write.Time);
+        Lost++;
+        return false;
     }
 }
