@@ -114,7 +114,8 @@ public sealed class Topology
     public static Topology Form(UInt128 clusterId, int partitionCount, IReadOnlyList<ClusterMember> members, bool isSecured = false,
         FeatureLevel? level = null) =>
         new(clusterId, FirstVersion, partitionCount, After(members), members,
-            Placement.Place(members, partitionCount)) { Tokens = isSecured ? [] : null, Level = level ?? FeatureLevel.Newest };
+            Placement.Place(members, partitionCount))
+        { Tokens = isSecured ? [] : null, Level = level ?? FeatureLevel.Newest };
 
     /// <summary>Makes the next version, with other members or with partitions on other nodes.</summary>
     /// <param name="members">A new one has <see cref="NextNodeId"/> or a greater id.</param>

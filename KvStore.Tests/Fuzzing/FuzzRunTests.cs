@@ -92,14 +92,14 @@ public sealed class FuzzRunTests
 
     private static DecoderTarget Target(Func<ReadOnlyMemory<byte>, Decoded> read, DecoderTarget.RepairChecksums? repair = null,
         bool roundTrips = false) => new()
-    {
-        Name = "planted",
-        Covers = [],
-        Valid = random => [Sum([3, 0, 1, 2, 3]), 3, 0, 1, 2, 3],
-        Read = read,
-        Checksums = repair,
-        RoundTrips = roundTrips,
-    };
+        {
+            Name = "planted",
+            Covers = [],
+            Valid = random => [Sum([3, 0, 1, 2, 3]), 3, 0, 1, 2, 3],
+            Read = read,
+            Checksums = repair,
+            RoundTrips = roundTrips,
+        };
 
     private static byte Sum(ReadOnlySpan<byte> bytes)
     {

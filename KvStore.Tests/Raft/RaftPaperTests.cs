@@ -55,8 +55,15 @@ public sealed class RaftPaperTests
     {
         _group.RunAll("transfer 1 2\ndeliver to=2\ndeliver drop=9\ndurable 2");
         _group[2].Node.Role.ShouldBe(RaftRole.Candidate);
-        Step(2, new RaftMessage { Type = RaftMessageType.Append, From = Id(3), To = Id(2), Term = new Term(2), Index = new LogIndex(1),
-            LogTerm = new Term(1) });
+        Step(2, new RaftMessage
+        {
+            Type = RaftMessageType.Append,
+            From = Id(3),
+            To = Id(2),
+            Term = new Term(2),
+            Index = new LogIndex(1),
+            LogTerm = new Term(1)
+        });
         _group[2].Node.Role.ShouldBe(RaftRole.Follower);
         _group[2].Node.Leader.ShouldBe(Id(3));
     }

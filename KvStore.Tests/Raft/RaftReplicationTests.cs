@@ -154,8 +154,16 @@ public sealed class RaftReplicationTests
     {
         var group = new RaftScript();
         group.RunAll("add-nodes 3 empty=1");
-        var vote = new RaftMessage { Type = RaftMessageType.Vote, From = new ReplicaId(1), To = new ReplicaId(3), Term = new Term(3), Index = new LogIndex(9),
-            LogTerm = new Term(2), Context = 3 };
+        var vote = new RaftMessage
+        {
+            Type = RaftMessageType.Vote,
+            From = new ReplicaId(1),
+            To = new ReplicaId(3),
+            Term = new Term(3),
+            Index = new LogIndex(9),
+            LogTerm = new Term(2),
+            Context = 3
+        };
         group[3].Deliver(new Packet(vote, []), 0);
         group.Run("durable 3");
         group.Network.ShouldBeEmpty();

@@ -162,7 +162,8 @@ internal class RaftSimulation
     protected void Add(ulong id, RaftConfiguration configuration)
     {
         var replica = new RaftReplica(new ReplicaId(id), configuration, _options, Random.NextUInt64(),
-            syncDelayMs: id % 2 == 0 ? 50 : 0) { OnApply = _invariants.OnApply };
+            syncDelayMs: id % 2 == 0 ? 50 : 0)
+        { OnApply = _invariants.OnApply };
         _notices[replica.Id] = [];
         Replicas.Add(replica);
     }

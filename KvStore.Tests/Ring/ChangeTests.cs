@@ -76,8 +76,13 @@ public sealed class ChangeTests
     {
         var leaving = Change.Apply(Form(4), new ChangeRequest.Leave("n2"), AllIsWell);
         var sight =
-            AllIsWell with { NowMs = 100_000, Down = [new NodeId(2)], SilentMs = new Dictionary<NodeId, ulong> { [new NodeId(2)] = 500 },
-            TimeoutMs = ulong.MaxValue };
+            AllIsWell with
+            {
+                NowMs = 100_000,
+                Down = [new NodeId(2)],
+                SilentMs = new Dictionary<NodeId, ulong> { [new NodeId(2)] = 500 },
+                TimeoutMs = ulong.MaxValue
+            };
         Change.Finish(leaving.Topology, sight).ShouldBeSameAs(leaving.Topology);
         var again = Change.Apply(leaving.Topology, new ChangeRequest.Leave("n2"), sight);
         again.Operation.ShouldBe(leaving.Operation! with { StartedMs = 100_000 });
@@ -92,8 +97,13 @@ public sealed class ChangeTests
     {
         var four = Form(4);
         var isAway =
-            AllIsWell with { NowMs = 100_000, Down = [new NodeId(2)], SilentMs = new Dictionary<NodeId, ulong> { [new NodeId(2)] = 90_000 },
-            TombstoneMs = 200_000 };
+            AllIsWell with
+            {
+                NowMs = 100_000,
+                Down = [new NodeId(2)],
+                SilentMs = new Dictionary<NodeId, ulong> { [new NodeId(2)] = 90_000 },
+                TombstoneMs = 200_000
+            };
         var retired = Change.Finish(Change.Apply(four, new ChangeRequest.Retire("n2"), isAway).Topology, isAway);
         retired.Former.ShouldBe([new FormerMember(2, "n2", 10_000)]);
         var rejoined = Change.Apply(retired, new ChangeRequest.Replace("n3", new NewMember("n3", "10.0.0.3:7400", 77)), isAway with { Down = [] }).Topology;

@@ -73,8 +73,12 @@ internal sealed class RefusedRequestTests
         void Send()
         {
             foreach (var (type, body) in requests)
-                new RequestFrame { Type = type, Body = body,
-                    Context = new RequestContext { Sink = new FailingSink(), Id = 1, DeadlineNs = cluster.ClockOf(node).BootTimeNs + (5 * Second) } }.SubmitTo(
+                new RequestFrame
+                {
+                    Type = type,
+                    Body = body,
+                    Context = new RequestContext { Sink = new FailingSink(), Id = 1, DeadlineNs = cluster.ClockOf(node).BootTimeNs + (5 * Second) }
+                }.SubmitTo(
                     cluster[node].Coordinator);
         }
     }

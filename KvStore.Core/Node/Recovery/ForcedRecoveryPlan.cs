@@ -145,10 +145,10 @@ public sealed record ForcedRecoveryPlan(Topology Topology, ImmutableArray<Recove
     private static RecoveredReplica LongestOf(PartitionId partition, Topology topology, IReadOnlyList<Survivor> survivors)
     {
         var candidates = (from survivor in survivors
-                      from replica in survivor.Replicas
-                      where replica.Partition == partition && topology.Members.Any(member => member.Name == survivor.Name)
-                      orderby replica.Term descending, replica.Last descending, survivor.IsQuarantined
-                      select (survivor.Name, replica.Last, replica.TimeMs)).ToList();
+                          from replica in survivor.Replicas
+                          where replica.Partition == partition && topology.Members.Any(member => member.Name == survivor.Name)
+                          orderby replica.Term descending, replica.Last descending, survivor.IsQuarantined
+                          select (survivor.Name, replica.Last, replica.TimeMs)).ToList();
         var longest = candidates.Count > 0 ? candidates[0] : (survivors[0].Name, Last: LogIndex.Zero, TimeMs: 0);
         return new RecoveredReplica(
             partition, topology.Members.First(member => member.Name == longest.Name).Id,

@@ -122,7 +122,8 @@ internal static class VersionEditCodec
         if (flags > (HasConfiguration | IsDifferent)) throw new FormatException($"unknown flags {flags} of partition {id}");
         var configuration = (flags & HasConfiguration) == 0 ? null : TakeBytes(bytes, ref at);
         return new PartitionRecord(id, generation, new AppliedState(index, term, logTime), gcHorizon,
-            configuration) { IsDifferent = (flags & IsDifferent) != 0 };
+            configuration)
+        { IsDifferent = (flags & IsDifferent) != 0 };
     }
 
     private static PartitionId TakePartitionId(ReadOnlySpan<byte> bytes, ref int at) => new(checked((ushort)Take(bytes, ref at)));

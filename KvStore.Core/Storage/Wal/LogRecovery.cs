@@ -62,7 +62,8 @@ internal sealed class LogRecovery
             new SegmentWriter(_fileSystem, _directory, _identity, _random, _segments, supply, _groups, last) { End = opening.NextOffset, Salt = opening.Salt };
         var retention = new Retention();
         writer = new LogWriter(_options, clock, scheduler, listener, queue, _segments, segmentWriter, _groups, retention,
-            last) { Retire = supply.Retire, IsStarved = () => supply.IsStarved };
+            last)
+        { Retire = supply.Retire, IsStarved = () => supply.IsStarved };
         supply.Replenish();
         return new WriteAheadLog(queue, _segments, supply, retention, writer);
     }

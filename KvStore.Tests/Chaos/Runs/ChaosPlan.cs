@@ -49,8 +49,12 @@ internal sealed class ChaosPlan(ChaosOptions options, int nodes, Prng random)
             ChaosFaultKind.Flap => fault with { DurationMs = random.Next(8_000, 20_000), Amount = random.Next(300, 2_000) },
             ChaosFaultKind.Loss => fault with { Amount = random.Next(20, 200) },
             ChaosFaultKind.DiskFull or ChaosFaultKind.DiskFullOnAll =>
-                fault with { Node = random.Chance(2, 3) ? ChaosFault.WhoLeadsMost : node, Amount = random.Chance(1, 2) ? 0 : random.Next(1, 240),
-                    DurationMs = random.Next(4_000, 12_000) },
+                fault with
+                {
+                    Node = random.Chance(2, 3) ? ChaosFault.WhoLeadsMost : node,
+                    Amount = random.Chance(1, 2) ? 0 : random.Next(1, 240),
+                    DurationMs = random.Next(4_000, 12_000)
+                },
             ChaosFaultKind.Isolate or ChaosFaultKind.IsolateFromPeers or ChaosFaultKind.Mute or ChaosFaultKind.Deafen =>
                 fault with { Node = random.Chance(2, 3) ? ChaosFault.WhoLeadsMost : node },
             ChaosFaultKind.WallClock => fault with { Amount = (random.Chance(1, 2) ? 1 : -1) * random.Next(1_000, 3_600_000) },

@@ -71,6 +71,12 @@ public sealed class SplitBrainTests
     private static bool IsOfMajority(params StatusReply[] others) => SplitBrain.IsOfMajority(s_own, 3, others);
 
     private static StatusReply Node(ushort node, ulong version, ulong uptimeMs, params ushort[] peers) =>
-        new() { Node = node, State = NodeState.Up, TopologyVersion = version, UptimeMs = uptimeMs,
-            Peers = [.. peers.Select(peer => new PeerView { Node = peer })] };
+        new()
+        {
+            Node = node,
+            State = NodeState.Up,
+            TopologyVersion = version,
+            UptimeMs = uptimeMs,
+            Peers = [.. peers.Select(peer => new PeerView { Node = peer })]
+        };
 }

@@ -63,14 +63,14 @@ internal static class MessageTargets
 
     private static DecoderTarget Target(string name, string[] covers, Func<Random, byte[]> valid, Func<ReadOnlyMemory<byte>, byte[]> read,
         bool roundTrips = false) => new()
-    {
-        Name = name,
-        Covers = covers,
-        Valid = valid,
-        Read = body => Decoded.Of(read(body)),
-        Refuses = [typeof(WireException)],
-        RoundTrips = roundTrips,
-    };
+        {
+            Name = name,
+            Covers = covers,
+            Valid = valid,
+            Read = body => Decoded.Of(read(body)),
+            Refuses = [typeof(WireException)],
+            RoundTrips = roundTrips,
+        };
 
     private static Func<Random, byte[]> Valid(string name) => RandomMessages.All.Single(message => message.Name == name).Make;
 

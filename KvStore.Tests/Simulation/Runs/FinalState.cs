@@ -31,7 +31,8 @@ internal static class FinalState
         var applied = store.Applied;
         var (own, journal) = ReadSystem(store);
         return new ReplicaContent(partition.Value, node.Value, new RecordVersion(applied.Term.Value, applied.Index.Value),
-            records) { System = own, Journal = journal };
+            records)
+        { System = own, Journal = journal };
     }
 
     private static (Dictionary<string, string> Records, HashSet<LostWrite> Journal) ReadSystem(PartitionStore store)

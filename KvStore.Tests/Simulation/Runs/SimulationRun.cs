@@ -57,7 +57,8 @@ internal sealed class SimulationRun : IDisposable
         var random = new Prng(scenario.Seed ^ 0xC11E_4715);
         for (var i = 1; i <= scenario.Clients; i++)
             _clients.Add(new SimClient(_cluster, scenario, new ClientNotes(_cluster, _history, i) { Shown = OnShown },
-                random.Fork()) { Acknowledged = _nemesis.OnAnswered });
+                random.Fork())
+            { Acknowledged = _nemesis.OnAnswered });
     }
 
     public static RunResult Of(ulong seed, int durationMs) => Of(Scenario.Draw(seed, durationMs));

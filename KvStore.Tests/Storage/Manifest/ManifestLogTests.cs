@@ -150,7 +150,8 @@ public sealed class ManifestLogTests
         var id = new PartitionId((ushort)random.Next(4));
         var configuration = state.Partitions.ContainsKey(id) && random.Chance(1, 2) ? null : Records.Value(random, random.Next(5_000));
         edit.Partitions.Add(new PartitionRecord(id, state.NextGeneration, Records.State((ulong)random.Next(1000)), new LogIndex((ulong)random.Next(9)),
-            configuration) { IsDifferent = random.Chance(1, 5) });
+            configuration)
+        { IsDifferent = random.Chance(1, 5) });
         if (random.Chance(1, 2)) edit.Replicas.Add((id, new ReplicaId(state.Replicas.GetValueOrDefault(id).Value + (ulong)random.Next(1, 9))));
         if (state.Partitions.Count > 2) edit.Dropped.Add(state.Partitions.Keys.First(other => other != id));
 

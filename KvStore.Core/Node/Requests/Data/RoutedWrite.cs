@@ -64,7 +64,8 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
     {
         var message = end.Revision.IsNone ? "there is no record" : $"the record's revision is {end.Revision}";
         End(Failure.Refusal(KvError.ConditionFailed, message, isWrite: true,
-            Partition) with { CurrentRevision = end.Revision.ToWire(), Operation = (ushort)end.FailedAt });
+            Partition) with
+        { CurrentRevision = end.Revision.ToWire(), Operation = (ushort)end.FailedAt });
     }
 
     /// <summary>The request's operations are the entry's, byte by byte; the leader fills in the header.</summary>

@@ -68,7 +68,8 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
                 break;
             case WriteVerdict.IdExpired:
                 End(Failure.NoVerdict(KvError.IdExpired, "the idempotency id has expired: the cluster no longer knows whether an earlier attempt took effect",
-                    isWrite: true, Partition) with { CurrentRevision = end.Revision.ToWire() });
+                    isWrite: true, Partition) with
+                { CurrentRevision = end.Revision.ToWire() });
                 break;
             case WriteVerdict.IdReused:
                 End(Failure.Refusal(KvError.IdReused, "the idempotency id belongs to another request", isWrite: true, Partition));
@@ -78,7 +79,8 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
                 break;
             case WriteVerdict.IdTooLate:
                 End(Failure.Refusal(KvError.IdReused, "an outcome query has cancelled the write with this idempotency id: it never took effect, and never will",
-                    isWrite: true, Partition) with { Advice = "send it with a new id" });
+                    isWrite: true, Partition) with
+                { Advice = "send it with a new id" });
                 break;
             case WriteVerdict.Overloaded:
                 EndWithError(KvError.Overloaded,
