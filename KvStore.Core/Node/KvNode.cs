@@ -178,7 +178,8 @@ public sealed class KvNode : IPeerListener, IDisposable
             foreach (var member in newer.Members.Where(member => older.Find(member.Id) is null)) _seams.Log.Info($"{member.Name} has joined the cluster");
             foreach (var member in older.Members.Where(member => newer.Find(member.Id) is null))
             {
-                _seams.Log.Info($"{member.Name} was removed from the cluster");
+                var hasSuccessor = newer.Members.Any(other => other.Name == member.Name);
+                _seams.Log.Info(hasSuccessor ? $"the new {member.Name} has replaced node {member.Id.Value}" : $"{member.Name} was removed from the cluster");
                 _topologyGossip.SendTo(member.Id);
             }
         }

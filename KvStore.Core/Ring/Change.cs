@@ -267,7 +267,7 @@ public static class Change
                 "another operator has changed the cluster key meanwhile: see 'sudo kvctl token list' before you repeat the command");
         if (begins && topology.Tokens!.Value.FirstOrDefault(token => token.IsBeingReplaced) is { } pending)
             throw new ChangeRefusedException(
-                $"{pending.Name} has two connection strings, and both name the current key. First retire the old one: "
+                $"{pending.Name} is still being rotated. Finish that first: "
                 + $"'sudo kvctl token rotate {pending.Name} --finish'");
         return new ChangeResult(
             topology.Next(topology.Members, secrets: [.. next], isOldKeyForClients: change.IsOldForClients,

@@ -106,7 +106,7 @@ internal static class DaemonCommands
         ConfiguredCommand("run", "run a node in the foreground, as the systemd service does", "kvd run --data-dir /tmp/n1 --name n1", RunCommand.Run);
 
     private static ToolCommand DefineCheckConfig() =>
-        ConfiguredCommand("check-config", "validate the configuration, and print each setting's source", "kvd check-config", sources =>
+        ConfiguredCommand("check-config", "validate the configuration, and print each setting with its source", "kvd check-config", sources =>
         {
             // Without --config, the command checks the service, to which systemd passes variables that this shell does not have.
             if (sources.File is null) sources = sources with { EnvironmentFile = Settings.EnvironmentFile };
@@ -157,7 +157,7 @@ internal static class DaemonCommands
         return new ToolCommand("storage", "examine the data directory of a stopped node, read-only", "kvd storage verify /var/lib/kvd")
         {
             Inspection("inspect", "show a stopped node's partitions, tables and WAL", everything: false),
-            Inspection("verify", "check a stopped node's files for corruption", everything: true),
+            Inspection("verify", "read all files of a stopped node, and list corruption", everything: true),
             ConvertCommand.Define(),
         };
 

@@ -45,6 +45,10 @@ internal static class HttpRoutes
             ? itself.Findings[0].What
             : null;
 
+    /// <summary>Whether a quorum of replicas can persist writes in at least half of the partitions. A node with a hung disk still sends heartbeats.</summary>
+    internal static bool CanMostlyWrite(ClusterHealth health) =>
+        Enumerable.Range(0, health.Topology.PartitionCount).Count(health.IsUndecided) * 2 <= health.Topology.PartitionCount;
+
     /// <summary>The last check of <c>/readyz</c>.</summary>
     internal static (string Name, bool Ok) HealthCheck(ClusterHealth health, ushort node) =>
         health.Members.FirstOrDefault(member => member.Member.Node == node) is not { IsWell: false } itself ? ("well", true)
@@ -73,7 +77,7 @@ internal static class HttpRoutes
         [
             ("replay_done", !host.IsStarting), ("topology_known", host.Node is not null), ("majority_heard", host.Node is { ReachesMajority: true }),
             ("primaries_known", health is not { IsMostlyLeaderless: true }), ("caught_up", host.Node is { HasCaughtUp: true }),
-            ("not_stopping", !host.IsDraining),
+            ("quorum_can_write", health is null || CanMostlyWrite(health)), ("not_stopping", !host.IsDraining),
             host.Lifecycle.QuarantineReason is { Length: > 0 } reason ? ($"well: quarantined: {reason}", false)
             : health is null ? ("well", true) : HealthCheck(health, self),
         ];

@@ -262,7 +262,8 @@ internal sealed class NodeHost : IListenerHost, IDisposable
 
         _listener!.StopAccepting();
         var answered = _limits!.DrainAsync();
-        if (!answered.Wait(AnswerTimeout)) _log.LogInformation("some requests have had no verdict within {Timeout} s", AnswerTimeout.TotalSeconds);
+        if (!answered.Wait(AnswerTimeout))
+            _log.LogInformation("some requests did not finish within {Timeout} s of the shutdown; their outcome is unknown", AnswerTimeout.TotalSeconds);
         Node?.Stop();
         Links?.SayGoodbye();
         SpinWait.SpinUntil(() => answered.IsCompleted && Connections == 0, GoodbyeTimeout);

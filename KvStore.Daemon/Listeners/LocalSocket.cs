@@ -31,7 +31,7 @@ internal static class LocalSocket
             listener.Dispose();
             var setting = Settings.DataDirectory;
             if (e is FormatException)
-                throw new ConfigException($"cannot make the local socket: {e.Message}; {setting.Key} ({setting.Flag}) sets a shorter one");
+                throw new ConfigException($"cannot create the Unix socket: {e.Message}; set a shorter path with {setting.Key} ({setting.Flag})");
             if (e is SocketException or IOException or UnauthorizedAccessException) throw new AddressException($"cannot listen on {path}: {e.Message}");
             throw;
         }

@@ -49,7 +49,7 @@ internal sealed class MembershipHandler : IDisposable
 
     /// <summary>Why this node cannot answer requests for data yet.</summary>
     public string Progress => _bootstrap.JoinClient is not { Last: var last } ? "this node is not a member of a cluster yet"
-        : $"this node waits to get into its cluster: {last.Arrived.Count} of {last.Size} nodes have come"
+        : $"this node waits for the bootstrap: {last.Arrived.Count} of {last.Size} nodes have joined"
             + (last.BlockedReason.Length > 0 ? $", and {last.BlockedReason}" : "");
 
     /// <summary>What to do about <see cref="Progress"/>. The operator must not bootstrap a second cluster for a waiting node.</summary>
@@ -154,8 +154,8 @@ internal sealed class MembershipHandler : IDisposable
 
         if (type == FrameType.Bootstrap) return (await _legacy.AnswerAsync(BootstrapRequest.Decode(body.Span))).Encode;
         if (by == Identity.Operator) return await RunCommandAsync(type, body);
-        throw new KvException(KvError.Unauthorized, "a node bootstraps, joins or recovers a cluster, invites others, and accepts an old copy, "
-            + "only when it is told so through its local socket")
+        throw new KvException(KvError.Unauthorized, "this node accepts commands for bootstrap, join, invitations, forced recovery and admission "
+            + "only through its local socket")
         {
             Advice = $"on the host of that node, add sudo and --endpoints {_config.LocalSocket}",
         };

@@ -16,7 +16,7 @@ internal static class DuplicateNodeCheck
 
     public static string Explain(ClusterMember member) =>
         $"this data directory is a copy: {member.Name} runs on the original at {member.Address}. "
-        + "Only one of them may run; a node with an identity of its own starts with an empty directory";
+        + "Only one of them may run. To add this host as another node, start it with an empty directory";
 
     /// <summary>Checks a node that is about to open its store.</summary>
     /// <exception cref="ClonedDirectoryException">The original runs.</exception>

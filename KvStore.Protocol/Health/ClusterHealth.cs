@@ -236,10 +236,15 @@ public sealed class ClusterHealth
         if (_undecided.Count > 0) return $"{_undecided.Count} {of} refuse strong writes, because fewer than two of their replicas can store them";
         if (WithoutPrimary > 0) return $"{WithoutPrimary} {of} have no primary at the moment";
         if (_refusingForSpace > 0) return $"{_refusingForSpace} {of} refuse writes";
+
+        // For a second after a crash, peers still count a node as alive.
+        var silent = Members.Where(member => member is { Status: null, Failure.Length: > 0 }).Select(member => member.Member.Node).ToHashSet();
+        if (Enumerable.Range(0, Topology.PartitionCount).Count(partition => !KeepsMajority(partition, silent)) is > 0 and var unconfirmed)
+            return $"{unconfirmed} {of} may have lost their majority, because most of their replicas did not answer";
         if (_withMissing > 0) return $"everything works, but {_withMissing} {of} would refuse strong writes after one more failure";
         if (Differing > 0) return $"everything works, but the replicas of {Differing} {of} differ";
         if (!IsSound && Members.All(member => member.State <= HealthState.Merging)) return "everything works, but these writes would be lost with that disk";
-        if (!IsSound && Members.All(member => member.State <= HealthState.WrongAddress)) return "everything works as long as the old address stays reachable";
+        if (!IsSound && Members.All(member => member.State <= HealthState.WrongAddress)) return "everything works as long as the known address stays reachable";
         return IsSound
             ? $"each of {Topology.PartitionCount} partitions has a primary and {Limits.Replicas} up-to-date replicas"
             : "everything works, but one more failure may interrupt service";

@@ -170,9 +170,9 @@ public sealed class MemberHealth
             yield return new Finding(HealthState.Merging, $"has {Count((long)atRisk, "fast write")} that the others may lack", MergedOnReconnect);
         if (Status is { AddressObstacle: { Length: > 0 } blockedReason })
             yield return new Finding(
-                HealthState.WrongAddress, "has a new address that the others have not accepted",
-                $"{char.ToUpperInvariant(blockedReason[0])}{blockedReason[1..]}. Correct 'advertise' in its configuration, or make that address reachable. "
-                + $"Until then, the others need the old one, {Member.Address}.");
+                HealthState.WrongAddress, "lacks its known address, or has a new one that the others have not accepted",
+                $"{char.ToUpperInvariant(blockedReason[0])}{blockedReason[1..]}. The others know it as {Member.Address}: check that its host has that address. "
+                + "If it has moved, make the new address reachable, or correct 'advertise' in its configuration.");
     }
 
     /// <summary>A forced recovery declared the node lost, and its slot is still vacant. The node may have been alive, or may be back.</summary>

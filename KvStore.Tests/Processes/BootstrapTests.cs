@@ -31,7 +31,7 @@ public sealed class BootstrapTests
         var second = Kvctl.RunWithInput(nodes[1].LocalSocket, Encoding.UTF8.GetBytes(invitation + "\n"), "cluster", "join");
         second.ExitCode.ShouldBe(0, second.Error);
         second.Out.ShouldContain("is waiting for one more node");
-        Kvctl.Run(nodes[1].Endpoint, "get", "k").Error.ShouldContain("2 of 3 nodes have come");
+        Kvctl.Run(nodes[1].Endpoint, "get", "k").Error.ShouldContain("2 of 3 nodes have joined");
         Kvctl.Run(nodes[1].LocalSocket, "cluster", "status").Error.ShouldEndWith("Type 'sudo kvctl cluster join' on the hosts that are missing\n");
 
         Join(nodes[2], invitation).Out.ShouldStartWith($"The cluster has 3 nodes: n1 {nodes[0].Endpoint}");

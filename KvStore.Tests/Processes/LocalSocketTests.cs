@@ -70,7 +70,7 @@ internal sealed class LocalSocketTests
         KvdCluster.Within(20, () => node.IsRunning, isRunning => !isRunning);
         node.ExitCode.ShouldBe(78, node.Log);
         KvdCluster.Within(5, () => node.Log,
-            log => log.Contains("the path of a socket at most 107; node.data_dir (--data-dir) sets a shorter one", StringComparison.Ordinal));
+            log => log.Contains("the path of a socket at most 107; set a shorter path with node.data_dir (--data-dir)", StringComparison.Ordinal));
     }
 
     private static async Task<bool> AnswersAsync(string endpoint)

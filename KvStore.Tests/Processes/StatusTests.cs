@@ -50,7 +50,8 @@ internal sealed class StatusTests
         KvdCluster.Within(30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status"), r => r.ExitCode == 0);
         Page("n3", "livez").ShouldBe((200, "ok\n"));
         Page("n3", "readyz", status: 200)
-            .Text.ShouldBe("[+] replay_done\n[+] topology_known\n[+] majority_heard\n[+] primaries_known\n[+] caught_up\n[+] not_stopping\n[+] well\n");
+            .Text.ShouldBe("[+] replay_done\n[+] topology_known\n[+] majority_heard\n[+] primaries_known\n[+] caught_up\n"
+                + "[+] quorum_can_write\n[+] not_stopping\n[+] well\n");
         KvdCluster.Within(10, () => Page("n3", "clusterz"), page => page.Text.StartsWith("healthy: all 3 nodes are up", StringComparison.Ordinal))
             .Status.ShouldBe(200);
 

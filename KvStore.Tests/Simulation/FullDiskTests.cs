@@ -19,6 +19,7 @@ internal sealed class FullDiskTests
         foreach (var node in (int[])[1, 2, 3]) cluster.DiskOf(node).CapacityBytes = cluster.DiskOf(node).UsedBytes + (100L << 20);
         cluster.World.RunFor((2 * Second) + (Second / 100 * seed));
         cluster.Await(cluster.Put(1, "refused", "v")).Error!.Code.ShouldBe(KvError.DiskFull);
+        cluster.Timeline.Count(line => line.Contains("WARN the disk of the data directory is full", StringComparison.Ordinal)).ShouldBe(3);
         cluster.Await(cluster.Delete(1, "taken", WriteMode.Fast)).Type.ShouldBe(FrameType.WriteReply);
         foreach (var node in (int[])[1, 2, 3]) cluster.DiskOf(node).CapacityBytes = cluster.DiskOf(node).UsedBytes;
 

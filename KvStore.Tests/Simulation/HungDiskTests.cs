@@ -35,6 +35,8 @@ internal sealed class HungDiskTests
         foreach (var write in writes) write.Error.ShouldNotBeNull(write.ToString()).Outcome.ShouldBe(Outcome.Unknown);
         foreach (var read in reads) read.Value.ShouldNotBeNull("a read is asked again");
 
+        cluster.Timeline.Where(line => line.Contains("WARN slow fdatasync", StringComparison.Ordinal)).ShouldHaveSingleItem().ShouldContain($" n{primary} ");
+
         // The node itself passes on what it is asked for now.
         cluster.Await(cluster.Put(primary, Key, "after")).Type.ShouldBe(FrameType.WriteReply);
         cluster.Await(cluster.Get(primary, Key)).Value.ShouldBe("after");

@@ -27,7 +27,7 @@ internal sealed class GlobalOptions
 
     private readonly Option<string?> _consistency = Parameters.Text(
         "--consistency", "fast|strong",
-        $"fast makes writes default to --fast; strong makes reads default to --quorum (env {ConsistencyVariable})");
+        $"defaults for writes and reads. fast: --fast and --local; strong: --strong and --quorum; unset: --strong and --local (env {ConsistencyVariable})");
 
     private readonly Option<bool> _noColor = Parameters.Flag("--no-color", $"disable coloured output (env {NoColorVariable})");
 

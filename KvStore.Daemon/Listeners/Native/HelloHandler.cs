@@ -55,7 +55,7 @@ internal sealed class HelloHandler(IListenerHost host, ConnectionLimits limits, 
     private void NoteClone(Hello hello, string remote)
     {
         if (host.Introduce() is var self && hello.Incarnation == self.Incarnation && hello.BootId != self.BootId)
-            log.LogWarning("a process at {Remote} says, without proof, that it is this node: if it runs on a cloned directory, it stops now", remote);
+            log.LogWarning("an unauthenticated process at {Remote} claims to be this node: if it runs on a cloned directory, it stops now", remote);
     }
 
     private async Task ServePeerAsync(FrameChannel channel, Hello hello)

@@ -63,7 +63,7 @@ internal sealed class JoinAdmission(NodeLifecycle lifecycle, ClusterBootstrap bo
         await platform.WaitUntilAsync(() => lifecycle.Node is not { CanChangeMembers: false }, s_majorityTimeout);
         if (lifecycle.Node is { CanChangeMembers: false, Health.Sentence: var sentence })
             throw new KvException(KvError.NoQuorum, $"no node can join now: {sentence}") { Advice = "'kvctl cluster status' says what to do first" };
-        log.LogInformation("an operator gets an invitation for another node{Instead}", replaced is null ? "" : $", instead of {replaced.Name}");
+        log.LogInformation("issued an invitation for a new node{Instead}", replaced is null ? "" : $", to replace {replaced.Name}");
         var proof = Invitation.ProofOf(cluster.Secret.Span, platform.WallTime(), replaced?.Id ?? default);
         return Describe() with { Invitation = $"{new Invitation(address, cluster.Credentials?.Cluster, proof)}", Operation = null };
     }

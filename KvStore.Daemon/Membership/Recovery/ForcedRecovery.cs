@@ -115,7 +115,7 @@ internal sealed class ForcedRecovery(NodeLifecycle lifecycle, string name, IPlat
     {
         var survivors = new List<Survivor> { lifecycle.WhatIsLeft() };
         var self = survivors[0].Name;
-        if (lost.Contains(self)) throw Refusal($"{self} is this node itself, and would continue alone: type the command on a member whose data is not lost");
+        if (lost.Contains(self)) throw Refusal($"{self} is this node itself, so it cannot be declared lost here: run the command on a member with intact data");
         var asked = new HashSet<string> { self };
         while (NewestOf(survivors).Members.FirstOrDefault(other => !other.IsVacant && !asked.Contains(other.Name)) is { } member)
         {

@@ -32,6 +32,17 @@ public sealed class HttpRoutesTests
     }
 
     [Test]
+    public void No_node_is_ready_while_one_is_down_and_the_disk_of_another_hangs()
+    {
+        var topology = Samples.Topology(Liveness.Down);
+        MemberAnswer[] answers = [Samples.Answering(topology, 1), Samples.Answering(topology, 2), Samples.Silent(topology, 3)];
+        HttpRoutes.CanMostlyWrite(new ClusterHealth(topology, answers)).ShouldBeTrue();
+        var first = answers[0].Status!;
+        answers[0] = answers[0] with { Status = first with { Peers = [.. first.Peers.Select(view => view with { StoresNothing = view.Node == 2 })] } };
+        HttpRoutes.CanMostlyWrite(new ClusterHealth(topology, answers)).ShouldBeFalse();
+    }
+
+    [Test]
     public void Clients_are_not_sent_away_from_all_nodes()
     {
         var topology = Samples.Topology();

@@ -63,10 +63,22 @@ public sealed class ClusterHealthTests
     {
         var cluster = HealthSamples.Third(view => view, status => status with { AddressObstacle = "n1 does not reach it at 10.0.0.9:7400" });
         cluster.Level.ShouldBe(HealthLevel.Degraded);
-        cluster.Sentence.ShouldBe("n3 has a new address that the others have not accepted; everything works as long as the old address stays reachable");
+        cluster.Sentence.ShouldBe(
+            "n3 lacks its known address, or has a new one that the others have not accepted; everything works as long as the known address stays reachable");
         var finding = cluster.Members[2].Findings.ShouldHaveSingleItem();
         finding.State.ShouldBe(HealthState.WrongAddress);
         finding.Advice.ShouldStartWith("N1 does not reach it at 10.0.0.9:7400. ");
+        finding.Advice.ShouldContain("check that its host has that address");
+    }
+
+    [Test]
+    public void Two_nodes_that_have_just_died_are_not_called_working()
+    {
+        var topology = Samples.Topology();
+        new ClusterHealth(topology, [Samples.Answering(topology, 1), Samples.Silent(topology, 2), Samples.Silent(topology, 3)]).Sentence
+            .ShouldEndWith("partitions may have lost their majority, because most of their replicas did not answer");
+        new ClusterHealth(topology, [Samples.Answering(topology, 1), Samples.Answering(topology, 2), Samples.Silent(topology, 3)]).Sentence
+            .ShouldContain("everything works");
     }
 
     [Test]

@@ -46,8 +46,17 @@ internal sealed class LocalHealthCheck(NodeContext context, IReadOnlyList<Shard>
         if (context.Leaving) condition |= NodeCondition.Leaving;
         if (context.Drained) condition |= NodeCondition.Drained;
         if (context.Clock.IsContradicted) condition |= NodeCondition.ClockWrong;
+        LogOnset(condition & ~Condition);
         Volatile.Write(ref _condition, (uint)condition);
         Fitness = new LeaderFitness(condition, NearestNs(nowNs), Math.Max(context.SyncTimes.Read(nowNs), _slowSyncNs));
+    }
+
+    private void LogOnset(NodeCondition begun)
+    {
+        if (begun.HasFlag(NodeCondition.DiskFull))
+            context.Log.Warn($"the disk of the data directory is full: less than {context.Storage().ReservedSpaceBytes >> 20} MiB are free. Free some space");
+        if (begun.HasFlag(NodeCondition.SlowDisk))
+            context.Log.Warn($"slow fdatasync: the WAL has waited over {SlowSyncNs / 1_000_000} ms. Check the disk of the data directory");
     }
 
     private void ExamineLog(long nowNs)

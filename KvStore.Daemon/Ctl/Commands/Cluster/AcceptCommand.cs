@@ -7,17 +7,17 @@ namespace KvStore.Daemon.Ctl.Commands.Cluster;
 /// <summary>`node admit` and `cluster acknowledge`: an operator accepts that acknowledged writes may be missing.</summary>
 internal sealed class AcceptCommand(AcceptedRisk risk, string name, string description, string example) : OrderCommand(name, description, example)
 {
-    public static AcceptCommand Admit() => new(AcceptedRisk.Clone, "admit", "let the local node vote from a cloned directory", "sudo kvctl node admit");
+    public static AcceptCommand Admit() => new(AcceptedRisk.Clone, "admit", "force the local node to use its cloned data", "sudo kvctl node admit");
 
     public static AcceptCommand Acknowledge() =>
         new(AcceptedRisk.Rollback, "acknowledge", "clear the rollback alarm", "sudo kvctl cluster acknowledge");
 
     public override string Details => risk == AcceptedRisk.Clone
         ? "A node that starts on a cloned (file-by-file copied) data directory waits until the other members have checked it. While one of them is down, "
-            + "this command lets the node take part anyway. Use it only if the node has not run since the copy was made, "
+            + "this command lets the node take part anyway. Use it only if the original directory has not been used since it was copied, "
             + "or if the missing member is permanently lost: an outdated clone can lose acknowledged writes."
         : "The cluster reports a node that ran on an outdated copy of its data, such as a restored VM image, because acknowledged writes may be missing. "
-            + "This command clears the report. It does not restore any writes.";
+            + "This command clears the alarm. It does not restore any writes.";
 
     public override bool IsForOwnNode(ParseResult parse) => true;
 

@@ -14,7 +14,7 @@ internal sealed class ClusterInitCommand : CtlCommand
         Parameters.Number("--size", "N", "number of nodes in the initial cluster (default 3)", Limits.MinNodes, Limits.MaxNodes);
 
     private readonly Option<long?> _partitions = Parameters.Word<long?>(
-        "--partitions", "P", "number of partitions: a power of two, fixed for the cluster's lifetime (default 20 per node, rounded up)",
+        "--partitions", "P", "number of partitions: a power of two, fixed for the cluster's lifetime (default 20 per node, rounded up to a power of two)",
         $"a power of two from {Limits.MinPartitions} to {Limits.MaxPartitions}", TryParsePartitions, otherwise: null);
 
     private readonly Option<string?> _address = MembershipCall.AddressOption();

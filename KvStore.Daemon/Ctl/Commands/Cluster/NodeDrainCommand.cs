@@ -19,7 +19,7 @@ internal sealed class NodeDrainCommand : OrderCommand
     private readonly Argument<string> _node = Parameters.Operand("NODE", "name of the node");
     private readonly Option<bool> _undo = Parameters.Flag("--undo", "end the drain, so that the node can be a primary again");
 
-    public NodeDrainCommand() : base("drain", "transfer a node's leadership to other nodes", "kvctl node drain n3")
+    public NodeDrainCommand() : base("drain", "move a node's primaries to other nodes", "kvctl node drain n3")
     {
         Arguments.Add(_node);
         Options.Add(_undo);

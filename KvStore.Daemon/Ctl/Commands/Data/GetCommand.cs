@@ -18,7 +18,8 @@ internal sealed class GetCommand : CtlCommand
 
     private readonly Argument<string[]> _keys = Parameters.Operands("KEY", "keys to read");
     private readonly ReadModeOptions _mode = new();
-    private readonly Option<bool> _raw = Parameters.Flag("--raw", "print the exact bytes of the values, with no escaping and no trailing newline");
+    private readonly Option<bool> _raw =
+        Parameters.Flag("--raw", "print the exact bytes of the values, with no escaping and no trailing newline, also on a terminal");
     private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
 
     private readonly Option<WireRevision?> _atLeast = Parameters.Word<WireRevision?>(

@@ -15,7 +15,7 @@ internal sealed class OutcomeCommand : CtlCommand
     private readonly Option<string?> _key = Parameters.Text("--key", "KEY", "a key of the write (required)");
     private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
 
-    public OutcomeCommand() : base("outcome", "resolve the outcome of a write by its request ID", "kvctl outcome 1795360600000:order-7 --key order/7")
+    public OutcomeCommand() : base("outcome", "check if a write was applied; abort it if not", "kvctl outcome 1795360600000:order-7 --key order/7")
     {
         Arguments.Add(_id);
         Options.Add(_key);

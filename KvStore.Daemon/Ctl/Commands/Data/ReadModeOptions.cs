@@ -9,7 +9,8 @@ internal sealed class ReadModeOptions
 {
     public Option<bool> Quorum { get; } = Parameters.Flag("--quorum", "linearizable read: sees every acknowledged strong write");
 
-    public Option<bool> Local { get; } = Parameters.Flag("--local", "read from the primary, or from another replica if the primary is unreachable (default)");
+    public Option<bool> Local { get; } =
+        Parameters.Flag("--local", "read from the primary, on whichever host, or from another replica if it is unreachable; may be stale (default)");
 
     public Option<bool> Nearest { get; } = Parameters.Flag("--nearest", "read from any replica: cheapest, but may be stale");
 

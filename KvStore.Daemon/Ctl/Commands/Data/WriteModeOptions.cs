@@ -8,7 +8,8 @@ namespace KvStore.Daemon.Ctl.Commands.Data;
 internal sealed class WriteModeOptions
 {
     private readonly Option<WriteCondition?> _ifVersion = Parameters.Word<WriteCondition?>(
-        "--if-version", "REVISION", "compare-and-swap: write only if the key has this revision or version; implies --strong",
+        "--if-version", "REVISION",
+        "compare-and-swap: write only if the key has this revision, or this term.index part of one, as 'get --json' prints them; implies --strong",
         Conditions.Expected,
         (string word, out WriteCondition? value) =>
         {
@@ -20,7 +21,7 @@ internal sealed class WriteModeOptions
 
     private readonly Option<IdempotencyId> _requestId = Parameters.Word<IdempotencyId>(
         "--request-id", "ID",
-        "idempotency ID of the form TIME:NAME. Until TIME (Unix time in ms, at most 1h ahead), "
+        "idempotency key TIME:NAME, where NAME is any unique text. Until TIME (Unix time in ms, at most 1h ahead), "
         + "a retry returns the first write's outcome instead of writing again; implies --strong",
         RequestIds.Expected, RequestIds.TryParse, otherwise: default);
 

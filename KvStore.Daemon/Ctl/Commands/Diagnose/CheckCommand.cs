@@ -12,9 +12,9 @@ namespace KvStore.Daemon.Ctl.Commands.Diagnose;
 internal sealed class CheckCommand : CtlCommand
 {
     private readonly Option<TimeSpan?> _snapshotAge =
-        Parameters.Duration("--snapshot-age", "warn if the newest nightly snapshot is older than this, or missing");
+        Parameters.Duration("--snapshot-age", "warn if the newest snapshot of kvd-snapshot.timer is older than this, or missing");
 
-    public CheckCommand() : base("check", "run a Nagios-compatible health check", "kvctl check --snapshot-age 36h")
+    public CheckCommand() : base("check", "run a health check for Nagios or Icinga", "kvctl check --snapshot-age 36h")
     {
         Options.Add(_snapshotAge);
         More =

@@ -19,7 +19,7 @@ internal sealed class RepairCommand : CtlCommand
 
     private readonly Argument<string?> _node = Parameters.OptionalOperand("NODE", "scrub only the partitions of this node");
 
-    public RepairCommand() : base("repair", "scrub all replicas now, and replace corrupt ones", "kvctl repair") => Arguments.Add(_node);
+    public RepairCommand() : base("repair", "compare all replicas now; replace corrupt ones", "kvctl repair") => Arguments.Add(_node);
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

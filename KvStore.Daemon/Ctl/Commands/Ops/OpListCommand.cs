@@ -6,7 +6,7 @@ using KvStore.Protocol.Health;
 namespace KvStore.Daemon.Ctl.Commands.Ops;
 
 /// <summary>`op list`: the operations, the newest last.</summary>
-internal sealed class OpListCommand() : CtlCommand("list", "list membership and rebalance operations", "kvctl op list")
+internal sealed class OpListCommand() : CtlCommand("list", "list running and recent cluster operations", "kvctl op list")
 {
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

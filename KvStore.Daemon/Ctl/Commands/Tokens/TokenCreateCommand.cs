@@ -13,7 +13,7 @@ internal sealed class TokenCreateCommand : OrderCommand
     private readonly Argument<string> _name =
         Parameters.Operand("NAME", "name of the token, such as the service that uses it; the name 'anybody' grants access to clients without a token");
     private readonly Option<AccessRole> _role =
-        Parameters.Word("--role", "ROLE", "monitor, read or write; each role includes those before it (default write)", "monitor, read or write",
+        Parameters.Word("--role", "ROLE", "monitor (status only), read or write; each role includes those before it (default write)", "monitor, read or write",
         (string word, out AccessRole role) => Enum.TryParse(word, ignoreCase: true, out role) && TokenDocument.WordOf(role) == word, AccessRole.Write);
     private readonly Option<string[]> _prefixes = Parameters.Repeated("--prefix", "PREFIX", "restrict the token to keys with this prefix");
     private readonly Option<TimeSpan?> _expires = Parameters.Duration("--expires", "expire the token after this duration");

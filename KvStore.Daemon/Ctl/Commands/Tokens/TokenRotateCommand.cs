@@ -13,7 +13,7 @@ internal sealed class TokenRotateCommand : OrderCommand
     private readonly Argument<string> _name = Parameters.Operand("NAME", "name of the token, from 'kvctl token list'");
     private readonly Option<bool> _finish = Parameters.Flag("--finish", "retire the old secret, once all clients have the new connection string");
     private readonly Option<bool> _force = Parameters.Flag(
-        "--force", "with --finish: proceed even if clients still use the old secret; without it: replace a new connection string that was lost");
+        "--force", "with --finish: proceed even if clients still use the old secret; without --finish: reissue the new connection string if you lost it");
 
     public TokenRotateCommand() : base("rotate", "issue a new secret for a token", "sudo kvctl token rotate shop")
     {
