@@ -5,7 +5,7 @@ using KvStore.Daemon.Ctl.Commands;
 using KvStore.Daemon.Ctl.Commands.Cluster;
 using KvStore.Daemon.Ctl.Commands.Data;
 using KvStore.Daemon.Ctl.Commands.Diagnose;
-using KvStore.Daemon.Ctl.Commands.Ops;
+using KvStore.Daemon.Ctl.Commands.Operations;
 using KvStore.Daemon.Ctl.Commands.Snapshots;
 using KvStore.Daemon.Ctl.Commands.Tokens;
 using KvStore.Daemon.Ctl.Commands.Tool;

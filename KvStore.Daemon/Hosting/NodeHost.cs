@@ -213,9 +213,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         }
 
         if (request.Type == FrameType.ChangeTopology) LogTokenChange(principal!.Origin, request.Body);
-        if (request.Type == FrameType.ChangeTopology && ChangeRequest.IsForMembers(request.Body))
-            request.Context.Reply(ErrorReply.Refusal(KvError.Unauthorized, "only a member may request this change", isWrite: true));
-        else if (request.Type == FrameType.Status) ReplyStatus(request);
+        if (request.Type == FrameType.Status) ReplyStatus(request);
         else if (request.Type == FrameType.Tokens && Lifecycle.Cluster is { } cluster) ReplyTokens(request, cluster);
         else if (request.Type == FrameType.Topology && request.Body.IsEmpty && Lifecycle.QuarantineReason.Length > 0) ReplyTopology(request);
         else if (MembershipHandler.Takes(request.Type)) _membershipHandler.Handle(request);

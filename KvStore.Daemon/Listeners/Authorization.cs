@@ -7,6 +7,10 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Daemon.Listeners;
 
 /// <summary>Decides which requests a principal may send. <see cref="IListenerHost.Handle"/> asks it before it serves any request.</summary>
+/// <remarks>
+/// Membership requests pass a second check in <c>MembershipHandler</c>: an operator's command must come through the local socket, and a member's request
+/// must be signed.
+/// </remarks>
 internal static class Authorization
 {
     /// <summary>Returns why the request is refused, or null if it is allowed.</summary>
@@ -17,6 +21,7 @@ internal static class Authorization
         {
             var refusal = principal switch
             {
+                _ when type == FrameType.ChangeTopology && ChangeRequest.IsForMembers(body) => "secrets change only through 'kvctl cluster rotate-key'",
                 { Identity: Identity.Anonymous or Identity.Operator or Identity.Member } => null,
                 { Identity: Identity.Joining } when (PeerFrame)type == PeerFrame.JoinApplication => null,
                 { Token: { } token } => RefusalOf(token, type, body),

@@ -4,7 +4,7 @@ using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Raft;
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Membership.Bootstrap;
+using KvStore.Daemon.Membership.Joining;
 using KvStore.Daemon.Membership.Legacy;
 using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Daemon.Membership.Recovery;
@@ -30,7 +30,7 @@ internal sealed class MembershipHandler : IDisposable
     private readonly IPlatform _platform;
     private readonly KvdConfig _config;
     private readonly ILogger _log;
-    private readonly ClusterBootstrap _bootstrap;
+    private readonly BootstrapAndJoin _bootstrap;
     private readonly JoinAdmission _admission;
     private readonly ForcedRecovery _recovery;
     private readonly LegacyBootstrap _legacy;
@@ -41,7 +41,7 @@ internal sealed class MembershipHandler : IDisposable
     public MembershipHandler(NodeLifecycle lifecycle, IPlatform platform, KvdConfig config, ILogger log)
     {
         (_lifecycle, _platform, _config, _log) = (lifecycle, platform, config, log);
-        _bootstrap = new ClusterBootstrap(lifecycle, platform, config, log);
+        _bootstrap = new BootstrapAndJoin(lifecycle, platform, config, log);
         _admission = new JoinAdmission(lifecycle, _bootstrap, config.NodeName, platform, log);
         _recovery = new ForcedRecovery(lifecycle, config.NodeName, platform, log);
         _legacy = new LegacyBootstrap(new LegacyBootstrapSteps(lifecycle, _bootstrap, config, _commands), config);
@@ -65,7 +65,7 @@ internal sealed class MembershipHandler : IDisposable
         or PeerFrame.Probe
             or PeerFrame.CompareStarts;
 
-    /// <inheritdoc cref="ClusterBootstrap.Start"/>
+    /// <inheritdoc cref="BootstrapAndJoin.Start"/>
     public void Start() => _bootstrap.Start();
 
     /// <summary>Replies later, from another thread, because these requests wait for disks and other nodes.</summary>
@@ -212,7 +212,7 @@ internal sealed class MembershipHandler : IDisposable
         if (_lifecycle.Node is not { } node) throw new KvException(KvError.Starting, $"{_config.NodeName} is starting");
         if (node.Topology.Find(batch.Author) is { } member)
             throw new KvException(KvError.InvalidRequest, $"{member.Name} is a member, and sends its writes itself");
-        var merged = node.Coordinator.MergeFormer(batch.Author, batch.Message);
+        var merged = node.Coordinator.MergeOldWal(batch.Author, batch.Message);
         await _platform.WaitUntilAsync(() => merged() >= batch.Through, s_mergeTimeout);
         return merged();
     }

@@ -17,6 +17,8 @@ namespace KvStore.Protocol.Messages;
 /// </remarks>
 public abstract record ChangeRequest
 {
+    private const byte ChangeSecretsKind = 14;
+
     private ChangeRequest()
     {
     }
@@ -91,7 +93,7 @@ public abstract record ChangeRequest
             Forget => 11,
             Admit => 12,
             Revoke => 13,
-            ChangeSecrets => 14,
+            ChangeSecrets => ChangeSecretsKind,
             FinalizeUpgrade => 15,
             _ => 16,
         });
@@ -144,10 +146,10 @@ public abstract record ChangeRequest
         writer.Complete();
     }
 
-    /// <summary>Whether only members may send the request. An operator goes through one of them.</summary>
+    /// <summary>Whether the request changes the secrets. A node makes that request itself, and accepts it from no client.</summary>
     /// <param name="body">The encoded request.</param>
     [EditorBrowsable(EditorBrowsableState.Never)]
-    public static bool IsForMembers(ReadOnlySpan<byte> body) => body is [14, ..];
+    public static bool IsForMembers(ReadOnlySpan<byte> body) => body is [ChangeSecretsKind, ..];
 
     /// <exception cref="WireException">Truncated or malformed, or a change that this release does not know.</exception>
     [EditorBrowsable(EditorBrowsableState.Never)]
@@ -171,7 +173,7 @@ public abstract record ChangeRequest
             11 => new Forget(reader.ReadUInt16()),
             12 => new Admit(AccessToken.Decode(ref reader), reader.ReadBytes16().ToArray()),
             13 => new Revoke(reader.ReadString()),
-            14 when reader.ReadBool() is var isOld =>
+            ChangeSecretsKind when reader.ReadBool() is var isOld =>
                 new ChangeSecrets(reader.ReadList(static (ref WireReader element) => (ReadOnlyMemory<byte>)element.ReadBytes16().ToArray(), 2), isOld),
             15 => new FinalizeUpgrade(),
             16 => new CountTrial(),

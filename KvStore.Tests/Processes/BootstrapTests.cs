@@ -3,7 +3,7 @@ using System.Text;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Transport;
 using KvStore.Daemon.Ctl;
-using KvStore.Daemon.Membership.Bootstrap;
+using KvStore.Daemon.Membership.Joining;
 using KvStore.Daemon.Peers;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

@@ -31,7 +31,7 @@ internal sealed class NewerRelease : IDisposable
         // Writes use another kind of log entry.
         new("KvStore.Core/Node/Replicas/Replica.cs", ProposeWrite,
             $"{ProposeWrite} if (Context.{AsksLevel} || payload.IndexOf(\"{Careless}\"u8) >= 0) payload[0] = 9;"),
-        new("KvStore.Core/Node/StateMachine/LogEntry.cs", "(EntryKind)payload[0],", "payload[0] == 9 ? EntryKind.Write : (EntryKind)payload[0],"),
+        new("KvStore.Core/Node/StateMachine/EntryHeader.cs", "(EntryKind)payload[0],", "payload[0] == 9 ? EntryKind.Write : (EntryKind)payload[0],"),
         new("KvStore.Core/Node/StateMachine/EntryKinds.cs", "(EntryKind.NoOp, ", "((EntryKind)9, new WriteEntry()), (EntryKind.NoOp, "),
 
         // The WAL has records that an older release refuses.

@@ -168,7 +168,7 @@ public sealed class Coordinator
     /// <param name="author">The previous member that acknowledged the writes.</param>
     /// <param name="message">See <see cref="OldWalWrites.Next"/>.</param>
     /// <returns>Says up to which time the partition has merged that node's writes. May wait for the disk.</returns>
-    public Func<ulong> MergeFormer(NodeId author, ReadOnlySpan<byte> message)
+    public Func<ulong> MergeOldWal(NodeId author, ReadOnlySpan<byte> message)
     {
         if (MergeMessage.PartitionOf(message, out _) is not { } partition || _replicaMap.Find(partition) is not { } held) return () => 0;
         held.Shard.Post(ShardEvent.Merge(partition, author, message.ToArray()));
@@ -288,9 +288,9 @@ public sealed class Coordinator
             {
                 if (_forwarded.TryRemove(id, out _)) request.GiveUp();
             }
-            else if (!request.IsWrite && request.MayActAlone && Heartbeats.IsSilent(pending.To, request.StartedNs))
+            else if (!request.IsWrite && request.MayServeWithoutLeader && Heartbeats.IsSilent(pending.To, request.StartedNs))
             {
-                if (_forwarded.TryRemove(id, out _)) request.ActAlone();
+                if (_forwarded.TryRemove(id, out _)) request.ServeWithoutLeader();
             }
             else if (MayBeLost(request, pending.To)) OnForwardLost(id);
         }
@@ -365,7 +365,7 @@ public sealed class Coordinator
             if (!request.TryRunHere(ShardOf(request.Partition))) request.EndWithError(KvError.Overloaded, "too many requests are waiting on this node");
         }
         else if (request.NextTo(target, Heartbeats) is { IsNone: false } next && TryForward(request, target, next)) return;
-        else if (request is { Forwarded: true, IsWrite: true, MayActAlone: true }) request.ActAlone();
+        else if (request is { Forwarded: true, IsWrite: true, MayServeWithoutLeader: true }) request.ServeWithoutLeader();
         else if (request.Forwarded) request.OnNotPrimary(target);
         else if (!request.MayWait) request.EndWithError(KvError.Unavailable, "the node that must answer cannot be reached");
         else if (_leaving) request.EndWithError(KvError.ShuttingDown, Failure.IsStopping);
@@ -379,10 +379,10 @@ public sealed class Coordinator
     /// </summary>
     private void DoWithoutPrimary(RoutedRequest request, NodeId target)
     {
-        if ((request.IsWrite || Heartbeats.IsSilent(target)) && request.MayActAlone) request.ActAlone();
+        if ((request.IsWrite || Heartbeats.IsSilent(target)) && request.MayServeWithoutLeader) request.ServeWithoutLeader();
         else if (MayHavePrimarySoon(request.Partition)) WaitForPrimary(request);
-        else if (request.MayActAlone) request.ActAlone();
-        else if (request.WillActAlone) Park(request);
+        else if (request.MayServeWithoutLeader) request.ServeWithoutLeader();
+        else if (request.WillServeWithoutLeader) Park(request);
         else RefuseForLackOfPrimary(request, KvError.NoQuorum);
     }
 
@@ -392,9 +392,9 @@ public sealed class Coordinator
     /// </summary>
     internal void WaitForPrimary(RoutedRequest request)
     {
-        if (!request.IsWrite && HasWaitedLong(request.StartedNs) && request.MayActAlone)
+        if (!request.IsWrite && HasWaitedLong(request.StartedNs) && request.MayServeWithoutLeader)
         {
-            request.ActAlone();
+            request.ServeWithoutLeader();
             return;
         }
 

@@ -25,19 +25,19 @@ public readonly ref struct RequestFrame
             case FrameType.Export: Submit<ExportPartition>(coordinator); break;
             case FrameType.Conflicts: Submit<ListConflicts>(coordinator); break;
             case FrameType.EndConflict: Submit<DeleteConflict>(coordinator); break;
-            case FrameType.Topology: SubmitApart<DescribeTopology>(coordinator); break;
+            case FrameType.Topology: SubmitOnWorker<DescribeTopology>(coordinator); break;
             case FrameType.Explain: Submit<ExplainKey>(coordinator); break;
-            case FrameType.Repair: SubmitApart<RepairPartitions>(coordinator); break;
-            case FrameType.Floors: SubmitApart<ExplainGcHorizons>(coordinator); break;
+            case FrameType.Repair: SubmitOnWorker<RepairPartitions>(coordinator); break;
+            case FrameType.Floors: SubmitOnWorker<ExplainGcHorizons>(coordinator); break;
             case FrameType.Times: Submit<TraceRequest>(coordinator); break;
-            case FrameType.Drain: SubmitApart<DrainNode>(coordinator); break;
+            case FrameType.Drain: SubmitOnWorker<DrainNode>(coordinator); break;
             case FrameType.ChangeTopology: Submit<ChangeTopology>(coordinator); break;
             default: Context.Reply(ErrorReply.Refusal(KvError.InvalidRequest, $"this node answers no frame of type {(byte)Type}", isWrite: false)); break;
         }
     }
 
     /// <summary>Runs the request on another thread, because it visits all partitions, and this thread must not block.</summary>
-    private void SubmitApart<TRequest>(Coordinator coordinator)
+    private void SubmitOnWorker<TRequest>(Coordinator coordinator)
         where TRequest : IRequest<TRequest>, allows ref struct
     {
         var (type, body, context) = (Type, Body.ToArray(), Context);

@@ -1,4 +1,4 @@
-using KvStore.Daemon.Ctl.Operations;
+using KvStore.Daemon.Ctl.Queries;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;

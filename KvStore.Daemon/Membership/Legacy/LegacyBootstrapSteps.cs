@@ -1,6 +1,6 @@
 using KvStore.Core.Ring;
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Membership.Bootstrap;
+using KvStore.Daemon.Membership.Joining;
 using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Daemon.Peers;
 using KvStore.Protocol.Client;
@@ -15,7 +15,7 @@ namespace KvStore.Daemon.Membership.Legacy;
 /// The requests come over the network and prove nothing. So only a node that may be open takes them, and never while it waits for a secured cluster.
 /// </remarks>
 /// <param name="orders">Held while the node obeys any order to get into a cluster.</param>
-internal sealed class LegacyBootstrapSteps(NodeLifecycle lifecycle, ClusterBootstrap bootstrap, KvdConfig config, SemaphoreSlim orders)
+internal sealed class LegacyBootstrapSteps(NodeLifecycle lifecycle, BootstrapAndJoin bootstrap, KvdConfig config, SemaphoreSlim orders)
 {
     /// <exception cref="KvException">This node may not be part of an open cluster.</exception>
     public void RequireOpen()

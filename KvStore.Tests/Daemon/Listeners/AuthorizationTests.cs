@@ -49,6 +49,10 @@ internal sealed partial class AuthorizationTests
     public void Every_token_may_find_the_nodes([Values(FrameType.Topology, FrameType.Status)] FrameType type) =>
         RefusalOf((type, []), AccessRole.Monitor, "shop/").ShouldBe("");
 
+    [Test]
+    public void No_client_changes_the_secrets([Values(Identity.Anonymous, Identity.Operator, Identity.Member)] Identity identity) =>
+        Authorization.FaultOf(new Principal(identity, "test"), FrameType.ChangeTopology, [14, 0]).ShouldNotBeNull().Code.ShouldBe(KvError.Unauthorized);
+
     [TestCase(Identity.Anonymous, 256)]
     [TestCase(Identity.Operator, 256)]
     [TestCase(Identity.Member, 256)]

@@ -1,5 +1,5 @@
 using KvStore.Core.Node.DataDirectory;
-using KvStore.Daemon.Membership.Bootstrap;
+using KvStore.Daemon.Membership.Joining;
 using KvStore.Daemon.Peers;
 using NUnit.Framework;
 using Shouldly;

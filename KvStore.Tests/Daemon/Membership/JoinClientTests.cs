@@ -1,6 +1,6 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
-using KvStore.Daemon.Membership.Bootstrap;
+using KvStore.Daemon.Membership.Joining;
 using KvStore.Daemon.Peers;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Daemon.Ctl;

@@ -1,5 +1,5 @@
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Membership.Bootstrap;
+using KvStore.Daemon.Membership.Joining;
 using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Protocol.Client;
 using KvStore.Tests.Processes;
@@ -18,12 +18,12 @@ public sealed class OwnAddressTests
     [TestCase("host1:7400", "", "host1:7400")]
     [TestCase("host1:7400", "host1", "host1:7400")]
     public void Either_names_it(string advertise, string named, string address) =>
-        $"{ClusterBootstrap.AddressOf(named, ConfigWith(advertise), null)}".ShouldBe(address);
+        $"{BootstrapAndJoin.AddressOf(named, ConfigWith(advertise), null)}".ShouldBe(address);
 
     /// <summary>The node would change its address as soon as it is a member.</summary>
     [Test]
     public void They_may_not_contradict_each_other() =>
-        Should.Throw<KvException>(() => ClusterBootstrap.AddressOf("host1", ConfigWith("10.0.0.3:7400"), null)).Message
+        Should.Throw<KvException>(() => BootstrapAndJoin.AddressOf("host1", ConfigWith("10.0.0.3:7400"), null)).Message
             .ShouldBe("--address says host1:7400, but network.advertise is 10.0.0.3:7400: leave out --address, or change the setting and restart kvd");
 
     /// <summary>A port that is open at 0.0.0.0 is closed at IPv6 addresses.</summary>
@@ -34,8 +34,8 @@ public sealed class OwnAddressTests
     {
         var config = KvdConfig.Load(
             new ConfigSources { Environment = new Dictionary<string, string> { ["KVD_NETWORK__INSECURE"] = "true" }, Flags = [new("--listen", listen)] });
-        if (address is not null) $"{ClusterBootstrap.AddressOf("", config, towards)}".ShouldBe(address);
-        else Should.Throw<KvException>(() => ClusterBootstrap.AddressOf("", config, towards)).Message.ShouldContain("set network.listen = [::]:7400");
+        if (address is not null) $"{BootstrapAndJoin.AddressOf("", config, towards)}".ShouldBe(address);
+        else Should.Throw<KvException>(() => BootstrapAndJoin.AddressOf("", config, towards)).Message.ShouldContain("set network.listen = [::]:7400");
     }
 
     [TestCase("0.0.0.0:PORT", "[::1]:PORT", "set listen = [::]:PORT")]
@@ -49,7 +49,7 @@ public sealed class OwnAddressTests
     {
         var port = $"{KvdBinary.FreePort()}";
         var config = KvdConfig.Load(new ConfigSources { Flags = [new("--listen", listen.Replace("PORT", port, StringComparison.Ordinal))] });
-        var fault = await OwnAddress.FaultOfAsync(ClusterBootstrap.AddressOf(address.Replace("PORT", port, StringComparison.Ordinal), config, null), config);
+        var fault = await OwnAddress.FaultOfAsync(BootstrapAndJoin.AddressOf(address.Replace("PORT", port, StringComparison.Ordinal), config, null), config);
         if (advice.Length == 0) fault.ShouldBeEmpty();
         else fault.ShouldContain(advice.Replace("PORT", port, StringComparison.Ordinal));
     }

@@ -61,21 +61,21 @@ _kvctl() {
             'delete:delete keys; a missing key is not an error'
             'scan:list keys and values in key order'
             'batch:apply several puts and deletes atomically'
-            'outcome:resolve the outcome of a write by its request ID'
+            'outcome:check if a write was applied; abort it if not'
             'export:export records as JSON lines'
             'import:import JSON records from kvd, etcd or Consul'
             'conflicts:inspect and restore fast writes discarded in conflicts'
             'cluster:bootstrap, resize and inspect the cluster'
             'op:track, cancel or pause membership and rebalance operations'
             'node:prepare a node for maintenance'
-            'repair:scrub all replicas now, and replace corrupt ones'
+            'repair:compare all replicas now; replace corrupt ones'
             'gc:inspect the garbage collection of tombstones'
             'snapshot:back up and restore the cluster'\''s data'
             'token:manage client access tokens'
             'explain:show a key'\''s partition and its replicas'\'' state'
             'top:show live request rates and latencies per node'
             'doctor:check this host and the cluster for risks'
-            'check:run a Nagios-compatible health check'
+            'check:run a health check for Nagios or Icinga'
             'bench:benchmark throughput and latency'
             'help:show help for a command'
             'version:print the version of kvctl'
@@ -85,7 +85,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             '--trace:show the latency breakdown of a put, get or delete'
             ) ;;
@@ -95,8 +95,8 @@ _kvctl() {
             '--fast:acknowledge when the primary has the write on disk; it is replicated asynchronously'
             '--ttl:time to live\: the key expires after this duration'
             '--if-absent:write only if the key does not exist; implies --strong'
-            '--if-version:compare-and-swap\: write only if the key has this revision or version; implies --strong'
-            '--request-id:idempotency ID of the form TIME\:NAME. Until TIME (Unix time in ms, at most 1h ahead), a retry returns the first write'\''s outcome instead of writing again; implies --strong'
+            '--if-version:compare-and-swap\: write only if the key has this revision, or this term.index part of one, as '\''get --json'\'' prints them; implies --strong'
+            '--request-id:idempotency key TIME\:NAME, where NAME is any unique text. Until TIME (Unix time in ms, at most 1h ahead), a retry returns the first write'\''s outcome instead of writing again; implies --strong'
             '--key-base64:KEY is base64-encoded'
             '--value-base64:the value is base64-encoded, also if it is read from a file or standard input'
             '--trace:show the latency breakdown of a put, get or delete'
@@ -104,37 +104,37 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'get') asks=keys offers=(
             '--quorum:linearizable read\: sees every acknowledged strong write'
-            '--local:read from the primary, or from another replica if the primary is unreachable (default)'
+            '--local:read from the primary, on whichever host, or from another replica if it is unreachable; may be stale (default)'
             '--nearest:read from any replica\: cheapest, but may be stale'
             '--at-least:read your write\: return data no older than this revision'
-            '--raw:print the exact bytes of the values, with no escaping and no trailing newline'
+            '--raw:print the exact bytes of the values, with no escaping and no trailing newline, also on a terminal'
             '--key-base64:KEY is base64-encoded'
             '--trace:show the latency breakdown of a put, get or delete'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'delete') asks=keys offers=(
             '--prefix:delete all keys with this prefix, instead of KEY, and print the count'
             '--strong:acknowledge when a quorum (two of three replicas) has the write on disk; linearizable (default)'
             '--fast:acknowledge when the primary has the write on disk; it is replicated asynchronously'
-            '--if-version:compare-and-swap\: write only if the key has this revision or version; implies --strong'
-            '--request-id:idempotency ID of the form TIME\:NAME. Until TIME (Unix time in ms, at most 1h ahead), a retry returns the first write'\''s outcome instead of writing again; implies --strong'
+            '--if-version:compare-and-swap\: write only if the key has this revision, or this term.index part of one, as '\''get --json'\'' prints them; implies --strong'
+            '--request-id:idempotency key TIME\:NAME, where NAME is any unique text. Until TIME (Unix time in ms, at most 1h ahead), a retry returns the first write'\''s outcome instead of writing again; implies --strong'
             '--key-base64:KEY and PREFIX are base64-encoded'
             '--trace:show the latency breakdown of a put, get or delete'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'scan') asks=keys offers=(
@@ -145,7 +145,7 @@ _kvctl() {
             '--null:print only keys, NUL-terminated, for xargs -0'
             '--count:print only the number of records'
             '--quorum:linearizable read\: sees every acknowledged strong write'
-            '--local:read from the primary, or from another replica if the primary is unreachable (default)'
+            '--local:read from the primary, on whichever host, or from another replica if it is unreachable; may be stale (default)'
             '--nearest:read from any replica\: cheapest, but may be stale'
             '--cursor:continue a scan that stopped at its --limit; repeat its other options'
             '--key-base64:PREFIX, --start and --end are base64-encoded'
@@ -153,19 +153,19 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'batch') offers=(
             '--strong:acknowledge when a quorum (two of three replicas) has the write on disk; linearizable (default)'
             '--fast:acknowledge when the primary has the write on disk; it is replicated asynchronously'
-            '--request-id:idempotency ID of the form TIME\:NAME. Until TIME (Unix time in ms, at most 1h ahead), a retry returns the first write'\''s outcome instead of writing again; implies --strong'
+            '--request-id:idempotency key TIME\:NAME, where NAME is any unique text. Until TIME (Unix time in ms, at most 1h ahead), a retry returns the first write'\''s outcome instead of writing again; implies --strong'
             '--per-partition:allow keys from several partitions; the batch is then atomic per partition, each with its own outcome'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'outcome') offers=(
@@ -175,7 +175,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'export') asks=keys offers=(
@@ -185,7 +185,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'import') offers=(
@@ -199,7 +199,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'conflicts') offers=(
@@ -210,7 +210,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'conflicts list') offers=(
@@ -220,7 +220,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'conflicts show') offers=(
@@ -228,7 +228,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'conflicts restore') offers=(
@@ -236,7 +236,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster') offers=(
@@ -257,19 +257,19 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster init') offers=(
             '--size:number of nodes in the initial cluster (default 3)'
-            '--partitions:number of partitions\: a power of two, fixed for the cluster'\''s lifetime (default 20 per node, rounded up)'
+            '--partitions:number of partitions\: a power of two, fixed for the cluster'\''s lifetime (default 20 per node, rounded up to a power of two)'
             '--address:address to advertise to peers and clients; use it if the host has several addresses or a preferred DNS name'
             '--secured:require TLS and client tokens even though the node listens only on loopback'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster join') offers=(
@@ -279,7 +279,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster invite') offers=(
@@ -288,7 +288,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster replace') asks=nodes offers=(
@@ -297,7 +297,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster leave') asks=nodes offers=(
@@ -307,7 +307,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster rebalance') offers=(
@@ -318,7 +318,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster recover') offers=(
@@ -329,7 +329,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster acknowledge') offers=(
@@ -337,7 +337,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster rotate-key') offers=(
@@ -347,7 +347,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster finalize-upgrade') offers=(
@@ -355,7 +355,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster status') offers=(
@@ -364,7 +364,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster ring') offers=(
@@ -372,7 +372,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'cluster members') offers=(
@@ -380,11 +380,11 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'op') offers=(
-            'list:list membership and rebalance operations'
+            'list:list running and recent cluster operations'
             'show:show an operation'\''s progress and what blocks it'
             'wait:wait until an operation finishes'
             'cancel:cancel a running operation'
@@ -394,7 +394,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'op list') offers=(
@@ -402,7 +402,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'op show') offers=(
@@ -410,7 +410,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'op wait') offers=(
@@ -418,7 +418,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'op cancel') offers=(
@@ -428,7 +428,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'op pause') offers=(
@@ -436,7 +436,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'op resume') offers=(
@@ -444,19 +444,19 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'node') offers=(
             'safe-to-stop:check whether quorum survives stopping the nodes'
             'safe-to-wipe:check whether the nodes'\'' data is safe to delete'
-            'drain:transfer a node'\''s leadership to other nodes'
-            'admit:let the local node vote from a cloned directory'
+            'drain:move a node'\''s primaries to other nodes'
+            'admit:force the local node to use its cloned data'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'node safe-to-stop') asks=nodes offers=(
@@ -464,7 +464,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'node safe-to-wipe') asks=nodes offers=(
@@ -472,7 +472,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'node drain') asks=nodes offers=(
@@ -481,7 +481,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'node admit') offers=(
@@ -489,7 +489,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'repair') asks=nodes offers=(
@@ -497,7 +497,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'gc') offers=(
@@ -507,7 +507,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'gc why') asks=keys offers=(
@@ -517,7 +517,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'gc forget') offers=(
@@ -525,7 +525,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'snapshot') offers=(
@@ -537,7 +537,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'snapshot save') offers=(
@@ -546,7 +546,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'snapshot info') offers=(
@@ -554,7 +554,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'snapshot verify') offers=(
@@ -562,7 +562,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'snapshot restore') offers=(
@@ -571,7 +571,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'token') offers=(
@@ -583,18 +583,18 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'token create') offers=(
-            '--role:monitor, read or write; each role includes those before it (default write)'
+            '--role:monitor (status only), read or write; each role includes those before it (default write)'
             '--prefix:restrict the token to keys with this prefix; may be repeated'
             '--expires:expire the token after this duration'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'token list') offers=(
@@ -602,17 +602,17 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'token rotate') offers=(
             '--finish:retire the old secret, once all clients have the new connection string'
-            '--force:with --finish\: proceed even if clients still use the old secret; without it\: replace a new connection string that was lost'
+            '--force:with --finish\: proceed even if clients still use the old secret; without --finish\: reissue the new connection string if you lost it'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'token revoke') offers=(
@@ -620,7 +620,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'explain') asks=keys offers=(
@@ -629,7 +629,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'top') offers=(
@@ -637,7 +637,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'doctor') offers=(
@@ -645,16 +645,16 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'check') offers=(
-            '--snapshot-age:warn if the newest nightly snapshot is older than this, or missing'
+            '--snapshot-age:warn if the newest snapshot of kvd-snapshot.timer is older than this, or missing'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'bench') offers=(
@@ -670,7 +670,7 @@ _kvctl() {
             '--strong:acknowledge when a quorum (two of three replicas) has the write on disk; linearizable (default)'
             '--fast:acknowledge when the primary has the write on disk; it is replicated asynchronously'
             '--quorum:linearizable read\: sees every acknowledged strong write'
-            '--local:read from the primary, or from another replica if the primary is unreachable (default)'
+            '--local:read from the primary, on whichever host, or from another replica if it is unreachable; may be stale (default)'
             '--nearest:read from any replica\: cheapest, but may be stale'
             '--zipf:Zipf exponent of the key distribution; 0 is uniform (default 0)'
             '--no-fill:do not preload the keys; gets may then miss'
@@ -678,7 +678,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'help') offers=(
@@ -712,7 +712,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'version') offers=(
@@ -720,7 +720,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'schema') offers=(
@@ -760,7 +760,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'completion') offers=(
@@ -771,7 +771,7 @@ _kvctl() {
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
             '--timeout:deadline of each request, also enforced by the servers (default 5s)'
-            '--consistency:fast makes writes default to --fast; strong makes reads default to --quorum (env KVCTL_CONSISTENCY)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
     esac

@@ -39,7 +39,7 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
 
     public override bool NeedsMajority => _consistency == ReadConsistency.Quorum;
 
-    public override bool MayActAlone => !NeedsMajority
+    public override bool MayServeWithoutLeader => !NeedsMajority
         && (Coordinator.Reads.Holds(Partition)
             ? Coordinator.Reads.CanAnswer(ReadConsistency.Nearest, Partition, _atLeast)
             : !Coordinator.Reads.NearestHolder(Partition).IsNone);
@@ -55,7 +55,7 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
         _hasMetCorruption ? heartbeats.LeaderHint(Partition) : TargetOf(Coordinator, Partition, _consistency, _atLeast);
 
     /// <summary>Any live replica answers, and says so: here, or on another node.</summary>
-    public override void ActAlone()
+    public override void ServeWithoutLeader()
     {
         if (Coordinator.Reads.Holds(Partition))
         {
@@ -118,7 +118,7 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
         if (verdict == BarrierVerdict.Ready) AnswerHere(partition, _consistency);
         else if (verdict == BarrierVerdict.NotPrimary) OnNotPrimary(leader);
         else if (IsPointless) GiveUp();
-        else if (Coordinator.ThisNode.NowNs < DeadlineNs && MayActAlone) ActAlone();
+        else if (Coordinator.ThisNode.NowNs < DeadlineNs && MayServeWithoutLeader) ServeWithoutLeader();
         else EndWithError(KvError.DeadlineExceeded, _atLeast.IsNone || NeedsMajority ? "a majority did not confirm the primary in time" : WhyLate);
     }
 
@@ -127,7 +127,7 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
     protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body) => shard.TryPostRead(new ReadBarrier
     {
         Partition = Partition,
-        DeadlineNs = MayActAlone ? Math.Min(DeadlineNs, Coordinator.TimeoutEndsNs) : DeadlineNs,
+        DeadlineNs = MayServeWithoutLeader ? Math.Min(DeadlineNs, Coordinator.TimeoutEndsNs) : DeadlineNs,
         Completion = this,
         Consistency = _consistency,
         AtLeast = NeedsMajority ? default : _atLeast.FromWire().Version,

@@ -30,16 +30,16 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
     /// The write waits a second if other nodes still reach a majority. They may name a leader soon, and a detached write would stay here until the network
     /// partition heals.
     /// </summary>
-    public override bool MayActAlone => WillActAlone && Coordinator.IsCutOff(Partition)
+    public override bool MayServeWithoutLeader => WillServeWithoutLeader && Coordinator.IsCutOff(Partition)
         && (Forwarded || !Coordinator.MayHavePrimarySoon(Partition) || Coordinator.HasWaitedLong(StartedNs));
 
-    public override bool WillActAlone =>
+    public override bool WillServeWithoutLeader =>
         _mode == WriteMode.Fast && (Forwarded ? Coordinator.Reads.Holds(Partition) : !Coordinator.Reads.NearestHolder(Partition).IsNone);
 
     /// <summary>
     /// The replica here takes the write, to be merged when there is a leader again. If there is no replica here, the write goes to a node that has one.
     /// </summary>
-    public override void ActAlone()
+    public override void ServeWithoutLeader()
     {
         if (Coordinator.IsLockedOut)
         {

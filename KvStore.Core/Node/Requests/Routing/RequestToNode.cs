@@ -22,7 +22,7 @@ internal sealed class RequestToNode(Coordinator coordinator, in RequestContext c
 
     public override bool MayWait => false;
 
-    public override bool MayActAlone => isReplaceable;
+    public override bool MayServeWithoutLeader => isReplaceable;
 
     protected override bool IsObserved => false;
 
@@ -34,7 +34,7 @@ internal sealed class RequestToNode(Coordinator coordinator, in RequestContext c
     public override NodeId NextTo(NodeId target, Heartbeats heartbeats) =>
         !Forwarded ? base.NextTo(target, heartbeats) : heartbeats.IsConnected(target) ? target : default;
 
-    public override void ActAlone() => EndWithError(KvError.Unavailable, "the node that was asked has stopped responding");
+    public override void ServeWithoutLeader() => EndWithError(KvError.Unavailable, "the node that was asked has stopped responding");
 
     public void Reply(ulong requestId, in Answer answer) => End(answer, KvError.None, Outcome.None);
 

@@ -109,10 +109,10 @@ internal abstract class RoutedRequest
     public virtual bool MayWait => true;
 
     /// <summary>Whether a node that is not the leader may answer now.</summary>
-    public virtual bool MayActAlone => false;
+    public virtual bool MayServeWithoutLeader => false;
 
-    /// <summary>Whether <see cref="MayActAlone"/> will be true if there is still no leader after a while.</summary>
-    public virtual bool WillActAlone => false;
+    /// <summary>Whether <see cref="MayServeWithoutLeader"/> will be true if there is still no leader after a while.</summary>
+    public virtual bool WillServeWithoutLeader => false;
 
     /// <summary>The message if another node does not answer by the deadline.</summary>
     public virtual string WhyLate => "the primary did not answer in time";
@@ -168,8 +168,8 @@ internal abstract class RoutedRequest
         else Coordinator.WaitForPrimary(this);
     }
 
-    /// <summary>Continues without the leader, which cannot be reached. Called only if <see cref="MayActAlone"/>.</summary>
-    public virtual void ActAlone() => throw new InvalidOperationException($"{Kind} needs the primary");
+    /// <summary>Continues without the leader, which cannot be reached. Called only if <see cref="MayServeWithoutLeader"/>.</summary>
+    public virtual void ServeWithoutLeader() => throw new InvalidOperationException($"{Kind} needs the primary");
 
     /// <summary>This attempt had no effect. If an earlier one may have had one, the outcome is unknown.</summary>
     public void EndWithError(KvError code, string message, IReadOnlyList<MissingNode>? missing = null, NodeId leader = default)

@@ -3,7 +3,7 @@ using System.Net.NetworkInformation;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Input;
-using KvStore.Daemon.Ctl.Operations;
+using KvStore.Daemon.Ctl.Queries;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;

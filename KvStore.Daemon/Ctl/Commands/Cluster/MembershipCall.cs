@@ -2,7 +2,7 @@ using System.CommandLine;
 using System.Diagnostics;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
-using KvStore.Daemon.Ctl.Operations;
+using KvStore.Daemon.Ctl.Queries;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 

@@ -1,8 +1,8 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
-using KvStore.Daemon.Ctl.Operations;
 using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Ctl.Queries;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;

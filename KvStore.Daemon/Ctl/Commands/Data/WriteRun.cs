@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using KvStore.Daemon.Ctl.Documents;
-using KvStore.Daemon.Ctl.Operations;
 using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Ctl.Queries;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Tracing;

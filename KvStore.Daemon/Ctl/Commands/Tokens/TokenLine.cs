@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using KvStore.Daemon.Ctl.Documents;
-using KvStore.Daemon.Ctl.Operations;
+using KvStore.Daemon.Ctl.Queries;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;

@@ -1,7 +1,7 @@
 using System.Text;
 using KvStore.Daemon.Ctl;
-using KvStore.Daemon.Ctl.Operations;
 using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Ctl.Queries;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;

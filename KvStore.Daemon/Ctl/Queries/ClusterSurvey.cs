@@ -3,7 +3,7 @@ using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Operations;
+namespace KvStore.Daemon.Ctl.Queries;
 
 /// <summary>Queries the status of every member.</summary>
 internal static class ClusterSurvey

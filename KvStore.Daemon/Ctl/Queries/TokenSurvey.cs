@@ -2,7 +2,7 @@ using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Operations;
+namespace KvStore.Daemon.Ctl.Queries;
 
 /// <summary>The tokens and their current connections. Each node knows only its own clients, so all nodes are queried.</summary>
 /// <param name="Known">As one node says.</param>

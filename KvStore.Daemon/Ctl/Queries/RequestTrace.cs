@@ -4,7 +4,7 @@ using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Tracing;
 
-namespace KvStore.Daemon.Ctl.Operations;
+namespace KvStore.Daemon.Ctl.Queries;
 
 /// <summary>Fetches the latency breakdown of a request from the nodes.</summary>
 internal static class RequestTrace

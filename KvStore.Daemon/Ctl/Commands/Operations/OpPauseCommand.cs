@@ -2,7 +2,7 @@ using System.CommandLine;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Commands.Ops;
+namespace KvStore.Daemon.Ctl.Commands.Operations;
 
 /// <summary>`op pause` and `op resume`: stops and resumes the start of new replica moves.</summary>
 internal sealed class OpPauseCommand(bool isPause) : OrderCommand(

@@ -4,7 +4,7 @@ using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Operations;
+namespace KvStore.Daemon.Ctl.Queries;
 
 /// <summary>Waits for the end of an operation, and shows its progress.</summary>
 internal static class OperationWait

@@ -2,7 +2,7 @@ using System.CommandLine;
 using KvStore.Daemon.Ctl.Commands.Cluster;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Commands.Ops;
+namespace KvStore.Daemon.Ctl.Commands.Operations;
 
 /// <summary>`op cancel`: cancels a running operation.</summary>
 internal sealed class OpCancelCommand : ChangeCommand

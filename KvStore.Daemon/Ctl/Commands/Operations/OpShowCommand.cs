@@ -1,9 +1,9 @@
 using System.CommandLine;
-using KvStore.Daemon.Ctl.Operations;
+using KvStore.Daemon.Ctl.Queries;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 
-namespace KvStore.Daemon.Ctl.Commands.Ops;
+namespace KvStore.Daemon.Ctl.Commands.Operations;
 
 /// <summary>`op show`: one operation, and what it waits for.</summary>
 internal sealed class OpShowCommand : CtlCommand

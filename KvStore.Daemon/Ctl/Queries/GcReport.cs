@@ -1,6 +1,6 @@
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Operations;
+namespace KvStore.Daemon.Ctl.Queries;
 
 /// <summary>A node that holds back the GC horizon.</summary>
 /// <param name="AwayMs">How long the node has been unreachable.</param>

@@ -1,8 +1,8 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Operations;
+using KvStore.Daemon.Ctl.Queries;
 
-namespace KvStore.Daemon.Ctl.Commands.Ops;
+namespace KvStore.Daemon.Ctl.Commands.Operations;
 
 /// <summary>`op wait`: waits until an operation has ended.</summary>
 internal sealed class OpWaitCommand : CtlCommand

@@ -3,7 +3,7 @@ using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Peers;
 
-namespace KvStore.Daemon.Membership.Bootstrap;
+namespace KvStore.Daemon.Membership.Joining;
 
 /// <summary>
 /// The seed node collects the applications here, its own included. The cluster can begin when the planned number of nodes all reach each other.

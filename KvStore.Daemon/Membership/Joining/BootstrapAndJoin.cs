@@ -11,7 +11,7 @@ using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using Microsoft.Extensions.Logging;
 
-namespace KvStore.Daemon.Membership.Bootstrap;
+namespace KvStore.Daemon.Membership.Joining;
 
 /// <summary>Gets this node into a cluster, by `kvctl cluster init` or `kvctl cluster join`. The caller runs one command at a time.</summary>
 /// <remarks>
@@ -27,7 +27,7 @@ namespace KvStore.Daemon.Membership.Bootstrap;
 /// </para>
 /// <para>A node joins a running cluster in the same way. A member then adds it by a topology change (<see cref="JoinAdmission"/>).</para>
 /// </remarks>
-internal sealed class ClusterBootstrap(NodeLifecycle lifecycle, IPlatform platform, KvdConfig config, ILogger log) : IDisposable
+internal sealed class BootstrapAndJoin(NodeLifecycle lifecycle, IPlatform platform, KvdConfig config, ILogger log) : IDisposable
 {
     private CancellationTokenSource _stop = new();
     private Task _waiting = Task.CompletedTask;

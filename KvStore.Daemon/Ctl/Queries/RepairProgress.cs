@@ -1,6 +1,6 @@
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Operations;
+namespace KvStore.Daemon.Ctl.Queries;
 
 /// <summary>The progress of a scrub, as the primaries report it.</summary>
 /// <param name="Partitions">The number of partitions to scrub.</param>

@@ -3,7 +3,7 @@ using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 
-namespace KvStore.Daemon.Ctl.Operations;
+namespace KvStore.Daemon.Ctl.Queries;
 
 /// <summary>One line on a terminal that says how far an operation is, or what it waits for. Elsewhere only what it waits for, each reason once.</summary>
 internal sealed class ProgressLine(CtlContext context) : IDisposable

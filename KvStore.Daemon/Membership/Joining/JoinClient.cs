@@ -7,7 +7,7 @@ using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using Microsoft.Extensions.Logging;
 
-namespace KvStore.Daemon.Membership.Bootstrap;
+namespace KvStore.Daemon.Membership.Joining;
 
 /// <summary>
 /// A node that waits for its cluster. It repeats its application until it gets the cluster file, and says each time which of the other nodes it reaches.

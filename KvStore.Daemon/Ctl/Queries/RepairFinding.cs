@@ -1,6 +1,6 @@
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Operations;
+namespace KvStore.Daemon.Ctl.Queries;
 
 /// <summary>Something that a node has found or replaced since `kvctl repair` began. See <see cref="RepairEvent"/>.</summary>
 internal sealed record RepairFinding(string Node, RepairEventKind Kind, int Partition, string File)
