@@ -76,7 +76,7 @@ internal sealed class FailureTests
         // The node that the clone contacted first logs it: the original, or a node that then asked the original.
         KvdCluster.Within(5, () => string.Concat(cluster.Nodes.Select(node => node.Log)),
             log => log.Contains("data directory is a copy", StringComparison.Ordinal)
-                || log.Contains("a copy of this node's data directory", StringComparison.Ordinal));
+                || log.Contains("claims to be this node", StringComparison.Ordinal));
         cluster.WaitUntilWritable();
     }
 
