@@ -118,6 +118,8 @@ internal sealed class KvdCluster : IDisposable
     /// <summary>Restarts a node with another program, as the manual describes it.</summary>
     public void Restart(KvdProcess node, string program)
     {
+        // A node that is still down is safe to stop, too. But SIGTERM would end its process before that has a handler, with status 143.
+        Within(60, () => Kvctl.Run(node.LocalSocket, "cluster", "members"), members => members.ExitCode == 0);
         Within(60, () => Kvctl.Run(Endpoints, "node", "safe-to-stop", node.Name), safety => safety.ExitCode == 0);
         node.Stop().ShouldBe(0);
         node.Program = program;
