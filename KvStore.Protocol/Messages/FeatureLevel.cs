@@ -14,13 +14,17 @@ namespace KvStore.Protocol.Messages;
 /// <param name="Release">The first release with this level. Older ones cannot run in the cluster.</param>
 public sealed record FeatureLevel(byte Number, string Release)
 {
+    /// <summary>The level that brings leases, the operation add, the condition "if present" and previous values.</summary>
+    public const byte Coordination = 2;
+
     /// <summary>
     /// All levels. Whatever older releases cannot read belongs to a new level, as a constant here that has its number. Before a node writes such a thing, it
     /// checks that <c>Topology.Level</c> has reached that. A release adds one level at most.
     /// </summary>
     private static readonly FeatureLevel[] s_all =
     [
-        new(1, "0.1"), // what docs/reference/storage-format.md and docs/reference/protocol.md describe
+        new(1, "0.1"),
+        new(2, "0.2"),
     ];
 
     public static FeatureLevel First => s_all[0];

@@ -25,6 +25,7 @@ internal static class DocumentedExamples
             BuildVersion = "0.1.0",
             Features = Features.AcceptsLz4 | Features.KnowsIds,
             TimeMs = 1764000000123,
+            FeatureLevel = 1,
         }.Encode),
         ["ping"] = Frame(FrameType.Ping, 77, _ => { }),
         ["pong"] = Frame(FrameType.Pong, 77, _ => { }),

@@ -41,11 +41,13 @@ public sealed class TopologyTests
     [Test]
     public void The_format_is_pinned()
     {
-        var text = Convert.ToHexString(Topology.Form(ClusterId, 16, Clusters.Of(3)).Encode());
+        var text = Convert.ToHexString(Topology.Form(ClusterId, 16, Clusters.Of(3), level: FeatureLevel.First).Encode());
         text.ShouldStartWith("4B565450" + "0110000000" + "1032547698BADCFEEFCDAB8967452301" + "0208000000" + "0100000000000000" + "0304000000" + "10000000"
             + "045A000000" + "01000101" + "0110000000000000" + "026E31" + "0D" + Convert.ToHexString("10.0.0.1:7400"u8) + "00" + "02000101");
         text[^(2 * (5 + 96 + 7 + 8))..].ShouldStartWith("0560000000");
         text[^(2 * (7 + 8))..].ShouldStartWith("0802000000" + "0400");
+        Convert.ToHexString(Topology.Form(ClusterId, 16, Clusters.Of(3), level: FeatureLevel.Of(2)).Encode())
+            .ShouldContain("0709000000" + "02" + "0300" + Convert.ToHexString("0.2"u8) + "02" + "0000");
     }
 
     /// <summary>Whatever else is in the topology then, an older release names the one to install.</summary>

@@ -39,7 +39,7 @@ internal sealed class SimCluster : IDisposable
         : this(seed, options)
     {
         var members = Enumerable.Range(1, nodes).Select(Member).ToArray();
-        var first = Topology.Form(1, partitions, members, level: options.FeatureLevel == 0 ? new FeatureLevel(0, "0.0") : null);
+        var first = Topology.Form(1, partitions, members, level: FeatureLevel.Of(options.FeatureLevel));
         foreach (var member in members) Join(member.Id.Value, first);
     }
 

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation;
 
-/// <summary>A cluster uses what a newer release can do: never while a member is away, or runs the older one. That one has level 0 here.</summary>
+/// <summary>A cluster uses what a newer release can do: never while a member is away, or runs the older one.</summary>
 [TestFixture]
 internal sealed class UpgradeTests
 {
@@ -15,7 +15,7 @@ internal sealed class UpgradeTests
     /// <summary>A member counts as up until it has been silent for a second, and a change may take another two.</summary>
     private const long GraceNs = 3 * Second;
 
-    private static readonly NodeOptions s_old = SimCluster.SmallOptions with { FeatureLevel = 0, TrialHourMs = 1 };
+    private static readonly NodeOptions s_old = SimCluster.SmallOptions with { FeatureLevel = 1, TrialHourMs = 1 };
 
     [Test]
     public void The_level_rises_by_itself_when_all_have_run_the_newer_release_long_enough()
@@ -24,7 +24,7 @@ internal sealed class UpgradeTests
         for (var node = 1; node <= 3; node++)
         {
             cluster.World.RunFor(20 * Second);
-            LevelOf(cluster).Trial.ShouldBe((byte)0, "one is older");
+            LevelOf(cluster).Trial.ShouldBe((byte)1, "one is older");
             Upgrade(cluster, node);
         }
 
@@ -34,8 +34,8 @@ internal sealed class UpgradeTests
         cluster.World.RunFor(30 * Second);
         LevelOf(cluster).TrialHours.ShouldBeInRange((ushort)10, (ushort)12, "it waits for the one that is away");
         cluster.Restart(2);
-        cluster.World.RunUntil(() => LevelOf(cluster).Number == 1, (UpgradeNews.TrialHours + 60) * Second).ShouldBeTrue(cluster.Told);
-        cluster.World.RunUntil(() => cluster.Running.All(node => node.Topology.Level == FeatureLevel.Newest), 2 * Second).ShouldBeTrue(cluster.Told);
+        cluster.World.RunUntil(() => LevelOf(cluster).Number == 2, (UpgradeNews.TrialHours + 60) * Second).ShouldBeTrue(cluster.Told);
+        cluster.World.RunUntil(() => cluster.Running.All(node => node.Topology.Level == FeatureLevel.Of(2)), 2 * Second).ShouldBeTrue(cluster.Told);
     }
 
     [Test]
@@ -45,13 +45,13 @@ internal sealed class UpgradeTests
         var random = cluster.World.Random;
         var isNewer = new bool[4];
         var wasReadyNs = new long[4];
-        for (var step = 0; step < 600 && LevelOf(cluster).Number == 0; step++)
+        for (var step = 0; step < 600 && LevelOf(cluster).Number == 1; step++)
         {
             var node = random.Next(1, 4);
             if (!cluster.IsUp(node))
             {
                 isNewer[node] = random.Chance(3, 4);
-                cluster.Options = s_old with { FeatureLevel = isNewer[node] ? (byte)1 : (byte)0 };
+                cluster.Options = s_old with { FeatureLevel = isNewer[node] ? (byte)2 : (byte)1 };
                 cluster.Restart(node);
             }
             else if (random.Chance(1, 15)) cluster.Kill(node);
@@ -62,13 +62,13 @@ internal sealed class UpgradeTests
                 if (cluster.IsUp(member) && isNewer[member]) wasReadyNs[member] = cluster.World.NowNs;
         }
 
-        LevelOf(cluster).Number.ShouldBe((byte)1, "sooner or later all are there");
+        LevelOf(cluster).Number.ShouldBe((byte)2, "sooner or later all are there");
         for (var member = 1; member <= 3; member++) (cluster.World.NowNs - wasReadyNs[member]).ShouldBeLessThan(GraceNs, $"{member}: {cluster.Told}");
     }
 
     private static void Upgrade(SimCluster cluster, int node)
     {
-        cluster.Options = s_old with { FeatureLevel = 1 };
+        cluster.Options = s_old with { FeatureLevel = 2 };
         cluster.Kill(node);
         cluster.Restart(node);
     }
