@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using KvStore.Daemon.Commands;
 using KvStore.Daemon.Ctl;
+using KvStore.Daemon.Ctl.Children;
 using KvStore.Daemon.Ctl.Output;
 
 namespace KvStore.Daemon;
@@ -19,6 +20,7 @@ internal static partial class Program
     private static async Task<int> Main(string[] args)
     {
         StandardDescriptors.Reserve();
+        if (Guard.IsCalled(args)) return Guard.Run(args);
         foreach (var variable in s_authorities) _ = SetVariable(variable, "/dev/null", overwrite: 1);
         var isCalledByName = CtlMain.IsCalledByName();
         if (!isCalledByName && args is not ["ctl", ..]) return DaemonCommands.Run(args);

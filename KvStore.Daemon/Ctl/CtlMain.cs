@@ -3,6 +3,7 @@ using System.CommandLine.Help;
 using System.Text;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Children;
 using KvStore.Daemon.Ctl.Commands;
 using KvStore.Daemon.Ctl.Help;
 using KvStore.Daemon.Ctl.Output;
@@ -30,7 +31,7 @@ internal static class CtlMain
     {
         var words = RawArguments.Restore(args, () => InputFile.ReadBytes(CommandLineFile));
         using var interrupt = new InterruptSignal();
-        return await RunAsync(words, CtlStreams.OfProcess(), interrupt.Token);
+        return interrupt.Finish(await RunAsync(words, CtlStreams.OfProcess(), interrupt.Token));
     }
 
     /// <summary>Runs kvctl on given streams.</summary>
@@ -39,7 +40,7 @@ internal static class CtlMain
     {
         if (words is ["--version"]) words = ["version"];
         var tree = new CommandTree();
-        var parse = tree.Parse(RawArguments.MarkLiterals(OptionValues.Bind(tree.Root, words, out var misused)));
+        var parse = Parse(tree, OptionValues.Bind(tree.Root, words, out var misused), out var child);
         if (misused is not null) return Refuse(streams, parse, misused);
         if (parse is { Action: HelpAction, CommandResult.Command: CtlCommand { WritesArguments: true } writer }
             && writer.Arguments.Any(a => parse.GetResult(a) is { Tokens.Count: > 0 }))
@@ -52,12 +53,18 @@ internal static class CtlMain
         {
             var settings = tree.Global.Read(parse, streams.Environment, command.IsForOwnNode(parse));
             if (settings.Trace && !command.KnowsTrace) throw new UsageException("--trace works with put, get and delete");
-            var context = new CtlContext(streams, settings, endsUnread: true, interrupted);
+            if (child is { Words: [] }) throw new UsageException("a command must follow --");
+            var context = new CtlContext(streams, settings with { Child = child?.Checked(streams.Environment) }, endsUnread: true, interrupted);
             return Deliver(streams, await RunAsync(command, parse, context));
         }
         catch (UsageException e)
         {
             return Refuse(streams, parse, e.Message);
+        }
+        catch (CannotRunException e)
+        {
+            streams.Error.WriteLine($"kvctl: {RawArguments.Printable(e.Message)}");
+            return e.Code;
         }
         catch (OutputClosedException)
         {
@@ -65,7 +72,7 @@ internal static class CtlMain
         }
         catch (OperationCanceledException) when (interrupted.IsCancellationRequested)
         {
-            return ExitCode.Interrupted;
+            return command.IsService ? ExitCode.ByInterruption : ExitCode.Interrupted;
         }
         catch (Exception e)
         {
@@ -75,11 +82,24 @@ internal static class CtlMain
         }
     }
 
+    /// <param name="child">The words after `--`, if the command runs them. The parser never sees them.</param>
+    private static ParseResult Parse(CommandTree tree, string[] words, out ChildCommand? child)
+    {
+        var parse = tree.Parse(RawArguments.MarkLiterals(words));
+        var dashes = Array.IndexOf(words, "--");
+        child = dashes >= 0 && parse.CommandResult.Command is ToolCommand { ChildUsage.Length: > 0 } ? new ChildCommand(words[(dashes + 1)..]) : null;
+        return child is null ? parse : tree.Parse(RawArguments.MarkLiterals(words[..dashes]));
+    }
+
     private static async Task<int> RunAsync(CtlCommand command, ParseResult parse, CtlContext context)
     {
         try
         {
             return await command.RunAsync(parse, context);
+        }
+        catch (KvException) when (command.IsService && context.Interrupted.IsCancellationRequested)
+        {
+            return ExitCode.ByInterruption;
         }
         catch (KvException failure)
         {

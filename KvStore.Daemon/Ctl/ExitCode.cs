@@ -35,7 +35,18 @@ internal static class ExitCode
     /// <summary>Several results that differ, a command that ended after some of its writes, or a cluster that is not healthy.</summary>
     public const int Partial = 10;
 
+    /// <summary>The lock was lost while its command ran.</summary>
+    public const int LockLost = 11;
+
+    /// <summary>The command after `--` exists, but cannot be run.</summary>
+    public const int CannotRun = 126;
+
+    public const int CommandNotFound = 127;
+
     public const int Interrupted = 130;
+
+    /// <summary>No status: kvctl dies of the SIGINT or SIGTERM that interrupted it. systemd takes that for a clean stop, and 130 for a failure.</summary>
+    public const int ByInterruption = int.MinValue;
 
     public static HelpSection Help { get; } = new(
         "Exit status",
@@ -47,6 +58,9 @@ internal static class ExitCode
             new("9", "the operation was cancelled"),
             new("10", "partial result: outcomes differ between keys, only some records were written, or the cluster is not healthy"), new("130", "interrupted"),
         ]);
+
+    /// <summary>No status: kvctl dies of this signal.</summary>
+    public static int BySignal(int signal) => -signal;
 
     /// <summary>Combines the status so far with that of the next result: returns their common status, or <see cref="Partial"/> if they differ.</summary>
     public static int Combine(int? soFar, int next) => soFar is null || soFar == next ? next : Partial;

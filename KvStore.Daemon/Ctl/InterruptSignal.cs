@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using KvStore.Daemon.Ctl.Children;
 
 namespace KvStore.Daemon.Ctl;
 
@@ -8,6 +9,7 @@ internal sealed class InterruptSignal : IDisposable
     private readonly CancellationTokenSource _source = new();
     private readonly PosixSignalRegistration _interrupt;
     private readonly PosixSignalRegistration _terminate;
+    private volatile int _received = ProcessCalls.SigInt;
 
     public InterruptSignal()
     {
@@ -16,6 +18,19 @@ internal sealed class InterruptSignal : IDisposable
     }
 
     public CancellationToken Token => _source.Token;
+
+    /// <summary>Ends the process by a signal, if a command has asked for that with its exit code.</summary>
+    /// <returns>The exit status, if the process is still alive.</returns>
+    public int Finish(int code)
+    {
+        if (code >= 0) return code;
+        var signal = code == ExitCode.ByInterruption ? _received : -code;
+        _ = ProcessCalls.SetHandler(signal, handler: 0);
+        _ = ProcessCalls.Raise(signal);
+
+        // The first process of a container does not die of its own signals.
+        return 128 + signal;
+    }
 
     public void Dispose()
     {
@@ -28,6 +43,7 @@ internal sealed class InterruptSignal : IDisposable
     {
         if (_source.IsCancellationRequested) return;
         signal.Cancel = true;
+        if (signal.Signal == PosixSignal.SIGTERM) _received = ProcessCalls.SigTerm;
         _source.Cancel();
     }
 }

@@ -34,6 +34,7 @@ internal static class CommandLine
         {
             if (RawArguments.LooksLikeOption(word)) return $"unknown option '{word}'{Suggestion.Option(command, word)}";
             if (command.Subcommands.Count > 0) return $"unknown command '{word}'{Suggestion.Command(command, word)}";
+            if (command is ToolCommand { ChildUsage.Length: > 0 }) return $"unknown argument '{word}'; put -- before the command to run";
             if (command.Options.FirstOrDefault(option => option.Arity.MaximumNumberOfValues > 1) is { } repeated)
                 return $"unknown argument '{word}'; did you mean '{repeated.Name} {word}'?";
         }

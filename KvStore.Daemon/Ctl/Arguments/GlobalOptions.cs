@@ -1,4 +1,5 @@
 using System.CommandLine;
+using KvStore.Daemon.Ctl.Children;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
@@ -69,6 +70,7 @@ internal sealed class GlobalOptions
             IsTimeoutGiven = parse.GetValue(_timeout) is not null,
             Trace = parse.GetValue(Trace),
             NoColor = parse.GetValue(_noColor) || environment(NoColorVariable) is { Length: > 0 },
+            Inherited = parse.GetValue(_endpoints) is { } given ? [(EndpointsVariable, given)] : [],
         };
     }
 
@@ -116,5 +118,11 @@ internal sealed class GlobalOptions
         public required bool Trace { get; init; }
 
         public required bool NoColor { get; init; }
+
+        /// <summary>The command after `--`, whose program exists. Null if none was given.</summary>
+        public ChildCommand? Child { get; init; }
+
+        /// <summary>The variables that make a kvctl inside <see cref="Child"/> reach the same cluster.</summary>
+        public IReadOnlyList<(string Name, string Value)> Inherited { get; init; } = [];
     }
 }

@@ -24,6 +24,9 @@ internal abstract class CtlCommand(string name, string description, string examp
     /// <summary>Converts a failed request into the error that is printed.</summary>
     public virtual CtlError ErrorOf(KvException failure) => CtlError.Of(failure);
 
+    /// <summary>Whether it is meant to run in a systemd unit. An interruption then ends it with <see cref="ExitCode.ByInterruption"/>.</summary>
+    public virtual bool IsService => false;
+
     /// <summary>Whether the command supports --trace.</summary>
     public virtual bool KnowsTrace => false;
 

@@ -26,7 +26,7 @@ internal sealed record HelpPage(string Path, string Usage, string Description, s
         var path = string.Join(" ", above.Reverse().Select(c => c.Name));
         var words = command.Subcommands.Count > 0 ? $"{command.Name} COMMAND" : Operands(command);
         return new HelpPage(
-            $"{path} {command.Name}".Trim(), $"{path} {words} [options]".Trim(), command.Description!, command.Details,
+            $"{path} {command.Name}".Trim(), $"{path} {words} [options] {command.ChildUsage}".Trim(), command.Description!, command.Details,
             [.. sections.Where(s => s.Rows.Count > 0)], command.Example);
     }
 

@@ -13,6 +13,9 @@ internal class ToolCommand(string name, string description, string example) : Co
     /// <summary>A paragraph that the command's own help shows below its usage. Empty if the description is enough.</summary>
     public virtual string Details => "";
 
+    /// <summary>The end of its usage line, if it runs the words after `--` as a command. Else empty.</summary>
+    public virtual string ChildUsage => "";
+
     /// <summary>Under which heading its parent's help lists it.</summary>
     public string Heading { get; set; } = "Commands";
 

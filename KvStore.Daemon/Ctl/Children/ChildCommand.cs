@@ -1,0 +1,59 @@
+using System.Runtime.InteropServices;
+using KvStore.Daemon.Ctl.Arguments;
+
+namespace KvStore.Daemon.Ctl.Children;
+
+/// <summary>The words after `--`: a program and its arguments, which no shell interprets.</summary>
+/// <param name="Words">At least one, as <see cref="RawArguments.Restore"/> gives them.</param>
+internal sealed record ChildCommand(IReadOnlyList<string> Words)
+{
+    /// <summary>How the usage line of a command shows it.</summary>
+    public const string Usage = "-- CMD [ARG...]";
+
+    private const int Exists = 0, Execute = 1;
+
+    /// <summary>The program, for messages.</summary>
+    public string Name => CommandLine.Shortened(Words[0]);
+
+    /// <summary>Looks for the program, so that a typing error shows at once and not at the first failover.</summary>
+    /// <exception cref="CannotRunException">It does not exist, or is not executable.</exception>
+    public ChildCommand Checked(Func<string, string?> environment)
+    {
+        var program = Words[0];
+        var paths = program.Length == 0 || program.Contains('/')
+            ? [program]
+            : (environment("PATH") ?? "/bin:/usr/bin").Split(':').Select(directory => Path.Join(directory, program));
+        var error = ProcessCalls.NoSuchFile;
+        foreach (var path in paths)
+        {
+            byte[] name = [.. RawArguments.ToBytes(path), 0];
+            if (ProcessCalls.Access(name, Execute) == 0 && !Directory.Exists(path)) return this;
+            if (ProcessCalls.Access(name, Exists) == 0) error = ProcessCalls.AccessDenied;
+            else if (path == program) error = Marshal.GetLastPInvokeError();
+        }
+
+        throw Failure(error);
+    }
+
+    /// <summary>Describes the errno of a failed exec.</summary>
+    public CannotRunException Failure(int error)
+    {
+        var reason = error switch
+        {
+            ProcessCalls.NoSuchFile when File.Exists(Words[0]) => "its interpreter does not exist; check its #! line",
+            ProcessCalls.NoSuchFile when Words[0].Contains(' ') => "not found. No shell splits it: write separate words, or sh -c '...'",
+            ProcessCalls.NoSuchFile => Words[0].Contains('/') ? "no such file" : "not found in PATH",
+            ProcessCalls.AccessDenied => "it is not an executable file for this user",
+            ProcessCalls.BadFormat => "it is not a program; a script must begin with a line such as #!/bin/sh",
+            _ => Marshal.GetPInvokeErrorMessage(error),
+        };
+        return new CannotRunException($"cannot run '{Name}': {reason}", error == ProcessCalls.NoSuchFile ? ExitCode.CommandNotFound : ExitCode.CannotRun);
+    }
+}
+
+/// <summary>The command after `--` cannot be started.</summary>
+internal sealed class CannotRunException(string message, int code) : Exception(message)
+{
+    /// <summary>126 or 127, as in a shell.</summary>
+    public int Code => code;
+}

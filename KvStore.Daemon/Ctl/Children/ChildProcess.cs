@@ -1,0 +1,162 @@
+using System.Runtime.InteropServices;
+using KvStore.Daemon.Ctl.Arguments;
+using Microsoft.Win32.SafeHandles;
+using static KvStore.Daemon.Ctl.Children.ProcessCalls;
+
+namespace KvStore.Daemon.Ctl.Children;
+
+internal sealed record ChildOptions
+{
+    /// <summary>Added to the environment that kvctl was started with.</summary>
+    public IReadOnlyList<(string Name, string Value)> Variables { get; init; } = [];
+
+    /// <summary>
+    /// Writes the command's standard input; null passes on kvctl's own. It goes to a file in memory before the command starts, so the command never takes a
+    /// part for the whole, and need not read it.
+    /// </summary>
+    public Action<Stream>? WriteInput { get; init; }
+
+    /// <summary>Returns how long the command may still run. The guard enforces the last answer, even while kvctl is stopped.</summary>
+    public Func<TimeSpan>? Remaining { get; init; }
+
+    /// <summary>Sends SIGTERM to the command and its descendants. From then on, <see cref="Remaining"/> is not extended.</summary>
+    public CancellationToken Stop { get; init; }
+}
+
+/// <summary>Runs the command after `--` under a <see cref="Guard"/>, and forwards kvctl's signals to it. Only one may run at a time.</summary>
+internal static class ChildProcess
+{
+    /// <summary>The deadline is renewed this often within the time that remains, so that the guard's copy is never far behind.</summary>
+    private const int RenewalsPerDeadline = 8;
+
+    private static readonly int[] s_forwarded = [SigHup, SigInt, SigQuit, SigUsr1, SigUsr2, SigAlrm, SigTerm];
+
+    /// <summary>Runs the command until it and all its descendants have ended. SIGINT and SIGTERM also cancel <see cref="CtlContext.Interrupted"/>.</summary>
+    /// <exception cref="CannotRunException">It could not be started.</exception>
+    /// <exception cref="OperationCanceledException">kvctl was interrupted before the start.</exception>
+    public static async Task<ChildExit> RunAsync(ChildCommand command, ChildOptions options, CtlContext context)
+    {
+        var (channel, guardsEnd) = GuardChannel.Pair();
+        var signals = Forward(channel);
+        try
+        {
+            int guard;
+            using (guardsEnd) guard = StartGuard(command, options, guardsEnd, context);
+            var ended = Task.Factory.StartNew(() => AwaitReport(channel, guard), default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+            await SuperviseAsync(channel, options, ended);
+            var report = await ended;
+            return report.Kind switch
+            {
+                GuardMessageKind.Ended => ChildExit.OfWaitStatus((int)report.Value),
+                GuardMessageKind.NotStarted => throw command.Failure((int)report.Value),
+                _ => ChildExit.Killed with { IsExpired = report.Kind == GuardMessageKind.Expired },
+            };
+        }
+        finally
+        {
+            foreach (var registration in signals) registration.Dispose();
+            channel.Dispose();
+        }
+    }
+
+    private static List<PosixSignalRegistration> Forward(GuardChannel channel) =>
+    [
+        .. s_forwarded.Select(number => PosixSignalRegistration.Create((PosixSignal)number, signal =>
+        {
+            signal.Cancel = true;
+
+            // The terminal sends Ctrl-C and Ctrl-\ to the command, too. Many programs take a second one as an order to skip their cleanup.
+            if (number is SigInt or SigQuit && ProcessStatus.Own.IsInForeground) return;
+            channel.Send(new GuardMessage(GuardMessageKind.Signal, number));
+        })),
+
+        // After `fg` the runtime would restore the terminal's settings, over those of the command.
+        PosixSignalRegistration.Create(PosixSignal.SIGCONT, signal => signal.Cancel = true),
+    ];
+
+    private static int StartGuard(ChildCommand command, ChildOptions options, GuardChannel channel, CtlContext context)
+    {
+        using var input = options.WriteInput is { } write ? InputFile(write) : null;
+
+        // Signals are forwarded by now, so none falls between this check and the start.
+        context.Interrupted.ThrowIfCancellationRequested();
+        BecomeSubreaper();
+        var spawn = Guard.For(
+            [.. command.Words.Select(RawArguments.ToBytes)], Variables(options, context), channel, DeadlineNs(options),
+            (int?)input?.SafeFileHandle.DangerousGetHandle());
+        return spawn.Start(out var guard) is var error and not 0
+            ? throw new CannotRunException($"cannot run '{command.Name}': {Marshal.GetPInvokeErrorMessage(error)}", ExitCode.CannotRun)
+            : guard;
+    }
+
+    private static FileStream InputFile(Action<Stream> write)
+    {
+        const int MemoryFileCloseOnExec = 1;
+        var file = new FileStream(new SafeFileHandle(Checked(CreateMemoryFile("input", MemoryFileCloseOnExec)), ownsHandle: true), FileAccess.Write, 1 << 16);
+        try
+        {
+            write(file);
+
+            // Seeking flushes the buffer. The command reads from this position.
+            file.Position = 0;
+            return file;
+        }
+        catch
+        {
+            file.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Starts from the original environment, because kvctl sets variables for its own runtime that would break TLS in the command.</summary>
+    private static List<byte[]> Variables(ChildOptions options, CtlContext context)
+    {
+        var variables = Spawn.OwnStrings("environ");
+        foreach (var (name, value) in context.Settings.Inherited.Concat(options.Variables))
+        {
+            var start = RawArguments.ToBytes($"{name}=");
+            variables.RemoveAll(variable => variable.AsSpan().StartsWith(start));
+            variables.Add([.. start, .. RawArguments.ToBytes(value)]);
+        }
+
+        return variables;
+    }
+
+    /// <summary>Reads the clock first, so that a pause between the two readings makes the deadline earlier and not later.</summary>
+    private static long DeadlineNs(ChildOptions options) =>
+        options.Remaining is { } remaining ? BootTimeNs() + (remaining().Ticks * TimeSpan.NanosecondsPerTick) : Guard.NoDeadline;
+
+    private static async Task SuperviseAsync(GuardChannel channel, ChildOptions options, Task ended)
+    {
+        while (!ended.IsCompleted)
+        {
+            var isStopped = options.Stop.IsCancellationRequested;
+            channel.Send(new GuardMessage(GuardMessageKind.Deadline, DeadlineNs(options)));
+            if (isStopped)
+            {
+                channel.Send(new GuardMessage(GuardMessageKind.Terminate));
+                return;
+            }
+
+            var pause = options.Remaining is { } remaining
+                ? TimeSpan.FromMilliseconds(Math.Clamp(remaining().TotalMilliseconds / RenewalsPerDeadline, 10, 60_000))
+                : Timeout.InfiniteTimeSpan;
+            await ended.WaitAsync(pause, options.Stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private static GuardMessage AwaitReport(GuardChannel channel, int guard)
+    {
+        var report = channel.Receive(waits: true)!.Value;
+        while (Wait(guard, out _, 0) < 0 && Marshal.GetLastPInvokeError() == InterruptedCall) continue;
+
+        // If the guard was killed, its children are now those of kvctl.
+        while (report.Kind == GuardMessageKind.Closed && ProcessStatus.Descendants() is [var child, ..] all)
+        {
+            foreach (var pid in all) _ = Kill(pid, SigKill);
+            _ = Wait(child, out _, 0);
+        }
+
+        return report;
+    }
+}
