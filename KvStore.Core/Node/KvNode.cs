@@ -8,6 +8,7 @@ using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Gc;
 using KvStore.Core.Node.Recovery;
 using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Feeds;
 using KvStore.Core.Node.Replicas.Replication;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Requests.Admin;
@@ -43,6 +44,7 @@ public sealed class KvNode : IPeerListener, IDisposable
 
     private readonly NodeSeams _seams;
     private readonly NodeContext _context;
+    private readonly FeedTable _feeds;
     private readonly Shard[] _shards;
     private readonly ReplicaMap _replicaMap;
     private readonly ReplicaLifecycle _replicas;
@@ -69,7 +71,8 @@ public sealed class KvNode : IPeerListener, IDisposable
         _seams = seams;
         Identity = identity;
         _context = ContextOf(seams, options, identity, self, topology);
-        _shards = [.. Enumerable.Range(0, options.Shards).Select(number => new Shard(_context, number))];
+        _feeds = new FeedTable(_context, firstId: new Prng(identity.Incarnation ^ identity.Boot).NextUInt64());
+        _shards = [.. Enumerable.Range(0, options.Shards).Select(number => new Shard(_context, _feeds, number))];
         _replicaMap = new ReplicaMap(_shards, topology.PartitionCount);
         var events = new StorageEvents(_context, _replicaMap, seams.Fatal);
         var data = NodeData.Open(seams, options, new WalIdentity(topology.ClusterId, self, identity.Incarnation), topology, directory, events);
@@ -390,6 +393,7 @@ public sealed class KvNode : IPeerListener, IDisposable
         _services.Handle([PeerFrame.FragmentAck], (from, _, id, body) => _context.Fragments.OnAck(from, id, body));
 
         _services.EveryHeartbeat(Coordinator.Tick);
+        _services.EveryHeartbeat(_feeds.Tick);
         _services.Handle([PeerFrame.Forward], (from, _, id, body) => Coordinator.OnForwarded(from, id, body));
         _services.Handle([PeerFrame.ForwardReply], (from, _, id, body) => Coordinator.OnForwardReply(from, id, body));
 

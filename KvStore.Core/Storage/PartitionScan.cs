@@ -29,6 +29,9 @@ public sealed class PartitionScan : IDisposable
         }
     }
 
+    /// <summary>The last entry that the scan sees.</summary>
+    public Primitives.LogIndex ReadIndex => _context.State.Index;
+
     /// <summary>Hybrid clock ticks of the last entry that the scan sees.</summary>
     public ulong LogTime => _context.State.LogTime;
 

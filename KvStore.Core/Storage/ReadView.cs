@@ -53,6 +53,10 @@ public readonly ref struct ReadView : IDisposable
     public Lookup FindInMemory(ReadOnlySpan<byte> key, bool includeOverlay, out RecordInfo info, out ReadOnlySpan<byte> value) =>
         _context.FindInMemory(key, includeOverlay, int.MaxValue, out info, out value);
 
+    /// <summary>The same, but a value above a size is not read (<see cref="Lookup.ValueTooLarge"/>).</summary>
+    public Lookup FindInMemory(ReadOnlySpan<byte> key, bool includeOverlay, int maxValueBytes, out RecordInfo info, out ReadOnlySpan<byte> value) =>
+        _context.FindInMemory(key, includeOverlay, maxValueBytes, out info, out value);
+
     /// <summary>The same without the value.</summary>
     public Lookup FindInMemory(ReadOnlySpan<byte> key, bool includeOverlay, out RecordInfo info)
     {

@@ -5,12 +5,12 @@ namespace KvStore.Core.Storage;
 
 /// <summary>
 /// What is stored in front of a value, in tables and in snapshot chunks (docs/reference/storage-format.md, 'Record header'):
-/// flags (1 byte), index (varint), term (varint), ticks (8 bytes), node (varint), [expiry in ms (varint)], [base (varint)]. A later release may add a second
-/// byte of flags behind the first, and an extension at the end.
+/// flags (1 byte), index (varint), term (varint), ticks (8 bytes), node (varint), [expiry in ms (varint)], [base (varint)], [extension]. A later release
+/// may add a second byte of flags behind the first, and more fields to the extension.
 /// </summary>
 internal static class RecordHeader
 {
-    public const int MaxBytes = 1 + (5 * Varint.MaxBytes) + sizeof(ulong);
+    public const int MaxBytes = 1 + (5 * Varint.MaxBytes) + sizeof(ulong) + 1 + LeaseFieldBytes;
 
     private const byte Tombstone = 1;
     private const byte Expires = 2;
@@ -20,6 +20,8 @@ internal static class RecordHeader
     // More fields follow the rest of the header. Fields with a tag below this one change what the record means.
     private const byte Extension = 16;
     private const byte FirstOptionalTag = 128;
+    private const byte LeaseTag = 3;
+    private const byte LeaseFieldBytes = 2 + sizeof(ulong);
 
     // Only in tables: the address of the value follows, not the value.
     private const byte ValueApart = 32;
@@ -37,6 +39,7 @@ internal static class RecordHeader
         if (info.ExpiresAtMs != 0) flags |= Expires;
         if (info.IsFast) flags |= Fast;
         if (info.IsMerged) flags |= Merged;
+        if (info.Lease != 0) flags |= Extension;
         destination[0] = flags;
         var at = 1;
         at += Varint.Write(destination[at..], index.Value);
@@ -46,7 +49,12 @@ internal static class RecordHeader
         at += Varint.Write(destination[at..], info.Revision.Timestamp.Node.Value);
         if (info.ExpiresAtMs != 0) at += Varint.Write(destination[at..], (ulong)info.ExpiresAtMs);
         if (info.IsMerged) at += Varint.Write(destination[at..], info.Base.Value);
-        return at;
+        if (info.Lease == 0) return at;
+        destination[at++] = LeaseFieldBytes;
+        destination[at++] = LeaseTag;
+        destination[at++] = sizeof(ulong);
+        BinaryPrimitives.WriteUInt64LittleEndian(destination[at..], info.Lease);
+        return at + sizeof(ulong);
     }
 
     /// <summary>Changes a written header: the address of the value follows, not the value.</summary>
@@ -75,25 +83,28 @@ internal static class RecordHeader
         if ((flags & Expires) != 0 && !Varint.TryRead(bytes, ref at, out expiry)) return false;
         ulong beneath = 0;
         if ((flags & Merged) != 0 && !Varint.TryRead(bytes, ref at, out beneath)) return false;
-        if ((flags & Extension) != 0 && !TryPassExtension(bytes, ref at)) return false;
+        ulong lease = 0;
+        if ((flags & Extension) != 0 && !TryReadExtension(bytes, ref at, ref lease)) return false;
         index = new LogIndex(entry);
         var revision = new Revision(new Primitives.Version(new Term(term), index), new HybridTimestamp(ticks, new NodeId((ushort)node)));
-        info = new RecordInfo(revision, (long)expiry, (flags & Tombstone) != 0) { IsFast = (flags & Fast) != 0 };
+        info = new RecordInfo(revision, (long)expiry, (flags & Tombstone) != 0) { IsFast = (flags & Fast) != 0, Lease = lease };
         if ((flags & Merged) != 0) info = info.MergedOver(new LogIndex(beneath));
         return true;
     }
 
-    /// <summary>Skips fields that need not be understood. False if there is another one.</summary>
-    private static bool TryPassExtension(ReadOnlySpan<byte> bytes, ref int at)
+    /// <summary>Reads the lease, and skips fields that need not be understood. False if there is another one.</summary>
+    private static bool TryReadExtension(ReadOnlySpan<byte> bytes, ref int at, ref ulong lease)
     {
         if (!Varint.TryReadLength(bytes, ref at, bytes.Length, out var length) || at + length > bytes.Length) return false;
         var fields = bytes.Slice(at, length);
         at += length;
         for (var field = 0; field < fields.Length;)
         {
-            if (fields[field++] < FirstOptionalTag || !Varint.TryReadLength(fields, ref field, fields.Length, out var size)) return false;
+            var tag = fields[field++];
+            if (!Varint.TryReadLength(fields, ref field, fields.Length, out var size) || field + size > fields.Length) return false;
+            if (tag == LeaseTag && size == sizeof(ulong)) lease = BinaryPrimitives.ReadUInt64LittleEndian(fields[field..]);
+            else if (tag < FirstOptionalTag) return false;
             field += size;
-            if (field > fields.Length) return false;
         }
 
         return true;

@@ -11,6 +11,9 @@ public readonly record struct RecordInfo(Revision Revision, long ExpiresAtMs, bo
     /// <summary>The node of the timestamp acknowledged the write alone, and showed it from then on.</summary>
     public bool IsFast { get; init; }
 
+    /// <summary>The lease whose end deletes the record, or 0.</summary>
+    public ulong Lease { get; init; }
+
     /// <summary>The write came into the log long after it was acknowledged, by a merge.</summary>
     public bool IsMerged { get; private init; }
 

@@ -1,7 +1,9 @@
 using System.Runtime.CompilerServices;
 using System.Text;
+using KvStore.Protocol.Leasing;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Watching;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Client;
@@ -46,6 +48,8 @@ public sealed partial class KvClient : IAsyncDisposable
 
     internal string FirstEndpoint => _options.Endpoints[0];
 
+    internal bool IsDisposed { get; private set; }
+
     /// <summary>Connects to a secured cluster.</summary>
     /// <param name="connection">The connection string that `kvctl token create` prints.</param>
     /// <exception cref="FormatException">The text is no connection string.</exception>
@@ -79,11 +83,39 @@ public sealed partial class KvClient : IAsyncDisposable
     /// <summary>Stores a value. The memory of the key and the value must not change until the task has completed.</summary>
     public ValueTask<WriteResult> PutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, WriteOptions options = default, CancellationToken cancellation = default) =>
-        WriteAsync(WriteKind.Put, key, value, options, cancellation);
+        WriteAsync(new WriteOperation(WriteKind.Put, key, value), options, cancellation);
 
     /// <summary>Deletes a key. An absent key is not an error: see <see cref="WriteResult.Existed"/>.</summary>
     public ValueTask<WriteResult> DeleteAsync(ReadOnlyMemory<byte> key, WriteOptions options = default, CancellationToken cancellation = default) =>
-        WriteAsync(WriteKind.Delete, key, default, options, cancellation);
+        WriteAsync(new WriteOperation(WriteKind.Delete, key), options, cancellation);
+
+    /// <summary>Adds to a counter, and returns the sum. See <see cref="WriteOperation.Add"/>.</summary>
+    /// <exception cref="KvException"><see cref="KvError.NotANumber"/> if the key has another value, or the sum overflows.</exception>
+    public async ValueTask<long> AddAsync(ReadOnlyMemory<byte> key, long amount, WriteOptions options = default, CancellationToken cancellation = default) =>
+        (await WriteAsync(WriteOperation.Add(key, amount), options, cancellation).ConfigureAwait(false)).Sum
+        ?? throw new KvException(KvError.ProtocolViolation, "the reply to an add has no sum", Outcome.Unknown);
+
+    /// <summary>
+    /// Keeps a copy of the records with a prefix. The first update has all of them, and each later one has changes. The watch continues through failovers and
+    /// restarts. It fetches changes only while the caller waits for the next update.
+    /// </summary>
+    /// <exception cref="KvException">The first copy cannot be read in time, the token does not allow the watch, or the copy is too large.</exception>
+    /// <exception cref="OperationCanceledException">The caller has cancelled it.</exception>
+    public IAsyncEnumerable<WatchUpdate> WatchAsync(ReadOnlyMemory<byte> prefix, WatchOptions? options = null, CancellationToken cancellation = default)
+    {
+        options ??= new WatchOptions();
+        return Watcher.RunAsync(this, prefix.ToArray(), options.Timeout == TimeSpan.Zero ? options with { Timeout = _options.Timeout } : options, cancellation);
+    }
+
+    /// <summary>Creates a lease, which renews itself until it is disposed. See <see cref="WriteOperation.Grant"/>.</summary>
+    public Task<KvLease> GrantAsync(ReadOnlyMemory<byte> name, TimeSpan ttl, CancellationToken cancellation = default) =>
+        KvLease.GrantAsync(this, name.ToArray(), ttl, cancellation);
+
+    /// <summary>Waits until the key has no record, and acquires it as a lock. Waiters have no guaranteed order.</summary>
+    /// <exception cref="KvException"><see cref="LockOptions.Wait"/> is over: <see cref="KvError.ConditionFailed"/> if the lock is still held.</exception>
+    /// <exception cref="OperationCanceledException">The caller has cancelled the wait.</exception>
+    public Task<KvLock> LockAsync(ReadOnlyMemory<byte> key, LockOptions? options = null, CancellationToken cancellation = default) =>
+        new LockWaiter(this, key.ToArray(), options ?? new LockOptions()).AcquireAsync(cancellation);
 
     /// <summary>Looks up the outcome of a write by its idempotency id. If the write has not taken effect yet, it never will.</summary>
     /// <param name="key">One of the keys of the write.</param>
@@ -95,7 +127,7 @@ public sealed partial class KvClient : IAsyncDisposable
             throw new KvException(KvError.InvalidRequest, "only a write with an id can be looked up: give it one when you send it", Outcome.Unknown);
         try
         {
-            return await WriteAsync(WriteKind.Check, key, default, new WriteOptions(RequestId: id), cancellation).ConfigureAwait(false);
+            return await WriteAsync(new WriteOperation(WriteKind.Check, key), new WriteOptions(RequestId: id), cancellation).ConfigureAwait(false);
         }
         catch (KvException failure) when (!failure.Code.IsVerdict())
         {
@@ -143,7 +175,7 @@ public sealed partial class KvClient : IAsyncDisposable
     {
         var operations = batch.GetEnumerator();
         if (!operations.MoveNext()) throw new KvException(KvError.InvalidRequest, "a batch has at least one operation", Outcome.NotApplied);
-        var target = new Target(_router.PartitionOf(operations.Current.Key), ToPrimary: true);
+        var target = PrimaryOf(operations.Current.Key);
         var deadline = DeadlineOf(default);
         var result = await _runner.RunAsync<EncodedWrite, WriteResult>(
             new EncodedWrite(batch, mode, IdFor(new WriteOptions(mode), deadline)), WriteReply.DecodeAtomic, target, deadline, default, cancellation)
@@ -281,28 +313,35 @@ public sealed partial class KvClient : IAsyncDisposable
     /// <summary>Reads one page of a scan.</summary>
     /// <param name="timeout">Zero means <see cref="KvClientOptions.Timeout"/>.</param>
     public ValueTask<ScanPage> ScanPageAsync(ScanRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
-        AskAsync(Target.AnyNode, new OtherRequest(FrameType.Scan, request.Encode), ScanReply.Decode, timeout, cancellation);
+        AskAsync(Target.AnyNode, new OtherRequest(FrameType.Scan, request.Encode, isRepeatable: true), ScanReply.Decode, timeout, cancellation);
 
     /// <summary>Closes all connections. Requests in flight fail with <see cref="KvError.ConnectionLost"/>.</summary>
     public ValueTask DisposeAsync()
     {
+        IsDisposed = true;
         _channels.Dispose();
         return default;
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<WriteResult> WriteAsync(
-        WriteKind kind, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, WriteOptions options, CancellationToken cancellation)
+    private async ValueTask<WriteResult> WriteAsync(WriteOperation operation, WriteOptions options, CancellationToken cancellation)
     {
-        Require.Record(key, value);
-        var target = new Target(_router.PartitionOf(key.Span), ToPrimary: true);
+        operation = operation with { TtlMs = options.TtlMs, Condition = options.Condition, Lease = options.Lease, ReturnsPrevious = options.ReturnsPrevious };
+        Require.Operation(operation);
         var deadline = DeadlineOf(options.Timeout);
-        options = options with { RequestId = IdFor(options, deadline) };
-        var result = await _runner.RunAsync(
-            new SingleWrite(kind, key, value, options), WriteReply.DecodeSingle, target, deadline, options.Trace, cancellation).ConfigureAwait(false);
+        var body = new SingleWrite(operation, options.Mode, IdFor(options, deadline));
+        var result = await _runner.RunAsync(body, WriteReply.DecodeSingle, PrimaryOf(operation.Key.Span), deadline, options.Trace, cancellation)
+            .ConfigureAwait(false);
         Learn(result);
         return result;
     }
+
+    internal Target PrimaryOf(ReadOnlySpan<byte> key) => new(_router.PartitionOf(key), ToPrimary: true);
+
+    /// <summary>Sends one attempt of a watch's poll.</summary>
+    internal ValueTask<ChangesReply> PollAsync(ChangesRequest poll) => _runner.RunOnceAsync(
+        poll.Node, new OtherRequest(FrameType.Changes, poll.Encode, isRepeatable: true), ChangesReply.Decode,
+        new Deadline(DeadlineOf(default).TickMs + poll.WaitMs));
 
     private IdempotencyId IdFor(in WriteOptions options, Deadline deadline) =>
         options.RequestId.IsNone && options.Mode != WriteMode.Fast ? _channels.Ids.Next(deadline) : options.RequestId;

@@ -36,7 +36,7 @@ public sealed record KvClientOptions
     /// <summary>
     /// An idle connection is pinged after this time. If nothing arrives for another third of it, at least a second, the connection is closed. While requests
     /// are in flight, it is pinged after 400 ms, or after a third of this time if that is less. If the reply takes longer than 200 ms, new requests prefer
-    /// other nodes. The usual round trip time of the connection is added to both limits.
+    /// other nodes. The usual round trip time of the connection is added to both limits. With only watches in flight, it is pinged after 3 s.
     /// </summary>
     public TimeSpan PingInterval { get; init; } = TimeSpan.FromMilliseconds(Limits.PingAfterMs);
 
@@ -73,6 +73,12 @@ public readonly record struct WriteOptions(
     public static WriteOptions Strong => new(WriteMode.Strong);
 
     public static WriteOptions Fast => new(WriteMode.Fast);
+
+    /// <summary>The lease to which a put attaches its key: see <see cref="KvLease.Id"/>. 0 = none. Strong writes only.</summary>
+    public ulong Lease { get; init; }
+
+    /// <summary>Whether the result has <see cref="WriteResult.Previous"/>, which may have up to 64 KiB. Strong writes only.</summary>
+    public bool ReturnsPrevious { get; init; }
 }
 
 /// <summary>The options of one read.</summary>

@@ -17,6 +17,9 @@ internal sealed class NodeConnection : IDisposable
     private const int AskAfterMs = 400;
     private const int SilentAfterMs = 200;
 
+    // With only polls in flight, this bounds how long a watch waits at a node that has lost power.
+    private const int AskWhilePollingAfterMs = 3000;
+
     // Dialling takes at least two round trips. It may also have waited for a name server.
     private const int LongestGuessMs = 1000;
 
@@ -39,7 +42,7 @@ internal sealed class NodeConnection : IDisposable
         _options = options;
         Handshake = ack;
         TopologyVersion = ack.TopologyVersion;
-        _window = new SemaphoreSlim(Math.Min((int)ack.PendingRequests, PendingTable.Capacity));
+        _window = new SemaphoreSlim(Math.Min((int)ack.PendingRequests, Limits.PendingRequests));
         _compress = (ack.Features & Features.AcceptsLz4) != 0;
         connection.OnBroken = OnBroken;
     }
@@ -79,14 +82,15 @@ internal sealed class NodeConnection : IDisposable
         if (_connection.PendingBytes > _connection.MostPendingBytes)
             return new ValueTask<Reply<T>>(Reply<T>.Failed(KvError.Overloaded, "the connection's send queue is full", sent: false));
         var parts = LargeWindow.PartsOf(body.Size);
-        if (parts > 0 || !_window.Wait(0, CancellationToken.None)) return SendSlowlyAsync(body, decode, deadline, trace, parts, cancellation);
+        if (body.Type != FrameType.Changes && (parts > 0 || !_window.Wait(0, CancellationToken.None)))
+            return SendSlowlyAsync(body, decode, deadline, trace, parts, cancellation);
         return Start(body, decode, deadline, trace, parts, cancellation);
     }
 
     /// <summary>Fails expired requests, pings a quiet connection, and closes it if it stays quiet.</summary>
     public void Tick(long nowMs)
     {
-        while (_pending.TakeExpired(nowMs) is { } request)
+        foreach (var request in _pending.TakeExpired(nowMs))
         {
             ReleaseWindow(request);
             // The request may still be in the outgoing queue, from which it will be sent, so it counts as sent.
@@ -117,7 +121,8 @@ internal sealed class NodeConnection : IDisposable
     private void CheckLiveness(long nowMs)
     {
         var intervalMs = (long)_options.PingInterval.TotalMilliseconds;
-        var pingAfterMs = _pending.Count > 0 ? Math.Min(AskAfterMs, intervalMs / 3) : intervalMs;
+        var pingAfterMs = _pending.Count == 0 ? intervalMs
+            : Math.Min(_pending.Count > _pending.Polls ? AskAfterMs : AskWhilePollingAfterMs, intervalMs / 3);
         // A pause of this process is not a silence of the other side.
         if (nowMs - _lastTickMs > PauseMs && _pingSentMs != 0) _pingSentMs = nowMs;
         _lastTickMs = nowMs;
@@ -141,7 +146,7 @@ internal sealed class NodeConnection : IDisposable
     /// <summary>Fails the repeatable requests early. Another node may answer them long before it is certain that this one will not.</summary>
     private void FailRepeatable()
     {
-        while (_pending.TakeRepeatable() is { } request)
+        foreach (var request in _pending.TakeRepeatable())
         {
             ReleaseWindow(request);
             request.Fail(KvError.ConnectionLost, "the node does not answer a Ping", sent: true);
@@ -223,7 +228,7 @@ internal sealed class NodeConnection : IDisposable
     private void ReleaseWindow(PendingRequest request)
     {
         _largeWindow.Leave(request.LargeParts);
-        _window.Release();
+        if (!request.IsPoll) _window.Release();
     }
 
     private void OnBroken(Exception? cause) => Close(cause is null ? "the connection was closed by the other side" : $"the connection broke: {cause.Message}");

@@ -26,6 +26,9 @@ internal abstract class PendingRequest
     /// <summary>Whether it is small and may be sent to another node too (<see cref="IRequestBody.IsRepeatable"/>).</summary>
     public bool IsRepeatable { get; set; }
 
+    /// <summary>Whether it is the long poll of a watch. A poll takes no place in the connection's window, and a late reply is normal.</summary>
+    public bool IsPoll { get; protected set; }
+
     public CancellationTokenRegistration Registration { get; set; }
 
     /// <summary>Whether a frame of this type is its reply.</summary>
@@ -54,6 +57,7 @@ internal sealed class PendingRequest<T> : PendingRequest, IValueTaskSource<Reply
     {
         if (!Pool.TryDequeue(out var pending)) pending = new PendingRequest<T>();
         pending._requestType = requestType;
+        pending.IsPoll = requestType == FrameType.Changes;
         pending._decode = decode;
         pending._source.RunContinuationsAsynchronously = !inline;
         return pending;

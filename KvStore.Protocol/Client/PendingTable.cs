@@ -3,37 +3,34 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Client;
 
 /// <summary>
-/// The pending requests of one connection. The thread that takes one out must complete it. A request id holds the slot in its low bits and a sequence number
-/// above, so that a late reply to an abandoned request finds nothing.
+/// The pending requests of one connection. The thread that takes one out must complete it. Ids are never used again, so a late reply to an abandoned request
+/// finds nothing.
 /// </summary>
 internal sealed class PendingTable
 {
-    private const int SlotBits = 10;
-    public const int Capacity = 1 << SlotBits;
-
     private readonly Lock _gate = new();
-    private readonly PendingRequest?[] _slots = new PendingRequest?[Capacity];
-    private readonly ushort[] _free = new ushort[Capacity];
-    private int _freeCount = Capacity;
-    private ulong _sequence;
+    private readonly Dictionary<ulong, PendingRequest> _requests = [];
+    private ulong _lastId;
     private bool _closed;
 
-    public PendingTable()
-    {
-        for (var i = 0; i < Capacity; i++) _free[i] = (ushort)(Capacity - 1 - i);
-    }
+    /// <summary>No deadline is earlier than this.</summary>
+    private long _earliestMs = long.MaxValue;
 
-    public int Count => Capacity - Volatile.Read(ref _freeCount);
+    public int Count => _requests.Count;
 
-    /// <summary>Gives the request its id. Returns false if the table is closed. The caller has made sure that a slot is free.</summary>
+    /// <summary>How many of the requests are polls.</summary>
+    public int Polls { get; private set; }
+
+    /// <summary>Gives the request its id. Returns false if the table is closed.</summary>
     public bool TryAdd(PendingRequest request)
     {
         lock (_gate)
         {
             if (_closed) return false;
-            var slot = _free[--_freeCount];
-            request.Id = (++_sequence << SlotBits) | slot;
-            _slots[slot] = request;
+            request.Id = ++_lastId;
+            _requests.Add(request.Id, request);
+            _earliestMs = Math.Min(_earliestMs, request.Deadline.TickMs);
+            if (request.IsPoll) Polls++;
             return true;
         }
     }
@@ -43,65 +40,39 @@ internal sealed class PendingTable
     {
         lock (_gate)
         {
-            var slot = (int)(id & (Capacity - 1));
-            var request = _slots[slot];
-            if (request is null || request.Id != id || !request.Expects(type)) return null;
-            Free(slot);
+            if (!_requests.TryGetValue(id, out var request) || !request.Expects(type)) return null;
+            Remove(request);
             return request;
         }
     }
 
-    /// <summary>Takes a request whose deadline has passed, or returns null.</summary>
-    public PendingRequest? TakeExpired(long nowMs)
-    {
-        lock (_gate)
-        {
-            if (_freeCount == Capacity) return null;
-            for (var slot = 0; slot < Capacity; slot++)
-            {
-                if (_slots[slot] is not { } request || request.Deadline.TickMs > nowMs) continue;
-                Free(slot);
-                return request;
-            }
+    /// <summary>Takes the requests whose deadline has passed.</summary>
+    public PendingRequest[] TakeExpired(long nowMs) => Volatile.Read(ref _earliestMs) > nowMs ? [] : TakeAll(nowMs, orRepeatable: false);
 
-            return null;
-        }
-    }
-
-    /// <summary>Takes a request that may be sent to another node, or returns null.</summary>
-    public PendingRequest? TakeRepeatable()
-    {
-        lock (_gate)
-        {
-            var slot = Array.FindIndex(_slots, pending => pending is { IsRepeatable: true });
-            if (slot < 0) return null;
-            var request = _slots[slot];
-            Free(slot);
-            return request;
-        }
-    }
+    /// <summary>Takes the requests that may be sent to another node.</summary>
+    public PendingRequest[] TakeRepeatable() => TakeAll(long.MinValue, orRepeatable: true);
 
     /// <summary>Refuses further requests, and takes all pending ones.</summary>
-    public List<PendingRequest> Close()
+    public PendingRequest[] Close()
+    {
+        lock (_gate) _closed = true;
+        return TakeAll(long.MaxValue, orRepeatable: true);
+    }
+
+    private PendingRequest[] TakeAll(long dueMs, bool orRepeatable)
     {
         lock (_gate)
         {
-            _closed = true;
-            var all = new List<PendingRequest>(Capacity - _freeCount);
-            for (var slot = 0; slot < Capacity; slot++)
-            {
-                if (_slots[slot] is not { } request) continue;
-                all.Add(request);
-                Free(slot);
-            }
-
-            return all;
+            PendingRequest[] taken = [.. _requests.Values.Where(request => request.Deadline.TickMs <= dueMs || (orRepeatable && request.IsRepeatable))];
+            foreach (var request in taken) Remove(request);
+            _earliestMs = _requests.Count == 0 ? long.MaxValue : _requests.Values.Min(request => request.Deadline.TickMs);
+            return taken;
         }
     }
 
-    private void Free(int slot)
+    private void Remove(PendingRequest request)
     {
-        _slots[slot] = null;
-        _free[_freeCount++] = (ushort)slot;
+        _requests.Remove(request.Id);
+        if (request.IsPoll) Polls--;
     }
 }

@@ -18,22 +18,16 @@ internal interface IRequestBody
     void Encode(IBufferWriter<byte> output);
 }
 
-/// <summary>A put or delete of one key.</summary>
-internal readonly struct SingleWrite(WriteKind kind, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, in WriteOptions options) : IRequestBody
+/// <summary>A write with one operation.</summary>
+internal readonly struct SingleWrite(WriteOperation operation, WriteMode mode, IdempotencyId requestId) : IRequestBody
 {
-    private readonly WriteMode _mode = options.Mode;
-    private readonly ulong _ttlMs = options.TtlMs;
-    private readonly WriteCondition _condition = options.Condition;
-    private readonly IdempotencyId _requestId = options.RequestId;
-
     public FrameType Type => FrameType.Write;
 
-    public int Size => key.Length + value.Length;
+    public int Size => operation.Key.Length + operation.Value.Length;
 
-    public bool IsRepeatable => !_requestId.IsNone;
+    public bool IsRepeatable => !requestId.IsNone;
 
-    public void Encode(IBufferWriter<byte> output) =>
-        WriteRequest.Encode(output, _mode, kind, key.Span, value.Span, _ttlMs, _condition, _requestId.Encoded.Span);
+    public void Encode(IBufferWriter<byte> output) => WriteRequest.Encode(output, mode, [operation], perPartition: false, requestId.Encoded.Span);
 }
 
 /// <summary>A batch of operations.</summary>
@@ -88,13 +82,13 @@ internal readonly struct MultiGet(GetKey[] keys, ReadConsistency consistency) : 
 }
 
 /// <summary>Any request that is not on the hot path.</summary>
-internal readonly struct OtherRequest(FrameType type, Action<IBufferWriter<byte>>? encode = null) : IRequestBody
+internal readonly struct OtherRequest(FrameType type, Action<IBufferWriter<byte>>? encode = null, bool isRepeatable = false) : IRequestBody
 {
     public FrameType Type => type;
 
     public int Size => 0;
 
-    public bool IsRepeatable => type == FrameType.Scan;
+    public bool IsRepeatable => isRepeatable;
 
     public void Encode(IBufferWriter<byte> output) => encode?.Invoke(output);
 }

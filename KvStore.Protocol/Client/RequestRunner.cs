@@ -45,6 +45,18 @@ internal sealed class RequestRunner(Router router, WriteIds ids)
         return reply.Ok ? reply.Value : throw ToException(reply, new RetryPolicy(isWrite: body.Type.HasEffect()).OutcomeOf(reply));
     }
 
+    /// <summary>Makes a single attempt of a read that names the member which must answer. Another node forwards it if that member cannot be reached.</summary>
+    /// <param name="node">0 = any node.</param>
+    public async ValueTask<T> RunOnceAsync<T>(ushort node, OtherRequest body, Func<ReadOnlySpan<byte>, T> decode, Deadline deadline)
+    {
+        var channel = router.ChooseMember(node);
+        var reply = await ConnectAndSendAsync(channel, body, decode, deadline, default, router.AnyOpenConnection, default).ConfigureAwait(false);
+        if (reply.Ok) return reply.Value;
+        if (reply.Error?.Code == KvError.NotInitialized) channel!.PassBy();
+        router.Refresh();
+        throw ToException(reply, Outcome.None);
+    }
+
     private static async ValueTask<Reply<T>> ConnectAndSendAsync<TBody, T>(
         NodeChannel? channel, TBody body, Func<ReadOnlySpan<byte>, T> decode, Deadline deadline, TraceContext trace, Func<NodeConnection?>? substitute,
         CancellationToken cancellation)

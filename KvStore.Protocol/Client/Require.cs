@@ -19,6 +19,14 @@ internal static class Require
         Record(operation.Key, operation.Value);
         if (operation is { TtlMs: > 0, ExpiresAtMs: > 0 })
             throw new KvException(KvError.InvalidRequest, "an operation has both TtlMs and ExpiresAtMs: set only one of them", Outcome.NotApplied);
+        if (operation.Lease != 0 && operation is { TtlMs: > 0 } or { ExpiresAtMs: > 0 })
+            throw new KvException(KvError.InvalidRequest, "a record has a lease or an expiry, not both: set only one of them", Outcome.NotApplied);
+    }
+
+    public static void LeaseTtl(TimeSpan ttl)
+    {
+        if (ttl.TotalMilliseconds is < Limits.ShortestLeaseMs or > Limits.LongestLeaseMs)
+            throw new KvException(KvError.InvalidRequest, Limits.LeaseTtlRule, Outcome.NotApplied);
     }
 
     /// <summary>A missing answer must not pass for an absent key.</summary>

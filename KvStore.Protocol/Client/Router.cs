@@ -85,6 +85,9 @@ internal sealed class Router(KvClientOptions options, ChannelPool channels)
         return chosen ?? (avoid is { IsUsable: true } ? avoid : null);
     }
 
+    /// <summary>Returns the channel of a member if it is likely to answer, and otherwise that of any node.</summary>
+    public NodeChannel? ChooseMember(ushort node) => Table?.ChannelOf(node) is { IsPreferable: true } member ? member : Choose(Target.AnyNode, 0, null);
+
     /// <summary>Returns a connection to any node, which can forward a request, or null.</summary>
     public NodeConnection? AnyOpenConnection() =>
         (Table?.All ?? []).Concat(_seeds).FirstOrDefault(channel => channel.HasOpenConnection && channel.IsPreferable)?.Ready();

@@ -10,7 +10,7 @@ namespace KvStore.Protocol.Messages;
 /// list of answers, each: u16 error (0 none),
 ///       u8 flags (1 found, 2 detached, 4 a staleness bound is known, 8 from the primary, 16 expires, 32 the error is retryable),
 ///       u8 achieved consistency, u16 served by, u16 partition, revision, u64 expires at ms, u64 staleness ms,
-///       u32 n + n bytes value (with an error: its message in UTF-8)
+///       u32 n + n bytes value (with an error: its message in UTF-8), u64 lease or nothing
 /// </code>
 /// When the values together pass <see cref="Limits.ReplyBytes"/>, the keys that no longer fit are answered <c>too_large</c>. Those for which the
 /// node has no memory now are answered <c>overloaded</c>.
@@ -34,7 +34,7 @@ public static class GetReply
     /// <summary>Adds one answer. Its value is <paramref name="value"/>, and <see cref="ReadResult.Value"/> is ignored.</summary>
     public static void Append(ref WireWriter writer, in ReadResult result, ReadOnlySpan<byte> value)
     {
-        writer.UInt32((uint)(FixedSize + value.Length));
+        writer.UInt32((uint)(FixedSize + value.Length + (result.Lease == 0 ? 0 : sizeof(ulong))));
         writer.UInt16((ushort)result.Error);
         writer.UInt8(FlagsOf(result));
         writer.UInt8((byte)result.Achieved);
@@ -44,6 +44,7 @@ public static class GetReply
         writer.UInt64(result.ExpiresAtMs ?? 0);
         writer.UInt64(result.StalenessMs ?? 0);
         writer.Bytes32(value);
+        if (result.Lease != 0) writer.UInt64(result.Lease);
     }
 
     public static void Encode(IBufferWriter<byte> output, ReadOnlySpan<ReadResult> results)
@@ -106,6 +107,7 @@ public static class GetReply
             Partition = partition,
             Revision = revision,
             Value = reader.ReadBytes32().ToArray(),
+            Lease = reader.ReadUInt64(),
         };
     }
 }

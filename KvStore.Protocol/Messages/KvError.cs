@@ -83,6 +83,12 @@ public enum KvError : ushort
     /// <summary>The node is still replaying its WAL, and will answer in a moment. Other nodes answer now.</summary>
     Starting = 24,
 
+    /// <summary>The lease has expired or was revoked, or the partition never had it under this name.</summary>
+    LeaseGone = 25,
+
+    /// <summary>The value of an add, or its sum, is not a 64-bit integer.</summary>
+    NotANumber = 26,
+
     /// <summary>The client reached no node. Nothing was sent.</summary>
     Unreachable = 0x1000,
 
@@ -112,7 +118,8 @@ public static class KvErrorNames
     /// <summary>
     /// Whether the log has decided the request. Other refusals say nothing of earlier attempts with the same idempotency id, which may have had an effect.
     /// </summary>
-    public static bool IsVerdict(this KvError error) => error is KvError.ConditionFailed or KvError.IdReused or KvError.NotFound;
+    public static bool IsVerdict(this KvError error) =>
+        error is KvError.ConditionFailed or KvError.IdReused or KvError.NotFound or KvError.LeaseGone or KvError.NotANumber;
 
     /// <summary>What to do about it, as a clause. Empty if that depends on the request.</summary>
     public static string Advice(this KvError error) => error switch
@@ -122,6 +129,8 @@ public static class KvErrorNames
         KvError.Overloaded => "send fewer requests at a time, or try again later",
         KvError.DiskFull => "free some disk space on the node: it then accepts writes again automatically",
         KvError.ConditionFailed => "read the record again, and retry with its current revision if the write still applies",
+        KvError.LeaseGone => "grant a new lease. Its name and its keys must share a {hash tag}",
+        KvError.NotANumber => "use another key, or put a decimal integer first",
         KvError.IdReused => "use an id for one request only",
         KvError.DeadlineExceeded => "try again, or with a longer --timeout",
         KvError.NotInitialized => "if there is no cluster yet, run 'sudo kvctl cluster init' on one host, and 'sudo kvctl cluster join' on the others. "
@@ -161,6 +170,8 @@ public static class KvErrorNames
         KvError.Forgot => "forgot",
         KvError.Copy => "copy",
         KvError.Starting => "starting",
+        KvError.LeaseGone => "lease_gone",
+        KvError.NotANumber => "not_a_number",
         KvError.Unreachable => "unreachable",
         KvError.ConnectionLost => "connection_lost",
         KvError.Cancelled => "cancelled",

@@ -29,6 +29,9 @@ public readonly record struct ReadResult
     /// <summary>When the record expires, in milliseconds since the Unix epoch. Null = never.</summary>
     public ulong? ExpiresAtMs { get; init; }
 
+    /// <summary>The id of the lease to which the record is attached. 0 = none.</summary>
+    public ulong Lease { get; init; }
+
     /// <summary>The consistency of this read. A local read is <see cref="ReadConsistency.Nearest"/> if the primary was unreachable.</summary>
     public ReadConsistency Achieved { get; init; }
 

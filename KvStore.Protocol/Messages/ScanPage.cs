@@ -3,7 +3,11 @@ namespace KvStore.Protocol.Messages;
 /// <summary>One record of a page.</summary>
 /// <param name="Value">Empty if only keys were requested.</param>
 /// <param name="ExpiresAtMs">Milliseconds since the Unix epoch; null = never.</param>
-public readonly record struct ScanRecord(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, WireRevision Revision, ulong? ExpiresAtMs);
+public readonly record struct ScanRecord(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, WireRevision Revision, ulong? ExpiresAtMs)
+{
+    /// <summary>The id of the lease to which the record is attached. 0 = none.</summary>
+    public ulong Lease { get; init; }
+}
 
 /// <summary>A node, and for how many partitions it answered.</summary>
 public readonly record struct ScanServer(ushort Node, ushort Partitions);

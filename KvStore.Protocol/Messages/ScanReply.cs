@@ -7,7 +7,7 @@ namespace KvStore.Protocol.Messages;
 /// <summary>
 /// The reply to a scan. The records come first and end with a length of 0, so that a server can write them as it finds them.
 /// <code>
-/// each record: u32 length of what follows, u16 key length, u32 value length, revision, u64 expires at ms (0 never), key, value
+/// each record: u32 length of what follows, u16 key length, u32 value length, revision, u64 expires at ms (0 never), key, value, u64 lease or nothing
 /// u32 0
 /// u8 flags (1 more, 2 a staleness bound is known, 4 detached, 8 the first record is too large), u8 achieved consistency, u64 staleness ms,
 /// u16 n + n bytes cursor, list of servers, each: u16 node, u16 partitions
@@ -19,15 +19,20 @@ public static class ScanReply
     /// <summary>The size of a record without key and value.</summary>
     private const int FixedSize = 2 + 4 + WireRevision.Size + 8;
 
-    public static void AppendRecord(ref WireWriter writer, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in WireRevision revision, ulong? expiresAtMs)
+    public static void AppendRecord(ref WireWriter writer, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in WireRevision revision, ulong? expiresAtMs) =>
+        AppendRecord(ref writer, key, value, revision, expiresAtMs, lease: 0);
+
+    public static void AppendRecord(
+        ref WireWriter writer, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in WireRevision revision, ulong? expiresAtMs, ulong lease)
     {
-        writer.UInt32((uint)(FixedSize + key.Length + value.Length));
+        writer.UInt32((uint)(SizeOf(key.Length + value.Length, lease) - sizeof(uint)));
         writer.UInt16(checked((ushort)key.Length));
         writer.UInt32((uint)value.Length);
         revision.Write(ref writer);
         writer.UInt64(expiresAtMs ?? 0);
         writer.Bytes(key);
         writer.Bytes(value);
+        if (lease != 0) writer.UInt64(lease);
     }
 
     /// <summary>Ends the records, and adds everything else of <paramref name="page"/>. Then call <see cref="WireWriter.Complete"/>.</summary>
@@ -48,7 +53,7 @@ public static class ScanReply
     public static void Encode(IBufferWriter<byte> output, ScanPage page)
     {
         var writer = new WireWriter(output);
-        foreach (var record in page.Records) AppendRecord(ref writer, record.Key.Span, record.Value.Span, record.Revision, record.ExpiresAtMs);
+        foreach (var record in page.Records) AppendRecord(ref writer, record.Key.Span, record.Value.Span, record.Revision, record.ExpiresAtMs, record.Lease);
         End(ref writer, page);
         writer.Complete();
     }
@@ -64,17 +69,26 @@ public static class ScanReply
         {
             if (records.Count == Limits.ScanRecords) throw new WireException(WireError.Malformed, $"a page of more than {Limits.ScanRecords} records");
             var start = reader.Position;
-            var record = WireReader.OpenAtEnd(reader.ReadBytes((int)Math.Min(length, int.MaxValue)));
-            var keyLength = record.ReadUInt16();
-            var valueLength = record.ReadUInt32();
-            var revision = WireRevision.Read(ref record);
-            var expiresAtMs = record.ReadUInt64();
-            var key = copy.AsMemory(start + record.Position, record.ReadBytes(keyLength).Length);
-            var value = copy.AsMemory(start + record.Position, record.ReadBytes((int)Math.Min(valueLength, int.MaxValue)).Length);
-            records.Add(new ScanRecord(key, value, revision, expiresAtMs == 0 ? null : expiresAtMs));
+            records.Add(RecordIn(copy.AsMemory(start, reader.ReadBytes((int)Math.Min(length, int.MaxValue)).Length)));
         }
 
         return ReadTail(ref reader, copy, records);
+    }
+
+    /// <summary>The size of an encoded record with its length field.</summary>
+    internal static int SizeOf(int keyAndValueBytes, ulong lease) => sizeof(uint) + FixedSize + keyAndValueBytes + (lease == 0 ? 0 : sizeof(ulong));
+
+    /// <summary>Decodes a record without its length field. Key and value are slices of the bytes.</summary>
+    internal static ScanRecord RecordIn(ReadOnlyMemory<byte> bytes)
+    {
+        var record = WireReader.OpenAtEnd(bytes.Span);
+        var keyLength = record.ReadUInt16();
+        var valueLength = record.ReadUInt32();
+        var revision = WireRevision.Read(ref record);
+        var expiresAtMs = record.ReadUInt64();
+        var key = bytes.Slice(record.Position, record.ReadBytes(keyLength).Length);
+        var value = bytes.Slice(record.Position, record.ReadBytes((int)Math.Min(valueLength, int.MaxValue)).Length);
+        return new ScanRecord(key, value, revision, expiresAtMs == 0 ? null : expiresAtMs) { Lease = record.ReadUInt64() };
     }
 
     private static ScanPage ReadTail(ref WireReader reader, byte[] copy, List<ScanRecord> records)

@@ -15,6 +15,9 @@ public enum ConditionKind : byte
 
     /// <summary>The record has this revision.</summary>
     IfRevision = 3,
+
+    /// <summary>There is a record.</summary>
+    IfPresent = 4,
 }
 
 /// <summary>The condition of a strong write (compare-and-swap). Its operand on the wire is nothing, u64 term + u64 index, or a revision.</summary>
@@ -24,6 +27,9 @@ public readonly record struct WriteCondition(ConditionKind Kind, WireRevision Re
 
     /// <summary>The key must have no record.</summary>
     public static WriteCondition IfAbsent => new(ConditionKind.IfAbsent, WireRevision.None);
+
+    /// <summary>The key must have a record.</summary>
+    public static WriteCondition IfPresent => new(ConditionKind.IfPresent, WireRevision.None);
 
     /// <summary>The record must have this version, whatever its timestamp.</summary>
     public static WriteCondition IfVersion(ulong term, ulong index) => new(ConditionKind.IfVersion, new WireRevision(term, index, 0, 0));
@@ -43,6 +49,7 @@ public readonly record struct WriteCondition(ConditionKind Kind, WireRevision Re
     {
         ConditionKind.None => None,
         ConditionKind.IfAbsent => IfAbsent,
+        ConditionKind.IfPresent => IfPresent,
         ConditionKind.IfVersion => IfVersion(reader.ReadUInt64(), reader.ReadUInt64()),
         ConditionKind.IfRevision => IfRevision(WireRevision.Read(ref reader)),
         _ => throw new WireException(WireError.Malformed, $"{(byte)kind} is not a condition"),

@@ -17,6 +17,12 @@ public enum OperationFlags : byte
     /// <summary>The operand begins with the expiry.</summary>
     Expiry = 1,
 
+    /// <summary>The operand begins with the id of a lease. It never comes with <see cref="Expiry"/>.</summary>
+    Lease = 2,
+
+    /// <summary>The result has the value that the key had before the operation.</summary>
+    ReturnsPrevious = 4,
+
     /// <summary>
     /// The expiry of a request is a point in time already. It comes only with <see cref="Expiry"/>, and never in the log, where that is always so.
     /// </summary>
@@ -26,7 +32,7 @@ public enum OperationFlags : byte
 /// <summary>One operation. It has the same bytes in a write request and in the log of its partition. Valid as long as these bytes.</summary>
 /// <remarks>
 /// <code>u8 kind, u8 condition, u8 flags, u8 n, u16 key length, u32 value length, operand (n bytes), key, value</code>
-/// The operand is u64 expiry if the flag says so, then what the condition compares with. Because n is given, an operation of a later release
+/// The operand is u64 expiry or u64 lease if a flag says so, then what the condition compares with. Because n is given, an operation of a later release
 /// can be passed over without being understood.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -49,14 +55,47 @@ public readonly ref partial struct WriteOperationView
     public OperationFlags Flags => (OperationFlags)Encoded[2];
 
     /// <summary>In milliseconds. In a request it counts from now, unless a flag says otherwise, and in the log from the Unix epoch. 0 = never.</summary>
-    public ulong ExpiryMs => ExpiryBytes > 0 && IsKnown ? BinaryPrimitives.ReadUInt64LittleEndian(Encoded[HeadBytes..]) : 0;
+    public ulong ExpiryMs => LifetimeOf(OperationFlags.Expiry);
+
+    /// <summary>The id of the lease that the operation concerns, or 0.</summary>
+    public ulong Lease => LifetimeOf(OperationFlags.Lease);
+
+    public bool ReturnsPrevious => (Flags & OperationFlags.ReturnsPrevious) != 0;
+
+    /// <summary>The amount of an add, or the time to live of a grant in milliseconds. The operation must have no <see cref="Fault"/>.</summary>
+    public long Number => BinaryPrimitives.ReadInt64LittleEndian(Value);
+
+    /// <summary>Whether the key is the name of a lease, and not the key of a record.</summary>
+    public bool IsOnLease => Kind is WriteKind.Grant or WriteKind.Revoke or WriteKind.Renew;
+
+    /// <summary>Whether its effects or its result depend on stored values or on a lease.</summary>
+    public bool ReadsState => Kind > WriteKind.Check || (Flags & (OperationFlags.Lease | OperationFlags.ReturnsPrevious)) != 0;
+
+    /// <summary>Whether it needs <see cref="FeatureLevel.Coordination"/>.</summary>
+    public bool NeedsCoordination => ReadsState || ConditionKind == ConditionKind.IfPresent;
+
+    /// <summary>Says which parts of a known operation contradict each other, or is null. Such an operation enters no log.</summary>
+    public string? Fault => Kind switch
+    {
+        _ when (Flags & OperationFlags.Lease) != 0 && Lease == 0 => "0 is not the id of a lease",
+        WriteKind.Put => null,
+        WriteKind.Add => Value.Length == sizeof(long) && Lease == 0 ? null : "an add has an amount of 8 bytes, and no lease",
+        _ when !IsOnLease && (Value.Length > 0 || ExpiryMs != 0) => "only a put has a value or a time to live",
+        WriteKind.Delete or WriteKind.Check => Lease == 0 ? null : "only a put attaches a key to a lease",
+        _ when Flags != OperationFlags.Lease => "a grant, renewal or revocation has the id of its lease, and no other flag",
+        _ when Kind != WriteKind.Revoke && ConditionKind != ConditionKind.None => "a grant or renewal has no condition: add a check to the batch",
+        WriteKind.Grant => Value.Length == sizeof(long) && Number is >= Limits.ShortestLeaseMs and <= Limits.LongestLeaseMs
+            ? null
+            : Limits.LeaseTtlRule,
+        _ => Value.IsEmpty ? null : "a renewal or revocation has no value",
+    };
 
     public WriteCondition Condition
     {
         get
         {
             if (!IsKnown) return new WriteCondition(ConditionKind, WireRevision.None);
-            var operand = new WireReader(Encoded[(HeadBytes + ExpiryBytes)..KeyAt]);
+            var operand = new WireReader(Encoded[(HeadBytes + LifetimeBytes)..KeyAt]);
             return WriteCondition.Read(ConditionKind, ref operand);
         }
     }
@@ -66,16 +105,16 @@ public readonly ref partial struct WriteOperationView
     public ReadOnlySpan<byte> Value => Encoded[ValueAt..];
 
     /// <summary>Whether this release knows what the operation does. If not, its expiry and its condition are unknown, too.</summary>
-    public bool IsKnown => IsKnownKind(Kind) && IsKnownFlags(Flags) && ConditionKind <= ConditionKind.IfRevision
-        && Encoded[3] == ExpiryBytes + WriteCondition.OperandBytes(ConditionKind);
+    public bool IsKnown => IsKnownKind(Kind) && IsKnownFlags(Flags) && ConditionKind <= ConditionKind.IfPresent
+        && Encoded[3] == LifetimeBytes + WriteCondition.OperandBytes(ConditionKind);
 
     /// <summary>Names the unknown part of an operation, for messages.</summary>
     public string Unknown => !IsKnownKind(Kind) ? $"operation {(byte)Kind}"
-        : ConditionKind > ConditionKind.IfRevision ? $"condition {(byte)ConditionKind}"
+        : ConditionKind > ConditionKind.IfPresent ? $"condition {(byte)ConditionKind}"
         : !IsKnownFlags(Flags) ? $"operation flag {(byte)(Flags & ~OperationFlags.Expiry)}"
         : $"an operand of {Encoded[3]} bytes for condition {(byte)ConditionKind} with flags {(byte)Flags}";
 
-    private int ExpiryBytes => Flags == OperationFlags.None ? 0 : sizeof(ulong);
+    private int LifetimeBytes => (Flags & (OperationFlags.Expiry | OperationFlags.Lease)) == 0 ? 0 : sizeof(ulong);
 
     private int KeyAt => HeadBytes + Encoded[3];
 
@@ -100,7 +139,7 @@ public readonly ref partial struct WriteOperationView
             if (((OperationFlags)operations[2] & OperationFlags.Expiry) == 0) continue;
             var expiry = operations[HeadBytes..];
             var isPointInTime = ((OperationFlags)operations[2] & OperationFlags.PointInTime) != 0;
-            operations[2] = (byte)OperationFlags.Expiry;
+            operations[2] &= unchecked((byte)~OperationFlags.PointInTime);
             var expiryMs = Math.Min(BinaryPrimitives.ReadUInt64LittleEndian(expiry), MaxTtlMs);
             BinaryPrimitives.WriteUInt64LittleEndian(expiry, expiryMs + (isPointInTime ? 0 : (ulong)nowMs));
         }
@@ -108,24 +147,29 @@ public readonly ref partial struct WriteOperationView
 
     internal static void Write(
         ref WireWriter writer, WriteKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, ulong expiryMs, in WriteCondition condition,
-        bool isPointInTime = false)
+        bool isPointInTime = false, ulong lease = 0, bool returnsPrevious = false)
     {
+        var flags = (expiryMs == 0 ? OperationFlags.None : isPointInTime ? OperationFlags.Expiry | OperationFlags.PointInTime : OperationFlags.Expiry)
+            | (lease == 0 ? OperationFlags.None : OperationFlags.Lease) | (returnsPrevious ? OperationFlags.ReturnsPrevious : OperationFlags.None);
+        var lifetime = Math.Max(expiryMs, lease);
         writer.UInt8((byte)kind);
         writer.UInt8((byte)condition.Kind);
-        writer.UInt8((byte)(expiryMs == 0 ? OperationFlags.None : isPointInTime ? OperationFlags.Expiry | OperationFlags.PointInTime : OperationFlags.Expiry));
-        writer.UInt8((byte)((expiryMs > 0 ? sizeof(ulong) : 0) + WriteCondition.OperandBytes(condition.Kind)));
+        writer.UInt8((byte)flags);
+        writer.UInt8((byte)((lifetime > 0 ? sizeof(ulong) : 0) + WriteCondition.OperandBytes(condition.Kind)));
         writer.UInt16(checked((ushort)key.Length));
         writer.UInt32((uint)value.Length);
-        if (expiryMs > 0) writer.UInt64(expiryMs);
+        if (lifetime > 0) writer.UInt64(lifetime);
         condition.Write(ref writer);
         writer.Bytes(key);
         writer.Bytes(value);
     }
 
-    private static bool IsKnownKind(WriteKind kind) => kind is WriteKind.Put or WriteKind.Delete or WriteKind.Check;
+    private static bool IsKnownKind(WriteKind kind) => kind is (>= WriteKind.Put and <= WriteKind.Check) or (>= WriteKind.Add and <= WriteKind.Renew);
 
-    private static bool IsKnownFlags(OperationFlags flags) =>
-        flags is OperationFlags.None or OperationFlags.Expiry or (OperationFlags.Expiry | OperationFlags.PointInTime);
+    private static bool IsKnownFlags(OperationFlags flags) => (flags & ~OperationFlags.ReturnsPrevious)
+        is OperationFlags.None or OperationFlags.Expiry or (OperationFlags.Expiry | OperationFlags.PointInTime) or OperationFlags.Lease;
+
+    private ulong LifetimeOf(OperationFlags flag) => (Flags & flag) != 0 && IsKnown ? BinaryPrimitives.ReadUInt64LittleEndian(Encoded[HeadBytes..]) : 0;
 
     private static long SizeOf(ReadOnlySpan<byte> operation) =>
         HeadBytes + operation[3] + BinaryPrimitives.ReadUInt16LittleEndian(operation[4..]) + (long)BinaryPrimitives.ReadUInt32LittleEndian(operation[6..]);
@@ -140,6 +184,22 @@ public ref struct WriteOperations(int count, ReadOnlySpan<byte> bytes)
     private int _left = count;
 
     public readonly WriteOperationView Current => _current;
+
+    /// <summary>Whether the operations name more than one lease, which no batch may.</summary>
+    public readonly bool MixLeases
+    {
+        get
+        {
+            ulong lease = 0;
+            foreach (var operation in this)
+            {
+                if (lease == 0) lease = operation.Lease;
+                else if (operation.Lease != 0 && operation.Lease != lease) return true;
+            }
+
+            return false;
+        }
+    }
 
     public readonly WriteOperations GetEnumerator() => this;
 

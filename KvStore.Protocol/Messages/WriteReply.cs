@@ -12,7 +12,7 @@ namespace KvStore.Protocol.Messages;
 /// u8 requested mode, list of results, each:
 ///       u16 error (0 none), u8 outcome, u8 achieved mode, u8 flags (1 detached, 2 existed, 4 the error is retryable, 8 failed here),
 ///       u16 partition, u16 primary, revision, u8 n + n x u16 acked by, string message (empty without error),
-///       list of missing nodes as in an Error, or nothing
+///       list of missing nodes as in an Error, u8 flags (1 sum, 2 previous), i64 sum, u32 n + n bytes previous; or an earlier end
 /// </code>
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -84,8 +84,8 @@ public static class WriteReply
     private static void Append(ref WireWriter writer, in WriteResult result)
     {
         var message = result.Message ?? "";
-        var missing = Encoded(result.Missing);
-        writer.UInt32((uint)(FixedSize + (result.AckedBy.Count * sizeof(ushort)) + Encoding.UTF8.GetByteCount(message) + missing.Length));
+        var tail = TailOf(result);
+        writer.UInt32((uint)(FixedSize + (result.AckedBy.Count * sizeof(ushort)) + Encoding.UTF8.GetByteCount(message) + tail.Length));
         writer.UInt16((ushort)result.Error);
         writer.UInt8((byte)result.Outcome);
         writer.UInt8((byte)result.Achieved);
@@ -95,16 +95,24 @@ public static class WriteReply
         result.Revision.Write(ref writer);
         result.AckedBy.Write(ref writer);
         writer.String(message);
-        writer.Bytes(missing);
+        writer.Bytes(tail);
     }
 
-    /// <summary>Most replies have none, and do not grow by an empty list.</summary>
-    private static ReadOnlySpan<byte> Encoded(IReadOnlyList<MissingNode>? missing)
+    /// <summary>Encodes the fields behind the message. Most results have none of them, and end there.</summary>
+    private static ReadOnlySpan<byte> TailOf(scoped in WriteResult result)
     {
-        if (missing is not { Count: > 0 }) return [];
+        var values = (result.Sum is null ? 0 : 1) | (result.Previous is null ? 0 : 2);
+        if (values == 0 && result.Missing is not { Count: > 0 }) return [];
         var output = new ArrayBufferWriter<byte>();
         var writer = new WireWriter(output);
-        MissingNode.WriteList(ref writer, missing);
+        MissingNode.WriteList(ref writer, result.Missing ?? []);
+        if (values != 0)
+        {
+            writer.UInt8((byte)values);
+            writer.UInt64((ulong)result.Sum.GetValueOrDefault());
+            writer.Bytes32(result.Previous.GetValueOrDefault().Span);
+        }
+
         writer.Complete();
         return output.WrittenSpan;
     }
@@ -115,7 +123,7 @@ public static class WriteReply
         var outcome = reader.ReadOutcome();
         var achieved = (WriteMode)reader.ReadUInt8();
         var flags = reader.ReadUInt8();
-        return new WriteResult
+        var result = new WriteResult
         {
             Error = error,
             Outcome = outcome,
@@ -129,7 +137,11 @@ public static class WriteReply
             Revision = WireRevision.Read(ref reader),
             AckedBy = NodeList.Read(ref reader),
             Message = reader.ReadString(),
-            Missing = reader.Remaining > 0 ? MissingNode.ReadList(ref reader) : null,
         };
+        if (reader.Remaining == 0) return result;
+        if (MissingNode.ReadList(ref reader) is { Length: > 0 } missing) result = result with { Missing = missing };
+        var (values, sum) = (reader.ReadUInt8(), (long)reader.ReadUInt64());
+        if ((values & 1) != 0) result = result with { Sum = sum };
+        return (values & 2) == 0 ? result : result with { Previous = reader.ReadBytes32().ToArray() };
     }
 }

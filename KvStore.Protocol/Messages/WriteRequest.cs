@@ -4,28 +4,6 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
-/// <summary>What an operation does to its key.</summary>
-public enum WriteKind : byte
-{
-    Put = 1,
-    Delete = 2,
-
-    /// <summary>
-    /// Changes nothing. Its condition guards the other operations of its batch. Alone and with an idempotency id, it looks up the outcome of the write with
-    /// this id.
-    /// </summary>
-    Check = 3,
-}
-
-/// <summary>One operation of a batch, on the client's side.</summary>
-/// <param name="TtlMs">The time to live of a put, in milliseconds. 0 = it never expires.</param>
-public readonly record struct WriteOperation(
-    WriteKind Kind, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value = default, ulong TtlMs = 0, WriteCondition Condition = default)
-{
-    /// <summary>The expiry in milliseconds since the Unix epoch, instead of a time to live. 0 = none.</summary>
-    public ulong ExpiresAtMs { get; init; }
-}
-
 /// <summary>
 /// The body of a write: one operation or an atomic batch.
 /// <code>
@@ -71,7 +49,7 @@ public static class WriteRequest
 
     internal static void Append(ref WireWriter writer, in WriteOperation operation) => WriteOperationView.Write(
         ref writer, operation.Kind, operation.Key.Span, operation.Value.Span, Math.Max(operation.TtlMs, operation.ExpiresAtMs), operation.Condition,
-        isPointInTime: operation.ExpiresAtMs > 0);
+        isPointInTime: operation.ExpiresAtMs > 0, operation.Lease, operation.ReturnsPrevious);
 
     private static void Begin(ref WireWriter writer, WriteMode mode, bool perPartition, int count, ReadOnlySpan<byte> requestId)
     {

@@ -86,6 +86,7 @@ public readonly ref partial struct WriteRequestView
             position++;
         }
 
+        if (Count > 1 && GetEnumerator().MixLeases) return RequestFault.Invalid("a batch concerns at most one lease: send a batch for each");
         return Count > 1 && total > Limits.BatchBytes
             ? RequestFault.TooLarge($"a batch of {total} bytes is larger than {Limits.BatchBytes}: send several")
             : null;
@@ -98,10 +99,10 @@ public readonly ref partial struct WriteRequestView
         if (RequestFault.OfKey(operation.Key) is { } fault) return fault;
         if (operation.Value.Length > Limits.ValueBytes)
             return RequestFault.TooLarge($"a value of {operation.Value.Length} bytes is longer than {Limits.ValueBytes}");
-        if (operation.Kind != WriteKind.Put && (operation.Value.Length > 0 || operation.Flags != 0))
-            return RequestFault.Invalid("only a put has a value or a time to live");
+        if (operation.Fault is { } contradiction) return RequestFault.Invalid(contradiction);
+        if (operation.ReadsState && Mode != WriteMode.Strong) return RequestFault.Invalid("add, leases and previous values need a strong write");
         if (operation.Kind == WriteKind.Check && Mode != WriteMode.Strong) return RequestFault.Invalid("a check needs a strong write");
-        if (operation.Flags != 0 && operation.ExpiryMs == 0) return RequestFault.Invalid("a time to live is at least 1 ms");
+        if ((operation.Flags & OperationFlags.Expiry) != 0 && operation.ExpiryMs == 0) return RequestFault.Invalid("a time to live is at least 1 ms");
         return operation.ConditionKind != ConditionKind.None && Mode != WriteMode.Strong ? RequestFault.Invalid("a condition needs a strong write") : null;
     }
 }

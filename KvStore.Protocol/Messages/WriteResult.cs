@@ -46,4 +46,10 @@ public readonly record struct WriteResult
 
     /// <summary>Whether a delete found a record.</summary>
     public bool Existed { get; init; }
+
+    /// <summary>The value after an add. Null for other operations.</summary>
+    public long? Sum { get; init; }
+
+    /// <summary>The value before the operation. Null if there was no record, or if <see cref="WriteOperation.ReturnsPrevious"/> was not set.</summary>
+    public ReadOnlyMemory<byte>? Previous { get; init; }
 }

@@ -29,6 +29,10 @@ public enum FrameType : byte
     GetReply = 0x13,
     Scan = 0x14,
     ScanReply = 0x15,
+
+    /// <summary>The long poll of a watch.</summary>
+    Changes = 0x16,
+    ChangesReply = 0x17,
     Export = 0x1a,
     ExportReply = 0x1b,
 
@@ -98,6 +102,10 @@ public static class FrameTypes
     public static bool HasEffect(this FrameType type) => type is FrameType.Write or FrameType.EndConflict
         or FrameType.Bootstrap
         or FrameType.Init or FrameType.Join or FrameType.ChangeTopology or FrameType.Drain or FrameType.Recover or FrameType.ChangeKey or FrameType.Accept;
+
+    /// <summary>Whether a reply may be large, and may be replaced by a refusal because its request had no effect.</summary>
+    public static bool IsReadReply(this FrameType type) =>
+        type is FrameType.GetReply or FrameType.ScanReply or FrameType.ChangesReply or FrameType.ExportReply or FrameType.ConflictsReply;
 }
 
 /// <summary>Optional parts of a frame. A receiver refuses unknown bits, because they may change the layout.</summary>

@@ -60,6 +60,25 @@ public static partial class Limits
 
     public const int CursorBytes = 16 << 10;
 
+    /// <summary>The previous values that one batch returns, together. They are stored with its idempotency id.</summary>
+    public const int PreviousBytes = 64 << 10;
+
+    public const long ShortestLeaseMs = 2_000;
+    public const long LongestLeaseMs = 30 * 86_400_000L;
+
+    /// <summary>The keys that are attached to one lease.</summary>
+    public const int LeaseKeys = 1000;
+
+    /// <summary>The size of these keys together.</summary>
+    public const int LeaseKeyBytes = 64 << 10;
+
+    public const int LeasesPerPartition = 10_000;
+
+    /// <summary>The longest time for which a node holds the poll of a watch.</summary>
+    public const int PollMs = 30_000;
+
+    internal const string LeaseTtlRule = "the time to live of a lease is 2 seconds to 30 days";
+
     public const int MinPartitions = 16;
     public const int MaxPartitions = 4096;
     public const int MinNodes = 3;

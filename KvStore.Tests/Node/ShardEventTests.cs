@@ -1,5 +1,6 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Feeds;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using NUnit.Framework;
@@ -13,7 +14,8 @@ internal sealed class ShardEventTests
     [Test]
     public void Callbacks_run_in_order_until_the_stop_and_are_then_refused_or_dropped()
     {
-        var shard = new Shard(BareNode.With(new ClusterTime(new SystemClock(), 3, 0), new IdleScheduler()), 0);
+        var node = BareNode.With(new ClusterTime(new SystemClock(), 3, 0), new IdleScheduler());
+        var shard = new Shard(node, new FeedTable(node, 0), 0);
         var calls = new List<string>();
 
         shard.Post(ShardEvent.ForShard(_ => calls.Add("first"), refuse: () => calls.Add("first refused")));

@@ -1,5 +1,6 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Feeds;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
@@ -16,7 +17,8 @@ internal sealed class ShardWakeupTests
     public void An_event_that_arrives_as_a_slice_ends_does_not_wait_for_the_next_one()
     {
         using var scheduler = new OneThread();
-        var shard = new Shard(BareNode.With(new ClusterTime(new SystemClock(), 3, 0), scheduler), 0);
+        var node = BareNode.With(new ClusterTime(new SystemClock(), 3, 0), scheduler);
+        var shard = new Shard(node, new FeedTable(node, 0), 0);
         var end = new LastAnswer();
 
         // A stopped shard refuses every read, so it answers without the rest of a node.

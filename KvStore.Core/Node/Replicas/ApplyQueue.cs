@@ -1,4 +1,5 @@
 using KvStore.Core.Io;
+using KvStore.Core.Node.Replicas.Feeds;
 using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Node.Replicas.Writes;
 using KvStore.Core.Node.Runtime;
@@ -16,7 +17,7 @@ namespace KvStore.Core.Node.Replicas;
 /// or until the record can be read again. It also halts at an entry that this release does not know, until a newer release runs here.
 /// </summary>
 internal sealed class ApplyQueue(
-    Shard shard, RaftNode raft, PayloadLog log, PartitionStore store, ReplicaStatus status, ReplicaWrites writes) : IApplyListener
+    Shard shard, RaftNode raft, PayloadLog log, PartitionStore store, ReplicaStatus status, ReplicaWrites writes, ReplicaFeeds feeds) : IApplyListener
 {
     /// <summary>
     /// Payloads that a slow follower still needs stay in memory up to this size, per partition. Beyond it, they are read from the WAL.
@@ -64,6 +65,9 @@ internal sealed class ApplyQueue(
 
     /// <summary>Called for each detached write that is merged while this replica leads.</summary>
     public Action<MergeHead>? Merged { get; set; }
+
+    /// <summary>Called for each entry that grants, renews or revokes a lease.</summary>
+    public Action<LeaseChange>? LeaseChanged { get; set; }
 
     private NodeContext Context => shard.Context;
 
@@ -172,7 +176,7 @@ internal sealed class ApplyQueue(
             }
 
             var isAwaited = writes.IsAwaited(index, term);
-            if (!PartitionStateMachine.TryApply(store, term, index, payload, isAwaited, records, log.LargeArrayOf(index), out var outcome))
+            if (!PartitionStateMachine.TryApply(store, term, index, payload, isAwaited, records, log.LargeArrayOf(index), out var outcome, feeds.Listener))
             {
                 Park(EntryKinds.Of(payload).RecordsFor(index, payload, isAwaited));
                 return;
@@ -188,6 +192,8 @@ internal sealed class ApplyQueue(
     }
 
     void IApplyListener.OnConfiguration(RaftConfiguration configuration) => raft.ApplyConfiguration(configuration);
+
+    void IApplyListener.OnLease(LeaseChange change) => LeaseChanged?.Invoke(change);
 
     void IApplyListener.OnMerge(in MergeHead write, MergeResult result)
     {
@@ -244,6 +250,7 @@ internal sealed class ApplyQueue(
         var until = halt.NeedsNewerRelease ? "a newer release runs here" : "it is rebuilt";
         Context.Log.Warn($"partition {store.Id.Value}: halted after index {raft.Applied}, until {until}: {cause.Message}");
         writes.OnHalted();
+        feeds.CloseAll();
         raft.ForbidLeading(shard.NowMs);
     }
 

@@ -1,5 +1,7 @@
 using System.Buffers;
 using KvStore.Core.Node.Replicas.Detached;
+using KvStore.Core.Node.Replicas.Feeds;
+using KvStore.Core.Node.Replicas.Leases;
 using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Replicas.Replication;
@@ -53,11 +55,14 @@ internal sealed class Replica : IDisposable
         _transfer = new LeaderTransfer(shard, raft, status);
         _followers = new FollowerTracker(shard.Context, id, raft, status, snapshots);
         Leader = new LeaderTracker(shard, raft);
-        Applies = new ApplyQueue(shard, raft, log, store, status, Writes);
+        Feeds = new ReplicaFeeds(shard, store);
+        Applies = new ApplyQueue(shard, raft, log, store, status, Writes, Feeds);
         _flowControl = new AppendFlowControl(shard, raft, Applies);
         Detached = new DetachedWrites(shard, this, raft, _flowControl);
         _admission = new WriteAdmission(shard, raft, Applies, _followers, _flowControl, Detached);
         Merges = new MergeReceiver(shard, this, raft, _admission, Applies);
+        Leases = new LeaseTimers(shard, this, _admission);
+        Applies.LeaseChanged = Leases.OnApplied;
         PinnedLog = new PinnedLog(shard, this, raft, _flowControl);
         _sender = new RaftSender(shard, id, raft, log, wal);
         _fastDeletes = new FastDeletes(shard, store);
@@ -84,6 +89,10 @@ internal sealed class Replica : IDisposable
 
     public MergeReceiver Merges { get; }
 
+    public ReplicaFeeds Feeds { get; }
+
+    public LeaseTimers Leases { get; }
+
     public PinnedLog PinnedLog { get; }
 
     public LeaderTracker Leader { get; }
@@ -96,7 +105,7 @@ internal sealed class Replica : IDisposable
     /// <summary>Whether <see cref="Tick"/> has nothing to do until the next event.</summary>
     public bool IsAtRest =>
         NextDeadlineMs == long.MaxValue && Writes.IsEmpty && Reads.IsEmpty && !Detached.HasUnsynced && !_fastDeletes.IsReading && !Applies.IsStalled
-        && !Status.HasCorruption && _raft.Configuration.Learners.IsEmpty && Status.Members.Length == 0;
+        && !Status.HasCorruption && _raft.Configuration.Learners.IsEmpty && Status.Members.Length == 0 && Leases.IsAtRest;
 
     /// <summary>The last entry handed to the WAL in this slice, and Raft's term at that time. The index is 0 if there is none.</summary>
     public (Term Term, LogIndex Index) LastLogged { get; set; }
@@ -113,7 +122,7 @@ internal sealed class Replica : IDisposable
 
     public void OnWrite(PendingWrite write)
     {
-        if (_admission.RefusalOf(write) is { } refusal)
+        if ((_admission.RefusalOf(write) ?? Leases.RefusalOf(write)) is { } refusal)
         {
             Refuse(write, refusal);
             return;
@@ -245,6 +254,7 @@ internal sealed class Replica : IDisposable
         Detached.Expire(_shard.NowNs);
         _fastDeletes.End(WriteVerdict.Expired, _shard.NowNs);
         Applies.RetryRead();
+        Leases.Tick();
         if (_transfer.CheckCorruption(Store.Corruption)) _shard.MarkDirty(this);
         _followers.PublishProgress(_shard.NowMs);
         if (!Reads.IsEmpty) Reads.Expire(_shard.NowNs);
@@ -280,6 +290,7 @@ internal sealed class Replica : IDisposable
             Reads.StartRounds();
         }
 
+        Feeds.Publish();
         if (_shard.FindDetached(Id) is { } queue) Detached.Advance(queue, _sender.NodeOf(_raft.Leader));
         ReportUncommitted(_raft.UncommittedBytes);
         PublishStatus();
@@ -321,6 +332,8 @@ internal sealed class Replica : IDisposable
         _fastDeletes.End(WriteVerdict.NotPrimary, long.MaxValue);
         Reads.OnLost();
         Applies.OnStopped();
+        Feeds.CloseAll();
+        Leases.Reset();
         ReportUncommitted(0);
     }
 
@@ -371,6 +384,7 @@ internal sealed class Replica : IDisposable
     {
         if (_raft.Leader != _raft.Self) Reads.OnLost();
         PublishStatus();
+        Feeds.CloseAll();
         Context.LeaderChanged?.Invoke(Id);
     }
 
@@ -421,6 +435,7 @@ internal sealed class Replica : IDisposable
     public void OnSnapshotArriving(Action ready)
     {
         _flowControl.IsInstalling = true;
+        Feeds.CloseAll();
         Detached.BeforeSnapshot(ready);
     }
 
@@ -436,6 +451,7 @@ internal sealed class Replica : IDisposable
     {
         _flowControl.IsInstalling = false;
         Applies.OnInstalled();
+        Leases.Reset();
         Status.HasCorruption = false;
         if (!_raft.Log.Holds(installed.Index, installed.Term)) Detached.SalvageAll(); // It may have led for a while since the snapshot was announced.
         Writes.OnSnapshot(installed.Index);

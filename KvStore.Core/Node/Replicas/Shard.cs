@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Replicas.Detached;
+using KvStore.Core.Node.Replicas.Feeds;
+using KvStore.Core.Node.Replicas.Leases;
 using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Replicas.Replication;
@@ -57,6 +59,7 @@ public sealed class Shard : IWorkItem
     private ReplicaGcHold[]? _leftBehind;
     private readonly WorkItem _tick;
     private readonly ThrottledWrites _throttled = new();
+    private readonly HeldRenewals _renewals = new();
     private IDisposable? _timer;
     private long _timerDueMs = long.MaxValue;
     private long _nextDeadlineMs = long.MaxValue;
@@ -65,10 +68,10 @@ public sealed class Shard : IWorkItem
     private Dictionary<NodeId, ReplicationLag> _lags = [];
     private long _nextLagNs;
 
-    internal Shard(NodeContext context, int number)
+    internal Shard(NodeContext context, FeedTable feeds, int number)
     {
         _number = number;
-        Context = context;
+        (Context, Feeds) = (context, feeds);
         Outbox = new PeerOutbox(context.Transport, context.Counters);
         Log = new ShardLog(context, _dirty);
         _markDirty = MarkDirty;
@@ -76,6 +79,9 @@ public sealed class Shard : IWorkItem
     }
 
     internal NodeContext Context { get; }
+
+    /// <summary>The feeds of the whole node.</summary>
+    internal FeedTable Feeds { get; }
 
     internal PeerOutbox Outbox { get; }
 
@@ -121,6 +127,9 @@ public sealed class Shard : IWorkItem
         _awake.Wake(replica);
         if (FindDetached(replica.Id) is { } queue) replica.StampAfter(queue.Writes.LastTime);
     }
+
+    /// <summary>Returns a replica that is calling back on this shard's thread.</summary>
+    internal Replica ReplicaOf(PartitionId partition) => _replicas[partition];
 
     /// <summary>Makes sure that later writes of a partition get greater timestamps.</summary>
     internal void StampAfter(PartitionId partition, ulong ticks) => Find(partition)?.StampAfter(ticks);
@@ -296,6 +305,7 @@ public sealed class Shard : IWorkItem
     {
         _stopping = true;
         while (_throttled.TryTake(long.MaxValue, false, out var throttled)) Refuse(throttled, WriteVerdict.ShuttingDown);
+        while (_renewals.TryTake(long.MaxValue, out var renewal)) Refuse(renewal, WriteVerdict.ShuttingDown);
         foreach (var replica in _replicas.Values) replica.Stop();
         stopped();
     }
@@ -321,7 +331,12 @@ public sealed class Shard : IWorkItem
     /// <summary>Writes wait here, so that they reach their partitions at the speed of flush and compaction.</summary>
     private void Admit(PendingWrite write)
     {
-        if (!Context.Storage().TryPaceWrite(write.EntryLength, out var pauseNs))
+        if (write.IsRenewal)
+        {
+            _renewals.Add(write, NowMs);
+            _nextDeadlineMs = Math.Min(_nextDeadlineMs, _renewals.DueMs);
+        }
+        else if (!Context.Storage().TryPaceWrite(write.EntryLength, out var pauseNs))
         {
             _limits.ReleaseWrite(write.EntryLength);
             Refuse(write, WriteVerdict.Overloaded);
@@ -368,7 +383,8 @@ public sealed class Shard : IWorkItem
     private void HandleTick()
     {
         while (_throttled.TryTake(NowNs, Context.Storage().IsFull, out var write)) Take(write);
-        _nextDeadlineMs = _throttled.NextCheckMs(NowNs);
+        while (_renewals.TryTake(NowMs, out var renewal)) Take(renewal);
+        _nextDeadlineMs = Math.Min(_throttled.NextCheckMs(NowNs), _renewals.DueMs);
 
         // Corruption in a table raises no event, because other threads only note it in the store. So all replicas are visited once a second.
         var visitsAll = NowNs >= _nextLagNs;

@@ -1,5 +1,6 @@
 using KvStore.Core.Node.Requests.Admin;
 using KvStore.Core.Node.Requests.Data;
+using KvStore.Core.Node.Requests.Watch;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -22,6 +23,7 @@ public readonly ref struct RequestFrame
             case FrameType.Get: Submit<GetKeys>(coordinator); break;
             case FrameType.Write: Submit<WriteKeys>(coordinator); break;
             case FrameType.Scan: Submit<ScanKeys>(coordinator); break;
+            case FrameType.Changes: Submit<WatchKeys>(coordinator); break;
             case FrameType.Export: Submit<ExportPartition>(coordinator); break;
             case FrameType.Conflicts: Submit<ListConflicts>(coordinator); break;
             case FrameType.EndConflict: Submit<DeleteConflict>(coordinator); break;

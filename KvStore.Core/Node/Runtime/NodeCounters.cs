@@ -68,6 +68,24 @@ public sealed class NodeCounters
     /// <summary>Replicas of partitions led by this node that differed from the others although no file was corrupt.</summary>
     public long DifferentReplicas;
 
+    /// <summary>The polls of watches that this node holds or is answering. A watch has one at each node that leads one of its partitions.</summary>
+    public long Watchers;
+
+    /// <summary>The prefixes and keys that were watched on this node within the last minute.</summary>
+    public long Feeds;
+
+    /// <summary>The memory of the changes that feeds keep.</summary>
+    public long FeedBytes;
+
+    /// <summary>How often a watcher had to list a partition again, after a failover or because it was too slow.</summary>
+    public long WatchGaps;
+
+    /// <summary>The leases of the partitions that this node leads.</summary>
+    public long Leases;
+
+    /// <summary>Leases that this node ended as leader, because they were not renewed in time.</summary>
+    public long LeasesExpired;
+
     /// <summary>Adjusts the gauges of detached writes. The arguments may be negative.</summary>
     public void AddDetached(int writes, long bytes)
     {

@@ -76,6 +76,15 @@ public sealed record NodeOptions
     /// <summary>The highest feature level that the program supports. Only simulations change it.</summary>
     public byte FeatureLevel { get; init; } = Protocol.Messages.FeatureLevel.Newest.Number;
 
+    /// <summary>The memory for the changes that all feeds keep. A watcher that is further behind lists its records again.</summary>
+    public long FeedBytes { get; init; } = 64L << 20;
+
+    /// <summary>The memory for feeds and polls themselves, which the clients' hosts share.</summary>
+    public long WatchBytes { get; init; } = 128L << 20;
+
+    /// <summary>The size of the reply to a poll, unless one entry or record is larger.</summary>
+    public int PollReplyBytes { get; init; } = 1 << 20;
+
     /// <summary>How long an hour of a trial takes (<see cref="KvStore.Core.Ring.Upgrade"/>). In simulations it is shorter.</summary>
     public long TrialHourMs { get; init; } = 3_600_000;
 

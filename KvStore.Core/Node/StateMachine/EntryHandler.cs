@@ -1,6 +1,7 @@
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Storage;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.StateMachine;
 
@@ -62,7 +63,24 @@ internal readonly ref struct CommittedEntry
     /// <summary>The immutable array that holds a large entry, which the store may share. It is null for other entries.</summary>
     public required byte[]? LargeArray { get; init; }
 
+    /// <summary>Null if no watch follows the partition on this node.</summary>
+    public required IChangeListener? Changes { get; init; }
+
     public Revision Revision => new(Version, Header.Timestamp);
+
+    /// <summary>Stores a user's record or tombstone. Every entry must do that here, or watches miss it.</summary>
+    /// <param name="byLease">Whether the end of its lease deletes the record.</param>
+    public void Put(PartitionStore store, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RecordInfo info, bool byLease = false)
+    {
+        store.Put(Version.Index, key, value, info);
+        Changes?.OnChange(!info.IsTombstone ? ChangeKind.Put : byLease ? ChangeKind.LeaseEnded : ChangeKind.Delete, key, value, info);
+    }
+}
+
+/// <summary>Receives what entries do to the records of users, before readers can see it.</summary>
+internal interface IChangeListener
+{
+    void OnChange(ChangeKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RecordInfo info);
 }
 
 /// <summary>The effects that entries have on a running replica, outside its store.</summary>
@@ -73,4 +91,6 @@ internal interface IApplyListener
     void OnMerge(in MergeHead write, MergeResult result);
 
     void OnHash(LogIndex index, in EntryHeader header);
+
+    void OnLease(LeaseChange change);
 }

@@ -88,7 +88,7 @@ public static class EntryOperations
         var rest = payload[start..];
         for (var left = CountIn(payload, start); left > 0; left--)
             if (!WriteOperationView.TryTake(ref rest, out var operation) || (operation.IsKnown && !IsValid(operation, isDetached))) return false;
-        return rest.IsEmpty;
+        return rest.IsEmpty && !In(payload, start).MixLeases;
     }
 
     /// <summary>Names what only a newer release knows of the operations, or returns null.</summary>
@@ -99,11 +99,11 @@ public static class EntryOperations
         return null;
     }
 
-    /// <summary>A detached write has no condition and no check, because its client was answered long ago.</summary>
+    /// <summary>A detached write has no condition, no check and no result, because its client was answered long ago.</summary>
     private static bool IsValid(in WriteOperationView operation, bool isDetached) =>
         operation.Key.Length is > 0 and <= Limits.KeyBytes && operation.Value.Length <= Limits.ValueBytes
-        && (operation.Kind == WriteKind.Put || operation.Value.IsEmpty)
-        && !(isDetached && (operation.Condition.Kind != ConditionKind.None || operation.Kind == WriteKind.Check));
+        && (operation.ReadsState ? operation.Fault is null : operation.Kind == WriteKind.Put || operation.Value.IsEmpty)
+        && !(isDetached && (operation.Condition.Kind != ConditionKind.None || operation.Kind == WriteKind.Check || operation.ReadsState));
 
     private static WriteOperations In(ReadOnlySpan<byte> payload, int start) => new(CountIn(payload, start), payload[start..]);
 }

@@ -41,7 +41,7 @@ internal static class IdempotencyTable
     private const byte ExistedFlag = 2;
     private const byte CancelledFlag = 4;
     private const int HeadBytes = 1 + sizeof(ulong);
-    private const int MaxValueBytes = HeadBytes + sizeof(ushort) + WireRevision.Size;
+    private const int FailureBytes = sizeof(ushort) + WireRevision.Size;
 
     /// <summary>The key is 'i', the id's expiry (big-endian), and its name. So ids that expire together are adjacent in tables.</summary>
     /// <param name="id">The encoded id.</param>
@@ -93,7 +93,7 @@ internal static class IdempotencyTable
         first = null;
         using var view = store.PinSystem();
         var lookup = mayWait
-            ? view.Find(key, includeOverlay: false, MaxValueBytes, out var info, out var value)
+            ? view.Find(key, includeOverlay: false, int.MaxValue, out var info, out var value)
             : view.FindInMemory(key, includeOverlay: false, out info, out value);
         if (lookup == Lookup.Found) first = Decode(info.Revision, value);
         return lookup != Lookup.NeedsDisk;
@@ -105,13 +105,13 @@ internal static class IdempotencyTable
     {
         var request = EntryId.Read(payload);
         var key = KeyOf(request.Id, stackalloc byte[MaxKeyBytes]);
-        Span<byte> value = stackalloc byte[MaxValueBytes];
+        Span<byte> value = stackalloc byte[HeadBytes + FailureBytes + 1];
         var isApplied = outcome.Applied ? AppliedFlag : (byte)0;
         var isCancelled = outcome.Refusal == IdRefusal.Cancelled ? CancelledFlag : (byte)0;
         value[0] = (byte)(isApplied | isCancelled | (outcome.Existed ? ExistedFlag : 0));
         BinaryPrimitives.WriteUInt64LittleEndian(value[1..], request.RequestHash);
-        if (isApplied != 0 || isCancelled != 0) value = value[..HeadBytes];
-        else WriteFailure(value[HeadBytes..], outcome);
+        if (outcome.Results is { } results) value = ReturnedValues.Encode(value[..HeadBytes], results);
+        else value = value[..(HeadBytes + (isApplied != 0 || isCancelled != 0 ? 0 : WriteFailure(value[HeadBytes..], outcome)))];
         store.PutSystem(entry.Version.Index, key, value, new RecordInfo(entry, (long)IdempotencyId.EndOf(request.Id), false));
     }
 
@@ -125,8 +125,10 @@ internal static class IdempotencyTable
 
     private static PartitionStateMachine.Outcome Refused(IdRefusal refusal, Revision current = default) => new(false, false, current) { Refusal = refusal };
 
-    /// <summary>Encodes which condition failed (u16 operation), and the revision that the record had.</summary>
-    private static void WriteFailure(Span<byte> destination, in PartitionStateMachine.Outcome outcome)
+    /// <summary>
+    /// Encodes which operation failed (u16), the revision that the record had, and the reason (u8) unless it is a condition. Returns the size.
+    /// </summary>
+    private static int WriteFailure(Span<byte> destination, in PartitionStateMachine.Outcome outcome)
     {
         var met = outcome.Current;
         BinaryPrimitives.WriteUInt16LittleEndian(destination, (ushort)outcome.FailedAt);
@@ -134,6 +136,8 @@ internal static class IdempotencyTable
         BinaryPrimitives.WriteUInt64LittleEndian(destination[10..], met.Version.Index.Value);
         BinaryPrimitives.WriteUInt64LittleEndian(destination[18..], met.Timestamp.Ticks);
         BinaryPrimitives.WriteUInt16LittleEndian(destination[26..], met.Timestamp.Node.Value);
+        destination[FailureBytes] = (byte)outcome.Failure;
+        return outcome.Failure == OperationFailure.Condition ? FailureBytes : FailureBytes + 1;
     }
 
     private static FirstVerdict Decode(Revision entry, ReadOnlySpan<byte> value)
@@ -141,12 +145,15 @@ internal static class IdempotencyTable
         var hash = BinaryPrimitives.ReadUInt64LittleEndian(value[1..]);
         var existed = (value[0] & ExistedFlag) != 0;
         if ((value[0] & CancelledFlag) != 0) return new FirstVerdict(hash, Refused(IdRefusal.Cancelled));
-        if ((value[0] & AppliedFlag) != 0) return new FirstVerdict(hash, new PartitionStateMachine.Outcome(true, existed, entry));
+        if ((value[0] & AppliedFlag) != 0)
+            return new FirstVerdict(hash, new PartitionStateMachine.Outcome(true, existed, entry) { Results = ReturnedValues.Decode(value[HeadBytes..]) });
         var failure = value[HeadBytes..];
+        var reason = failure.Length > FailureBytes ? (OperationFailure)failure[FailureBytes] : OperationFailure.Condition;
         var met = new Revision(
             new Primitives.Version(
                 new Term(BinaryPrimitives.ReadUInt64LittleEndian(failure[2..])), new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(failure[10..]))),
             new HybridTimestamp(BinaryPrimitives.ReadUInt64LittleEndian(failure[18..]), new NodeId(BinaryPrimitives.ReadUInt16LittleEndian(failure[26..]))));
-        return new FirstVerdict(hash, new PartitionStateMachine.Outcome(false, existed, met, BinaryPrimitives.ReadUInt16LittleEndian(failure)));
+        return new FirstVerdict(
+            hash, new PartitionStateMachine.Outcome(false, existed, met, BinaryPrimitives.ReadUInt16LittleEndian(failure)) { Failure = reason });
     }
 }

@@ -25,10 +25,10 @@ public enum MergeResult : byte
 internal static class MergeApplier
 {
     /// <summary>Writes all effects of the entry. The caller publishes them.</summary>
-    /// <param name="logTime">The log time, in hybrid clock ticks.</param>
-    public static MergeResult Apply(
-        PartitionStore store, Primitives.Version version, in EntryHeader header, ReadOnlySpan<byte> payload, ulong logTime, MergeRecords records)
+    public static MergeResult Apply(PartitionStore store, in CommittedEntry committed, MergeRecords records)
     {
+        var (version, header, logTime) = (committed.Version, committed.Header, committed.LogTime);
+        var payload = committed.Payload;
         var write = MergeHead.Read(payload);
         if (write.Time <= records.Mark) return MergeResult.Repeat;
         var entry = new Revision(version, header.Timestamp);
@@ -48,7 +48,7 @@ internal static class MergeApplier
                 var info = new RecordInfo(merged, (long)operation.ExpiryMs, operation.Kind == WriteKind.Delete).MergedOver(before?.Base ?? gcHorizon);
                 if (before is { } rival && ConflictRule.IsRival(rival, write) && !IsOver(rival.ExpiresAtMs, nowMs))
                     ConflictJournal.Add(store, entry, at, LoserOf(rival, operation.Key, records.ValueOf(at), WinnerOf(info, nowMs)));
-                store.Put(version.Index, operation.Key, operation.Value, info);
+                committed.Put(store, operation.Key, operation.Value, info);
             }
             else if (before?.Revision.Timestamp != write.Timestamp && !IsOver((long)operation.ExpiryMs, nowMs))
             {

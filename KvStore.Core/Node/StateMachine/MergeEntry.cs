@@ -18,7 +18,7 @@ internal sealed class MergeEntry : EntryHandler
     public override bool TryApply(PartitionStore store, in CommittedEntry entry, EntryRecords? records, ref PartitionStateMachine.Outcome outcome)
     {
         if (((MergeRecords?)records ?? MergeRecords.FromMemory(store, entry.Version.Index, entry.Payload)) is not { } read) return false;
-        outcome = outcome with { Merge = MergeApplier.Apply(store, entry.Version, entry.Header, entry.Payload, entry.LogTime, read) };
+        outcome = outcome with { Merge = MergeApplier.Apply(store, entry, read) };
         if (outcome.Merge == MergeResult.Repeat) store.Skip(entry.Payload.Length);
         return true;
     }

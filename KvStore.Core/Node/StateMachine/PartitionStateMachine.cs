@@ -15,6 +15,15 @@ public static class PartitionStateMachine
         public MergeResult Merge { get; init; }
 
         public IdRefusal Refusal { get; init; }
+
+        /// <summary>Why the operation at <see cref="FailedAt"/> failed.</summary>
+        public OperationFailure Failure { get; init; }
+
+        /// <summary>The sums and previous values of a write. Null if it has none.</summary>
+        public ReturnedValues[]? Results { get; init; }
+
+        /// <summary>What the entry did to a lease. Null for the repeat of a write.</summary>
+        internal LeaseChange? Lease { get; init; }
     }
 
     /// <summary>
@@ -25,7 +34,8 @@ public static class PartitionStateMachine
     /// <param name="isAwaited">See <see cref="CommittedEntry.IsAwaited"/>.</param>
     /// <param name="around">See <see cref="CommittedEntry.LargeArray"/>.</param>
     internal static bool TryApply(
-        PartitionStore store, Term term, LogIndex index, ReadOnlySpan<byte> payload, bool isAwaited, EntryRecords? records, byte[]? around, out Outcome outcome)
+        PartitionStore store, Term term, LogIndex index, ReadOnlySpan<byte> payload, bool isAwaited, EntryRecords? records, byte[]? around, out Outcome outcome,
+        IChangeListener? changes = null)
     {
         var header = EntryHeader.Read(payload);
         var entry = new CommittedEntry
@@ -36,6 +46,7 @@ public static class PartitionStateMachine
             LogTime = Math.Max(store.Applied.LogTime, header.Ticks),
             IsAwaited = isAwaited,
             LargeArray = around,
+            Changes = changes,
         };
         outcome = new Outcome(true, false, Revision.None);
         if (!EntryKinds.Of(payload).TryApply(store, entry, records, ref outcome)) return false;

@@ -10,10 +10,11 @@ internal sealed class WriteEntry : EntryHandler
 {
     public override bool AllowsId => true;
 
-    /// <summary>A fast write has no id, because it may become a detached write, and a merge does not look up ids.</summary>
+    /// <summary>A fast write has no id, because it may become a detached write, and a merge looks up neither ids nor leases.</summary>
     public override bool IsWellFormed(ReadOnlySpan<byte> payload) =>
         EntryId.IsWellFormed(payload) && !(EntryHeader.MarksId(payload) && (payload[1] & EntryHeader.FastFlag) != 0)
-        && EntryOperations.AreWellFormed(payload, EntryOperations.StartOf(payload), isDetached: false);
+        && EntryOperations.AreWellFormed(payload, EntryOperations.StartOf(payload), isDetached: false)
+        && !((payload[1] & (EntryHeader.FastFlag | EntryHeader.SystemFlag)) != 0 && WritePlan.IsNeededBy(payload));
 
     public override string? UnknownOf(ReadOnlySpan<byte> payload) => EntryOperations.UnknownIn(EntryOperations.Of(payload));
 
@@ -42,15 +43,18 @@ internal sealed class WriteEntry : EntryHandler
         if (header.HasId && !IdempotencyTable.TryJudge(store, payload, nowMs, read, out isDecided, ref outcome)) return false;
         if (!isDecided && DependsOnRecords(payload, isAwaited) && !TryEvaluate(store, payload, nowMs, isAwaited, read, out outcome)) return false;
 
-        if (outcome.Applied && !isDecided)
-        {
-            if (entry.LargeArray is { } array) store.Lend(array);
-            outcome = outcome with { Current = Write(store, entry.Version, header, payload) };
-        }
-        else store.Skip(payload.Length);
+        if (!outcome.Applied || isDecided) store.Skip(payload.Length);
+        else if (!WritePlan.IsNeededBy(payload)) outcome = outcome with { Current = Write(store, entry) };
+        else if ((read?.Plan ?? WritePlan.Make(store, payload, mayWait: false)) is { } plan) outcome = plan.Apply(store, entry, outcome.Existed);
+        else return false;
 
         if (header.HasId && !isDecided) IdempotencyTable.Add(store, entry.Revision, payload, outcome);
         return true;
+    }
+
+    public override void FollowUp(IApplyListener replica, LogIndex index, ReadOnlySpan<byte> payload, in PartitionStateMachine.Outcome outcome)
+    {
+        if (outcome.Lease is { } change) replica.OnLease(change);
     }
 
     /// <summary>Whether an entry of any kind is a fast write that this release can apply.</summary>
@@ -65,15 +69,26 @@ internal sealed class WriteEntry : EntryHandler
     /// existed. A write with an idempotency id counts as awaited, because a client may ask for its outcome later.
     /// </summary>
     public static bool DependsOnRecord(in WriteOperationView operation, bool isAwaited) =>
-        operation.ConditionKind != ConditionKind.None || (isAwaited && operation.Kind == WriteKind.Delete);
+        (operation.ConditionKind != ConditionKind.None && !operation.IsOnLease) || (isAwaited && operation.Kind == WriteKind.Delete);
 
-    /// <summary>Whether a write has no put.</summary>
-    public static bool OnlyDeletes(ReadOnlySpan<byte> payload)
+    /// <summary>Whether a write has an operation that may add a record or a lease.</summary>
+    public static bool TakesSpace(ReadOnlySpan<byte> payload)
     {
         foreach (var operation in EntryOperations.Of(payload))
-            if (operation.Kind == WriteKind.Put) return false;
-        return true;
+            if (operation.Kind is WriteKind.Put or WriteKind.Add or WriteKind.Grant) return true;
+        return false;
     }
+
+    /// <summary>Whether an operation's condition holds for the record, or the lease, that it names.</summary>
+    public static bool Holds(in WriteOperationView operation, bool found, Revision revision) => operation.ConditionKind switch
+    {
+        ConditionKind.None => true,
+        ConditionKind.IfAbsent => !found,
+        ConditionKind.IfPresent => found,
+        ConditionKind.IfVersion => found && revision.Version == operation.Condition.Revision.FromWire().Version,
+        ConditionKind.IfRevision => found && revision == operation.Condition.Revision.FromWire(),
+        _ => false,
+    };
 
     /// <summary>Makes a fast write visible to local reads before it is committed. Fast writes never have conditions.</summary>
     public static void ShowInOverlay(PartitionStore store, Term term, LogIndex index, ReadOnlySpan<byte> payload)
@@ -106,18 +121,19 @@ internal sealed class WriteEntry : EntryHandler
 
     private static ReadView ViewFor(ReadOnlySpan<byte> payload, PartitionStore store) => EntryHeader.Read(payload).IsSystem ? store.PinSystem() : store.Pin();
 
-    private static Revision Write(PartitionStore store, Primitives.Version version, in EntryHeader header, ReadOnlySpan<byte> payload)
+    private static Revision Write(PartitionStore store, in CommittedEntry entry)
     {
-        foreach (var operation in EntryOperations.Of(payload))
+        var (version, header) = (entry.Version, entry.Header);
+        if (entry.LargeArray is { } array) store.Lend(array);
+        foreach (var operation in EntryOperations.Of(entry.Payload))
         {
             var info = InfoOf(operation, version, header.Timestamp, header.Fast);
             if (header.IsSystem) store.PutSystem(version.Index, operation.Key, operation.Value, info);
-            else if (operation.Kind == WriteKind.Put) store.Put(version.Index, operation.Key, operation.Value, info);
-            else if (operation.Kind == WriteKind.Delete) store.Delete(version.Index, operation.Key, info);
+            else if (operation.Kind != WriteKind.Check) entry.Put(store, operation.Key, operation.Value, info);
             else store.Skip(operation.Encoded.Length);
         }
 
-        return new Revision(version, header.Timestamp);
+        return entry.Revision;
     }
 
     /// <summary>Evaluates the conditions in order, up to the first that fails. Returns false if a record is not in memory.</summary>
@@ -152,15 +168,6 @@ internal sealed class WriteEntry : EntryHandler
         outcome = new PartitionStateMachine.Outcome(true, existed, Revision.None);
         return true;
     }
-
-    private static bool Holds(in WriteOperationView operation, bool found, Revision revision) => operation.ConditionKind switch
-    {
-        ConditionKind.None => true,
-        ConditionKind.IfAbsent => !found,
-        ConditionKind.IfVersion => found && revision.Version == operation.Condition.Revision.FromWire().Version,
-        ConditionKind.IfRevision => found && revision == operation.Condition.Revision.FromWire(),
-        _ => false,
-    };
 
     private static RecordInfo InfoOf(in WriteOperationView operation, Primitives.Version version, HybridTimestamp timestamp, bool isFast) =>
         new(new Revision(version, timestamp), (long)operation.ExpiryMs, operation.Kind == WriteKind.Delete) { IsFast = isFast };

@@ -3,7 +3,7 @@ using KvStore.Core.Storage;
 
 namespace KvStore.Core.Node.StateMachine;
 
-/// <summary>The records that a <see cref="WriteEntry"/> depends on: those of its conditions and deletes, and that of its idempotency id.</summary>
+/// <summary>The records that a <see cref="WriteEntry"/> depends on: those of its conditions, deletes, idempotency id and plan.</summary>
 internal sealed class WriteRecords : EntryRecords
 {
     private readonly byte[]?[] _keys;
@@ -11,6 +11,7 @@ internal sealed class WriteRecords : EntryRecords
     private readonly bool _includeOverlay;
     private readonly bool _isSystem;
     private readonly byte[]? _id;
+    private readonly byte[]? _planned;
 
     /// <param name="isAwaited">See <see cref="WriteEntry.DependsOnRecord"/>.</param>
     /// <param name="includeOverlay">Whether acknowledged fast writes count before they are applied.</param>
@@ -21,6 +22,7 @@ internal sealed class WriteRecords : EntryRecords
         var header = EntryHeader.Read(payload);
         _isSystem = header.IsSystem;
         if (header.HasId) _id = IdempotencyTable.KeyOf(EntryId.Read(payload).Id, stackalloc byte[IdempotencyTable.MaxKeyBytes]).ToArray();
+        if (WritePlan.IsNeededBy(payload)) _planned = payload.ToArray();
         var keys = new List<byte[]?>();
         foreach (var operation in EntryOperations.Of(payload))
             keys.Add(WriteEntry.DependsOnRecord(operation, isAwaited || header.HasId) ? operation.Key.ToArray() : null);
@@ -30,6 +32,9 @@ internal sealed class WriteRecords : EntryRecords
 
     /// <summary>The outcome of the first request with the entry's idempotency id. It is null if this request is the first.</summary>
     public FirstVerdict? First { get; private set; }
+
+    /// <summary>The plan of the write, if it needs one.</summary>
+    public WritePlan? Plan { get; private set; }
 
     /// <summary>Finds the record with the key of an operation, which may be a tombstone.</summary>
     /// <param name="operation">The position of the operation in the entry, from 0.</param>
@@ -43,6 +48,7 @@ internal sealed class WriteRecords : EntryRecords
     protected override void ReadTables(PartitionStore store)
     {
         if (_id is not null && IdempotencyTable.TryFind(store, _id, mayWait: true, out var first)) First = first;
+        if (_planned is not null) Plan = WritePlan.Make(store, _planned, mayWait: true);
         using var view = _isSystem ? store.PinSystem() : store.Pin();
         for (var i = 0; i < _keys.Length; i++)
             if (_keys[i] is { } key) _found[i] = view.TryGet(key, _includeOverlay, out var info) ? info : null;

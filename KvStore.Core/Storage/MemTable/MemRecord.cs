@@ -14,14 +14,15 @@ internal unsafe struct MemRecord
     /// <summary>Detached writes have no place in the log. Here they have one behind all others, in the order in which they came.</summary>
     public const ulong FirstDetached = 1UL << 62;
 
-    // What only some records have: the record before, what a merge has replaced, the expiry, the address of a value that stands elsewhere.
+    // What only some records have: the record before, what a merge has replaced, the expiry, the address of a value that stands elsewhere, the lease.
     private const byte OlderFlag = 1;
     private const byte BaseFlag = 2;
     private const byte ExpiryFlag = 4;
     private const byte AddressFlag = 8;
+    private const byte LeaseFlag = 16;
 
-    private const byte TombstoneFlag = 16;
-    private const byte FastFlag = 32;
+    private const byte TombstoneFlag = 32;
+    private const byte FastFlag = 64;
 
     /// <summary>The log entry that wrote it.</summary>
     public ulong Index;
@@ -47,7 +48,7 @@ internal unsafe struct MemRecord
                 new Primitives.Version(new Term(record->_term), new LogIndex(record->Index < FirstDetached ? record->Index : 0)),
                 new HybridTimestamp(record->_ticks, new NodeId(record->_node))),
             (long)Get(record, ExpiryFlag), (record->_flags & TombstoneFlag) != 0)
-        { IsFast = (record->_flags & FastFlag) != 0 };
+        { IsFast = (record->_flags & FastFlag) != 0, Lease = Get(record, LeaseFlag) };
         return (record->_flags & BaseFlag) == 0 ? info : info.MergedOver(new LogIndex(Get(record, BaseFlag)));
     }
 
@@ -69,7 +70,8 @@ internal unsafe struct MemRecord
             _valueLength = value.Length,
             _node = info.Revision.Timestamp.Node.Value,
             _flags = (byte)((older == null ? 0 : OlderFlag) | (info.IsMerged ? BaseFlag : 0) | (info.ExpiresAtMs == 0 ? 0 : ExpiryFlag)
-                | (lent == null ? 0 : AddressFlag) | (info.IsTombstone ? TombstoneFlag : 0) | (info.IsFast ? FastFlag : 0)),
+                | (lent == null ? 0 : AddressFlag) | (info.Lease == 0 ? 0 : LeaseFlag) | (info.IsTombstone ? TombstoneFlag : 0)
+                | (info.IsFast ? FastFlag : 0)),
         };
         var size = (int)(Place(&header, TombstoneFlag) - (byte*)&header);
         var record = (MemRecord*)(arena.Allocate(before + size + (lent == null ? value.Length : 0)) + before);
@@ -78,6 +80,7 @@ internal unsafe struct MemRecord
         Set(record, BaseFlag, info.Base.Value);
         Set(record, ExpiryFlag, (ulong)info.ExpiresAtMs);
         Set(record, AddressFlag, (ulong)lent);
+        Set(record, LeaseFlag, info.Lease);
         if (lent == null) value.CopyTo(new Span<byte>(Place(record, TombstoneFlag), value.Length));
         return record;
     }

@@ -36,6 +36,7 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
     private readonly ClientMemory.Account _memory;
     private readonly ClientMemory.Buffered _unread;
     private readonly ClientMemory.Buffered _arriving;
+    private PollSink? _polls;
     private ulong _topologyVersion;
     private int _pending;
     private int _expectedReplyBytes = FirstExpectedReplyBytes;
@@ -88,17 +89,22 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
 
     public void Reply(ulong requestId, in Answer answer)
     {
-        var body = answer.Body;
-        _host.CountFrameSent();
-
         // The estimate is the largest of the latest replies. An error does not say how large the reply would have been. Two threads may lose an update.
         var expected = Volatile.Read(ref _expectedReplyBytes);
-        if (answer.Type != FrameType.Error) Volatile.Write(ref _expectedReplyBytes, Math.Max(body.Length, expected - (expected / 8)));
+        if (answer.Type != FrameType.Error) Volatile.Write(ref _expectedReplyBytes, Math.Max(answer.Body.Length, expected - (expected / 8)));
+        Send(requestId, answer);
+        Interlocked.Decrement(ref _pending);
+    }
+
+    private void Send(ulong requestId, in Answer answer)
+    {
+        var body = answer.Body;
+        _host.CountFrameSent();
 
         // The reply to a write is sent in any case: it is small, and must not become a refusal.
         var fits = _unread.TrySet(_connection.PendingBytes + body.Length);
         if (!fits) _isBehind = true;
-        if (!fits && answer.Type is FrameType.GetReply or FrameType.ScanReply or FrameType.ExportReply or FrameType.ConflictsReply)
+        if (!fits && answer.Type.IsReadReply())
         {
             RefuseAsOverloaded(
                 requestId,
@@ -108,8 +114,6 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
         {
             _channel.SendError(requestId, KvError.TooLarge, "the answer is larger than a frame may be: ask for less at a time");
         }
-
-        Interlocked.Decrement(ref _pending);
     }
 
     public bool TryKeep(int bytes) => _memory.TryKeep(bytes);
@@ -247,9 +251,11 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
             return false;
         }
 
+        var isPoll = frame.Type == FrameType.Changes;
+        if (isPoll) Interlocked.Decrement(ref _pending);
         var context = new RequestContext
         {
-            Sink = this,
+            Sink = isPoll ? _polls ??= new PollSink(this) : this,
             Id = frame.RequestId,
             DeadlineNs = _clock.BootTimeNs + (remainingMs * 1_000_000),
             Principal = principal,
@@ -258,5 +264,22 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
         };
         _channel.Submit(_host, new RequestFrame { Type = frame.Type, Body = body.Span, Context = context });
         return true;
+    }
+
+    /// <summary>
+    /// Answers the polls of watches. They do not count as pending, because they may wait long, and would stop the connection and delay a drain. The node limits
+    /// their number. A connection that ends drops them.
+    /// </summary>
+    private sealed class PollSink(ClientSession session) : IReplySink
+    {
+        public bool IsOpen => session.IsOpen;
+
+        public int CapacityBytes => session.CapacityBytes;
+
+        public void Reply(ulong requestId, in Answer answer) => session.Send(requestId, answer);
+
+        public bool TryKeep(int bytes) => session.TryKeep(bytes);
+
+        public void Forget(int bytes) => session.Forget(bytes);
     }
 }

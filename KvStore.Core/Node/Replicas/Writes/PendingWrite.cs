@@ -1,5 +1,7 @@
 using System.Buffers;
+using System.Buffers.Binary;
 using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage.Wal;
 using KvStore.Protocol.Messages;
@@ -12,7 +14,7 @@ public enum WriteVerdict : byte
     /// <summary>The write took effect, at the requested level.</summary>
     Applied,
 
-    /// <summary>The write was committed, but its condition was not true. It never has an effect.</summary>
+    /// <summary>The write was committed, but an operation failed (<see cref="WriteEnd.Failure"/>). It never has an effect.</summary>
     ConditionFailed,
 
     /// <summary>Refused before it had an index: this node is not the leader.</summary>
@@ -26,6 +28,9 @@ public enum WriteVerdict : byte
 
     /// <summary>Refused without a leader: it has a time to live, and this node has not compared its clock with others since it started.</summary>
     TimeUnknown,
+
+    /// <summary>Refused before it had an index: it grants a lease, and the partition has as many as it may.</summary>
+    TooManyLeases,
 
     /// <summary>Refused before it had an index: no space.</summary>
     DiskFull,
@@ -67,6 +72,12 @@ public enum WriteVerdict : byte
 /// <param name="FailedAt">The operation whose condition was not true.</param>
 public readonly record struct WriteEnd(WriteVerdict Verdict, Revision Revision, bool Existed, NodeList AckedBy, NodeId Leader, int FailedAt = 0)
 {
+    /// <inheritdoc cref="PartitionStateMachine.Outcome.Failure"/>
+    public OperationFailure Failure { get; init; }
+
+    /// <inheritdoc cref="PartitionStateMachine.Outcome.Results"/>
+    public ReturnedValues[]? Results { get; init; }
+
     public static WriteEnd Refused(WriteVerdict verdict, NodeId leader = default) => new(verdict, Revision.None, false, default, leader);
 }
 
@@ -109,6 +120,9 @@ public sealed class PendingWrite
     /// <summary>Whether it writes system records.</summary>
     public bool IsSystem { get; init; }
 
+    /// <summary>Whether it renews a lease, and otherwise only checks conditions. Flush and compaction do not delay such a write.</summary>
+    public bool IsRenewal { get; init; }
+
     /// <summary>Whether this node takes the write by itself, because it cannot reach a leader. Only a fast write can be detached.</summary>
     public bool IsDetached { get; init; }
 
@@ -145,6 +159,25 @@ public sealed class PendingWrite
 
     /// <summary>The array around a large payload; null if it is rented.</summary>
     internal byte[]? OwnArray => _isRented ? null : _array;
+
+    /// <summary>Creates a strong write of one operation, which this node makes itself.</summary>
+    internal static PendingWrite Of(in WriteOperation operation, PartitionId partition, bool isSystem, long deadlineNs, IWriteCompletion completion)
+    {
+        var request = new ByteBuffer();
+        WriteRequest.Encode(request, WriteMode.Strong, [operation]);
+        var encoded = WriteRequestView.Decode(request.Written).Operations;
+        var write = new PendingWrite(EntryOperations.Start + encoded.Length)
+        {
+            Partition = partition,
+            Fast = false,
+            IsSystem = isSystem,
+            DeadlineNs = deadlineNs,
+            Completion = completion,
+        };
+        BinaryPrimitives.WriteUInt16LittleEndian(write.Payload[EntryHeader.Size..], 1);
+        encoded.CopyTo(write.Payload[EntryOperations.Start..]);
+        return write;
+    }
 
     /// <summary>Returns a rented array. The owner calls this once, after the last use.</summary>
     public void Release()

@@ -97,8 +97,11 @@ internal sealed class ReplicaWrites(NodeContext context)
             else
             {
                 write.Operation.ConfirmedNs = confirmedNs;
-                Finish(write, new WriteEnd(
-                    VerdictOf(outcome), outcome.Current, outcome.Existed, holders, default, outcome.FailedAt));
+                Finish(write, new WriteEnd(VerdictOf(outcome), outcome.Current, outcome.Existed, holders, default, outcome.FailedAt)
+                {
+                    Failure = outcome.Failure,
+                    Results = outcome.Results,
+                });
             }
         }
 

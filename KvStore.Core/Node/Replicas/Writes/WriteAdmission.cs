@@ -24,6 +24,11 @@ internal sealed class WriteAdmission(
         && Context.Storage().Pressure is not (WritePressure.DiskFull or WritePressure.Stall)
         && Volatile.Read(ref Context.UncommittedBytes) <= Context.Options.MaxNodeUncommittedBytes;
 
+    /// <summary>Whether the leader can commit the renewal of a lease now.</summary>
+    public bool TakesRenewals => raft.Role == RaftRole.Leader && raft.Log.TermAt(raft.Applied) == raft.Term && Context.Clock.IsKnown
+        && !applies.IsHalted && !applies.IsFull && !followers.IsUndecided && !followers.IsAlone
+        && (Context.Storage().Pressure != WritePressure.DiskFull || (Context.Storage().TakesDeletions && shard.Log.HasCapacityFor(0)));
+
     /// <summary>Returns why a write is refused, or null if it is admitted.</summary>
     public WriteVerdict? RefusalOf(PendingWrite write)
     {
@@ -35,6 +40,7 @@ internal sealed class WriteAdmission(
         if (applies.IsFull || write.Records is { MustReadAgain: true }) return WriteVerdict.Overloaded;
         var pressure = Context.Storage().Pressure;
         if (pressure == WritePressure.DiskFull && !MakesSpace(write)) return WriteVerdict.DiskFull;
+        if (write.IsRenewal) return null;
         if (pressure == WritePressure.Stall || Volatile.Read(ref Context.UncommittedBytes) > Context.Options.MaxNodeUncommittedBytes)
             return WriteVerdict.Overloaded;
         return null;
@@ -66,9 +72,9 @@ internal sealed class WriteAdmission(
     }
 
     /// <summary>
-    /// On a full disk, deletions are still accepted, as long as tables and WAL have some reserve. So is a new topology, because adding a node may be the only
-    /// remedy.
+    /// On a full disk, deletions and renewals are still accepted, as long as tables and WAL have some reserve. So is a new topology, because adding a node
+    /// may be the only remedy.
     /// </summary>
     private bool MakesSpace(PendingWrite write) =>
-        (write.IsSystem || WriteEntry.OnlyDeletes(write.Payload)) && Context.Storage().TakesDeletions && shard.Log.HasCapacityFor(write.EntryLength);
+        (write.IsSystem || !WriteEntry.TakesSpace(write.Payload)) && Context.Storage().TakesDeletions && shard.Log.HasCapacityFor(write.EntryLength);
 }

@@ -152,7 +152,9 @@ internal sealed class Exports(NodeContext context, ulong starts, ReplicaMap repl
             if (bytes > 0 && bytes + size > PartBytes) break;
             bytes += size;
             var info = records.Info;
-            if (info.IsDead(nowMs)) continue;
+
+            // A restored record would outlive its lease.
+            if (info.IsDead(nowMs) || info.Lease != 0) continue;
             new SnapshotRecord
             {
                 Key = records.Key,

@@ -171,6 +171,7 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
             Found = live,
             Revision = found ? info.Revision.ToWire() : WireRevision.None,
             ExpiresAtMs = live && info.ExpiresAtMs != 0 ? (ulong)info.ExpiresAtMs : null,
+            Lease = live ? info.Lease : 0,
             Achieved = consistency,
             ServedBy = context.Self.Value,
             Partition = partition.Value,

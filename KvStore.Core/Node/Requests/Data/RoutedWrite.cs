@@ -62,10 +62,20 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
 
     protected override void OnConditionFailed(in WriteEnd end)
     {
-        var message = end.Revision.IsNone ? "there is no record" : $"the record's revision is {end.Revision}";
-        End(Failure.Refusal(KvError.ConditionFailed, message, isWrite: true,
-            Partition) with
-        { CurrentRevision = end.Revision.ToWire(), Operation = (ushort)end.FailedAt });
+        var (code, message) = end.Failure switch
+        {
+            OperationFailure.LeaseGone => (KvError.LeaseGone, "the lease has expired or was revoked, or it lies in another partition or has another name"),
+            OperationFailure.LeaseExists => (KvError.ConditionFailed, "a lease with this id exists"),
+            OperationFailure.LeaseFull => (KvError.TooLarge,
+                $"a lease has at most {Limits.LeaseKeys} keys, of {Limits.LeaseKeyBytes} bytes together: grant another lease"),
+            OperationFailure.NotANumber => (KvError.NotANumber, "the value is not a decimal 64-bit integer"),
+            OperationFailure.Overflow => (KvError.NotANumber, "the sum would overflow a 64-bit integer"),
+            OperationFailure.PreviousTooLarge => (KvError.TooLarge,
+                $"the previous values are larger than {Limits.PreviousBytes} bytes: read them first, and write on the condition of their revisions"),
+            _ => (KvError.ConditionFailed, end.Revision.IsNone ? "there is no record" : $"the record's revision is {end.Revision}"),
+        };
+        var current = end.Failure == OperationFailure.Condition ? end.Revision.ToWire() : (WireRevision?)null;
+        End(Failure.Refusal(code, message, isWrite: true, Partition) with { CurrentRevision = current, Operation = (ushort)end.FailedAt });
     }
 
     /// <summary>The request's operations are the entry's, byte by byte; the leader fills in the header.</summary>
@@ -79,6 +89,7 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
             Partition = Partition,
             Fast = _mode == WriteMode.Fast,
             IsDetached = _isDetached,
+            IsRenewal = IsRenewal(view),
             DeadlineNs = DeadlineNs,
             Completion = this,
         };
@@ -106,8 +117,31 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
             Existed = end.Existed,
         };
         var buffer = SpareBuffers.Rent();
-        WriteReply.Encode(buffer, result, _operations);
+        if (end.Results is { } results) WriteReply.Encode(buffer, _mode, Spread(result, results));
+        else WriteReply.Encode(buffer, result, _operations);
         End(new Answer(FrameType.WriteReply, buffer.Written), KvError.None, Outcome.Applied);
         SpareBuffers.Return(buffer);
+    }
+
+    private static bool IsRenewal(in WriteRequestView view)
+    {
+        if (view.First.Kind != WriteKind.Renew) return false;
+        foreach (var operation in view)
+            if (operation.Kind is not (WriteKind.Renew or WriteKind.Check)) return false;
+        return true;
+    }
+
+    /// <summary>Gives each operation its own sum and previous value. A query for the outcome has one operation, and gets those of the first.</summary>
+    private WriteResult[] Spread(in WriteResult shared, ReturnedValues[] own)
+    {
+        var results = new WriteResult[_operations];
+        Array.Fill(results, shared);
+        foreach (var (position, sum, previous) in own)
+        {
+            if (position >= results.Length) break;
+            results[position] = previous is null ? shared with { Sum = sum } : shared with { Sum = sum, Previous = previous };
+        }
+
+        return results;
     }
 }

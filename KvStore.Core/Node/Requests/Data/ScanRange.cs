@@ -17,7 +17,7 @@ internal readonly record struct ScanRange(byte[] Start, byte[] End)
     private static ReadOnlySpan<byte> Later(ReadOnlySpan<byte> a, ReadOnlySpan<byte> b) => a.SequenceCompareTo(b) >= 0 ? a : b;
 
     /// <summary>The smallest key that is greater than every key with the prefix; empty when there is none.</summary>
-    private static byte[] SuccessorOf(ReadOnlySpan<byte> prefix)
+    public static byte[] SuccessorOf(ReadOnlySpan<byte> prefix)
     {
         var length = prefix.Length;
         while (length > 0 && prefix[length - 1] == 0xff) length--;

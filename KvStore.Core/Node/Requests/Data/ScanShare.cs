@@ -142,7 +142,7 @@ internal sealed class ScanShare : IBarrierCompletion
                 if (bytes + valueBytes > _scan.LimitBytes) return new PageEnd(More: true, merge.Key.ToArray(), IsTooLarge: records == 0);
                 if (records == _scan.LimitRecords) return new PageEnd(More: true, merge.Key.ToArray());
                 ScanReply.AppendRecord(ref writer, merge.Key, _scan.KeysOnly ? default : merge.Value, info.Revision.ToWire(),
-                    info.ExpiresAtMs == 0 ? null : (ulong)info.ExpiresAtMs);
+                    info.ExpiresAtMs == 0 ? null : (ulong)info.ExpiresAtMs, info.Lease);
                 bytes += merge.Key.Length + valueBytes;
                 records++;
             }

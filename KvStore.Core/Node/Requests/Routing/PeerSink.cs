@@ -26,7 +26,7 @@ internal sealed class PeerSink(NodeContext node, NodeId peer, ClientAddress clie
 
         // The answer to a write must not become a refusal, because the write may have an effect. Only a broken connection can stop it.
         var refusal = KvError.None;
-        if (answer.Type is FrameType.GetReply or FrameType.ScanReply or FrameType.ExportReply or FrameType.ConflictsReply)
+        if (answer.Type.IsReadReply())
             refusal = node.Fragments.Send(peer, PeerFrame.ForwardReply, requestId, buffer, client);
         else
             node.Fragments.TrySend(peer, PeerFrame.ForwardReply, requestId, buffer);

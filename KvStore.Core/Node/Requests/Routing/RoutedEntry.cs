@@ -1,6 +1,4 @@
-using System.Buffers.Binary;
 using KvStore.Core.Node.Replicas.Writes;
-using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
@@ -30,23 +28,8 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
     }
 
     /// <summary>Creates a strong write of a system record, which completes this request.</summary>
-    protected PendingWrite SystemWrite(WriteKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in WriteCondition condition)
-    {
-        var operation = new ByteBuffer();
-        WriteRequest.Encode(operation, WriteMode.Strong, kind, key, value, condition: condition);
-        var encoded = WriteRequestView.Decode(operation.Written).Operations;
-        var write = new PendingWrite(EntryOperations.Start + encoded.Length)
-        {
-            Partition = Partition,
-            Fast = false,
-            IsSystem = true,
-            DeadlineNs = DeadlineNs,
-            Completion = this,
-        };
-        BinaryPrimitives.WriteUInt16LittleEndian(write.Payload[EntryHeader.Size..], 1);
-        encoded.CopyTo(write.Payload[EntryOperations.Start..]);
-        return write;
-    }
+    protected PendingWrite SystemWrite(WriteKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in WriteCondition condition) =>
+        PendingWrite.Of(new WriteOperation(kind, key.ToArray(), value.ToArray(), Condition: condition), Partition, isSystem: true, DeadlineNs, this);
 
     protected abstract void OnApplied(in WriteEnd end);
 
@@ -85,6 +68,11 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
             case WriteVerdict.Overloaded:
                 EndWithError(KvError.Overloaded,
                     write.IsDetached ? $"too many fast writes on {NodeName} wait to be applied or merged" : "too many writes are queued");
+                break;
+            case WriteVerdict.TooManyLeases:
+                End(Failure.Refusal(KvError.TooLarge, $"partition {Partition.Value} has {Limits.LeasesPerPartition} leases, which is its limit",
+                    isWrite: true, Partition) with
+                { Advice = "attach several keys to one lease, or give the leases different hash tags" });
                 break;
             case WriteVerdict.NoMajority:
                 EndWithError(KvError.NoQuorum, "fewer than two of the partition's replicas can store writes");

@@ -1,0 +1,220 @@
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Core.Node.Replicas.Feeds;
+
+/// <summary>A poll that waits at a feed.</summary>
+internal interface IHeldPoll
+{
+    ChangesRequest Request { get; }
+
+    /// <summary>When it is answered without news (ns since boot).</summary>
+    long DueNs { get; set; }
+
+    /// <summary>When it arrived (ns since boot).</summary>
+    long StartedNs { get; }
+
+    /// <summary>Whether its client is still connected.</summary>
+    bool IsOpen { get; }
+
+    /// <summary>Answers it with what there is. It never blocks, and never throws.</summary>
+    void Answer();
+}
+
+/// <summary>
+/// The recent changes of one watched prefix or key on this node, and the polls that wait for more. All its watchers share it, and it keeps nothing for a
+/// watcher between two polls. So a slow watcher costs only itself. Any thread.
+/// </summary>
+/// <param name="host">The client host that is charged for the feed's memory.</param>
+internal sealed class Feed(FeedTable table, ReadOnlyMemory<byte> prefix, bool isKey, ulong host)
+{
+    private const long CheckEveryNs = 1_000_000_000;
+
+    /// <summary>A change is kept for one to two of these intervals.</summary>
+    private const long AgeEveryNs = 30_000_000_000;
+
+    private readonly Lock _gate = new();
+    private readonly Dictionary<ushort, FeedLog> _logs = [];
+    private readonly Dictionary<ulong, IHeldPoll> _held = [];
+    private long _nextCheckNs;
+    private long _ageAtNs;
+    private bool _isClosed;
+
+    public ReadOnlyMemory<byte> Prefix => prefix;
+
+    public bool IsKey => isKey;
+
+    public ulong Host => host;
+
+    /// <summary>When its last poll arrived (ns since boot). The table's lock guards this.</summary>
+    public long UsedNs { get; set; }
+
+    /// <summary>When <see cref="Check"/> has work to do (ns since boot).</summary>
+    public long NextCheckNs => Volatile.Read(ref _nextCheckNs);
+
+    /// <summary>Returns the log that has all changes after a position, or null.</summary>
+    public FeedLog? LogAfter(in FeedPosition position)
+    {
+        lock (_gate) return _logs.TryGetValue(position.Partition, out var log) && log.Continues(position) ? log : null;
+    }
+
+    /// <summary>Keeps a poll until there is news. Returns false if there is news now. The watcher's earlier poll is answered.</summary>
+    public bool TryHold(IHeldPoll poll)
+    {
+        IHeldPoll? earlier;
+        var (watcher, positions) = (poll.Request.Watcher, poll.Request.Positions);
+        lock (_gate)
+        {
+            foreach (var position in positions)
+            {
+                if (position.IsListing || !_logs.TryGetValue(position.Partition, out var log) || !log.Continues(position) || log.Published > position.Index)
+                    return false;
+            }
+
+            _held.Remove(watcher, out earlier);
+            if (positions.Length > 0) _held.Add(watcher, poll);
+            _nextCheckNs = Math.Min(_nextCheckNs, poll.DueNs);
+        }
+
+        earlier?.Answer();
+        return positions.Length > 0;
+    }
+
+    /// <summary>
+    /// Copies the changes after a position. Returns the index up to which the copy is complete, or null if the log no longer continues there.
+    /// </summary>
+    /// <param name="through">The index of a pinned view. Null means everything that is published.</param>
+    /// <param name="isBehind">Whether more changes wait.</param>
+    public ulong? Copy(FeedLog log, in FeedPosition position, ulong? through, ReplyBudget reply, List<KeyChange> copy, out bool isBehind)
+    {
+        lock (_gate)
+        {
+            isBehind = false;
+            if (!log.Continues(position)) return null;
+            var reached = log.CopyTo(reply, copy, position.Index, through ?? log.Published);
+            isBehind = reached < (through ?? log.Published);
+            return reached;
+        }
+    }
+
+    /// <summary>Returns the log of a partition, which begins now if there is none. Returns null if there is no memory. Called between two entries.</summary>
+    public FeedLog? Attach(Shard shard, PartitionId partition, LogIndex applied)
+    {
+        lock (_gate)
+        {
+            if (_logs.TryGetValue(partition.Value, out var log)) return log;
+            if (_isClosed || !table.TryTakeLog(host)) return null;
+            return _logs[partition.Value] = new FeedLog(this, shard, partition.Value, table.NextId(), applied.Value);
+        }
+    }
+
+    /// <summary>Adds a change of the entry that is being applied. Returns whether it is the first since <see cref="Publish"/>.</summary>
+    public bool Add(FeedLog log, in KeyChange change)
+    {
+        lock (_gate)
+        {
+            if (log.IsClosed) return false;
+            var (before, isFirst) = (log.Bytes, !log.HasUnpublished);
+            log.Add(change);
+            table.Count(log.Bytes - before);
+            return isFirst;
+        }
+    }
+
+    /// <summary>Shows the added changes, and takes the polls that must be answered.</summary>
+    public void Publish(FeedLog log, List<IHeldPoll> woken)
+    {
+        lock (_gate)
+        {
+            log.Publish();
+            IHeldPoll? first = null;
+            foreach (var poll in _held.Values)
+            {
+                if (!poll.Request.IsQueued) Take(poll, woken);
+                else
+                {
+                    // Only one waiter can get the lock. The others hear of it at the next check, which also covers a first one that has died.
+                    poll.DueNs = _nextCheckNs = 0;
+                    if (first is null || poll.StartedNs < first.StartedNs) first = poll;
+                }
+            }
+
+            if (first is not null && log.EndsWithDeletion) Take(first, woken);
+        }
+    }
+
+    /// <summary>Ends a log, because its replica may miss changes from now on. Takes all polls.</summary>
+    public void Detach(FeedLog log, List<IHeldPoll> woken)
+    {
+        lock (_gate)
+        {
+            if (log.IsClosed) return;
+            log.IsClosed = true;
+            _logs.Remove(log.Partition);
+            Trim(log, 0);
+            table.ReturnLog(host);
+            woken.AddRange(_held.Values);
+            _held.Clear();
+        }
+    }
+
+    /// <summary>Ends the feed. Returns its logs, which their replicas must forget.</summary>
+    public FeedLog[] Close(List<IHeldPoll> woken)
+    {
+        lock (_gate)
+        {
+            _isClosed = true;
+            FeedLog[] logs = [.. _logs.Values];
+            foreach (var log in logs) Detach(log, woken);
+            return logs;
+        }
+    }
+
+    /// <summary>Takes the polls whose wait is over, or whose client has left, and drops old changes.</summary>
+    public void Check(long nowNs, List<IHeldPoll> woken)
+    {
+        lock (_gate)
+        {
+            _nextCheckNs = nowNs + CheckEveryNs;
+            foreach (var poll in _held.Values)
+            {
+                if (poll.DueNs <= nowNs || !poll.IsOpen) Take(poll, woken);
+                else _nextCheckNs = Math.Min(_nextCheckNs, poll.DueNs);
+            }
+
+            if (nowNs < _ageAtNs) return;
+            _ageAtNs = nowNs + AgeEveryNs;
+            foreach (var log in _logs.Values)
+            {
+                var before = log.Bytes;
+                log.Age();
+                table.Count(log.Bytes - before);
+            }
+        }
+    }
+
+    public void AddSizesTo(List<long> sizes)
+    {
+        lock (_gate) sizes.AddRange(_logs.Values.Select(log => log.Bytes).Where(bytes => bytes > 0));
+    }
+
+    /// <summary>Trims each log to a size.</summary>
+    public void TrimTo(long bytes)
+    {
+        lock (_gate)
+            foreach (var log in _logs.Values) Trim(log, bytes);
+    }
+
+    private void Trim(FeedLog log, long bytes)
+    {
+        var before = log.Bytes;
+        log.TrimTo(bytes);
+        table.Count(log.Bytes - before);
+    }
+
+    private void Take(IHeldPoll poll, List<IHeldPoll> woken)
+    {
+        _held.Remove(poll.Request.Watcher);
+        woken.Add(poll);
+    }
+}

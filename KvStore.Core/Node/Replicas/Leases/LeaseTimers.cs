@@ -1,0 +1,172 @@
+using KvStore.Core.Io;
+using KvStore.Core.Node.Replicas.Writes;
+using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Primitives;
+using KvStore.Core.Raft;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Replicas.Leases;
+
+/// <summary>Times the leases of one replica, and revokes those that have expired while it leads. Only the shard uses this.</summary>
+/// <remarks>
+/// Every replica notes on its own boot clock when it applies a version of a lease, so an election does not prolong a lease. That time is after the holder sent
+/// the renewal, whatever the wall clocks say. A leader times a version that it has not seen applied from when it finds it in the store. The revocation names
+/// the version, so it fails if a renewal enters the log first.
+/// </remarks>
+internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission admission)
+{
+    private const long SecondNs = 1_000_000_000;
+
+    /// <summary>The shard visits each replica once a second. A longer time means that the process was paused.</summary>
+    private const long LongestTickNs = 5 * SecondNs / 2;
+
+    /// <summary>Many leases may expire together, and clients must get their turn in between.</summary>
+    private const int RevocationsPerTick = 256;
+
+    private readonly Dictionary<ulong, Timer> _timers = [];
+
+    /// <summary>The leases that were revoked while the store is being scanned. Null if it is not.</summary>
+    private HashSet<ulong>? _revokedDuringScan;
+
+    /// <summary>Whether every stored lease has a timer.</summary>
+    private bool _isComplete;
+
+    private long _scanAtNs;
+    private long _nextDueNs = long.MaxValue;
+    private (Term Term, long SinceNs, long SeenNs)? _available;
+    private int _reported;
+
+    public bool IsAtRest => _timers.Count == 0 || replica.Raft.Role != RaftRole.Leader;
+
+    /// <summary>No lease expires until the leader has been able to commit renewals for this long. So holders survive an outage of the cluster.</summary>
+    private long GraceNs => 5 * Math.Max(SecondNs, shard.Context.Options.TimeoutNs);
+
+    /// <summary>The time until a lease expires, in ms. Null if this replica does not time it yet.</summary>
+    public long? RemainingMs(ulong id) => _timers.TryGetValue(id, out var timer) ? Math.Max(0, timer.DueNs - shard.NowNs) / 1_000_000 : null;
+
+    /// <summary>Refuses a grant in a partition that is full. Grants that are not applied yet do not count.</summary>
+    public WriteVerdict? RefusalOf(PendingWrite write)
+    {
+        if (_timers.Count < Limits.LeasesPerPartition) return null;
+        foreach (var operation in EntryOperations.Of(write.Payload))
+            if (operation.Kind == WriteKind.Grant && !_timers.ContainsKey(operation.Lease)) return WriteVerdict.TooManyLeases;
+        return null;
+    }
+
+    public void OnApplied(LeaseChange change)
+    {
+        if (change.Lease is { } lease) Start(lease);
+        else
+        {
+            _timers.Remove(change.Id);
+            _revokedDuringScan?.Add(change.Id);
+        }
+    }
+
+    /// <summary>Forgets all timers, because the replica stops, or a snapshot may have brought other versions.</summary>
+    public void Reset()
+    {
+        _timers.Clear();
+        (_isComplete, _revokedDuringScan) = (false, null);
+        Report(0);
+    }
+
+    public void Tick()
+    {
+        var (nowNs, term) = (shard.NowNs, replica.Raft.Term);
+        Report(replica.Raft.Role == RaftRole.Leader ? _timers.Count : 0);
+        if (!admission.TakesRenewals)
+        {
+            _available = null;
+            return;
+        }
+
+        var sinceNs = _available is { } before && before.Term == term && nowNs - before.SeenNs <= LongestTickNs ? before.SinceNs : nowNs;
+        _available = (term, sinceNs, nowNs);
+        if (!_isComplete && _revokedDuringScan is null && nowNs >= _scanAtNs) Scan();
+        if (nowNs >= _nextDueNs && nowNs - sinceNs >= GraceNs) RevokeExpired(nowNs);
+    }
+
+    /// <summary>The time of the slice is not used, because the entry may have arrived after the slice began.</summary>
+    private void Start(Lease lease)
+    {
+        var timer = _timers[lease.Id] = new Timer(shard, lease) { DueNs = shard.Context.NowNs + (lease.TtlMs * 1_000_000) };
+        _nextDueNs = Math.Min(_nextDueNs, timer.DueNs);
+    }
+
+    private void RevokeExpired(long nowNs)
+    {
+        _nextDueNs = long.MaxValue;
+        var left = RevocationsPerTick;
+        foreach (var timer in _timers.Values)
+        {
+            if (timer.NextAttemptNs <= nowNs && left-- > 0) Revoke(timer, nowNs);
+            _nextDueNs = Math.Min(_nextDueNs, timer.NextAttemptNs);
+        }
+    }
+
+    private void Revoke(Timer timer, long nowNs)
+    {
+        var (id, name, _, version) = timer.Lease;
+        var operation = WriteOperation.Revoke(name, id) with { Condition = WriteCondition.IfVersion(version.Term.Value, version.Index.Value) };
+        timer.RetryAtNs = nowNs + GraceNs;
+        shard.MarkDirty(replica);
+        replica.OnWrite(PendingWrite.Of(operation, replica.Id, isSystem: false, timer.RetryAtNs, timer));
+    }
+
+    private void Scan()
+    {
+        var revoked = _revokedDuringScan = [];
+        var store = replica.Store;
+        shard.Context.ColdReads.Post(store.Id, () =>
+        {
+            List<Lease>? leases = null;
+            try
+            {
+                using var system = store.PinSystem();
+                leases = LeaseRecords.All(system);
+            }
+            catch (IOException cause) when (cause is CorruptionException or DiskException)
+            {
+                // The store has noted any corruption, so that another replica takes over. Until then, the scan is repeated.
+            }
+
+            shard.Post(ShardEvent.ForReplica(store.Id, _ => OnScanned(leases, revoked)));
+        });
+    }
+
+    private void OnScanned(List<Lease>? leases, HashSet<ulong> revoked)
+    {
+        if (!ReferenceEquals(revoked, _revokedDuringScan)) return;
+        (_isComplete, _revokedDuringScan, _scanAtNs) = (leases is not null, null, leases is null ? shard.NowNs + GraceNs : 0);
+        foreach (var lease in leases ?? [])
+            if (!_timers.ContainsKey(lease.Id) && !revoked.Contains(lease.Id)) Start(lease);
+    }
+
+    private void Report(int leases)
+    {
+        if (leases == _reported) return;
+        Interlocked.Add(ref shard.Context.Counters.Leases, leases - _reported);
+        _reported = leases;
+    }
+
+    /// <summary>The timer of one version of a lease.</summary>
+    private sealed class Timer(Shard shard, Lease lease) : IWriteCompletion
+    {
+        public Lease Lease => lease;
+
+        public required long DueNs { get; init; }
+
+        /// <summary>When a revocation that has had no effect is repeated.</summary>
+        public long RetryAtNs { get; set; }
+
+        public long NextAttemptNs => Math.Max(DueNs, RetryAtNs);
+
+        public void Complete(PendingWrite write, in WriteEnd end)
+        {
+            write.Release();
+            if (end.Verdict == WriteVerdict.Applied) Interlocked.Increment(ref shard.Context.Counters.LeasesExpired);
+        }
+    }
+}

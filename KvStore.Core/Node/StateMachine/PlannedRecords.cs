@@ -1,0 +1,66 @@
+using KvStore.Core.Primitives;
+using KvStore.Core.Storage;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.StateMachine;
+
+/// <summary>A live record, as a <see cref="WritePlan"/> sees it.</summary>
+/// <param name="Value">Null if it is larger than the reader has asked for.</param>
+internal sealed record PlannedRecord(byte[]? Value, long ExpiresAtMs = 0, ulong Lease = 0, Revision Revision = default);
+
+/// <summary>The records of a partition after the operations that a <see cref="WritePlan"/> has run so far. The store does not change until the end.</summary>
+/// <param name="nowMs">Log time.</param>
+/// <param name="mayWait">Whether the thread may read from the disk.</param>
+internal sealed class PlannedRecords(PartitionStore store, long nowMs, bool mayWait)
+{
+    private readonly List<(byte[] Key, PlannedRecord? Record, bool ByLease)> _writes = [];
+    private readonly Dictionary<ReadOnlyMemory<byte>, PlannedRecord?> _written = new(KeyComparer.Instance);
+
+    /// <summary>Whether a record was not in memory. It was taken for absent, so the plan is worthless.</summary>
+    public bool NeedsDisk { get; private set; }
+
+    /// <summary>Returns the live record of a user's key, or null.</summary>
+    /// <param name="maxValueBytes">0 if the value does not matter.</param>
+    public PlannedRecord? Find(byte[] key, int maxValueBytes)
+    {
+        if (_written.TryGetValue(key, out var record)) return record?.Value?.Length > maxValueBytes ? record with { Value = null } : record;
+        using var view = store.Pin();
+        return Find(view, key, maxValueBytes);
+    }
+
+    /// <summary>Returns a system record as it was before the entry, or null.</summary>
+    public PlannedRecord? FindSystem(byte[] key)
+    {
+        using var view = store.PinSystem();
+        return Find(view, key, int.MaxValue);
+    }
+
+    /// <param name="record">Null deletes the key.</param>
+    /// <param name="byLease">Whether the end of its lease deletes it.</param>
+    public void Set(byte[] key, PlannedRecord? record, bool byLease = false)
+    {
+        // A record that is put with an expiry in the past is absent for the next operation, as it is for the next entry.
+        _written[key] = record is { ExpiresAtMs: > 0 } && record.ExpiresAtMs <= nowMs ? null : record;
+        _writes.Add((key, record, byLease));
+    }
+
+    public void Apply(in CommittedEntry entry)
+    {
+        foreach (var (key, record, byLease) in _writes)
+        {
+            var info = new RecordInfo(entry.Revision, record?.ExpiresAtMs ?? 0, IsTombstone: record is null) { Lease = record?.Lease ?? 0 };
+            entry.Put(store, key, record?.Value, info, byLease);
+        }
+    }
+
+    /// <summary>The result must not depend on what is in memory. So a value above the size is left out, even if it could be had.</summary>
+    private PlannedRecord? Find(in ReadView view, byte[] key, int maxValueBytes)
+    {
+        var lookup = mayWait
+            ? view.Find(key, includeOverlay: false, maxValueBytes, out var info, out var value)
+            : view.FindInMemory(key, includeOverlay: false, maxValueBytes, out info, out value);
+        NeedsDisk |= lookup == Lookup.NeedsDisk;
+        if (lookup is Lookup.Absent or Lookup.NeedsDisk || info.IsDead(nowMs)) return null;
+        return new PlannedRecord(lookup == Lookup.Found ? value.ToArray() : null, info.ExpiresAtMs, info.Lease, info.Revision);
+    }
+}

@@ -1,0 +1,133 @@
+using System.Buffers.Text;
+using System.Globalization;
+using System.Text;
+using KvStore.Core.Primitives;
+using KvStore.Core.Storage;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.StateMachine;
+
+/// <summary>
+/// The effects and results of a write whose operations read stored values or a lease. The operations run in order, and each sees those before it. If one
+/// fails, the write has no effect. The conditions on records are not part of this: they are judged first, on the state before the write.
+/// </summary>
+/// <remarks>
+/// A plan depends only on the entry and the applied state. So if a record is not in memory, a thread that may read from the disk makes the same plan.
+/// </remarks>
+internal sealed class WritePlan
+{
+    /// <summary>A number with its sign and some white space is shorter.</summary>
+    private const int MaxNumberBytes = 32;
+
+    private readonly PlannedRecords _records;
+    private readonly List<ReturnedValues> _results = [];
+    private PlannedLease? _lease;
+    private (int Position, OperationFailure Reason)? _failure;
+    private int _previousBytes;
+
+    private WritePlan(PlannedRecords records) => _records = records;
+
+    public static bool IsNeededBy(ReadOnlySpan<byte> payload)
+    {
+        foreach (var operation in EntryOperations.Of(payload))
+            if (operation.IsKnown && operation.ReadsState) return true;
+        return false;
+    }
+
+    /// <summary>Plans the entry after the applied one. Returns null if that needs the disk, and the caller may not wait.</summary>
+    public static WritePlan? Make(PartitionStore store, ReadOnlySpan<byte> payload, bool mayWait)
+    {
+        var nowMs = (long)(Math.Max(store.Applied.LogTime, EntryHeader.Read(payload).Ticks) >> 16);
+        var plan = new WritePlan(new PlannedRecords(store, nowMs, mayWait));
+        var position = 0;
+        foreach (var operation in EntryOperations.Of(payload))
+        {
+            if (plan.Run(operation, position) is { } reason) plan._failure = (position, reason);
+            if (plan._failure is not null || plan._records.NeedsDisk) break;
+            position++;
+        }
+
+        return plan._records.NeedsDisk ? null : plan;
+    }
+
+    /// <summary>Writes the effects, if there are any. The caller publishes them.</summary>
+    /// <param name="existed">Whether a delete of the write has found a record.</param>
+    public PartitionStateMachine.Outcome Apply(PartitionStore store, in CommittedEntry entry, bool existed)
+    {
+        // The log may hold much more than the store does, and a start must replay it.
+        store.Skip(entry.Payload.Length);
+        if (_failure is var (position, reason))
+        {
+            var current = reason == OperationFailure.Condition ? _lease!.Before : Revision.None;
+            return new PartitionStateMachine.Outcome(false, existed, current, position) { Failure = reason };
+        }
+
+        _records.Apply(entry);
+        return new PartitionStateMachine.Outcome(true, existed, entry.Revision)
+        {
+            Results = _results.Count == 0 ? null : [.. _results],
+            Lease = _lease?.Apply(store, entry),
+        };
+    }
+
+    private OperationFailure? Run(in WriteOperationView operation, int position)
+    {
+        var key = operation.Key.ToArray();
+        if (operation.Lease != 0) _lease ??= new PlannedLease(_records, operation.Lease);
+        byte[]? previous = null;
+        if (operation.ReturnsPrevious && _records.Find(key, Limits.PreviousBytes - _previousBytes) is { } before)
+        {
+            if (before.Value is null) return OperationFailure.PreviousTooLarge;
+            previous = before.Value;
+            _previousBytes += previous.Length;
+        }
+
+        long? sum = null;
+        var failure = operation.Kind switch
+        {
+            WriteKind.Put => Put(operation, key),
+            WriteKind.Delete => Delete(key),
+            WriteKind.Add => Add(operation, key, out sum),
+            WriteKind.Grant => _lease!.Grant(key, operation.Number),
+            WriteKind.Renew => _lease!.Renew(key),
+            WriteKind.Revoke => _lease!.Revoke(operation),
+            _ => null,
+        };
+        if (sum is not null || previous is not null) _results.Add(new ReturnedValues(position, sum, previous));
+        return failure;
+    }
+
+    private OperationFailure? Put(in WriteOperationView operation, byte[] key)
+    {
+        if (operation.Lease != 0 && _lease!.Attach(key) is { } failure) return failure;
+        _records.Set(key, new PlannedRecord(operation.Value.ToArray(), (long)operation.ExpiryMs, operation.Lease));
+        return null;
+    }
+
+    private OperationFailure? Delete(byte[] key)
+    {
+        _records.Set(key, null);
+        return null;
+    }
+
+    private OperationFailure? Add(in WriteOperationView operation, byte[] key, out long? sum)
+    {
+        sum = null;
+        var before = _records.Find(key, MaxNumberBytes);
+        if ((before is null ? 0 : NumberIn(before.Value)) is not { } number) return OperationFailure.NotANumber;
+        var exact = (Int128)number + operation.Number;
+        if (exact != (long)exact) return OperationFailure.Overflow;
+        sum = (long)exact;
+        var value = Encoding.ASCII.GetBytes(sum.Value.ToString(CultureInfo.InvariantCulture));
+        _records.Set(key, before is null ? new PlannedRecord(value, (long)operation.ExpiryMs) : before with { Value = value });
+        return null;
+    }
+
+    /// <summary>White space may surround the number, because a value from a file or from `echo` ends with a line feed.</summary>
+    private static long? NumberIn(ReadOnlySpan<byte> value)
+    {
+        var text = value.Trim(" \t\r\n"u8);
+        return Utf8Parser.TryParse(text, out long number, out var read) && read == text.Length ? number : null;
+    }
+}

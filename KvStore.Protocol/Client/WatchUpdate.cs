@@ -1,0 +1,73 @@
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Protocol.Client;
+
+/// <summary>What happened to a watched key.</summary>
+public enum WatchEventKind
+{
+    Put,
+    Delete,
+}
+
+/// <summary>Why a watched record is gone.</summary>
+public enum DeleteCause
+{
+    /// <summary>The event is no deletion.</summary>
+    None,
+
+    /// <summary>A client deleted it.</summary>
+    Deleted,
+
+    /// <summary>Its lease expired, or was revoked.</summary>
+    Lease,
+
+    /// <summary>Its time to live ended.</summary>
+    Expired,
+
+    /// <summary>It vanished during a gap: see <see cref="WatchEvent.IsGap"/>.</summary>
+    Unknown,
+}
+
+/// <summary>One change of a watch's copy.</summary>
+public sealed record WatchEvent
+{
+    public required ReadOnlyMemory<byte> Key { get; init; }
+
+    public WatchEventKind Kind => Record is null ? WatchEventKind.Delete : WatchEventKind.Put;
+
+    /// <summary>The new record. Null for a deletion.</summary>
+    public ScanRecord? Record { get; init; }
+
+    /// <summary>The record that the copy had before. Null if it had none.</summary>
+    public ScanRecord? Previous { get; init; }
+
+    public DeleteCause Cause { get; init; }
+
+    /// <summary>The revision of the change. None for an expiry, and for a deletion during a gap.</summary>
+    public WireRevision Revision { get; init; }
+
+    /// <summary>
+    /// Whether the watch found the change by comparing its copy with the partition, after a failover or because it was slow. It may have missed changes
+    /// between <see cref="Previous"/> and this one.
+    /// </summary>
+    public bool IsGap { get; init; }
+}
+
+/// <summary>
+/// The state of a watch, and the changes since the update before. For each partition, the records are a state that was committed, with whole batches.
+/// Partitions have no common order. An update never changes, so any thread may keep it.
+/// </summary>
+public sealed class WatchUpdate
+{
+    /// <summary>The first update has a put for each record. An update has no events if only <see cref="IsStale"/> has changed.</summary>
+    public required IReadOnlyList<WatchEvent> Events { get; init; }
+
+    /// <summary>All watched records after these events, in key order.</summary>
+    public required IReadOnlyDictionary<ReadOnlyMemory<byte>, ScanRecord> Records { get; init; }
+
+    /// <summary>Whether the watch has been unable to follow a partition for two seconds. It keeps its records, and catches up by itself.</summary>
+    public bool IsStale => StaleReason is not null;
+
+    /// <summary>Why the watch is stale. Null if it is not.</summary>
+    public string? StaleReason { get; init; }
+}

@@ -1,0 +1,72 @@
+using System.Buffers.Binary;
+
+namespace KvStore.Protocol.Messages;
+
+/// <summary>What an operation does to its key.</summary>
+public enum WriteKind : byte
+{
+    Put = 1,
+    Delete = 2,
+
+    /// <summary>
+    /// Changes nothing. Its condition guards the other operations of its batch. Alone and with an idempotency id, it looks up the outcome of the write with
+    /// this id.
+    /// </summary>
+    Check = 3,
+
+    /// <summary>See <see cref="WriteOperation.Add"/>.</summary>
+    Add = 5,
+
+    /// <summary>See <see cref="WriteOperation.Grant"/>.</summary>
+    Grant = 6,
+
+    /// <summary>See <see cref="WriteOperation.Revoke"/>.</summary>
+    Revoke = 7,
+
+    /// <summary>See <see cref="WriteOperation.Renew"/>.</summary>
+    Renew = 8,
+}
+
+/// <summary>One operation of a batch, on the client's side.</summary>
+/// <param name="TtlMs">The time to live of a put, in milliseconds. 0 = it never expires.</param>
+public readonly record struct WriteOperation(
+    WriteKind Kind, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value = default, ulong TtlMs = 0, WriteCondition Condition = default)
+{
+    /// <summary>The expiry in milliseconds since the Unix epoch, instead of a time to live. 0 = none.</summary>
+    public ulong ExpiresAtMs { get; init; }
+
+    /// <summary>
+    /// The id of the lease to which a put attaches its key, instead of an expiry. 0 = none. The key must lie in the partition of the lease's name. All
+    /// operations of a batch that name a lease must name the same one.
+    /// </summary>
+    public ulong Lease { get; init; }
+
+    /// <summary>Whether the result has <see cref="WriteResult.Previous"/>.</summary>
+    public bool ReturnsPrevious { get; init; }
+
+    /// <summary>
+    /// Adds to a value that is a decimal 64-bit integer. An absent key counts as 0. A record keeps its expiry and its lease, so a time to live applies only to
+    /// a new one.
+    /// </summary>
+    public static WriteOperation Add(ReadOnlyMemory<byte> key, long amount) => new(WriteKind.Add, key, BytesOf(amount));
+
+    /// <summary>Creates a lease. It fails if the id is in use.</summary>
+    /// <param name="name">A key. It selects the partition of the lease, and the token must allow it. It needs no record.</param>
+    /// <param name="id">A random number other than 0, which is used only once.</param>
+    /// <param name="ttl">2 seconds to 30 days.</param>
+    public static WriteOperation Grant(ReadOnlyMemory<byte> name, ulong id, TimeSpan ttl) =>
+        new(WriteKind.Grant, name, BytesOf((long)ttl.TotalMilliseconds)) { Lease = id };
+
+    /// <summary>Starts the time to live of a lease again.</summary>
+    public static WriteOperation Renew(ReadOnlyMemory<byte> name, ulong id) => new(WriteKind.Renew, name) { Lease = id };
+
+    /// <summary>Ends a lease, and deletes its records. A condition refers to the lease, whose version changes when it is renewed.</summary>
+    public static WriteOperation Revoke(ReadOnlyMemory<byte> name, ulong id) => new(WriteKind.Revoke, name) { Lease = id };
+
+    private static byte[] BytesOf(long number)
+    {
+        var bytes = new byte[sizeof(long)];
+        BinaryPrimitives.WriteInt64LittleEndian(bytes, number);
+        return bytes;
+    }
+}
