@@ -30,7 +30,9 @@ internal sealed class RequestRunner(Router router, WriteIds ids)
             if (reply.Error?.Code == KvError.NotInitialized) channel!.PassBy();
             var mayRetry = policy.MayRetry(reply, out var pauseMs) || (reply.Error?.Code == KvError.NotInitialized && IsAnotherLeft(target, channel));
             if (!mayRetry || deadline.RemainingMs < pauseMs + ShortestAttemptMs)
-                throw ToException(reply, policy.OutcomeOf(reply));
+                throw reply.Error?.Code == KvError.InvalidRequest && OldNodeRefusal.Of(body, LevelAt(channel)) is { } refusal
+                    ? new KvException(refusal, policy.OutcomeOf(reply))
+                    : ToException(reply, policy.OutcomeOf(reply));
             avoid = channel;
             if (pauseMs > 0) await Pause(pauseMs, cancellation).ConfigureAwait(false);
         }
@@ -78,6 +80,10 @@ internal sealed class RequestRunner(Router router, WriteIds ids)
         if (partition is { } known && (knowsLeader || error is { Code: KvError.NotLeader })) table.LearnLeader(known, error!.Leader);
         if (!knowsLeader) router.Refresh();
     }
+
+    /// <summary>The cluster's feature level is at most that of the node that has answered. A client that does not route has no topology.</summary>
+    private byte LevelAt(NodeChannel? asked) =>
+        Math.Min(router.Table?.Topology.Level.Number ?? byte.MaxValue, asked?.Ready()?.Handshake.FeatureLevel ?? byte.MaxValue);
 
     /// <summary>Whether another endpoint is worth trying. A node without a cluster says nothing about the client's other endpoints.</summary>
     private bool IsAnotherLeft(in Target target, NodeChannel? asked) => router.Choose(target, 0, asked) is { IsPreferable: true };

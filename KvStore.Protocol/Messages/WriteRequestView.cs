@@ -92,6 +92,21 @@ public readonly ref partial struct WriteRequestView
             : null;
     }
 
+    /// <summary>Checks that a cluster at a feature level may log all operations. Null if it may.</summary>
+    public RequestFault? CheckLevel(byte level)
+    {
+        if (level >= FeatureLevel.Coordination) return null;
+        foreach (var operation in this)
+        {
+            if (operation.NeedsCoordination)
+                return new RequestFault(KvError.UnsupportedVersion,
+                    $"leases, locks, add, if-present and previous values need feature level {FeatureLevel.Coordination}, and the cluster's upgrade is not "
+                    + "final: upgrade all nodes, and run 'sudo kvctl cluster finalize-upgrade'");
+        }
+
+        return null;
+    }
+
     public WriteOperations GetEnumerator() => new(Count, Operations);
 
     private RequestFault? Check(in WriteOperationView operation)

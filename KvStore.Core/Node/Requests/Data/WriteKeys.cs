@@ -33,10 +33,7 @@ public readonly ref struct WriteKeys(WriteRequestView view) : IRequest<WriteKeys
     /// <summary>Checks what depends on the cluster: its feature level, the expiry of the idempotency id, and whether the batch can be atomic.</summary>
     private RequestFault? CheckHere(Coordinator coordinator)
     {
-        if (coordinator.ThisNode.Topology.Level.Number < FeatureLevel.Coordination && NeedsCoordination())
-            return new RequestFault(KvError.UnsupportedVersion,
-                $"leases, locks, add, if-present and previous values need feature level {FeatureLevel.Coordination}, and the cluster's upgrade is not final: "
-                + "upgrade all nodes, and run 'sudo kvctl cluster finalize-upgrade'");
+        if (_view.CheckLevel(coordinator.ThisNode.Topology.Level.Number) is { } fault) return fault;
         if (_view.RequestId.Length > 0 && EndsTooLate(IdempotencyId.EndOf(_view.RequestId), coordinator))
             return new RequestFault(KvError.InvalidRequest,
                 "the idempotency id expires more than a day from now: the cluster would have to remember it until then");
@@ -57,13 +54,6 @@ public readonly ref struct WriteKeys(WriteRequestView view) : IRequest<WriteKeys
     }
 
     /// <summary>A replica of an older release would halt at such an entry. The primary checks this too, because a forwarded write comes through here.</summary>
-    private bool NeedsCoordination()
-    {
-        foreach (var operation in _view)
-            if (operation.NeedsCoordination) return true;
-        return false;
-    }
-
     /// <summary>This node's own time nearly always answers that, so the logs are rarely asked.</summary>
     private static bool EndsTooLate(ulong endMs, Coordinator coordinator) =>
         endMs > coordinator.ThisNode.TimeMs + IdempotencyId.LongestTakenMs && endMs > coordinator.TimeMs + IdempotencyId.LongestTakenMs;
