@@ -21,7 +21,7 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
         Options.Add(_merge);
     }
 
-    public override string Details => "The cluster may have any size. It must be empty, unless --merge is given.";
+    public override string Details => "The cluster may have any size. It must be empty except for leased records, unless --merge is given.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
@@ -65,8 +65,9 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
 
     private static async Task RefuseDataAsync(KvClient client, CtlContext context)
     {
-        var scan = client.ScanAsync(new ScanRequest { Consistency = ReadConsistency.Quorum, KeysOnly = true, LimitRecords = 1 }, context.Interrupted);
-        if (!await scan.AnyAsync(page => page.Records.Count > 0, context.Interrupted)) return;
+        // Running services take their locks and register as soon as they reach a new cluster. No snapshot has such records.
+        var scan = client.ScanAsync(new ScanRequest { Consistency = ReadConsistency.Quorum, KeysOnly = true, LimitRecords = 100 }, context.Interrupted);
+        if (!await scan.AnyAsync(page => page.Records.Any(record => record.Lease == 0), context.Interrupted)) return;
         throw new KvException(KvError.NotEmpty, "the cluster holds data, and nothing was changed", Outcome.NotApplied)
         {
             Advice = "to finish a restore that was interrupted, or to recover lost keys, add --merge: it writes only keys that do not exist",
