@@ -37,7 +37,7 @@ internal sealed class CommandTree
             new ImportCommand(), Conflicts());
         Add(
             "Cluster", Cluster(), Operations(), Node(), new RepairCommand(), Gc(), Snapshot(), Tokens(), new ExplainCommand(), new TopCommand(),
-            new DoctorCommand(), new CheckCommand(), new BenchCommand());
+            new LeasesCommand(), new DoctorCommand(), new CheckCommand(), new BenchCommand());
         Add("Other", new HelpCommand(Root), new VersionCommand(), new SchemaCommand(), new CompletionCommand(Root));
     }
 

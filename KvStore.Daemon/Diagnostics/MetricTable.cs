@@ -18,7 +18,7 @@ internal static class MetricTable
         (NodeCondition.Leaving, "leaving"), (NodeCondition.ClockWrong, "clock_wrong"), (NodeCondition.Drained, "drained"),
     ];
 
-    public static IEnumerable<SampledMetric> Rows => [.. Cluster, .. Replication, .. FastWrites, .. Maintenance, .. Clients, .. Storage];
+    public static IEnumerable<SampledMetric> Rows => [.. Cluster, .. Replication, .. FastWrites, .. Maintenance, .. Clients, .. Coordination, .. Storage];
 
     /// <summary>The health gauges have no series until the node has evaluated the cluster, because 0 would mean healthy.</summary>
     private static SampledMetric[] Cluster =>
@@ -101,6 +101,18 @@ internal static class MetricTable
         Counter("kvd_frames_total", "Frames received and sent.", ["direction"], s => [new(s.FramesReceived, "in"), new(s.FramesSent, "out")]),
         Counter("kvd_access_refusals_total", "Connections and requests refused because of their token or key.", s => s.AccessRefusals),
         Counter("kvd_overload_rejections_total", "Requests refused because a queue or a quota was full.", s => s.Totals.Sum(c => c.OverloadRejections)),
+    ];
+
+    private static SampledMetric[] Coordination =>
+    [
+        Gauge("kvd_watchers", "Watchers that this node serves. A watch counts at each node that leads one of its partitions.", s => s.Counters.Watchers),
+        Gauge("kvd_watch_feeds", "Prefixes and keys that were watched on this node within the last minute.", s => s.Counters.Feeds),
+        Gauge("kvd_watch_feed_bytes", "Memory of the changes that this node keeps for watchers.", s => s.Counters.FeedBytes),
+        Counter("kvd_watch_gaps_total", "Times that a watcher had to list a partition again, after a failover or because it was too slow.",
+            s => s.Totals.Sum(c => c.WatchGaps)),
+        Gauge("kvd_leases", "Leases, including those of locks, in the partitions that this node leads.", s => s.Counters.Leases),
+        Counter("kvd_leases_expired_total", "Leases that this node revoked as primary, because they were not renewed in time.",
+            s => s.Totals.Sum(c => c.LeasesExpired)),
     ];
 
     /// <summary>The engine's gauges have no series while no store is open, because 0 free bytes would mean a full disk.</summary>

@@ -47,6 +47,7 @@ internal static class Authorization
             FrameType.Get => reads && Covers(token, GetRequestView.Decode(body)),
             FrameType.Scan => reads && Covers(token, ScanRequest.Decode(body).Prefix.Span),
             FrameType.Changes => reads && Covers(token, ChangesRequest.Decode(body).Prefix.Span),
+            FrameType.Leases => reads && Covers(token, LeasesRequest.Decode(body).Prefix.Span),
             FrameType.Explain => reads && Covers(token, ExplainRequest.Decode(body).Key.Span),
             FrameType.Write => token.Role >= AccessRole.Write && Covers(token, WriteRequestView.Decode(body)),
             _ => null,

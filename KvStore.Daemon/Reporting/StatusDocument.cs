@@ -131,6 +131,8 @@ internal static class StatusDocument
         new("fsync_p95_us", Shape.Integer.OrNull(), "95th percentile fsync latency, microseconds"),
         new("requests_per_second", Shape.Number.OrNull(), "client request rate over the last ten seconds"),
         new("latency_p99_us", Shape.Integer.OrNull(), "99th percentile latency over the last ten seconds, microseconds; 0 if there were none"),
+        new("watchers", Shape.Integer.OrNull(), "watchers that it serves; a watch counts at each node that leads one of its partitions"),
+        new("leases", Shape.Integer.OrNull(), "leases, including those of locks, in the partitions that it leads"),
         new("skew_ms", Shape.Integer.OrNull(), "its clock offset from the cluster time; positive is ahead"),
         new("release", Shape.Text.OrNull(), "the version of kvd that it runs"),
         OldFields.NodeVersion,
@@ -160,6 +162,8 @@ internal static class StatusDocument
                 "requests_per_second",
                 member.Status?.Traffic is { } traffic ? ((double)traffic.Reads + traffic.Writes + traffic.Failures) / Traffic.Seconds : null, digits: 1)
             .Number("latency_p99_us", member.Status?.Traffic.P99Us)
+            .Number("watchers", member.Status?.Watchers)
+            .Number("leases", member.Status?.Leases)
             .Number("skew_ms", member.Status?.SkewMs)
             .Text("release", member.Status?.BuildVersion)
             .OldVersion(member.Status?.BuildVersion);

@@ -60,6 +60,12 @@ public sealed class KvAdmin
         _client.AskAsync(
             new Target(from.Partition, ToPrimary: true), new OtherRequest(FrameType.Conflicts, from.Encode), ConflictsReply.Decode, timeout, cancellation);
 
+    /// <summary>Reads a page of the leases of a partition. A token must allow a scan of the request's prefix.</summary>
+    public ValueTask<LeasesReply> LeasesAsync(LeasesRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
+        _client.AskAsync(
+            new Target(request.Partition, ToPrimary: true), new OtherRequest(FrameType.Leases, request.Encode, isRepeatable: true), LeasesReply.Decode,
+            timeout, cancellation);
+
     /// <summary>Removes a conflict from the journal. Returns false if it was not there.</summary>
     public ValueTask<bool> EndConflictAsync(ConflictId id, TimeSpan timeout = default, CancellationToken cancellation = default) =>
         _client.AskAsync(

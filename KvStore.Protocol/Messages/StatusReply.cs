@@ -54,7 +54,7 @@ public enum NodeState : byte
 /// u8 feature level of its program,
 /// <see cref="RequestCounts"/>, u64 begin of the newest nightly snapshot on its host,
 /// u8 1 = it waits for its turn to restart,
-/// list of strings: the members that ran on an old copy of their data, u32 largest staleness bound in ms
+/// list of strings: the members that ran on an old copy of their data, u32 largest staleness bound in ms, u32 watchers, u32 leases
 /// </code>
 /// </summary>
 public sealed partial record StatusReply
@@ -158,6 +158,12 @@ public sealed partial record StatusReply
     /// <summary>The names of the members that took part in the cluster on an old copy of their data, until an operator acknowledges that.</summary>
     public IReadOnlyList<string> RolledBack { get; init; } = [];
 
+    /// <summary>The watchers that it serves. A watch counts at each node that leads one of its partitions. A lock waiter is one, too.</summary>
+    public uint Watchers { get; init; }
+
+    /// <summary>The leases of the partitions that it leads, including those of locks.</summary>
+    public uint Leases { get; init; }
+
     /// <summary>How many partitions it is the primary of.</summary>
     public int PrimaryCount => Leaders.Count(leader => leader == Node && leader != 0);
 
@@ -206,6 +212,8 @@ public sealed partial record StatusReply
         writer.Bool(AwaitsRestart);
         writer.List(RolledBack, static (ref WireWriter element, string name) => element.String(name));
         writer.UInt32(LagMs);
+        writer.UInt32(Watchers);
+        writer.UInt32(Leases);
         writer.Complete();
     }
 
@@ -254,6 +262,8 @@ public sealed partial record StatusReply
             AwaitsRestart = reader.ReadBool(),
             RolledBack = reader.ReadList(static (ref WireReader element) => element.ReadString(), ushort.MaxValue),
             LagMs = reader.ReadUInt32(),
+            Watchers = reader.ReadUInt32(),
+            Leases = reader.ReadUInt32(),
         };
     }
 }

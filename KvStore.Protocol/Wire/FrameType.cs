@@ -3,7 +3,7 @@ using System.ComponentModel;
 namespace KvStore.Protocol.Wire;
 
 /// <summary>
-/// What the body of a frame is. From 0x10 to 0x3f, requests are even, and the reply to each is the next odd number. Numbers never change their
+/// What the body of a frame is. From 0x08 to 0x3f, requests are even, and the reply to each is the next odd number. Numbers never change their
 /// meaning.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -22,6 +22,10 @@ public enum FrameType : byte
 
     /// <summary>There is a new topology, which the receiver may request. Request id 0.</summary>
     TopologyChanged = 0x07,
+
+    /// <summary>Lists the leases of a partition.</summary>
+    Leases = 0x08,
+    LeasesReply = 0x09,
 
     Write = 0x10,
     WriteReply = 0x11,
@@ -105,7 +109,8 @@ public static class FrameTypes
 
     /// <summary>Whether a reply may be large, and may be replaced by a refusal because its request had no effect.</summary>
     public static bool IsReadReply(this FrameType type) =>
-        type is FrameType.GetReply or FrameType.ScanReply or FrameType.ChangesReply or FrameType.ExportReply or FrameType.ConflictsReply;
+        type is FrameType.GetReply or FrameType.ScanReply or FrameType.ChangesReply or FrameType.ExportReply or FrameType.ConflictsReply
+            or FrameType.LeasesReply;
 }
 
 /// <summary>Optional parts of a frame. A receiver refuses unknown bits, because they may change the layout.</summary>

@@ -26,6 +26,7 @@ public readonly ref struct RequestFrame
             case FrameType.Changes: Submit<WatchKeys>(coordinator); break;
             case FrameType.Export: Submit<ExportPartition>(coordinator); break;
             case FrameType.Conflicts: Submit<ListConflicts>(coordinator); break;
+            case FrameType.Leases: Submit<ListLeases>(coordinator); break;
             case FrameType.EndConflict: Submit<DeleteConflict>(coordinator); break;
             case FrameType.Topology: SubmitOnWorker<DescribeTopology>(coordinator); break;
             case FrameType.Explain: Submit<ExplainKey>(coordinator); break;

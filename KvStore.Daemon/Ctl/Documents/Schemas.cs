@@ -24,6 +24,7 @@ internal static class Schemas
         (KeyDocument.Schema, KeyDocument.JsonSchema),
         (ImportDocument.Schema, ImportDocument.JsonSchema),
         (InitDocument.Schema, InitDocument.JsonSchema),
+        (LeaseDocument.Schema, LeaseDocument.JsonSchema),
         (MembersDocument.Schema, MembersDocument.JsonSchema),
         (OperationDocument.Schema, OperationDocument.JsonSchema),
         (OverviewDocument.Schema, OverviewDocument.JsonSchema),

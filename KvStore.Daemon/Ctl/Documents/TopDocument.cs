@@ -23,6 +23,8 @@ internal static class TopDocument
                 .Number("latency_p50_us", node.Member.Status?.Traffic.MedianUs)
                 .Number("latency_p99_us", node.Member.Status?.Traffic.P99Us)
                 .Number("fsync_p95_us", node.Member.Status?.FsyncP95Us)
+                .Number("watchers", node.Member.Status?.Watchers)
+                .Number("leases", node.Member.Status?.Leases)
                 .Fraction("lag_seconds", node.Member.LagMs / 1000.0, digits: 3))
             .Texts("operations", StatusDocument.OpenOperations(now).Select(operation => operation.Id.ToString(CultureInfo.InvariantCulture)));
     }
@@ -34,6 +36,8 @@ internal static class TopDocument
         var rates = Rates(before, now);
         var text = new StringBuilder(StatusDocument.Headline(now, color));
         if (Sum(rates) is { } sum) text.Append($"{Rate(sum.Reads)} reads, {Rate(sum.Writes)} writes and {Rate(sum.Failures)} failures a second.\n");
+        var (watchers, leases) = (now.Members.Sum(member => member.Status?.Watchers ?? 0), now.Members.Sum(member => member.Status?.Leases ?? 0));
+        if (watchers + leases > 0) text.Append($"Watchers: {HumanText.Count(watchers)}. Leases and locks: {HumanText.Count(leases)}.\n");
         text.Append('\n');
         var table = new TextTable("NODE", "STATE", "READS/S", "WRITES/S", "FAILED/S", "MEDIAN", "99%", "FSYNC", "LAG")
             .Right("READS/S", "WRITES/S", "FAILED/S", "MEDIAN", "99%", "FSYNC", "LAG");
@@ -63,6 +67,8 @@ internal static class TopDocument
                 new("latency_p50_us", Shape.Integer.OrNull(), "median latency over the last ten seconds, microseconds; 0 if there were none"),
                 new("latency_p99_us", Shape.Integer.OrNull(), "99th percentile latency, likewise"),
                 new("fsync_p95_us", Shape.Integer.OrNull(), "95th percentile fsync latency, microseconds"),
+                new("watchers", Shape.Integer.OrNull(), "watchers that it serves, as in kvd.status/1"),
+                new("leases", Shape.Integer.OrNull(), "leases in the partitions that it leads"),
                 new("lag_seconds", Shape.Number, "replication lag of its replicas; 0 if below one second"),
             ])), "the members"),
             new("operations", Shape.List(Shape.Wide), "ids of operations in progress"),

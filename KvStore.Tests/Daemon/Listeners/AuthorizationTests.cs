@@ -35,6 +35,9 @@ internal sealed partial class AuthorizationTests
         RefusalOf(Put("shop/1", "b"), AccessRole.Write, "a", "shop/").ShouldBe(Denied + "read and write keys that begin with a or shop/");
         RefusalOf(Scan("shop/7"), AccessRole.Read, "shop/").ShouldBe("");
         RefusalOf(Scan("sho"), AccessRole.Read, "shop/").ShouldBe(OnlyReadsShop, "it would show other keys, too");
+        RefusalOf(Leases("shop/7"), AccessRole.Read, "shop/").ShouldBe("");
+        RefusalOf(Leases("sho"), AccessRole.Read, "shop/").ShouldBe(OnlyReadsShop);
+        RefusalOf(Leases(""), AccessRole.Monitor).ShouldStartWith(Denied);
         RefusalOf(Times(TimesRequest.OfWrite(1, 7)), AccessRole.Read, "shop/").ShouldBe("", "only the writer knows the index");
         RefusalOf(Times(TimesRequest.OfGet(1, "b"u8)), AccessRole.Read, "shop/").ShouldBe(OnlyReadsShop, "it tells whether a client has read b");
         RefusalOf((FrameType.Explain, RandomMessages.Bytes(new ExplainRequest("b"u8.ToArray()).Encode)), AccessRole.Read, "shop/").ShouldBe(OnlyReadsShop);
@@ -111,6 +114,8 @@ internal sealed partial class AuthorizationTests
     }
 
     private static (FrameType, byte[]) Scan(string prefix) => (FrameType.Scan, RandomMessages.Bytes(new ScanRequest { Prefix = BytesOf(prefix) }.Encode));
+
+    private static (FrameType, byte[]) Leases(string prefix) => (FrameType.Leases, RandomMessages.Bytes(new LeasesRequest(0, BytesOf(prefix)).Encode));
 
     private static (FrameType, byte[]) Times(TimesRequest request) => (FrameType.Times, RandomMessages.Bytes(request.Encode));
 

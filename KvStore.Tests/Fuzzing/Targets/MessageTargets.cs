@@ -22,6 +22,8 @@ internal static class MessageTargets
         ["ExportReply"] = [$"{nameof(ExportReply)}.{nameof(ExportReply.Decode)}"],
         ["Conflicts"] = [$"{nameof(ConflictId)}.{nameof(ConflictId.Decode)}", "ConflictId.TryParse", "ConflictId.Read"],
         ["ConflictsReply"] = [$"{nameof(ConflictsReply)}.{nameof(ConflictsReply.Decode)}", "Conflict.Read"],
+        ["Leases"] = [$"{nameof(LeasesRequest)}.{nameof(LeasesRequest.Decode)}"],
+        ["LeasesReply"] = [$"{nameof(LeasesReply)}.{nameof(LeasesReply.Decode)}"],
         ["Init"] = [$"{nameof(InitRequest)}.{nameof(InitRequest.Decode)}"],
         ["Join"] = [$"{nameof(JoinRequest)}.{nameof(JoinRequest.Decode)}"],
         ["Invite"] = [$"{nameof(InviteRequest)}.{nameof(InviteRequest.Decode)}"],

@@ -32,6 +32,8 @@ internal static class RandomMessages
         new("Conflicts", r => Bytes(new ConflictId(U16(r), U64(r), U16(r)).Encode), b => Bytes(ConflictId.Decode(b.Span).Encode)),
         new("ConflictsReply", r => Bytes(new ConflictsReply(r.Next(2) == 0, RandomList(r, 3, RandomConflict)).Encode),
             b => Bytes(ConflictsReply.Decode(b.Span).Encode)),
+        new("Leases", r => Bytes(new LeasesRequest(U16(r), Blob(r, 40), U64(r)).Encode), b => Bytes(LeasesRequest.Decode(b.Span).Encode)),
+        new("LeasesReply", r => Bytes(new LeasesReply(U64(r), RandomList(r, 3, RandomLease)).Encode), b => Bytes(LeasesReply.Decode(b.Span).Encode)),
         new("Init", r => Bytes(RandomInit(r).Encode), b => Bytes(InitRequest.Decode(b.Span).Encode)),
         new("Join", r => Bytes(RandomJoin(r).Encode), b => Bytes(JoinRequest.Decode(b.Span).Encode)),
         new("Invite", r => Bytes(new InviteRequest { Replaced = Text(r) }.Encode), b => Bytes(InviteRequest.Decode(b.Span).Encode)),
@@ -409,9 +411,14 @@ internal static class RandomMessages
         FeatureLevel = (byte)r.Next(256),
         Counts = new RequestCounts(U64(r), U64(r), U64(r)),
         NewestSnapshotMs = U64(r),
+        Watchers = (uint)r.Next(),
+        Leases = (uint)r.Next(),
         Peers = RandomList(r, 5, RandomPeer),
         Moves = RandomList(r, 3, RandomMove),
     };
+
+    private static LeaseInfo RandomLease(Random r) =>
+        new() { Id = U64(r), Name = Blob(r, 40), TtlMs = U64(r), RemainingMs = U64(r), Keys = U16(r), Fence = U64(r), Value = Blob(r, 40) };
 
     private static PartitionMove RandomMove(Random r) => new()
     {

@@ -94,6 +94,8 @@ internal sealed class HealthReporter(
             DetachedWrites = (ulong)context.Counters.DetachedWrites,
             DetachedOldestMs = DetachedOldestMs(),
             ExpiryDelayMs = ExpiryDelayMs(),
+            Watchers = (uint)context.Counters.Watchers,
+            Leases = (uint)context.Counters.Leases,
             AddressObstacle = context.AddressBlockedReason,
             FeatureLevel = context.Options.FeatureLevel,
             AwaitsRestart = context.AwaitsRestart,

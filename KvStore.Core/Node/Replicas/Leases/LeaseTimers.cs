@@ -42,8 +42,12 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission a
     /// <summary>No lease expires until the leader has been able to commit renewals for this long. So holders survive an outage of the cluster.</summary>
     private long GraceNs => 5 * Math.Max(SecondNs, shard.Context.Options.TimeoutNs);
 
-    /// <summary>The time until a lease expires, in ms. Null if this replica does not time it yet.</summary>
-    public long? RemainingMs(ulong id) => _timers.TryGetValue(id, out var timer) ? Math.Max(0, timer.DueNs - shard.NowNs) / 1_000_000 : null;
+    /// <summary>Returns the time until each lease expires, by id. It lacks the leases that this replica does not time yet.</summary>
+    public Dictionary<ulong, long> RemainingMs()
+    {
+        var nowNs = shard.Context.NowNs;
+        return _timers.ToDictionary(timer => timer.Key, timer => Math.Max(0, timer.Value.DueNs - nowNs) / 1_000_000);
+    }
 
     /// <summary>Refuses a grant in a partition that is full. Grants that are not applied yet do not count.</summary>
     public WriteVerdict? RefusalOf(PendingWrite write)

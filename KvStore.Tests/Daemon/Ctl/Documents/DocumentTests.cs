@@ -110,6 +110,8 @@ public sealed class DocumentTests
         ["op"] = () => OperationDocument.Json(OperationProgress.Of(Samples.Joining, HealthSamples.Moving)),
         ["op-done"] = () => OperationDocument.Json(OperationProgress.Of(Samples.Replaced, HealthSamples.Moving)),
         ["conflict"] = () => ConflictDocument.Json(Samples.Conflict, s_names),
+        ["lease"] = () => LeaseDocument.Json(Samples.Leases[0]),
+        ["lease-plain"] = () => LeaseDocument.Json(Samples.Leases[1]),
         ["conflict-shown"] = () => ConflictDocument.Json(Samples.Conflict, s_names, Samples.LocalRead),
         ["recover"] = () => RecoverDocument.Json(Samples.Recovery, isPlan: false),
         ["members"] = () => MembersDocument.Json(Samples.Topology(third: Liveness.Down)),
@@ -169,6 +171,7 @@ public sealed class DocumentTests
         ["op-list"] = () =>
             OperationDocument.Table(
                 [.. new[] { Samples.Replaced, Samples.Joining }.Select(operation => OperationProgress.Of(operation, HealthSamples.Moving))]),
+        ["lease"] = () => LeaseDocument.Table(Samples.Leases),
         ["status-moving"] = () => StatusDocument.Text(HealthSamples.Moving, color: false),
         ["conflict"] = () => ConflictDocument.Table([Samples.Conflict], s_names) + ConflictDocument.Text(Samples.Conflict, s_names, Samples.LocalRead),
         ["recover"] = () => RecoverDocument.Text(Samples.Recovery, isPlan: false, ["n2"]),

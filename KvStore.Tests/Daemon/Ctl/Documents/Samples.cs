@@ -124,12 +124,20 @@ internal static class Samples
             WalBytes = 67_108_864,
             FsyncP95Us = 210,
             SkewMs = -1,
+            Watchers = 40,
+            Leases = 2,
             BuildVersion = "0.1.0",
             Peers = [.. topology.Members.Where(m => m.Node != node).Select(m => new PeerView { Node = m.Node, IsHeard = m.Liveness == Liveness.Up })],
         });
     }
 
     public static MemberAnswer Silent(TopologyReply topology, ushort node) => new(Member(topology, node), Status: null, "connection refused");
+
+    public static LeaseInfo[] Leases =>
+    [
+        new() { Id = 81, Name = "jobs/lock"u8.ToArray(), TtlMs = 15_000, RemainingMs = 13_200, Keys = 1, Fence = 1_177_000, Value = "h1 \e[2J"u8.ToArray() },
+        new() { Id = 4_711, Name = "web"u8.ToArray(), TtlMs = 600_000, RemainingMs = 480_000, Keys = 12 },
+    ];
 
     public static ExplainReply Explain => new()
     {

@@ -1,0 +1,70 @@
+using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Requests.Routing;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Requests.Admin;
+
+/// <summary>Reads a page of the leases of a partition. Answered by a <see cref="LeasesReply"/>.</summary>
+public readonly ref struct ListLeases(LeasesRequest request) : IRequest<ListLeases>
+{
+    private readonly LeasesRequest _request = request;
+
+    public static bool IsWrite => false;
+
+    public static RequestKind? Kind => null;
+
+    public static ListLeases Of(ReadOnlySpan<byte> body) => new(LeasesRequest.Decode(body));
+
+    void IRequest<ListLeases>.Run(Coordinator coordinator, in RequestContext context)
+    {
+        if (!coordinator.HasPartition<ListLeases>(_request.Partition, context)) return;
+        var body = SpareBuffers.Rent();
+        _request.Encode(body);
+        coordinator.Route(new RoutedList(coordinator, context, body.Written, _request));
+        SpareBuffers.Return(body);
+    }
+
+    private sealed class RoutedList(Coordinator coordinator, in RequestContext context, ReadOnlySpan<byte> body, LeasesRequest request)
+        : ConfirmedRequest(coordinator, context, FrameType.Leases, body, new PartitionId(request.Partition))
+    {
+        private Shard? _shard;
+
+        protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body) => base.RunHere(_shard = shard, body);
+
+        protected override void OnConfirmed()
+        {
+            // The timers belong to the shard's thread, so the thread that reads the store gets a copy.
+            var remainingMs = _shard!.ReplicaOf(Partition).Leases.RemainingMs();
+            if (!Coordinator.ThisNode.Scans.TryPost(Client, 0, () => Read(remainingMs), DeadlineNs)) EndWithError(KvError.Overloaded, Failure.DiskIsBusy);
+        }
+
+        private void Read(Dictionary<ulong, long> remainingMs)
+        {
+            if (Coordinator.ThisNode.NowNs >= DeadlineNs)
+            {
+                EndWithError(KvError.DeadlineExceeded, Failure.DiskReadTimedOut);
+                return;
+            }
+
+            var reply = SpareBuffers.Rent();
+            try
+            {
+                using (var system = Coordinator.Reads.PinSystem(Partition))
+                using (var records = Coordinator.Reads.PinAny(Partition))
+                    LeaseListing.Page(system, records, request, remainingMs).Encode(reply);
+                End(new Answer(FrameType.LeasesReply, reply.Written), KvError.None, Outcome.None);
+            }
+            catch (Exception trouble)
+            {
+                Fail(trouble);
+            }
+
+            SpareBuffers.Return(reply);
+        }
+    }
+}

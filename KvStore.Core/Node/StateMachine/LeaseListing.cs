@@ -1,0 +1,50 @@
+using KvStore.Core.Storage;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Core.Node.StateMachine;
+
+/// <summary>Describes the leases of a partition for operators.</summary>
+internal static class LeaseListing
+{
+    /// <summary>A page ends after it has this size.</summary>
+    private const int PageBytes = 1 << 20;
+
+    /// <summary>A page also ends after this many records were looked up, because a full partition has ten million attached keys.</summary>
+    private const int PageLookups = 5_000;
+
+    /// <summary>Lists as many leases as fit into one reply. Blocks on the disk.</summary>
+    /// <param name="system">A view of the partition's system records.</param>
+    /// <param name="records">A view of its user records.</param>
+    /// <param name="remainingMs">By id. A lease that the primary does not time yet has its whole time to live.</param>
+    /// <exception cref="Io.CorruptionException">A table is corrupt.</exception>
+    public static LeasesReply Page(in ReadView system, in ReadView records, LeasesRequest request, Dictionary<ulong, long> remainingMs)
+    {
+        var found = new List<LeaseInfo>();
+        var (bytes, lookups) = (0, 0);
+        foreach (var lease in LeaseRecords.All(system))
+        {
+            if (lease.Id < request.From || !lease.Name.AsSpan().StartsWith(request.Prefix.Span)) continue;
+            if (found.Count == LeasesReply.MostLeases || bytes >= PageBytes || lookups >= PageLookups) return new LeasesReply(lease.Id, found);
+            var isListed = system.TryGet(LeaseRecords.ListKeyOf(lease.Id), includeOverlay: false, out var list, out var value) && !list.IsTombstone;
+            var keys = LeaseRecords.KeysIn(isListed ? value : default);
+            var info = Describe(lease, keys, records) with { RemainingMs = (ulong)remainingMs.GetValueOrDefault(lease.Id, lease.TtlMs) };
+            found.Add(info);
+            bytes += info.Name.Length + info.Value.Length;
+            lookups += keys.Count;
+        }
+
+        return new LeasesReply(0, found);
+    }
+
+    /// <param name="keys">The lease's list, which may name keys that have left it.</param>
+    private static LeaseInfo Describe(Lease lease, List<byte[]> keys, in ReadView records)
+    {
+        ushort attached = 0;
+        foreach (var key in keys)
+            if (records.TryGet(key, includeOverlay: false, out var header) && header.Lease == lease.Id) attached++;
+        var info = new LeaseInfo { Id = lease.Id, Name = lease.Name, TtlMs = (ulong)lease.TtlMs, Keys = attached };
+        return records.TryGet(lease.Name, includeOverlay: false, out var named, out var value) && named.Lease == lease.Id
+            ? info with { Fence = named.Revision.Timestamp.Ticks, Value = value[..Math.Min(value.Length, LeaseInfo.ValueBytes)].ToArray() }
+            : info;
+    }
+}
