@@ -3,6 +3,7 @@ using System.Text;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
+using KvStore.Tests.Chaos.Coordination;
 using KvStore.Tests.Simulation.Checkers;
 
 namespace KvStore.Tests.Chaos.Load;
@@ -80,6 +81,9 @@ internal sealed class FinalContents(KvClient client, TopologyReply topology)
         }
     }
 
+    private static bool IsInHistory(string key) =>
+        !key.StartsWith(StrongProbe.Prefix, StringComparison.Ordinal) && !key.StartsWith(CoordinationLoad.Prefix, StringComparison.Ordinal);
+
     private ushort PartitionOf(string key) => KeyPartition.Of(Encoding.UTF8.GetBytes(key), topology.PartitionCount);
 
     private async Task<string?> UnrestAsync()
@@ -120,7 +124,7 @@ internal sealed class FinalContents(KvClient client, TopologyReply topology)
                 foreach (var record in page.Records)
                 {
                     var key = Encoding.UTF8.GetString(record.Key.Span);
-                    if (!key.StartsWith(StrongProbe.Prefix, StringComparison.Ordinal) && topology.ReplicasOf(PartitionOf(key)).Contains(member.Node))
+                    if (IsInHistory(key) && topology.ReplicasOf(PartitionOf(key)).Contains(member.Node))
                         values[(member.Node, key)] = TaggedValue.WordOf(record.Value.Span);
                 }
             }

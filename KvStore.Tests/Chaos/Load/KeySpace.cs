@@ -15,6 +15,9 @@ internal sealed class KeySpace(ChaosJournal journal, ulong seed)
 {
     public const int KeysPerClass = 12;
 
+    /// <summary>The first letters of the keys.</summary>
+    public const string Classes = "smt";
+
     /// <summary>Half of the fast puts choose among so many. Few others write these keys, so that it is plain what must be there in the end.</summary>
     private const int KeysOfFastPuts = 100;
 
@@ -42,7 +45,7 @@ internal sealed class KeySpace(ChaosJournal journal, ulong seed)
     }
 
     /// <summary>What the keys of a class have in common now.</summary>
-    public string DrawPrefix(Prng random) => PrefixOf("smt"[random.Next(3)], Epoch);
+    public string DrawPrefix(Prng random) => PrefixOf(Classes[random.Next(Classes.Length)], Epoch);
 
     /// <summary>The value that tells a write from all others, with a tail so that tables and logs grow.</summary>
     public byte[] Padded(string value, Prng random)

@@ -45,6 +45,6 @@ internal static class ChaosCommand
         SystemTool.Run("mount", "-t", "tmpfs", "tmpfs", "/run");
         var report = await ChaosRun.RunAsync(options, directory, Console.Out, stop.Token);
         Console.WriteLine(report.Text());
-        return report.Failed == 0 ? 0 : 1;
+        return report.Violations.Count == 0 ? 0 : 1;
     }
 }

@@ -41,12 +41,14 @@ internal sealed class ChaosNemesis(ChaosCluster cluster, ChaosPlan plan, KvClien
     public IReadOnlyList<Healing> Healings => _healings;
 
     /// <summary>Injects faults until a moment of the journal's clock, or until it is stopped. All faults are over when it returns.</summary>
-    public void Run(long untilNs, CancellationToken stop)
+    /// <param name="healed">Runs after each fault, when strong writes succeed again.</param>
+    public void Run(long untilNs, Action healed, CancellationToken stop)
     {
         foreach (var faults in plan.Faults)
         {
             if (journal.NowNs >= untilNs || stop.WaitHandle.WaitOne(plan.NextPauseMs())) break;
             Bring(faults, stop);
+            healed();
         }
 
         EndNs = journal.NowNs;
@@ -62,7 +64,8 @@ internal sealed class ChaosNemesis(ChaosCluster cluster, ChaosPlan plan, KvClien
     /// <summary>When the last fault was over.</summary>
     public long EndNs { get; private set; }
 
-    private void Bring(ChaosFault[] faults, CancellationToken stop)
+    /// <summary>Injects faults together, ends them, and waits until strong writes succeed everywhere.</summary>
+    public void Bring(ChaosFault[] faults, CancellationToken stop)
     {
         var beginNs = journal.NowNs;
         var ends = new List<(Action End, ChaosFault Fault, long AtNs)>();

@@ -10,14 +10,20 @@ namespace KvStore.Tests.Chaos.Runs;
 /// <param name="Checks">The names of all that was checked.</param>
 /// <param name="Cut">Fast writes that were acknowledged and cut by a new leader.</param>
 /// <param name="Healings">How each split of a sequence healed.</param>
+/// <param name="Coordination">What the watchers, counters and lock contenders did.</param>
 internal sealed record ChaosReport(
     ChaosOptions Options, int Nodes, double Seconds, ObservedHistory History, IReadOnlyList<FaultFigures> Faults, IReadOnlyList<string> Checks,
     IReadOnlyList<Violation> Violations, int Cut,
-    IReadOnlyList<Healing> Healings)
+    IReadOnlyList<Healing> Healings, string Coordination)
 {
-    public int Failed => Violations.Select(v => v.Check).Distinct().Count();
-
-    private int Passed => Checks.Count(check => Violations.All(v => v.Check != check));
+    /// <summary>The end of every report: the violations, how to repeat the run, and the line that counts the checks.</summary>
+    public static string Verdict(ChaosOptions options, IReadOnlyList<string> checks, IReadOnlyCollection<Violation> violations)
+    {
+        var failed = violations.Select(violation => violation.Check).Distinct().ToList();
+        var lines = violations.Select(violation => $"VIOLATION {violation.Check}: {violation.Text}").ToList();
+        if (failed.Count > 0) lines.Add($"again: {options.Command()}");
+        return string.Join('\n', lines.Append($"{checks.Except(failed).Count()} passed, {failed.Count} failed"));
+    }
 
     public string Text()
     {
@@ -42,11 +48,7 @@ internal sealed record ChaosReport(
             text.AppendLine(CultureInfo.InvariantCulture,
                 $"{kind.Kind,-22}{kind.Alone,8}{kind.Paired,8}{kind.Longest,32}{kind.LongestAfterSeconds,22:F2} "
                 + $"s{(kind.Kind == FaultSpan.TwoAtOnce ? $"  {kind.Worst}" : "")}");
-        text.AppendLine();
-        foreach (var violation in Violations) text.AppendLine(CultureInfo.InvariantCulture, $"VIOLATION {violation.Check}: {violation.Text}");
-        if (Violations.Count > 0) text.AppendLine(CultureInfo.InvariantCulture, $"again: {Options.Command()}");
-        text.Append(CultureInfo.InvariantCulture, $"{Passed} passed, {Failed} failed");
-        return text.ToString();
+        return text.AppendLine().AppendLine(Coordination).AppendLine().Append(Verdict(Options, Checks, Violations)).ToString();
     }
 
     private void AppendFates(StringBuilder text)

@@ -5,6 +5,7 @@ using KvStore.Core.Node.Runtime;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
+using KvStore.Tests.Chaos.Coordination;
 using KvStore.Tests.Chaos.Load;
 using KvStore.Tests.Chaos.Network;
 using KvStore.Tests.Chaos.Nodes;
@@ -72,20 +73,29 @@ internal sealed class ChaosRun : IAsyncDisposable
         var operatorClient = await _load.ConnectAsync(_cluster.Endpoints);
         var availability = new Availability(StrongProbe.Probes, _journal.NowNs);
         await _load.StartAsync(availability);
+        KvClient[] coordinating =
+        [
+            await _load.ConnectAsync(_cluster.Endpoints), await _load.ConnectAsync(_cluster.Endpoints),
+            await _load.ConnectAsync(_cluster.Endpoints, coordinatorOnly: true),
+        ];
+        await using var coordination = new CoordinationLoad(coordinating, _cluster.Partitions, _journal, _random.Fork());
         var membership = new Membership(_cluster, operatorClient, _journal, joined: node => _load.UseAsync(node).GetAwaiter().GetResult());
         var nemesis =
             new ChaosNemesis(_cluster, new ChaosPlan(_options, _cluster.Nodes.Count, _random.Fork()), operatorClient, membership, availability, _journal);
         var untilNs = _options.Sequence is null ? _options.Seconds * 1_000_000_000L : long.MaxValue;
-        await Task.Factory.StartNew(() => nemesis.Run(untilNs, stop), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
-        await _load.StopAsync();
+        await Task.Factory.StartNew(
+            () => nemesis.Run(untilNs, healed: () => coordination.Watches.CompareAsync().GetAwaiter().GetResult(), stop),
+            CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        await Task.WhenAll(_load.StopAsync(), coordination.StopAsync());
         var seconds = _journal.NowNs / 1e9;
         _journal.Say($"all is healed, {_history.Operations} answers to judge");
         var contents = await ContentsAsync(operatorClient);
+        await coordination.CheckAsync();
         await LastReadsAsync(operatorClient);
         InspectDisks(await operatorClient.TopologyAsync(RestingTimeout, CancellationToken.None));
         var survivors = Enumerable.Range(1, Wire.MaxNodes).Select(node => (ushort)node).Except(membership.LostDisks);
         var history = _history.With(contents, survivors, nemesis.Absences, dropsDead: seconds * 1_000 > new NodeOptions().GcHorizonIntervalMs);
-        return Judge(history, nemesis, FaultFigures.Of(nemesis.Spans, availability.GapsUntil(nemesis.EndNs)), seconds);
+        return Judge(history, nemesis, FaultFigures.Of(nemesis.Spans, availability.GapsUntil(nemesis.EndNs)), seconds, coordination.Summary);
     }
 
     private async Task<IReadOnlyList<ReplicaContent>> ContentsAsync(KvClient client)
@@ -176,7 +186,7 @@ internal sealed class ChaosRun : IAsyncDisposable
                 + $"and lacks {string.Join(' ', wanted.Except(held))}");
     });
 
-    private ChaosReport Judge(ObservedHistory history, ChaosNemesis nemesis, IReadOnlyList<FaultFigures> faults, double seconds)
+    private ChaosReport Judge(ObservedHistory history, ChaosNemesis nemesis, IReadOnlyList<FaultFigures> faults, double seconds, string coordination)
     {
         IHistoryCheck[] checks = [new LinearizabilityCheck(), new DurabilityCheck(), new DivergenceCheck(), new ConvergenceCheck(), new VersionOrderCheck(),
             new OutcomeCheck(), new StalenessCheck(), new AtomicityCheck()];
@@ -194,7 +204,7 @@ internal sealed class ChaosRun : IAsyncDisposable
         return new ChaosReport(
             _options, _cluster.Nodes.Count, seconds, history, faults,
             [.. checks.Select(c => c.Name), "exit-status", "clients", "nodes", "damage", "recovery",
-                "rest", "requests", "fast-writes", "moves", "places"], violations, cut.Count, nemesis.Healings);
+                "rest", "requests", "fast-writes", "moves", "places", .. CoordinationLoad.Checks], violations, cut.Count, nemesis.Healings, coordination);
     }
 
     private void WriteHistory(ObservedHistory history)

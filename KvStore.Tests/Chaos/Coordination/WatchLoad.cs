@@ -1,0 +1,147 @@
+using System.Diagnostics;
+using System.Globalization;
+using System.Text;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Tests.Chaos.Nodes;
+
+namespace KvStore.Tests.Chaos.Coordination;
+
+/// <summary>
+/// Watchers, and a writer that changes the keys below <see cref="Prefix"/>. It puts and deletes them in pairs, by strong batches, and some pairs expire.
+/// It pauses while the copies are compared with a quorum scan.
+/// </summary>
+internal sealed class WatchLoad : IAsyncDisposable
+{
+    public const string Prefix = CoordinationLoad.Prefix + "pairs/";
+
+    private const int Pairs = 100;
+    private const int WritePeriodMs = 40;
+    private const int EnoughChanges = 100;
+    private static readonly TimeSpan s_equalWithin = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_giveUpAfter = TimeSpan.FromSeconds(45);
+    private static readonly WriteOptions s_write = WriteOptions.Strong with { Timeout = TimeSpan.FromMilliseconds(500) };
+
+    private readonly KvClient _client;
+    private readonly int _partitions;
+    private readonly ChaosJournal _journal;
+    private readonly Prng _random;
+    private readonly List<Watcher> _watchers = [];
+    private readonly SemaphoreSlim _writing = new(1);
+    private readonly CancellationTokenSource _stopWriting = new();
+    private readonly Task _writer;
+    private int _comparisons;
+    private double _longestSeconds;
+
+    public WatchLoad(KvClient client, int partitions, ChaosJournal journal, Prng random)
+    {
+        (_client, _partitions, _journal, _random) = (client, partitions, journal, random);
+        _writer = ClientLoop.RunAsync("the writer of pairs", WritePeriodMs, WriteAsync, journal, _stopWriting.Token);
+    }
+
+    public string Summary => string.Create(CultureInfo.InvariantCulture,
+        $"watchers: {_watchers.Count}, with {_watchers.Sum(each => each.Changes)} changes ({_watchers.Sum(each => each.Gaps)} after a gap); "
+        + $"a copy equalled a quorum scan {_comparisons} times, after at most {_longestSeconds:F1} s");
+
+    /// <summary>Adds a watcher. If the prefix is not that of the pairs, its copy is compared only after the writing has stopped.</summary>
+    public void Watch(KvClient client, string prefix) => _watchers.Add(new Watcher(_watchers.Count + 1, client, prefix, _partitions, _journal));
+
+    /// <summary>Compares the copies with quorum scans. The faults must have healed.</summary>
+    /// <returns>Whether all became equal in time.</returns>
+    public async Task<bool> CompareAsync()
+    {
+        var watch = Stopwatch.StartNew();
+        await _writing.WaitAsync();
+        try
+        {
+            var results = await Task.WhenAll(_watchers.Where(each => each.IsOfPairs || _writer.IsCompleted).Select(each => CompareAsync(each, watch)));
+            _comparisons += results.Count(isEqual => isEqual);
+            _longestSeconds = Math.Max(_longestSeconds, watch.Elapsed.TotalSeconds);
+            return results.All(isEqual => isEqual);
+        }
+        finally
+        {
+            _writing.Release();
+        }
+    }
+
+    /// <summary>Waits until each watcher has seen many more changes.</summary>
+    public Task AwaitChangesAsync() => Task.WhenAll(_watchers.Select(each => (Watcher: each, Enough: each.Changes + EnoughChanges))
+        .Select(each => Eventually.HoldsAsync(() => each.Watcher.Changes >= each.Enough, s_giveUpAfter)));
+
+    /// <summary>A forced recovery follows, after which a copy may go back.</summary>
+    public void AllowRollback() => _watchers.ForEach(each => each.MayGoBack = true);
+
+    public async Task StopWritingAsync()
+    {
+        await _stopWriting.CancelAsync();
+        await _writer;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await StopWritingAsync();
+        foreach (var watcher in _watchers) await watcher.DisposeAsync();
+        _stopWriting.Dispose();
+        _writing.Dispose();
+    }
+
+    /// <summary>Only a scan that began after the limit proves a violation: a slow or failed scan says nothing about the watcher.</summary>
+    private async Task<bool> CompareAsync(Watcher watcher, Stopwatch watch)
+    {
+        string? difference = null;
+        try
+        {
+            await Eventually.HoldsAsync(IsDecidedAsync, s_giveUpAfter);
+        }
+        catch (TimeoutException)
+        {
+            // The last failure of a scan is reported below.
+        }
+
+        if (difference is not null) _journal.Problem("watch", $"{watch.ElapsedMilliseconds} ms after the faults had healed, {watcher}: {difference}");
+        return difference is null;
+
+        async Task<bool> IsDecidedAsync()
+        {
+            var isLate = watch.Elapsed > s_equalWithin;
+            try
+            {
+                difference = watcher.DifferenceTo(await ScanAsync(watcher.Prefix));
+                return difference is null || isLate;
+            }
+            catch (KvException failure)
+            {
+                difference = $"no quorum scan succeeds: {failure.Message}";
+                return false;
+            }
+        }
+    }
+
+    private async Task<List<ScanRecord>> ScanAsync(string prefix)
+    {
+        var records = new List<ScanRecord>();
+        var request = new ScanRequest { Consistency = ReadConsistency.Quorum, Prefix = Encoding.UTF8.GetBytes(prefix), LimitBytes = 4 << 20 };
+        await foreach (var page in _client.ScanAsync(request)) records.AddRange(page.Records);
+        return records;
+    }
+
+    private async Task WriteAsync()
+    {
+        var (pair, kind) = (_random.Next(Pairs), _random.Next(4));
+        var value = Encoding.UTF8.GetBytes(_journal.NowNs.ToString(CultureInfo.InvariantCulture));
+        var ttlMs = kind == 1 ? (ulong)_random.Next(100, 5_000) : 0;
+        var batch = "ab".Select(half => Encoding.UTF8.GetBytes($"{Prefix}{{{pair}}}{half}"))
+            .Select(key => kind == 0 ? new WriteOperation(WriteKind.Delete, key) : new WriteOperation(WriteKind.Put, key, value, ttlMs)).ToArray();
+        await _writing.WaitAsync();
+        try
+        {
+            await _client.BatchAsync(batch, s_write);
+        }
+        finally
+        {
+            _writing.Release();
+        }
+    }
+}
