@@ -18,7 +18,7 @@ public sealed class KvLease : IAsyncDisposable
 
     public ReadOnlyMemory<byte> Name => _keeper.Name;
 
-    /// <summary>Is cancelled when renewals end: the cluster says that the lease is gone or refuses the token, or the lease or the client was disposed.</summary>
+    /// <summary>Is cancelled when renewals end: the cluster says that the lease is gone or refuses the token, or lease or client was disposed.</summary>
     public CancellationToken Lost => _keeper.Lost;
 
     /// <summary>Why <see cref="Lost"/> was cancelled. Null before.</summary>

@@ -33,7 +33,7 @@ public sealed record PartitionChanges
     /// <summary>Whether the old position was not valid, so that these changes begin a listing of all records.</summary>
     public bool BeginsListing { get; init; }
 
-    /// <summary>Whether this node does not serve the partition now. Then only the partition of the position, and <see cref="Primary"/>, have a meaning.</summary>
+    /// <summary>Whether this node does not serve the partition now. Then only its number and <see cref="Primary"/> have a meaning.</summary>
     public bool IsElsewhere { get; init; }
 
     /// <summary>The primary, as far as the node knows. 0 = unknown.</summary>

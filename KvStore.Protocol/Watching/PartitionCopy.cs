@@ -39,7 +39,7 @@ internal sealed class PartitionCopy(WatchCopy copy, ushort partition)
         Expire(news.TimeMs);
     }
 
-    /// <summary>Deletes the records that have expired. During a listing it does nothing, because a change that is still to come may have prolonged them.</summary>
+    /// <summary>Deletes the records that have expired. During a listing it does nothing, because a change that it hides may prolong them.</summary>
     /// <param name="nowMs">A time of the primary, up to which the copy has all changes.</param>
     public void Expire(ulong nowMs)
     {

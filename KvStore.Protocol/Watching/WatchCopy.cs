@@ -38,7 +38,8 @@ internal sealed class WatchCopy
 
     public WatchUpdate TakeUpdate(string? staleReason)
     {
-        var events = IsShown ? _events : [.. _records.Values.Select(record => new WatchEvent { Key = record.Key, Record = record, Revision = record.Revision })];
+        var events = IsShown ? _events
+            : [.. _records.Values.Select(record => new WatchEvent { Key = record.Key, Record = record, Revision = record.Revision })];
         (_events, IsShown) = ([], true);
         return new WatchUpdate { Events = events, Records = _records.ToImmutable(), StaleReason = staleReason };
     }

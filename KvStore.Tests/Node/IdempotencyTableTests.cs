@@ -1,6 +1,5 @@
 using System.Buffers;
 using KvStore.Core.Node.StateMachine;
-using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
@@ -161,25 +160,6 @@ public sealed class IdempotencyTableTests
 
     /// <param name="at">The minute in which the entry was logged.</param>
     /// <param name="id">Ends with the tenth minute.</param>
-    private PartitionStateMachine.Outcome Apply(ulong at, string? id, params WriteOperation[] operations)
-    {
-        var request = new ByteBuffer();
-        WriteRequest.Encode(request, WriteMode.Strong, operations);
-        var encoded = WriteRequestView.Decode(request.Written).Operations;
-        var name = id is null ? default : IdempotencyId.Of(10 * MinuteMs, Records.Key(id)).Encoded.Span;
-        var payload = new byte[EntryOperations.Start + EntryId.SizeFor(name) + encoded.Length];
-        new EntryHeader(EntryKind.Write, false, new NodeId(1), Ticks(at)).Write(payload);
-        if (id is not null) new EntryId(name, StableHash.Of(encoded)).Write(payload);
-        payload[EntryOperations.StartOf(payload) - sizeof(ushort)] = (byte)operations.Length;
-        encoded.CopyTo(payload.AsSpan(EntryOperations.StartOf(payload)));
-        EntryCheck.IsWellFormed(payload).ShouldBeTrue();
-        EntryCheck.UnknownOf(payload).ShouldBeNull();
-        var index = _store.Applied.Index.Next;
-        if (PartitionStateMachine.TryApply(_store, new Term(1), index, payload, false, null, null, out var outcome)) return outcome;
-        var records = EntryKinds.Of(payload).RecordsFor(index, payload, isAwaited: false);
-        records.Read(_store);
-        records.IsRead = true;
-        PartitionStateMachine.TryApply(_store, new Term(1), index, payload, false, records, null, out outcome).ShouldBeTrue();
-        return outcome;
-    }
+    private PartitionStateMachine.Outcome Apply(ulong at, string? id, params WriteOperation[] operations) =>
+        _store.ApplyWrite(Ticks(at), id is null ? default : IdempotencyId.Of(10 * MinuteMs, Records.Key(id)), operations);
 }

@@ -119,7 +119,7 @@ internal sealed class CoordinationClientTests
 
         await _client.PutAsync(key, Bytes("evicted"), new WriteOptions { Lease = held.Lease });
         (await Should.ThrowAsync<KvException>(_client.BatchAsync(new[] { held.Check }).AsTask())).Code.ShouldBe(KvError.ConditionFailed);
-        await Should.ThrowAsync<OperationCanceledException>(Task.Delay(Timeout.Infinite, held.Lost).WaitAsync(s_patience));
+        held.Lost.WaitHandle.WaitOne(s_patience).ShouldBeTrue();
         held.LostReason.ShouldNotBeNull().ShouldContain("evicted");
     }
 

@@ -52,7 +52,8 @@ public sealed partial class ProtocolDocumentTests
                  {
                      Limits.KeyBytes, Limits.ValueBytes, Limits.BatchOperations, Limits.GetKeys, Limits.ScanRecords, Limits.FrameBytes,
                      Limits.HandshakeFrameBytes, Limits.HandshakeTimeoutMs, Limits.PendingRequests, Limits.ConnectionBytes, Limits.PendingReplyBytes,
-                     Limits.StalledConnectionMs, Limits.PingAfterMs, Limits.RequestIdBytes,
+                     Limits.StalledConnectionMs, Limits.PingAfterMs, Limits.RequestIdBytes, Limits.PreviousBytes, (int)Limits.ShortestLeaseMs,
+                     Limits.LeaseKeys, Limits.LeasesPerPartition, Limits.PollMs,
                  })
             Text.ShouldContain($"| {limit.ToString("N0", CultureInfo.InvariantCulture)} |");
     }

@@ -28,7 +28,7 @@ internal sealed class NewerReleaseTests
 
     [TestCase(EntryKind, 9, "log entry kind 9")]
     [TestCase(EntryFlags, 8, "log entry flag 8")]
-    [TestCase(OperationKind, 5, "operation 5")]
+    [TestCase(OperationKind, 9, "operation 9")]
     [TestCase(Condition, 6, "condition 6")]
     [TestCase(OperationFlags, 64, "operation flag 64")]
     public void An_entry_that_the_others_do_not_know_halts_them_and_no_replica_differs(int at, byte value, string named)

@@ -119,7 +119,8 @@ internal static class IdempotencyTable
     private static bool IsOutcomeQuery(ReadOnlySpan<byte> payload)
     {
         if (EntryOperations.CountIn(payload, EntryOperations.StartOf(payload)) != 1) return false;
-        foreach (var operation in EntryOperations.Of(payload)) return operation.Kind == WriteKind.Check && operation.ConditionKind == ConditionKind.None;
+        foreach (var operation in EntryOperations.Of(payload))
+            return operation is { Kind: WriteKind.Check, ConditionKind: ConditionKind.None, ReturnsPrevious: false };
         return false;
     }
 

@@ -15,7 +15,7 @@ public enum OperationFailure : byte
     PreviousTooLarge = 6,
 }
 
-/// <summary>What one operation of a write returns. With an idempotency id it is stored as u16 position, u8 flags (1 sum, 2 previous), and those fields.</summary>
+/// <summary>What one operation of a write returns. It is stored with the idempotency id: u16 position, u8 flags (1 sum, 2 previous), those fields.</summary>
 /// <param name="Position">Of the operation in its write, from 0.</param>
 public readonly record struct ReturnedValues(int Position, long? Sum, byte[]? Previous)
 {

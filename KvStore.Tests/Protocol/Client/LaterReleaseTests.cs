@@ -55,7 +55,7 @@ public sealed class LaterReleaseTests
     private static byte[] LongerAnswer(byte[] value, ushort servedBy)
     {
         var output = new ArrayBufferWriter<byte>();
-        GetReply.Encode(output, [new ReadResult { Found = true, Value = value, ServedBy = servedBy, Achieved = ReadConsistency.Local }]);
+        GetReply.Encode(output, [new ReadResult { Found = true, Lease = 1, Value = value, ServedBy = servedBy, Achieved = ReadConsistency.Local }]);
         byte[] reply = [.. output.WrittenSpan, 9, 9, 9];
         reply[2] += 3; // the length of the answer
         reply[8] |= 128; // its flags

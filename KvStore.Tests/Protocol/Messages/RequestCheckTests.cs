@@ -58,8 +58,34 @@ public sealed class RequestCheckTests
     }
 
     /// <summary>A release that ignored an unknown condition would apply the write unconditionally.</summary>
+    [Test]
+    public void Add_leases_and_previous_values_need_a_strong_write()
+    {
+        WriteOperation[] operations =
+        [
+            WriteOperation.Add(Key, 1), WriteOperation.Grant(Key, 7, TimeSpan.FromSeconds(2)), WriteOperation.Renew(Key, 7), WriteOperation.Revoke(Key, 7),
+            new(WriteKind.Put, Key) { Lease = 7 }, new(WriteKind.Delete, Key) { ReturnsPrevious = true },
+        ];
+        CheckWrite(WriteMode.Strong, operations).ShouldBe(KvError.None);
+        operations.ShouldAllBe(operation => CheckWrite(WriteMode.Fast, operation) == KvError.InvalidRequest);
+    }
+
+    [Test]
+    public void Parts_of_an_operation_on_a_lease_or_counter_must_fit_together()
+    {
+        WriteOperation[] operations =
+        [
+            new(WriteKind.Add, Key, new byte[4]), WriteOperation.Add(Key, 1) with { Lease = 7 }, new(WriteKind.Delete, Key) { Lease = 7 },
+            WriteOperation.Grant(Key, 7, TimeSpan.FromMilliseconds(1_999)), WriteOperation.Grant(Key, 7, TimeSpan.FromDays(31)), WriteOperation.Renew(Key, 0),
+            WriteOperation.Renew(Key, 7) with { Condition = WriteCondition.IfPresent }, WriteOperation.Revoke(Key, 7) with { Value = Key },
+            WriteOperation.Revoke(Key, 7) with { ReturnsPrevious = true },
+        ];
+        operations.ShouldAllBe(operation => CheckWrite(WriteMode.Strong, operation) == KvError.InvalidRequest);
+        CheckWrite(WriteMode.Strong, WriteOperation.Renew(Key, 7), WriteOperation.Renew(Key, 8)).ShouldBe(KvError.InvalidRequest);
+    }
+
     [TestCase(0, 4, "operation 4")]
-    [TestCase(1, 4, "condition 4")]
+    [TestCase(1, 5, "condition 5")]
     [TestCase(2, 16, "operation flag 16")]
     [TestCase(2, 1, "an operand of 0 bytes")]
     public void What_is_not_known_of_an_operation_is_refused(int at, byte value, string named)

@@ -4,7 +4,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Core.Node.Replicas.Feeds;
 
 /// <summary>The recent changes of one <see cref="Feed"/> in one partition. It is complete from an index on. The feed's lock guards it.</summary>
-/// <param name="id">Names this log in positions. No other log has it, so an index of another leader, process or history is never taken for one of these.</param>
+/// <param name="id">Names this log in positions. No other log has it, so an index of another leader or history is never taken for its own.</param>
 /// <param name="from">The entry that was applied last when the log began.</param>
 internal sealed class FeedLog(Feed feed, Shard shard, ushort partition, ulong id, ulong from)
 {

@@ -44,7 +44,8 @@ internal sealed class ReplicaFeeds(Shard shard, PartitionStore store) : IChangeL
     public void OnChange(ChangeKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RecordInfo info)
     {
         KeyChange? change = null;
-        if (_keys.Count > 0 && _keys.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(key, out var log)) Add(log, change = ChangeOf(kind, key, value, info));
+        if (_keys.Count > 0 && _keys.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(key, out var log))
+            Add(log, change = ChangeOf(kind, key, value, info));
         foreach (var length in _lengths.Keys)
         {
             if (length <= key.Length && _prefixes.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(key[..length], out log))

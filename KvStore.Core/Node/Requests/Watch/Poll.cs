@@ -41,7 +41,7 @@ internal sealed class Poll : IHeldPoll, IBarrierCompletion
 
     public bool IsOpen => _context.Sink.IsOpen;
 
-    private NodeContext Node => _coordinator.ThisNode;
+    private NodeContext ThisNode => _coordinator.ThisNode;
 
     public static void Start(Coordinator coordinator, in RequestContext context, ChangesRequest request)
     {
@@ -98,11 +98,11 @@ internal sealed class Poll : IHeldPoll, IBarrierCompletion
     private void BeginListings(FeedPosition[] positions)
     {
         (_listings, _barriers) = ([], positions.Length);
-        var deadlineNs = Node.NowNs + ((_context.DeadlineNs - Node.NowNs) / 2);
+        var deadlineNs = ThisNode.NowNs + ((_context.DeadlineNs - ThisNode.NowNs) / 2);
         foreach (var position in positions)
         {
             var partition = new PartitionId(position.Partition);
-            if (position.Feed != 0) Interlocked.Increment(ref Node.Counters.WatchGaps);
+            if (position.Feed != 0) Interlocked.Increment(ref ThisNode.Counters.WatchGaps);
             var barrier = new ReadBarrier { Partition = partition, DeadlineNs = deadlineNs, Completion = this };
             if (!_coordinator.ShardOf(partition).TryPostRead(barrier)) OnBarrier(partition, BarrierVerdict.Expired, default);
         }
@@ -110,7 +110,7 @@ internal sealed class Poll : IHeldPoll, IBarrierCompletion
 
     private void ReplyWithPages()
     {
-        if (!Node.Scans.TryPost(_context.Client, Request.Prefix.Length, () => Reply(mayWait: true), _context.DeadlineNs))
+        if (!ThisNode.Scans.TryPost(_context.Client, Request.Prefix.Length, () => Reply(mayWait: true), _context.DeadlineNs))
             Refuse(KvError.Overloaded, "too many scans wait on this node");
     }
 
@@ -119,21 +119,21 @@ internal sealed class Poll : IHeldPoll, IBarrierCompletion
     {
         try
         {
-            if (mayWait && Node.NowNs >= _context.DeadlineNs)
+            if (mayWait && ThisNode.NowNs >= _context.DeadlineNs)
             {
                 Refuse(KvError.DeadlineExceeded, Failure.DiskReadTimedOut);
                 return;
             }
 
-            var budget = new ReplyBudget(Math.Min(Node.Options.PollReplyBytes, _context.Sink.CapacityBytes), Request.KeysOnly);
+            var budget = new ReplyBudget(Math.Min(ThisNode.Options.PollReplyBytes, _context.Sink.CapacityBytes), Request.KeysOnly);
             var reply = new PollReader(_coordinator, _feed, budget).Read(Request.Positions, _listings);
             if (_coordinator.IsStopping) Refuse(KvError.ShuttingDown, Failure.IsStopping);
             else if (mayWait || budget.Bytes <= NodeContext.MaxBytesNow) Send(reply);
-            else if (!Node.LongWork.TryPost(_context.Client, (int)budget.Bytes, () => Send(reply))) Refuse(KvError.Overloaded, Failure.TooMuchWaits);
+            else if (!ThisNode.LongWork.TryPost(_context.Client, (int)budget.Bytes, () => Send(reply))) Refuse(KvError.Overloaded, Failure.TooMuchWaits);
         }
         catch (Exception cause)
         {
-            var fault = Failure.Of(cause, Node.Log);
+            var fault = Failure.Of(cause, ThisNode.Log);
             Refuse(fault.Code, fault.Message);
         }
     }
@@ -153,6 +153,6 @@ internal sealed class Poll : IHeldPoll, IBarrierCompletion
     private void End()
     {
         _coordinator.ShardOf(default).Feeds.Memory.Return(_context.Client.Host, BytesOf(Request));
-        Interlocked.Decrement(ref Node.Counters.Watchers);
+        Interlocked.Decrement(ref ThisNode.Counters.Watchers);
     }
 }
