@@ -24,6 +24,8 @@ internal static class RandomMessages
         new("Get", r => Bytes(o => GetRequest.Encode(o, Reads(r), RandomList(r, 5, RandomGetKey, 1))),
             b => Bytes(o => Reencode(o, GetRequestView.Decode(b.Span)))),
         new("GetReply", r => Bytes(o => GetReply.Encode(o, RandomList(r, 4, RandomReadResult))), b => Bytes(o => GetReply.Encode(o, GetReply.Decode(b.Span)))),
+        new("Changes", r => Bytes(RandomPoll(r).Encode), b => Bytes(ChangesRequest.Decode(b.Span).Encode)),
+        new("ChangesReply", r => Bytes(RandomChanges(r).Encode), b => Bytes(ChangesReply.Decode(b.Span).Encode)),
         new("Scan", r => Bytes(RandomScan(r).Encode), b => Bytes(ScanRequest.Decode(b.Span).Encode)),
         new("ScanReply", r => Bytes(o => ScanReply.Encode(o, RandomPage(r))), b => Bytes(o => ScanReply.Encode(o, ScanReply.Decode(b.Span)))),
         new("Export", r => Bytes(new ExportRequest(U16(r), U16(r), U64(r), (uint)r.Next()).Encode), b => Bytes(ExportRequest.Decode(b.Span).Encode)),
@@ -69,7 +71,7 @@ internal static class RandomMessages
 
     /// <summary>The requests, which must have exactly their fields.</summary>
     public static IEnumerable<MessageCase> Requests => All.Where(message => message.Name is
-        "Write" or "Get" or "Scan" or "Export" or "Conflicts" or "Init" or "Join" or "Invite" or "Recover"
+        "Write" or "Get" or "Scan" or "Changes" or "Export" or "Conflicts" or "Init" or "Join" or "Invite" or "Recover"
         or "Explain" or "ChangeTopology" or "Drain" or "Repair" or "ChangeKey" or "Accept" or "Times");
 
     /// <summary>The replies and the handshake, which may be shorter or longer than expected.</summary>
@@ -254,9 +256,43 @@ internal static class RandomMessages
         Cursor = Blob(r, 60),
     };
 
+    private static ScanRecord RandomRecord(Random r) =>
+        new(Blob(r, 30, 1), Blob(r, 200), Revision(r), Maybe(r, x => (U64(x) >> 1) + 1)) { Lease = Maybe(r, U64) ?? 0 };
+
+    private static FeedPosition RandomPosition(Random r) => new(U16(r), U64(r), U64(r), Blob(r, 20).ToArray());
+
+    private static ChangesRequest RandomPoll(Random r) => new()
+    {
+        Node = U16(r),
+        Prefix = Blob(r, 30),
+        IsKey = r.Next(2) == 0,
+        KeysOnly = r.Next(2) == 0,
+        IsQueued = r.Next(2) == 0,
+        PartitionCount = U16(r),
+        Watcher = U64(r),
+        WaitMs = U16(r),
+        Positions = [.. RandomList(r, 4, RandomPosition)],
+    };
+
+    private static ChangesReply RandomChanges(Random r) => new()
+    {
+        Node = U16(r),
+        IsIncomplete = r.Next(2) == 0,
+        TimeMs = U64(r),
+        Partitions = RandomList(r, 3, m => new PartitionChanges
+        {
+            Position = RandomPosition(m),
+            BeginsListing = m.Next(2) == 0,
+            IsElsewhere = m.Next(2) == 0,
+            Primary = U16(m),
+            TimeMs = U64(m),
+            Changes = RandomList(m, 3, c => new KeyChange((ChangeKind)c.Next(1, 4), RandomRecord(c))),
+        }),
+    };
+
     private static ScanPage RandomPage(Random r) => new()
     {
-        Records = RandomList(r, 6, m => new ScanRecord(Blob(m, 30, 1), Blob(m, 200), Revision(m), Maybe(m, x => (U64(x) >> 1) + 1))),
+        Records = RandomList(r, 6, RandomRecord),
         More = r.Next(2) == 0,
         Cursor = Blob(r, 60),
         IsTooLarge = r.Next(2) == 0,
