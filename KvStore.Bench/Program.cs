@@ -1,6 +1,8 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
+using Grpc.Core;
 using KvStore.Bench.Cluster;
+using KvStore.Bench.Coordination;
 using KvStore.Bench.Engine;
 using KvStore.Bench.Hostile;
 using KvStore.Bench.Load;
@@ -8,6 +10,7 @@ using KvStore.Bench.Micro;
 using KvStore.Bench.Moves;
 using KvStore.Bench.Peers;
 using KvStore.Bench.Processes;
+using KvStore.Protocol.Client;
 
 namespace KvStore.Bench;
 
@@ -24,6 +27,7 @@ internal static class Program
             EngineCommand.Create(),
             PeersCommand.Create(),
             ClusterCommand.Create(),
+            CoordinationCommand.Create(),
             HostileCommand.Create(),
             MovesCommand.Create(),
         };
@@ -37,7 +41,8 @@ internal static class Program
                 await Console.Error.WriteLineAsync(problem.Message);
             return parsed.Errors.Count > 0 ? UsageExitCode : await parsed.InvokeAsync(invocation);
         }
-        catch (Exception error) when (error is ServerStartException or LoadFailedException or FileNotFoundException or OperationCanceledException)
+        catch (Exception error)
+            when (error is ServerStartException or LoadFailedException or KvException or RpcException or FileNotFoundException or OperationCanceledException)
         {
             await Console.Error.WriteLineAsync(error.Message);
             return 1;

@@ -42,6 +42,9 @@ internal abstract class ServerCluster : IAsyncDisposable
     /// <summary>CPU time of all its servers since their start, in seconds.</summary>
     public double CpuSeconds => Processes.Sum(static process => process.CpuSeconds);
 
+    /// <summary>Resident memory of all its servers, in bytes.</summary>
+    public long ResidentBytes => Processes.Sum(static process => process.ResidentBytes);
+
     protected DataDirectory Data { get; }
 
     protected int FirstPort { get; }

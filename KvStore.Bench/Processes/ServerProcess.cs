@@ -42,15 +42,10 @@ internal sealed class ServerProcess : IAsyncDisposable
     }
 
     /// <summary>Resident set in bytes (VmRSS); 0 when it has exited.</summary>
-    public long ResidentBytes
-    {
-        get
-        {
-            string? line = ReadProc("status")?.Split('\n').FirstOrDefault(static text => text.StartsWith("VmRSS:", StringComparison.Ordinal));
-            return line is null ? 0 : long.Parse(line["VmRSS:".Length..].Replace("kB", "", StringComparison.Ordinal),
-                NumberStyles.AllowLeadingWhite | NumberStyles.AllowTrailingWhite, CultureInfo.InvariantCulture) * 1024;
-        }
-    }
+    public long ResidentBytes => ReadProcNumber("status", "VmRSS:") * 1024;
+
+    /// <summary>Bytes that it has caused to be written to disks since its start; 0 when it has exited.</summary>
+    public long WrittenBytes => ReadProcNumber("io", "write_bytes:");
 
     /// <summary>
     /// Starts <paramref name="program"/>; its standard output and error are appended to
@@ -98,6 +93,12 @@ internal sealed class ServerProcess : IAsyncDisposable
 
     /// <summary>The last lines of its log, for a message that says why it is not there.</summary>
     public string LogTail() => File.Exists(LogPath) ? string.Join('\n', File.ReadLines(LogPath).TakeLast(5)) : "(no log)";
+
+    private long ReadProcNumber(string file, string label)
+    {
+        string? line = ReadProc(file)?.Split('\n').FirstOrDefault(text => text.StartsWith(label, StringComparison.Ordinal));
+        return line is null ? 0 : long.Parse(line[label.Length..].Replace("kB", "", StringComparison.Ordinal), CultureInfo.InvariantCulture);
+    }
 
     private string? ReadProc(string file)
     {

@@ -22,4 +22,7 @@ internal sealed class StoreCatalog(string dataParent, int firstPort, int partiti
         "redis" => new RedisCluster(dataParent, firstPort + (2 * PortsPerStore)),
         _ => throw new ArgumentException($"unknown store '{name}': {string.Join(", ", Names)}"),
     };
+
+    /// <summary>A kvd cluster that can run beside the first. It takes the ports of etcd.</summary>
+    public KvdCluster CreateSecondKvd() => new(KvdBinary.Find(kvdPath), dataParent, firstPort + PortsPerStore, partitions);
 }

@@ -20,6 +20,8 @@ internal sealed class EtcdCluster(string dataParent, int firstPort) : ServerClus
 
     public override LoadOperation FillOperation => LoadOperation.StrongPut;
 
+    public string LeaderUrl => ClientUrl(_leader);
+
     public override ILoadTarget CreateTarget(ConnectionDesign design) =>
         new EtcdTarget([.. Enumerable.Range(0, Servers).Select(ClientUrl)], _leader, design);
 

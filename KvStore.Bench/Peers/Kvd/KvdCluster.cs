@@ -1,6 +1,7 @@
 using System.Text.Json;
 using KvStore.Bench.Load;
 using KvStore.Bench.Processes;
+using KvStore.Protocol.Client;
 
 namespace KvStore.Bench.Peers.Kvd;
 
@@ -29,6 +30,10 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
 
     public override (string Program, string[] Arguments) CommandLineGet(string key) =>
         (binary.ControlPath, ["--endpoints", Endpoint(0), "get", key]);
+
+    /// <summary>A new client, whose continuations must not block.</summary>
+    public Task<KvClient> ConnectAsync(CancellationToken cancellation) =>
+        KvClient.ConnectAsync(new KvClientOptions { Endpoints = Endpoints, InlineCompletions = true, Name = "kvd-bench" }, cancellation);
 
     /// <summary>A fourth node joins. Data moves to it when this returns.</summary>
     public async Task<ServerProcess> JoinAsync(CancellationToken cancellation)
