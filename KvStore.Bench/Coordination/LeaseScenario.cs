@@ -1,0 +1,89 @@
+using System.Diagnostics;
+using System.Text;
+using KvStore.Bench.Load;
+using KvStore.Bench.Peers.Kvd;
+using KvStore.Bench.Reports;
+using KvStore.Protocol.Client;
+
+namespace KvStore.Bench.Coordination;
+
+/// <summary>The cost of leases, each with one record. While only renewals arrive, all that a node writes to its disk is WAL.</summary>
+internal static class LeaseScenario
+{
+    private const int RenewalsPerTtl = 5;
+    private const int FewLeases = 100;
+
+    private static readonly TimeSpan Ttl = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan ExpiryTimeout = TimeSpan.FromSeconds(120);
+    private static readonly byte[] Prefix = "leased/"u8.ToArray();
+
+    /// <summary>Grants leases, lets them renew, and closes their client, which leaves them to expire.</summary>
+    public static async Task<IReadOnlyList<Cost>> MeasureAsync(KvdCluster cluster, int count, CancellationToken cancellation)
+    {
+        await CoordinationRun.WarmUpAsync(cluster, cancellation);
+        await using KvClient observer = await cluster.ConnectAsync(cancellation);
+        var costs = new List<Cost>();
+        await using (KvClient holder = await cluster.ConnectAsync(cancellation))
+        {
+            var leases = new KvLease[count];
+            long before = cluster.ResidentBytes;
+            var clock = Stopwatch.StartNew();
+            await ClientGroup.ForEachAsync(count, async number => leases[number] = await RegisterAsync(holder, number, Ttl, cancellation), cancellation);
+            costs.Add(new Cost("time to grant all", clock.Elapsed.TotalMilliseconds, "ms"));
+            ServerUsage usage = await ServerUsage.ObserveAsync(cluster, 2 * Ttl / RenewalsPerTtl, cancellation);
+            RequireKept(leases);
+            costs.Add(new Cost("servers' CPU for renewals", 100 * usage.Cores, "% of a core"));
+            costs.Add(new Cost("WAL of a node for renewals", usage.WrittenBytes / 1e3, "kB/s"));
+            costs.Add(new Cost("servers' memory", (cluster.ResidentBytes - before) / 1e6, "MB"));
+        }
+        costs.Add(new Cost("time until all have expired (TTL 10 s)", (await ExpiryAsync(observer, cancellation)).TotalSeconds, "s"));
+        return costs;
+    }
+
+    /// <summary>Renewals that are spread evenly are the worst case, because the fewest share a sync.</summary>
+    public static async Task<IReadOnlyList<ReportRow>> WearAsync(KvdCluster cluster, int periods, CancellationToken cancellation)
+    {
+        TimeSpan ttl = new LockOptions().Ttl;
+        TimeSpan period = ttl / RenewalsPerTtl;
+        await using KvClient holder = await cluster.ConnectAsync(cancellation);
+        KvLease[] leases = await Task.WhenAll(Enumerable.Range(0, FewLeases).Select(async number =>
+        {
+            await Task.Delay(period * number / FewLeases, cancellation);
+            return await RegisterAsync(holder, number, ttl, cancellation);
+        }));
+        await Task.Delay(CoordinationRun.Settling, cancellation);
+        ServerUsage usage = await ServerUsage.ObserveAsync(cluster, periods * period, cancellation);
+        RequireKept(leases);
+        double gigabytes = usage.WrittenBytes * TimeSpan.SecondsPerDay / 1e9;
+        return [new ReportRow($"{FewLeases} leases of {ttl.TotalSeconds} s: WAL of a node", gigabytes, null, null, "GB a day", Goal.AtMost(3))];
+    }
+
+    private static async Task<KvLease> RegisterAsync(KvClient client, int number, TimeSpan ttl, CancellationToken cancellation)
+    {
+        byte[] key = [.. Prefix, .. Encoding.ASCII.GetBytes($"{number}")];
+        KvLease lease = await client.GrantAsync(key, ttl, cancellation);
+        await client.PutAsync(key, CoordinationRun.Value, WriteOptions.Strong with { Lease = lease.Id }, cancellation);
+        return lease;
+    }
+
+    private static void RequireKept(KvLease[] leases)
+    {
+        if (Array.Find(leases, static lease => lease.LostReason is not null) is { } lost)
+            throw new LoadFailedException($"a lease was lost: {lost.LostReason}");
+    }
+
+    private static async Task<TimeSpan> ExpiryAsync(KvClient observer, CancellationToken cancellation)
+    {
+        var clock = Stopwatch.StartNew();
+        try
+        {
+            await observer.WatchAsync(Prefix, null, cancellation).FirstAsync(static update => update.Records.Count == 0, cancellation).AsTask()
+                .WaitAsync(ExpiryTimeout, cancellation);
+            return clock.Elapsed;
+        }
+        catch (TimeoutException error)
+        {
+            throw new LoadFailedException($"the leases have not expired within {ExpiryTimeout.TotalSeconds} s", error);
+        }
+    }
+}
