@@ -6,6 +6,7 @@ using KvStore.Daemon.Ctl.Commands.Cluster;
 using KvStore.Daemon.Ctl.Commands.Data;
 using KvStore.Daemon.Ctl.Commands.Diagnose;
 using KvStore.Daemon.Ctl.Commands.Operations;
+using KvStore.Daemon.Ctl.Commands.Services;
 using KvStore.Daemon.Ctl.Commands.Snapshots;
 using KvStore.Daemon.Ctl.Commands.Tokens;
 using KvStore.Daemon.Ctl.Commands.Tool;
@@ -35,6 +36,7 @@ internal sealed class CommandTree
         Add(
             "Data", new PutCommand(), new GetCommand(), new DeleteCommand(), new ScanCommand(), new BatchCommand(), new OutcomeCommand(), new ExportCommand(),
             new ImportCommand(), Conflicts());
+        Add("Services", new LockCommand(), new RegisterCommand(), new RunOnceCommand());
         Add(
             "Cluster", Cluster(), Operations(), Node(), new RepairCommand(), Gc(), Snapshot(), Tokens(), new ExplainCommand(), new TopCommand(),
             new LeasesCommand(), new DoctorCommand(), new CheckCommand(), new BenchCommand());

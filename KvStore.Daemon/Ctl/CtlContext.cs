@@ -41,6 +41,9 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
     /// </summary>
     public CtlContext ToTheEnd() => new(streams, settings, endsUnread: false, interrupted);
 
+    /// <summary>Returns a context that another token interrupts.</summary>
+    public CtlContext Until(CancellationToken cancellation) => new(streams, settings, endsUnread, cancellation);
+
     /// <summary>Connects to the first endpoint that answers, for a request or a few.</summary>
     /// <param name="id">The idempotency ID of the write that will follow.</param>
     /// <exception cref="KvException">None answers.</exception>

@@ -52,11 +52,12 @@ internal static class ExitCode
         "Exit status",
         [
             new("0", "success, at the requested consistency"), new("1", "other error"), new("2", "invalid command line, or no such node or operation"),
-            new("3", "key or conflict not found"), new("4", "condition failed"), new("5", "request refused, and definitely not applied"),
+            new("3", "key or conflict not found"), new("4", "condition failed, or lock not acquired"), new("5", "request refused, and definitely not applied"),
             new("6", "outcome unknown: the write or change may still take effect"), new("7", "authentication or authorization failed"),
             new("8", "no node reachable; nothing was sent"),
             new("9", "the operation was cancelled"),
-            new("10", "partial result: outcomes differ between keys, only some records were written, or the cluster is not healthy"), new("130", "interrupted"),
+            new("10", "partial result: outcomes differ between keys, only some records were written, or the cluster is not healthy"),
+            new("11", "the lock was lost while CMD ran"), new("126", "CMD cannot be run"), new("127", "CMD was not found"), new("130", "interrupted"),
         ]);
 
     /// <summary>No status: kvctl dies of this signal.</summary>

@@ -1,6 +1,5 @@
 using System.Globalization;
-using System.Net.Sockets;
-using System.Text;
+using KvStore.Daemon.Reporting;
 using Microsoft.Extensions.Logging;
 
 namespace KvStore.Daemon.Diagnostics;
@@ -14,34 +13,24 @@ public sealed class SystemdNotifier : IDisposable
     /// <summary>The watchdog is pinged several times per interval, so that one lost or late ping does no harm.</summary>
     private const int PingsPerInterval = 4;
 
-    private readonly UnixDomainSocketEndPoint? _address;
-
-    /// <summary>The socket stays open, because the process may run out of descriptors later, and systemd would then kill it.</summary>
-    private readonly Socket? _socket;
+    private readonly NotifySocket? _socket;
     private readonly ILogger _log;
     private Timer? _watchdog;
 
-    private SystemdNotifier(UnixDomainSocketEndPoint? address, TimeSpan? watchdogInterval, ILogger log)
-    {
-        (_address, WatchdogInterval, _log) = (address, watchdogInterval, log);
-        if (address is not null) _socket = new Socket(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
-    }
+    private SystemdNotifier(NotifySocket? socket, TimeSpan? watchdogInterval, ILogger log) =>
+        (_socket, WatchdogInterval, _log) = (socket, watchdogInterval, log);
 
     /// <summary>How long systemd waits for a ping before it kills the service, or null without a watchdog (WATCHDOG_USEC, WATCHDOG_PID).</summary>
     public TimeSpan? WatchdogInterval { get; }
 
     /// <summary>Whether systemd has started this process, and starts it again when it ends.</summary>
-    public bool IsService => _address is not null;
+    public bool IsService => _socket is not null;
 
     /// <summary>Reads NOTIFY_SOCKET, WATCHDOG_USEC and WATCHDOG_PID.</summary>
     public static SystemdNotifier FromEnvironment(IReadOnlyDictionary<string, string> environment, ILogger log)
     {
-        var socket = environment.GetValueOrDefault("NOTIFY_SOCKET", "");
-        if (socket.Length < 2 || socket[0] is not ('/' or '@')) return new SystemdNotifier(null, null, log);
-
-        // "@name" is a name in the abstract space, which the kernel writes with a leading zero byte.
-        var address = new UnixDomainSocketEndPoint(socket[0] == '@' ? '\0' + socket[1..] : socket);
-        return new SystemdNotifier(address, ReadWatchdogInterval(environment), log);
+        var socket = NotifySocket.Open(environment.GetValueOrDefault(NotifySocket.Variable));
+        return new SystemdNotifier(socket, socket is null ? null : ReadWatchdogInterval(environment), log);
     }
 
     /// <summary>The service is up: it listens. Call it after bind, not before.</summary>
@@ -73,18 +62,6 @@ public sealed class SystemdNotifier : IDisposable
 
     private void Send(string message)
     {
-        if (_address is null) return;
-        try
-        {
-            _socket!.SendTo(Encoding.UTF8.GetBytes(message), _address);
-        }
-        catch (ObjectDisposedException)
-        {
-            // The notifier was disposed while the last ping was in flight.
-        }
-        catch (SocketException e)
-        {
-            _log.LogWarning("cannot notify systemd of {Message}: {Reason}", message, e.Message);
-        }
+        if (_socket?.Send(message) is { } reason) _log.LogWarning("cannot notify systemd of {Message}: {Reason}", message, reason);
     }
 }

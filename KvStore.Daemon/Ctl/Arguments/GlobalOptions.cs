@@ -70,7 +70,7 @@ internal sealed class GlobalOptions
             IsTimeoutGiven = parse.GetValue(_timeout) is not null,
             Trace = parse.GetValue(Trace),
             NoColor = parse.GetValue(_noColor) || environment(NoColorVariable) is { Length: > 0 },
-            Inherited = parse.GetValue(_endpoints) is { } given ? [(EndpointsVariable, given)] : [],
+            Inherited = parse.GetValue(_endpoints) is { } given ? [(EndpointsVariable, credentials is null ? Absolute(endpoints) : given)] : [],
         };
     }
 
@@ -88,6 +88,9 @@ internal sealed class GlobalOptions
             throw new UsageException($"{source}: {wrong.Message}");
         }
     }
+
+    /// <summary>A child may change its directory.</summary>
+    private static string Absolute(string[] endpoints) => string.Join(',', endpoints.Select(one => NodeAddress.IsPath(one) ? Path.GetFullPath(one) : one));
 
     private static (string Value, string Source) Pick(string? option, string optionName, string variable, Func<string, string?> environment)
     {

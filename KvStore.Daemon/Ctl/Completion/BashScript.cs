@@ -32,8 +32,10 @@ internal static class BashScript
 
             """);
         text.Append($"            {string.Join("|", commands.Where(c => c.Path.Length > 0).Select(c => Quote(c.Path)))})\n");
-        text.Append("""
+        text.Append($$"""
                             path="${path:+$path }$word" ;;
+                        {{string.Join("|", CompletionModel.RunningChildren(root).Select(name => Quote($"{name} --")))}})
+                            if [[ $prev == -- ]]; then COMPREPLY=($(compgen -c -- "$cur")); fi; return ;;
                     esac
                 done
                 case "$prev" in

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Completions;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Help;
 
 namespace KvStore.Daemon.Ctl.Completion;
 
@@ -46,6 +47,10 @@ internal static class CompletionModel
 
     public static CompletionEntry Of(Command root) => Of(root, "", []);
 
+    /// <summary>The names of the commands that run the words after `--`.</summary>
+    public static IEnumerable<string> RunningChildren(Command root) =>
+        root.Subcommands.OfType<ToolCommand>().Where(command => command.ChildUsage.Length > 0).Select(command => command.Name);
+
     private static CompletionEntry Of(Command command, string path, CompletionOption[] inherited)
     {
         var own = command.Options.Where(o => !o.Hidden).Select(Of).ToArray();
@@ -64,7 +69,7 @@ internal static class CompletionModel
             option.Name, option.Description ?? "", takesWord, takesWord ? WordsOf(option) : [], Asked(option.HelpName), option.Recursive);
     }
 
-    private static string Asked(string? operand) => operand?.TrimEnd('.') switch { "NODE" => Nodes, "KEY" or "PREFIX" => Keys, _ => "" };
+    private static string Asked(string? operand) => operand?.TrimEnd('.') switch { "NODE" => Nodes, "KEY" or "KEY VALUE" or "PREFIX" => Keys, _ => "" };
 
     private static string[] WordsOf(Symbol symbol) => [.. symbol.GetCompletions(CompletionContext.Empty).Select(c => c.Label)];
 }

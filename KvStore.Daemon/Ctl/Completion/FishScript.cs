@@ -37,7 +37,8 @@ internal static class FishScript
                 text.Append($"complete -c kvctl -n {here}{Words(option)}\n");
         }
 
-        return text.ToString();
+        var beforeChild = $"__fish_seen_subcommand_from {string.Join(" ", CompletionModel.RunningChildren(root))}; and contains -- -- (commandline -opc)";
+        return text.Append($"complete -c kvctl -n {Quote(beforeChild)} -F -a '(__fish_complete_command)'\n").ToString();
     }
 
     private static string Condition(CompletionEntry command)

@@ -24,8 +24,10 @@ internal static class ZshScript
 
             """);
         text.Append($"            {string.Join("|", commands.Where(c => c.Path.Length > 0).Select(c => Quote(c.Path)))})\n");
-        text.Append("""
+        text.Append($$"""
                             place="${place:+$place }$word" ;;
+                        {{string.Join("|", CompletionModel.RunningChildren(root).Select(name => Quote($"{name} --")))}})
+                            if [[ ${words[CURRENT-1]} == -- ]]; then _command_names -e; else _files; fi; return ;;
                     esac
                 done
                 case "${words[CURRENT-1]}" in

@@ -17,8 +17,8 @@ public sealed class BashCompletionTests
         }
         """;
 
-    [TestCase("", "put get delete scan batch outcome export import conflicts cluster op node repair gc snapshot token explain top leases doctor check "
-        + "bench help version schema completion")]
+    [TestCase("", "put get delete scan batch outcome export import conflicts lock register run-once cluster op node repair gc snapshot token "
+        + "explain top leases doctor check bench help version schema completion")]
     [TestCase("cl", "cluster")]
     [TestCase("cluster ", "init join invite replace leave rebalance recover acknowledge rotate-key finalize-upgrade status ring members")]
     [TestCase("cluster status --w", "--watch")]
@@ -30,6 +30,9 @@ public sealed class BashCompletionTests
     [TestCase("cluster recover --lost n", "n1 n2")]
     [TestCase("get user/4", "user/41 user/42")]
     [TestCase("delete a user:", "1 2")]
+    [TestCase("lock user/4", "user/41 user/42")]
+    [TestCase("lock k -- _kvctl_of", "_kvctl_offer")]
+    [TestCase("lock k -- ls --t", "")]
     public async Task Words_offered(string typed, string offered)
     {
         var script = (await CtlRun.OfAsync("completion", "bash")).Out;

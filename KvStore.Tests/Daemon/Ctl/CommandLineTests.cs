@@ -168,7 +168,7 @@ public sealed class CommandLineTests
             HelpText.Of(command).Split('\n').ShouldAllBe(line => line.Length <= 80);
             foreach (var example in command.Example.Split('\n'))
             {
-                var words = example.Split(' ');
+                var words = (command.ChildUsage.Length > 0 ? example.Split(" -- ")[0] : example).Split(' ');
                 var parse = new CommandTree().Parse(words[(Array.IndexOf(words, "kvctl") + 1)..]);
                 parse.Errors.ShouldBeEmpty(example);
                 example.ShouldStartWith(parse.CommandResult.Command is CtlCommand leaf && leaf.IsForOwnNode(parse) ? "sudo kvctl " : "kvctl ");

@@ -12,8 +12,10 @@ _kvctl() {
     local -a offers
     for word in "${(@)words[2,CURRENT-1]}"; do
         case "${place:+$place }$word" in
-            'put'|'get'|'delete'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'token'|'token create'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'token'|'token create'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
                 place="${place:+$place }$word" ;;
+            'lock --'|'register --'|'run-once --')
+                if [[ ${words[CURRENT-1]} == -- ]]; then _command_names -e; else _files; fi; return ;;
         esac
     done
     case "${words[CURRENT-1]}" in
@@ -33,6 +35,8 @@ _kvctl() {
         --key) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
         --format) compadd -- consul etcd kvd; return ;;
         --offset) return ;;
+        --wait) return ;;
+        --every) return ;;
         --size) return ;;
         --partitions) return ;;
         --address) return ;;
@@ -65,6 +69,9 @@ _kvctl() {
             'export:export records as JSON lines'
             'import:import JSON records from kvd, etcd or Consul'
             'conflicts:inspect and restore fast writes discarded in conflicts'
+            'lock:run a command while holding a lock'
+            'register:keep records while a command runs'
+            'run-once:run a job on one of several hosts'
             'cluster:bootstrap, resize and inspect the cluster'
             'op:track, cancel or pause membership and rebalance operations'
             'node:prepare a node for maintenance'
@@ -233,6 +240,42 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'conflicts restore') offers=(
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'lock') asks=keys offers=(
+            '--ttl:time to live of the lease\: how long the lock outlives a host that has died (default 15s)'
+            '--wait:give up after this time, with status 4 if the lock is still held; 0 tries once (default\: no limit)'
+            '--value:the value of the lock, which names its holder (default\: host and pid)'
+            '--evict:run no command, but make the holder stop its own at its next renewal, and release'
+            '--key-base64:KEY is base64-encoded'
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'register') asks=keys offers=(
+            '--ttl:time to live of the lease\: how long the records outlive a host that has died (default 15s)'
+            '--key-base64:each KEY is base64-encoded'
+            '--value-base64:each VALUE is base64-encoded'
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'run-once') asks=keys offers=(
+            '--every:required\: skip the job for this long after the start of a successful run; choose less than the timer'\''s period'
+            '--ttl:time to live of the lease\: how long the lock outlives a host that has died (default 15s)'
+            '--wait:give up after this time, with status 4 if the lock is still held; 0 tries once (default\: no limit)'
+            '--key-base64:KEY is base64-encoded'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
@@ -707,11 +750,14 @@ _kvctl() {
             'help'
             'import'
             'leases'
+            'lock'
             'node'
             'op'
             'outcome'
             'put'
+            'register'
             'repair'
+            'run-once'
             'scan'
             'schema'
             'snapshot'

@@ -1,0 +1,160 @@
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Ctl.Commands.Services;
+
+/// <summary>
+/// Keeps records in the cluster until it is disposed, with one lease for each partition. The first write replaces what is there, so that a service which
+/// restarts takes over from its dead predecessor. Later writes only fill a key that has no record, so two registrations of one key do not take turns.
+/// </summary>
+/// <param name="records">Puts.</param>
+internal sealed class Registration(CtlContext context, WriteOperation[] records, TimeSpan ttl) : IAsyncDisposable
+{
+    private static readonly TimeSpan s_retryPause = TimeSpan.FromMilliseconds(500);
+    private static readonly WatchOptions s_oneKey = new() { IsKey = true };
+
+    private readonly ServiceStatus _status = new(context);
+    private readonly CancellationTokenSource _stop = new();
+
+    /// <summary>Completes when all records are written, or with the first failure.</summary>
+    private readonly TaskCompletionSource _firstAttempt = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>For each record, why it is not registered. Null if it is, and empty before its first attempt has ended.</summary>
+    private readonly string?[] _problems = [.. records.Select(_ => "")];
+    private bool _hadProblem;
+    private Task _keeping = Task.CompletedTask;
+
+    /// <summary>Waits for the first attempt, so that a mistake shows before the command starts. An outage only delays it by the timeout.</summary>
+    /// <exception cref="KvException">The cluster has refused a record, and would do so again.</exception>
+    public async Task StartAsync()
+    {
+        _keeping = KeepAllAsync();
+        try
+        {
+            await _firstAttempt.Task.WaitAsync(context.Settings.Timeout, context.Interrupted);
+        }
+        catch (TimeoutException)
+        {
+            Report(Enumerable.Range(0, records.Length).Where(place => _problems[place] is ""), "the cluster has not answered yet");
+
+            // A refusal may have come just before the report.
+            await _firstAttempt.Task;
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync();
+        await _keeping;
+        _stop.Dispose();
+        _status.Dispose();
+    }
+
+    private async Task KeepAllAsync()
+    {
+        int[] all = [.. Enumerable.Range(0, records.Length)];
+
+        // The command may outlive an interruption, and stays registered until it ends.
+        var connecting = context.Until(_stop.Token);
+        await RepeatAsync(all, async () =>
+        {
+            await using var client = await connecting.ConnectToAllAsync();
+            var partitions = all.GroupBy(place => KeyPartition.Of(records[place].Key.Span, client.KnownTopology!.PartitionCount));
+            await Task.WhenAll(partitions.Select(places => KeepPartitionAsync(client, [.. places])));
+        }, _stop.Token);
+    }
+
+    private Task KeepPartitionAsync(KvClient client, int[] places)
+    {
+        var isWritten = false;
+        return RepeatAsync(places, async () =>
+        {
+            await using var lease = await client.GrantAsync(records[places[0]].Key, ttl, _stop.Token);
+            using var kept = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token, lease.Lost);
+            if (!isWritten)
+            {
+                await client.BatchAsync(Array.ConvertAll(places, place => records[place] with { Lease = lease.Id }), cancellation: _stop.Token);
+                isWritten = true;
+                Report(places, problem: null);
+            }
+
+            await Task.WhenAll(places.Select(place => RepeatAsync([place], () => KeepRecordAsync(client, place, lease.Id, kept), kept.Token)));
+            if (!_stop.IsCancellationRequested) Report(places, lease.LostReason ?? "the lease has expired, or was revoked");
+        }, _stop.Token);
+    }
+
+    /// <param name="kept">Is cancelled when the lease is gone.</param>
+    private async Task KeepRecordAsync(KvClient client, int place, ulong lease, CancellationTokenSource kept)
+    {
+        var (key, value) = (records[place].Key, records[place].Value);
+        await foreach (var update in client.WatchAsync(key, s_oneKey, kept.Token))
+        {
+            if (update.IsStale) Report([place], $"its state is unknown: {update.StaleReason}");
+            else if (update.Records.TryGetValue(key, out var record)) Report([place], record.Lease == lease ? null : "waiting until the record of another client is gone");
+            else await WriteAgainAsync();
+        }
+
+        async Task WriteAgainAsync()
+        {
+            if (_problems[place] is null) Report([place], "its record is missing");
+            try
+            {
+                await client.PutAsync(key, value, new WriteOptions(Condition: WriteCondition.IfAbsent) { Lease = lease }, kept.Token);
+            }
+            catch (KvException failure) when (failure.Code is KvError.ConditionFailed or KvError.LeaseGone)
+            {
+                // After a failed condition, the watch shows the other record.
+                if (failure.Code == KvError.LeaseGone) await kept.CancelAsync();
+            }
+        }
+    }
+
+    /// <summary>Runs an attempt again and again, until the token is cancelled. Its failures are the problems of the records at <paramref name="places"/>.</summary>
+    private async Task RepeatAsync(int[] places, Func<Task> attempt, CancellationToken cancellation)
+    {
+        while (!cancellation.IsCancellationRequested)
+        {
+            try
+            {
+                await attempt();
+            }
+            catch (Exception e) when (e is KvException or OperationCanceledException && cancellation.IsCancellationRequested)
+            {
+                return;
+            }
+            catch (KvException failure)
+            {
+                // A node that refuses the first attempt for good keeps the command from starting. Later, no failure stops it.
+                if (!failure.Code.IsRetryable() && _firstAttempt.TrySetException(failure)) return;
+                if (!_firstAttempt.Task.IsFaulted) Report(places, ServiceStatus.Text(failure));
+                await Task.Delay(s_retryPause, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+    }
+
+    private void Report(IEnumerable<int> places, string? problem)
+    {
+        lock (_problems)
+        {
+            foreach (var place in places) _problems[place] = problem;
+            if (Array.FindIndex(_problems, known => known is { Length: > 0 }) is var first and >= 0)
+            {
+                _hadProblem = true;
+                _status.Say($"registering {ServiceStatus.Text(records[first].Key)}: {_problems[first]}");
+            }
+            else if (Array.TrueForAll(_problems, known => known is null))
+            {
+                var registered = $"registered {ServiceStatus.Text(records[0].Key)}{(records.Length > 1 ? $" and {records.Length - 1} more" : "")}";
+                if (_hadProblem) _status.Say(registered);
+                else _status.Show(registered);
+            }
+            else
+            {
+                return;
+            }
+        }
+
+        _firstAttempt.TrySetResult();
+    }
+}

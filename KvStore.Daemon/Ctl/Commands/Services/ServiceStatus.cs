@@ -1,0 +1,39 @@
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+
+namespace KvStore.Daemon.Ctl.Commands.Services;
+
+/// <summary>What a long-running command is doing: the line that `systemctl status` shows, and messages on standard error. Any thread.</summary>
+internal sealed class ServiceStatus(CtlContext context) : IDisposable
+{
+    private const int LongestText = 200;
+
+    private readonly NotifySocket? _systemd = NotifySocket.Open(context.Streams.Environment(NotifySocket.Variable));
+    private readonly Lock _gate = new();
+    private string _shown = "";
+
+    /// <summary>A key or a value as part of a status: escaped, and cut off if it is long.</summary>
+    public static string Text(ReadOnlyMemory<byte> bytes) =>
+        EscapedText.Of(bytes.Span[..Math.Min(bytes.Length, LongestText)], keepsLines: false) + (bytes.Length > LongestText ? "..." : "");
+
+    public static string Text(KvException failure) => failure.Advice.Length > 0 ? $"{failure.Message}; {failure.Advice}" : failure.Message;
+
+    /// <summary>Tells only systemd, because standard error stays empty while all is well.</summary>
+    public void Show(string status) => Set(status, isLogged: false);
+
+    /// <summary>Also prints the status, unless it is the same as before.</summary>
+    public void Say(string status) => Set(status, isLogged: true);
+
+    public void Dispose() => _systemd?.Dispose();
+
+    private void Set(string status, bool isLogged)
+    {
+        lock (_gate)
+        {
+            if (status == _shown) return;
+            _shown = status;
+            _ = _systemd?.Send($"STATUS={status.ReplaceLineEndings(" ")}");
+            if (isLogged) context.Say($"kvctl: {status}");
+        }
+    }
+}
