@@ -45,7 +45,8 @@ internal sealed class CoordinationLoad : IAsyncDisposable
 
     public WatchLoad Watches { get; }
 
-    public string Summary => $"{Watches.Summary}\nadds: {_counters.Sum(each => each.Acknowledged)} acknowledged, {_counters.Sum(each => each.Unknown)} unknown\n"
+    public string Summary =>
+        $"{Watches.Summary}\nadds: {_counters.Sum(each => each.Acknowledged)} acknowledged, {_counters.Sum(each => each.Unknown)} unknown\n"
         + $"locks: {_locks.Sum(each => each.Acquired)} acquired, {_locks.Sum(each => each.Lost)} lost";
 
     /// <summary>Stops the adders, the contenders and the writer. The watchers continue.</summary>

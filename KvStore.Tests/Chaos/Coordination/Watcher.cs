@@ -82,7 +82,8 @@ internal sealed class Watcher : IAsyncDisposable
     {
         try
         {
-            await foreach (var update in client.WatchAsync(Encoding.UTF8.GetBytes(Prefix), new WatchOptions { Timeout = Timeout.InfiniteTimeSpan }, _stop.Token))
+            var options = new WatchOptions { Timeout = Timeout.InfiniteTimeSpan };
+            await foreach (var update in client.WatchAsync(Encoding.UTF8.GetBytes(Prefix), options, _stop.Token))
                 lock (_gate) Apply(update);
             Report("the watch has ended");
         }
