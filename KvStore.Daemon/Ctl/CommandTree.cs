@@ -10,6 +10,7 @@ using KvStore.Daemon.Ctl.Commands.Services;
 using KvStore.Daemon.Ctl.Commands.Snapshots;
 using KvStore.Daemon.Ctl.Commands.Tokens;
 using KvStore.Daemon.Ctl.Commands.Tool;
+using KvStore.Daemon.Ctl.Commands.Watching;
 using KvStore.Daemon.Ctl.Help;
 
 namespace KvStore.Daemon.Ctl;
@@ -34,9 +35,9 @@ internal sealed class CommandTree
         Root.Options.Add(new HelpOption("--help", "-h") { Description = "show help", Recursive = true });
         Global.AddTo(Root);
         Add(
-            "Data", new PutCommand(), new GetCommand(), new DeleteCommand(), new ScanCommand(), new BatchCommand(), new OutcomeCommand(), new ExportCommand(),
-            new ImportCommand(), Conflicts());
-        Add("Services", new LockCommand(), new RegisterCommand(), new RunOnceCommand());
+            "Data", new PutCommand(), new GetCommand(), new DeleteCommand(), new AddCommand(), new ScanCommand(), new BatchCommand(), new OutcomeCommand(),
+            new ExportCommand(), new ImportCommand(), Conflicts());
+        Add("Services", new WatchCommand(), new LockCommand(), new RegisterCommand(), new RunOnceCommand());
         Add(
             "Cluster", Cluster(), Operations(), Node(), new RepairCommand(), Gc(), Snapshot(), Tokens(), new ExplainCommand(), new TopCommand(),
             new LeasesCommand(), new DoctorCommand(), new CheckCommand(), new BenchCommand());

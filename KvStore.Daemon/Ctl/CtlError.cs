@@ -45,7 +45,7 @@ internal sealed record CtlError(KvError Code, string Message, Outcome Outcome)
         _ when IsHalfDone => Ctl.ExitCode.Partial,
         _ when Outcome == Outcome.Unknown => Ctl.ExitCode.OutcomeUnknown,
         KvError.Unauthorized => Ctl.ExitCode.Unauthorized,
-        KvError.ConditionFailed => Ctl.ExitCode.ConditionFailed,
+        KvError.ConditionFailed or KvError.LeaseGone or KvError.NotANumber => Ctl.ExitCode.ConditionFailed,
         KvError.NotFound => Ctl.ExitCode.Usage,
         KvError.Unreachable => Ctl.ExitCode.Unreachable,
         _ when Outcome == Outcome.NotApplied => Ctl.ExitCode.Refused,

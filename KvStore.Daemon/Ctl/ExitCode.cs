@@ -52,7 +52,8 @@ internal static class ExitCode
         "Exit status",
         [
             new("0", "success, at the requested consistency"), new("1", "other error"), new("2", "invalid command line, or no such node or operation"),
-            new("3", "key or conflict not found"), new("4", "condition failed, or lock not acquired"), new("5", "request refused, and definitely not applied"),
+            new("3", "key or conflict not found"), new("4", "condition failed, lock not acquired, lease gone, or counter not a number"),
+            new("5", "request refused, and definitely not applied"),
             new("6", "outcome unknown: the write or change may still take effect"), new("7", "authentication or authorization failed"),
             new("8", "no node reachable; nothing was sent"),
             new("9", "the operation was cancelled"),

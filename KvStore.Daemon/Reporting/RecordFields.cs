@@ -9,6 +9,15 @@ internal static class RecordFields
 
     public static readonly Field Zone = new("zone", Shape.Text.OrNull(), "its failure zone; null if it has none");
 
+    public static readonly Field LeaseField = new("lease", Shape.Pattern("^[0-9a-f]{16}$").OrNull(), "ID of the record's lease; null if it has none");
+
+    /// <param name="id">0 means none.</param>
+    public static DocumentWriter Lease(this DocumentWriter document, ulong id) => document.Text("lease", id == 0 ? null : $"{id:x16}");
+
+    /// <summary>A key or a value that may be absent.</summary>
+    public static DocumentWriter BytesOrNull(this DocumentWriter document, string name, ReadOnlyMemory<byte>? bytes) =>
+        bytes is { } known ? document.Bytes(name, known.Span) : document.Text(name, null);
+
     /// <summary>`revision`, `version` and `timestamp`: null without a record. A write without a primary has no version.</summary>
     public static DocumentWriter Revision(this DocumentWriter document, in WireRevision revision)
     {

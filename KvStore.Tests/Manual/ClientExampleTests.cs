@@ -22,7 +22,7 @@ public sealed class ClientExampleTests
         await examples.GettingStarted([cluster.Nodes[0].Endpoint]);
         await examples.UseTheClient(shop);
 
-        output.ToString().ShouldBe("Ada\nshop/1\nshop/session\nshop/stock\nshop/{cart7}/book\n");
-        cluster.Operate("get", "shop/stock", "shop/order/7").Out.ShouldBe("9\npaid\n");
+        output.ToString().ShouldBe("Ada\nshop/1\nshop/session\nshop/stock\nshop/{cart7}/book\nPut shop/web/a\n");
+        cluster.Operate("get", "shop/stock", "shop/order/7", "shop/visits", "shop/{report}/runs").Out.ShouldBe("9\npaid\n1\n1\n");
     }
 }

@@ -46,6 +46,20 @@ internal sealed class ClientExamples(TextWriter output)
             foreach (var record in page.Records) Console.WriteLine(Encoding.UTF8.GetString(record.Key.Span));
         }
 
+        var visits = await client.AddAsync("shop/visits"u8.ToArray(), 1);
+
+        await using var held = await client.LockAsync("shop/{report}/lock"u8.ToArray());
+        await client.BatchAsync(new[] { held.Check, WriteOperation.Add("shop/{report}/runs"u8.ToArray(), 1) }, cancellation: held.Lost);
+
+        await using var lease = await client.GrantAsync("shop/web/a"u8.ToArray(), TimeSpan.FromSeconds(15));
+        await client.PutAsync(lease.Name, "10.0.0.7:8080"u8.ToArray(), new WriteOptions { Lease = lease.Id });
+
+        await foreach (var update in client.WatchAsync("shop/web/"u8.ToArray()))
+        {
+            foreach (var change in update.Events) Console.WriteLine($"{change.Kind} {Encoding.UTF8.GetString(change.Key.Span)}");
+            if (update.Records.Count > 0) break;
+        }
+
         var order = "shop/order/7"u8.ToArray();
         var id = IdempotencyId.Of((ulong)DateTimeOffset.UtcNow.AddMinutes(10).ToUnixTimeMilliseconds(), Guid.NewGuid().ToByteArray());
         try

@@ -104,15 +104,10 @@ internal static class Parameters
         },
     };
 
-    public static Argument<string?> OptionalOperand(string name, string description) =>
-        Checked(new Argument<string?>(name)
-        {
-            Description = description,
-            HelpName = name,
-            Arity = ArgumentArity.ZeroOrOne,
-            CustomParser = result => result.Tokens.Count > 0 ? TextOf(result.Tokens[0]) : null,
-            DefaultValueFactory = _ => null,
-        });
+    public static Argument<string?> OptionalOperand(string name, string description) => Checked(Optional(name, description));
+
+    /// <summary>An optional positional argument in which a minus sign before a digit begins no option.</summary>
+    public static Argument<string?> OptionalNumber(string name, string description) => Checked(Optional(name, description), mayBeNegative: true);
 
     /// <summary>One or more positional arguments.</summary>
     public static Argument<string[]> Operands(string name, string description) =>
@@ -135,16 +130,27 @@ internal static class Parameters
             DefaultValueFactory = _ => [],
         });
 
+    private static Argument<string?> Optional(string name, string description) => new(name)
+    {
+        Description = description,
+        HelpName = name,
+        Arity = ArgumentArity.ZeroOrOne,
+        CustomParser = result => result.Tokens.Count > 0 ? TextOf(result.Tokens[0]) : null,
+        DefaultValueFactory = _ => null,
+    };
+
     // The library takes an unknown option for an argument, so `get k --quorun` would read a key of that name.
-    private static T Checked<T>(T argument) where T : Argument
+    private static T Checked<T>(T argument, bool mayBeNegative = false) where T : Argument
     {
         argument.Validators.Add(result =>
         {
             foreach (var token in result.Tokens)
             {
-                if (!RawArguments.LooksLikeOption(token.Value)) continue;
+                if (!RawArguments.LooksLikeOption(token.Value) || (mayBeNegative && char.IsAsciiDigit(token.Value[1]))) continue;
                 var meant = result.Parent is CommandResult parent ? Suggestion.Option(parent.Command, token.Value) : "";
-                result.AddError($"unknown option '{token.Value}'{(meant.Length > 0 ? meant : "; put -- before arguments that begin with -")}");
+                if (meant.Length == 0 && result.Parent is not CommandResult { Command: ToolCommand { ChildUsage.Length: > 0 } })
+                    meant = "; put -- before arguments that begin with -";
+                result.AddError($"unknown option '{token.Value}'{meant}");
             }
         });
         return argument;

@@ -17,7 +17,7 @@ internal sealed record ImportDocument(long Written, long Kept, long Expired = 0,
     public string Text() =>
         $"Records written: {HumanText.Count(Written)}{(Kept == 0 ? "" : $"; existing keys skipped: {HumanText.Count(Kept)}")}.\n"
         + Line("Records skipped because they have expired", Expired)
-        + Line("Keys skipped because they have a lease in etcd", Leased)
+        + Line("Keys skipped because they have a lease", Leased)
         + Line("Records that lost their Consul flags", Flagged);
 
     public static string JsonSchema() => Shape.Document(
@@ -26,7 +26,7 @@ internal sealed record ImportDocument(long Written, long Kept, long Expired = 0,
             new("written", Shape.Wide, "records that were written"),
             new("kept", Shape.Wide, "with --if-absent: records skipped because their keys exist"),
             new("expired", Shape.Wide, "records skipped because they have expired"),
-            new("leased", Shape.Wide, "keys skipped because they have a lease in etcd"),
+            new("leased", Shape.Wide, "keys skipped because they have a lease, in etcd or in the output of a scan"),
             new("flags_dropped", Shape.Wide, "records of Consul whose flags were not 0; kvd stores no flags"),
         ]);
 

@@ -23,6 +23,7 @@ internal static class ReadDocument
             .Number("staleness_ms", (long?)result.StalenessMs)
             .Flag("detached", result.Detached)
             .Moment("expires_at", (long?)result.ExpiresAtMs)
+            .Lease(result.Lease)
             .Number("elapsed_us", elapsedUs);
     }
 
@@ -40,6 +41,7 @@ internal static class ReadDocument
             new("staleness_ms", Shape.Integer.OrNull(), "upper bound on staleness; null if there is none"),
             new("detached", Shape.Flag, "whether the replica was cut off from its primary"),
             new("expires_at", Shape.Moment.OrNull(), "when the record expires; null: never"),
+            RecordFields.LeaseField,
             new("elapsed_us", Shape.Integer, "request latency in microseconds"),
         ],
         optional: [TraceDocument.Field]);

@@ -20,6 +20,7 @@ internal static class ScanDocument
         return document
             .Revision(record.Revision)
             .Moment("expires_at", (long?)record.ExpiresAtMs)
+            .Lease(record.Lease)
             .Text("requested", requested.Name())
             .Text("achieved", page.Achieved.Name())
             .Number("staleness_ms", (long?)page.StalenessMs)
@@ -46,6 +47,7 @@ internal static class ScanDocument
             new("value", Shape.Bytes.OrNull(), "the record's value; null with --keys-only"),
             .. RecordFields.RevisionFields("the record"),
             new("expires_at", Shape.Moment.OrNull(), "when the record expires; null: never"),
+            RecordFields.LeaseField,
             new("requested", Shape.OneOf("local", "quorum", "nearest"), "the requested consistency"),
             new("achieved", Shape.OneOf("local", "quorum", "nearest"), "the consistency of the record's page"),
             new("staleness_ms", Shape.Integer.OrNull(), "upper bound on the staleness of the page; null if there is none"),

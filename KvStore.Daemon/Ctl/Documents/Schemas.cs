@@ -18,6 +18,7 @@ internal static class Schemas
         (DoctorDocument.Schema, DoctorDocument.JsonSchema),
         (DrainDocument.Schema, DrainDocument.JsonSchema),
         (ErrorDocument.Schema, ErrorDocument.JsonSchema),
+        (EventDocument.Schema, EventDocument.JsonSchema),
         (ExplainDocument.Schema, ExplainDocument.JsonSchema),
         (GcDocument.Schema, GcDocument.JsonSchema),
         (TokenDocument.Schema, TokenDocument.JsonSchema),

@@ -37,54 +37,85 @@ internal static class BatchOperations
     private static WriteOperation Parse(JsonElement operation)
     {
         WriteKind? kind = null;
-        byte[]? key = null, value = null;
-        var (ttlMs, condition) = (0L, WriteCondition.None);
+        byte[]? key = null;
+        JsonProperty? value = null;
+        var (ttlMs, returnsPrevious) = (0L, false);
+        var conditions = new List<(string Field, WriteCondition Condition)>();
         foreach (var field in operation.EnumerateObject())
         {
             switch (field.Name)
             {
                 case "op":
-                    kind = JsonFields.Text(field) switch
-                    {
-                        "put" => WriteKind.Put,
-                        "delete" => WriteKind.Delete,
-                        var other => throw new FormatException($"\"op\" must be \"put\" or \"delete\", not \"{JsonFields.Shown(other)}\""),
-                    };
+                    kind = KindOf(JsonFields.Text(field));
                     break;
                 case "key":
                     key = JsonFields.Bytes(field);
                     break;
                 case "value":
-                    value = JsonFields.Bytes(field);
+                    value = field;
                     break;
                 case "ttl":
                     if (!DurationText.TryParse(JsonFields.Text(field), out ttlMs) || ttlMs == 0)
                         throw new FormatException("\"ttl\" must be a duration such as \"30s\" or \"7d\"");
                     break;
-                case "if_absent" when condition == WriteCondition.None:
-                    if (field.Value.ValueKind is not (JsonValueKind.True or JsonValueKind.False))
-                        throw new FormatException("\"if_absent\" must be true or false");
-                    if (field.Value.GetBoolean()) condition = WriteCondition.IfAbsent;
+                case "if_absent" or "if_present" or "if_version":
+                    if (ConditionOf(field) is { Kind: not ConditionKind.None } condition) conditions.Add((field.Name, condition));
                     break;
-                case "if_version" when condition == WriteCondition.None:
-                    if (!Conditions.TryParse(JsonFields.Text(field), out condition)) throw new FormatException($"\"if_version\" must be {Conditions.Expected}");
+                case "print_old":
+                    returnsPrevious = Flag(field);
                     break;
-                case "if_absent" or "if_version":
-                    throw new FormatException("\"if_absent\" and \"if_version\" cannot be used together");
                 default:
-                    throw JsonFields.Unknown(field, "op, key, value, ttl, if_absent, if_version");
+                    throw JsonFields.Unknown(field, "op, key, value, ttl, if_absent, if_present, if_version, print_old");
             }
         }
 
-        return Checked(kind, key, value, ttlMs, condition);
+        if (conditions is [var first, var second, ..]) throw new FormatException($"\"{first.Field}\" and \"{second.Field}\" cannot be used together");
+        return Checked(kind, key, value, (ulong)ttlMs, conditions.FirstOrDefault().Condition) with { ReturnsPrevious = returnsPrevious };
     }
 
-    private static WriteOperation Checked(WriteKind? kind, byte[]? key, byte[]? value, long ttlMs, WriteCondition condition)
+    private static WriteOperation Checked(WriteKind? kind, byte[]? key, JsonProperty? value, ulong ttlMs, WriteCondition condition)
     {
         if (kind is not { } known) throw new FormatException("\"op\" is missing");
         key = JsonFields.RequiredKey(key);
-        if (known == WriteKind.Put) value = JsonFields.RequiredValue(value);
-        else if (value is not null || ttlMs != 0) throw new FormatException("a delete has neither \"value\" nor \"ttl\"");
-        return new WriteOperation(known, key, value, (ulong)ttlMs, condition);
+        var operation = known switch
+        {
+            WriteKind.Put => new WriteOperation(known, key, JsonFields.RequiredValue(value is { } bytes ? JsonFields.Bytes(bytes) : null)),
+            WriteKind.Add => WriteOperation.Add(key, value is { } number ? AmountOf(number.Value) : 1),
+            _ when value is not null || ttlMs != 0 =>
+                throw new FormatException($"a {(known == WriteKind.Check ? "check" : "delete")} has neither \"value\" nor \"ttl\""),
+            WriteKind.Check when condition == WriteCondition.None =>
+                throw new FormatException("a check needs \"if_absent\":true, \"if_present\":true or \"if_version\""),
+            _ => new WriteOperation(known, key),
+        };
+        return operation with { TtlMs = ttlMs, Condition = condition };
     }
+
+    private static WriteKind KindOf(string word) => word switch
+    {
+        "put" => WriteKind.Put,
+        "delete" => WriteKind.Delete,
+        "add" => WriteKind.Add,
+        "check" => WriteKind.Check,
+        _ => throw new FormatException($"\"op\" must be \"put\", \"delete\", \"add\" or \"check\", not \"{JsonFields.Shown(word)}\""),
+    };
+
+    private static WriteCondition ConditionOf(JsonProperty field) => field.Name switch
+    {
+        "if_version" => Conditions.TryParse(JsonFields.Text(field), out var condition)
+            ? condition
+            : throw new FormatException($"\"if_version\" must be {Conditions.Expected}"),
+        _ when !Flag(field) => WriteCondition.None,
+        "if_absent" => WriteCondition.IfAbsent,
+        _ => WriteCondition.IfPresent,
+    };
+
+    /// <summary>A string is accepted as well, because many JSON tools round numbers above 2^53.</summary>
+    private static long AmountOf(JsonElement value) =>
+        Amounts.TryParse(value.ValueKind == JsonValueKind.String ? value.GetString()! : value.GetRawText(), out var amount)
+            ? amount
+            : throw new FormatException($"the \"value\" of an add must be {Amounts.Expected}, not {JsonFields.Shown(value.GetRawText())}");
+
+    private static bool Flag(JsonProperty field) => field.Value.ValueKind is JsonValueKind.True or JsonValueKind.False
+        ? field.Value.GetBoolean()
+        : throw new FormatException($"\"{field.Name}\" must be true or false");
 }

@@ -38,7 +38,7 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
     public long Expired { get; private set; }
 
     /// <summary>
-    /// Keys of etcd that were left out because they have a lease. The export does not say when it ends, and without it they would stay for ever.
+    /// Keys that were left out because they have a lease. The input does not say when it ends, and without it they would stay for ever.
     /// </summary>
     public long Leased { get; private set; }
 
@@ -78,7 +78,7 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
         if (schema is not (RecordDocument.Schema or ScanDocument.Schema))
             throw new FormatException($"this is a document of another kind than {RecordDocument.Schema} or {ScanDocument.Schema}: {JsonFields.Shown(schema)}");
         byte[]? key = null, value = null;
-        var expiresAtMs = 0UL;
+        var (expiresAtMs, isLeased) = (0UL, false);
         foreach (var field in record.EnumerateObject())
         {
             switch (field.Name)
@@ -94,6 +94,9 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
                 case "expires_at":
                     expiresAtMs = ExpiryOf(field.Value);
                     break;
+                case "lease" when schema == ScanDocument.Schema:
+                    isLeased = field.Value.ValueKind != JsonValueKind.Null;
+                    break;
                 case "schema" or "ok":
                 case "revision" or "version" or "timestamp" or "requested" or "achieved" or "staleness_ms" or "detached" or "cursor"
                     when schema == ScanDocument.Schema:
@@ -104,8 +107,9 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
         }
 
         var put = Put(key, value) with { ExpiresAtMs = expiresAtMs };
-        if (expiresAtMs == 0 || expiresAtMs > nowMs()) return put;
-        Expired++;
+        if (isLeased) Leased++;
+        else if (expiresAtMs == 0 || expiresAtMs > nowMs()) return put;
+        else Expired++;
         return null;
     }
 

@@ -18,6 +18,9 @@ internal sealed class CtlStreams
 
     public required Func<string, string?> Environment { get; init; }
 
+    /// <summary>Returns a token that is cancelled when the reader of <see cref="Out"/> closes it, even if nothing is written.</summary>
+    public Func<CancellationToken> WhenOutCloses { get; init; } = () => CancellationToken.None;
+
     /// <summary>The clock for pauses between attempts.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
@@ -37,6 +40,7 @@ internal sealed class CtlStreams
     public static CtlStreams OfProcess() => new()
     {
         Out = new DescriptorStream(StandardDescriptors.OrInvalid(1)),
+        WhenOutCloses = () => DescriptorStream.WhenClosed(StandardDescriptors.OrInvalid(1)),
         // Closed or on a full disk, it must not cost the exit status. Progress bars are written by threads of their own.
         Error = TextWriter.Synchronized(
             new StreamWriter(new DescriptorStream(StandardDescriptors.OrInvalid(2), dispensable: true), new UTF8Encoding(false), 1024) { AutoFlush = true }),

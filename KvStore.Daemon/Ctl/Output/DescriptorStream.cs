@@ -29,6 +29,23 @@ internal sealed partial class DescriptorStream(int descriptor, bool dispensable 
 
     public override long Position { get => throw new NotSupportedException(); set => throw new NotSupportedException(); }
 
+    /// <summary>Returns a token that is cancelled when the other end of a pipe, a socket or a terminal is closed. For a file it never is.</summary>
+    public static CancellationToken WhenClosed(int descriptor)
+    {
+        var closed = new CancellationTokenSource();
+        var thread = new Thread(() =>
+        {
+            // poll(2) reports errors and hang-ups without being asked for any event.
+            var wait = new PollDescriptor { Descriptor = descriptor };
+            while (Poll(ref wait, 1, -1) < 0)
+                if (Marshal.GetLastPInvokeError() != InterruptedError) return;
+            closed.Cancel();
+        });
+        thread.IsBackground = true;
+        thread.Start();
+        return closed.Token;
+    }
+
     public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
 
     public override void Write(ReadOnlySpan<byte> buffer)

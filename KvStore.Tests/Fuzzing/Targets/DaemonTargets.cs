@@ -36,6 +36,7 @@ internal static class DaemonTargets
     [
         "{\"op\":\"put\",\"key\":\"k\",\"value\":{\"base64\":\"YQ==\"},\"ttl\":\"5s\",\"if_absent\":true}\n\n{\"op\":\"delete\",\"key\":{\"utf8\":\"k\"}}\n",
         "{\"op\":\"delete\",\"key\":\"k\",\"if_version\":\"7.8\"}\r\n", "{\"op\":\"put\",\"key\":\"\\u00e9\",\"value\":\"\",\"if_version\":\"1.2@3.4.n5\"}",
+        "[{\"op\":\"check\",\"key\":\"k\",\"if_present\":true},{\"op\":\"add\",\"key\":\"k\",\"value\":-12,\"print_old\":true}]",
     ];
 
     private static readonly string[] RecordTexts =
@@ -92,7 +93,7 @@ internal static class DaemonTargets
             t => RequestIds.TryParse(t, out var id) ? $"{id}" : null),
         Text("ctl-command-line", ["CommandTree.Parse", "RawArguments.MarkLiterals", "RawArguments.Printable"], CommandLines,
             ParseCommand) with { StatedBytes = 4 << 20, BytesPerByte = 20_000 },
-        Text("ctl-batch", ["BatchOperations.ReadAsync", "Conditions.TryParse"], BatchLines, ReadBatch,
+        Text("ctl-batch", ["BatchOperations.ReadAsync", "Amounts.TryParse", "Conditions.TryParse"], BatchLines, ReadBatch,
             typeof(UsageException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
         Text("ctl-import", ["ImportRecords.PutOf", "JsonRecordReader.NextAsync"], RecordTexts, ReadRecord,
             typeof(FormatException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },

@@ -12,9 +12,9 @@ _kvctl() {
     local -a offers
     for word in "${(@)words[2,CURRENT-1]}"; do
         case "${place:+$place }$word" in
-            'put'|'get'|'delete'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'token'|'token create'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'token'|'token create'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
                 place="${place:+$place }$word" ;;
-            'lock --'|'register --'|'run-once --')
+            'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ ${words[CURRENT-1]} == -- ]]; then _command_names -e; else _files; fi; return ;;
         esac
     done
@@ -35,6 +35,8 @@ _kvctl() {
         --key) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
         --format) compadd -- consul etcd kvd; return ;;
         --offset) return ;;
+        --settle) return ;;
+        --max-memory) return ;;
         --wait) return ;;
         --every) return ;;
         --size) return ;;
@@ -63,12 +65,14 @@ _kvctl() {
             'put:set the value of a key'
             'get:get the values of keys'
             'delete:delete keys; a missing key is not an error'
+            'add:add to a counter atomically, and print the sum'
             'scan:list keys and values in key order'
-            'batch:apply several puts and deletes atomically'
+            'batch:apply several writes and checks atomically'
             'outcome:check if a write was applied; abort it if not'
             'export:export records as JSON lines'
             'import:import JSON records from kvd, etcd or Consul'
             'conflicts:inspect and restore fast writes discarded in conflicts'
+            'watch:print changes of keys, or run a command after them'
             'lock:run a command while holding a lock'
             'register:keep records while a command runs'
             'run-once:run a job on one of several hosts'
@@ -103,7 +107,9 @@ _kvctl() {
             '--fast:acknowledge when the primary has the write on disk; it is replicated asynchronously'
             '--ttl:time to live\: the key expires after this duration'
             '--if-absent:write only if the key does not exist; implies --strong'
+            '--if-present:write only if the key exists; implies --strong'
             '--if-version:compare-and-swap\: write only if the key has this revision, or this term.index part of one, as '\''get --json'\'' prints them; implies --strong'
+            '--print-old:print the value that the key had, of at most 64 KiB; implies --strong'
             '--request-id:idempotency key TIME\:NAME, where NAME is any unique text. Until TIME (Unix time in ms, at most 1h ahead), a retry returns the first write'\''s outcome instead of writing again; implies --strong'
             '--key-base64:KEY is base64-encoded'
             '--value-base64:the value is base64-encoded, also if it is read from a file or standard input'
@@ -134,9 +140,25 @@ _kvctl() {
             '--prefix:delete all keys with this prefix, instead of KEY, and print the count'
             '--strong:acknowledge when a quorum (two of three replicas) has the write on disk; linearizable (default)'
             '--fast:acknowledge when the primary has the write on disk; it is replicated asynchronously'
+            '--if-present:write only if the key exists; implies --strong'
             '--if-version:compare-and-swap\: write only if the key has this revision, or this term.index part of one, as '\''get --json'\'' prints them; implies --strong'
+            '--print-old:print the value that the key had, of at most 64 KiB; implies --strong'
             '--request-id:idempotency key TIME\:NAME, where NAME is any unique text. Until TIME (Unix time in ms, at most 1h ahead), a retry returns the first write'\''s outcome instead of writing again; implies --strong'
             '--key-base64:KEY and PREFIX are base64-encoded'
+            '--trace:show the latency breakdown of a put, get or delete'
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'add') asks=keys offers=(
+            '--ttl:time to live, if the key does not exist yet'
+            '--if-present:write only if the key exists; implies --strong'
+            '--if-version:compare-and-swap\: write only if the key has this revision, or this term.index part of one, as '\''get --json'\'' prints them; implies --strong'
+            '--request-id:idempotency key TIME\:NAME, where NAME is any unique text. Until TIME (Unix time in ms, at most 1h ahead), a retry returns the first write'\''s outcome instead of writing again; implies --strong'
+            '--key-base64:KEY is base64-encoded'
             '--trace:show the latency breakdown of a put, get or delete'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
@@ -167,6 +189,8 @@ _kvctl() {
         'batch') offers=(
             '--strong:acknowledge when a quorum (two of three replicas) has the write on disk; linearizable (default)'
             '--fast:acknowledge when the primary has the write on disk; it is replicated asynchronously'
+            '--if-present:set "if_present" in each operation that has no condition; implies --strong'
+            '--print-old:set "print_old" in each operation; implies --strong'
             '--request-id:idempotency key TIME\:NAME, where NAME is any unique text. Until TIME (Unix time in ms, at most 1h ahead), a retry returns the first write'\''s outcome instead of writing again; implies --strong'
             '--per-partition:allow keys from several partitions; the batch is then atomic per partition, each with its own outcome'
             '--help:show help'
@@ -240,6 +264,19 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'conflicts restore') offers=(
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'watch') asks=keys offers=(
+            '--key:watch only the key that equals PREFIX'
+            '--keys-only:leave out the values; CMD reads them as empty'
+            '--settle:run CMD when nothing has changed for this long, or 10 times as long after a change (default\: 200ms)'
+            '--max-memory:fail if the watched records need more memory than this (default\: 256MiB)'
+            '--key-base64:PREFIX is base64-encoded'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
@@ -735,6 +772,7 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'help') offers=(
+            'add'
             'batch'
             'bench'
             'check'
@@ -764,6 +802,7 @@ _kvctl() {
             'token'
             'top'
             'version'
+            'watch'
             '--man:print the whole help as a man page\: kvctl help --man | man -l -'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
@@ -790,6 +829,7 @@ _kvctl() {
             'kvd.doctor/1'
             'kvd.drain/1'
             'kvd.error/1'
+            'kvd.event/1'
             'kvd.explain/1'
             'kvd.gc/1'
             'kvd.import/1'

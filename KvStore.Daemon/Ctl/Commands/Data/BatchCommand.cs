@@ -9,38 +9,49 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Commands.Data;
 
-/// <summary>`batch -|@FILE`: puts and deletes that take effect together. Input and output are JSON lines.</summary>
+/// <summary>`batch -|@FILE`: operations that take effect together. Input and output are JSON lines.</summary>
 internal sealed class BatchCommand : CtlCommand
 {
     private readonly Argument<string> _source = Parameters.Operand("-|@FILE", "operations as JSON lines or a JSON array, from standard input (-) or a file");
     private readonly WriteModeOptions _mode = new();
+    private readonly Option<bool> _ifPresent = Parameters.Flag("--if-present", "set \"if_present\" in each operation that has no condition; implies --strong");
+    private readonly Option<bool> _printOld = Parameters.Flag("--print-old", "set \"print_old\" in each operation; implies --strong");
     private readonly Option<bool> _perPartition =
         Parameters.Flag("--per-partition", "allow keys from several partitions; the batch is then atomic per partition, each with its own outcome");
 
-    public BatchCommand() : base("batch", "apply several puts and deletes atomically", "kvctl batch @operations.jsonl")
+    public BatchCommand() : base("batch", "apply several writes and checks atomically", "kvctl batch @operations.jsonl")
     {
         Arguments.Add(_source);
-        foreach (Option option in (Option[])[_mode.Strong, _mode.Fast, _mode.RequestId, _perPartition]) Options.Add(option);
+        foreach (Option option in (Option[])[_mode.Strong, _mode.Fast, _ifPresent, _printOld, _mode.RequestId, _perPartition]) Options.Add(option);
         Exclusive(_mode.Strong, _mode.Fast);
     }
 
     public override string Details =>
-        "An operation looks like {\"op\":\"put\",\"key\":\"k\",\"value\":\"v\"}. All keys must be in one partition; keys with the same {hash tag} always are.";
+        "An operation looks like {\"op\":\"put\",\"key\":\"k\",\"value\":\"v\"}. \"op\" is put, delete, add or check. "
+        + "Other fields are ttl, if_absent, if_present, if_version and print_old. "
+        + "All keys must be in one partition; keys with the same {hash tag} always are.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var source = parse.GetRequiredValue(_source);
         if (!ValueSource.IsStream(source)) throw new UsageException($"'{source}': expected - (standard input) or @FILE");
         await using var input = ValueSource.OpenStream(source, context.Streams.OpenInput);
-        var operations = (await BatchOperations.ReadAsync(input, context.Interrupted))?.ToArray();
+        var operations = (await BatchOperations.ReadAsync(input, context.Interrupted))?.Select(operation => WithFlags(operation, parse)).ToArray();
         context = context.WithJson().ToTheEnd();
         if (operations is null)
             return context.Fail(TooLarge($"a batch has at most {Limits.BatchOperations} operations and {Limits.BatchBytes >> 20} MiB, and the input has more"));
         if (operations.Length == 0) return ExitCode.Done;
         var conditional = operations.Any(operation => operation.Condition.Kind != ConditionKind.None);
-        var options = new WriteOptions(_mode.Mode(parse, context.Settings.Write, conditional), RequestId: _mode.IdOf(parse));
+        var readsValues = operations.Any(operation => operation.Kind == WriteKind.Add || operation.ReturnsPrevious);
+        var options = new WriteOptions(_mode.Mode(parse, context.Settings.Write, conditional, readsValues), RequestId: _mode.IdOf(parse));
         return await SendAsync(operations, options, parse.GetValue(_perPartition), context);
     }
+
+    private WriteOperation WithFlags(WriteOperation operation, ParseResult parse) => operation with
+    {
+        Condition = parse.GetValue(_ifPresent) && operation.Condition == WriteCondition.None ? WriteCondition.IfPresent : operation.Condition,
+        ReturnsPrevious = operation.ReturnsPrevious || parse.GetValue(_printOld),
+    };
 
     private static async Task<int> SendAsync(WriteOperation[] operations, WriteOptions options, bool perPartition, CtlContext context)
     {
@@ -82,7 +93,8 @@ internal sealed class BatchCommand : CtlCommand
         for (var i = 0; i < results.Length; i++)
         {
             var key = operations[i].Key.ToArray();
-            if (results[i].Error == KvError.None) context.Print(WriteDocument.Json(key, operations[i].Kind, results[i], names, elapsedUs, options.RequestId));
+            if (results[i].Error == KvError.None)
+                context.Print(WriteDocument.Json(key, operations[i].Kind, results[i], names, elapsedUs, options.RequestId, operations[i].ReturnsPrevious));
             code = ExitCode.Combine(
                 code, results[i].Error == KvError.None ? ExitCode.Done : context.Fail(CtlError.Of(results[i]), key, options.Mode.Name(), names));
         }

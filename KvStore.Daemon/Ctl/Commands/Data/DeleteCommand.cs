@@ -16,10 +16,11 @@ internal sealed class DeleteCommand : CtlCommand
     public DeleteCommand() : base("delete", "delete keys; a missing key is not an error", "kvctl delete user/42 user/43")
     {
         Arguments.Add(_keys);
-        foreach (Option option in (Option[])[_prefix, _mode.Strong, _mode.Fast, _mode.IfVersion, _mode.RequestId, _keyBase64]) Options.Add(option);
+        Option[] forKeys = [_mode.IfPresent, _mode.IfVersion, _mode.PrintOld, _mode.RequestId];
+        foreach (var option in (Option[])[_prefix, _mode.Strong, _mode.Fast, .. forKeys, _keyBase64]) Options.Add(option);
         Exclusive(_mode.Strong, _mode.Fast);
-        Exclusive(_prefix, _mode.IfVersion);
-        Exclusive(_prefix, _mode.RequestId);
+        Exclusive(_mode.IfPresent, _mode.IfVersion);
+        foreach (var option in forKeys) Exclusive(_prefix, option);
     }
 
     public override bool KnowsTrace => true;
@@ -40,10 +41,13 @@ internal sealed class DeleteCommand : CtlCommand
 
         if (keys.Length == 0) throw new UsageException("'delete' needs KEY... or --prefix");
         var condition = _mode.Condition(parse);
-        if (condition is not null && keys.Length > 1) throw new UsageException("--if-version works with one key only");
+        if (condition is { Kind: not ConditionKind.IfPresent } && keys.Length > 1) throw new UsageException("--if-version works with one key only");
         if (!_mode.IdOf(parse).IsNone && keys.Length > 1) throw new UsageException("--request-id works with one key only: each delete needs its own");
         var options = new WriteOptions(
-            _mode.Mode(parse, context.Settings.Write, condition is not null), Condition: condition ?? WriteCondition.None, RequestId: _mode.IdOf(parse));
+            _mode.Mode(parse, context.Settings.Write, condition is not null), Condition: condition ?? WriteCondition.None, RequestId: _mode.IdOf(parse))
+        {
+            ReturnsPrevious = parse.GetValue(_mode.PrintOld),
+        };
         return new WriteRun(context.ToTheEnd(), WriteKind.Delete, options).RunAsync(keys, default);
     }
 }

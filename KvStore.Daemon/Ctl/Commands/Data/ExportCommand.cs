@@ -3,6 +3,7 @@ using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -26,6 +27,8 @@ internal sealed class ExportCommand : CtlCommand
         Options.Add(_local);
     }
 
+    public override string Details => "Records with a lease, such as locks and registrations, are left out, because an import would make them permanent.";
+
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var prefix = parse.GetValue(_prefix) is { } word ? ValueSource.Text(word, parse.GetValue(_keyBase64)) : [];
@@ -33,17 +36,18 @@ internal sealed class ExportCommand : CtlCommand
         var request = new ScanRequest { Consistency = consistency, Prefix = prefix, LimitRecords = Limits.ScanRecords, LimitBytes = PageBytes };
         await using var client = await context.ConnectToAllAsync();
         if (consistency == ReadConsistency.Quorum) await ClusterSurvey.AwaitMergesAsync(client, context);
-        var achieved = await PrintAsync(client, request, context);
+        var (achieved, leased) = await PrintAsync(client, request, context);
+        if (leased > 0) context.Say($"kvctl: left out {(leased == 1 ? "1 record" : $"{HumanText.Count(leased)} records")} with a lease");
         if (ReadModeOptions.Warning(consistency, achieved, stalenessMs: null) is { } warning) context.Say($"kvctl: {warning}");
         return ExitCode.Done;
     }
 
     /// <summary>Prints all pages. The next page is prefetched while one is printed.</summary>
-    /// <returns>The weakest consistency of any page.</returns>
-    private static async Task<ReadConsistency> PrintAsync(KvClient client, ScanRequest request, CtlContext context)
+    /// <returns>The weakest consistency of any page, and the number of records that were left out.</returns>
+    private static async Task<(ReadConsistency Achieved, long Leased)> PrintAsync(KvClient client, ScanRequest request, CtlContext context)
     {
         var achieved = request.Consistency;
-        var bytes = 0L;
+        var (bytes, leased) = (0L, 0L);
         // On a terminal, the printed records already show the progress.
         using var progress = context.Streams.OutIsTerminal || context.Settings.Json
             ? null
@@ -56,11 +60,12 @@ internal sealed class ExportCommand : CtlCommand
             if (page.More) pending = ReadAsync(request);
             foreach (var record in page.Records)
             {
-                context.Print(RecordDocument.Json(record.Key.Span, record.Value.Span, record.ExpiresAtMs));
+                if (record.Lease != 0) leased++;
+                else context.Print(RecordDocument.Json(record.Key.Span, record.Value.Span, record.ExpiresAtMs));
                 Interlocked.Add(ref bytes, record.Key.Length + record.Value.Length);
             }
 
-            if (!page.More) return achieved;
+            if (!page.More) return (achieved, leased);
         }
 
         Task<ScanPage> ReadAsync(ScanRequest page) =>

@@ -24,10 +24,11 @@ internal sealed class PutCommand : CtlCommand
     {
         Arguments.Add(_key);
         Arguments.Add(_value);
-        foreach (Option option in (Option[])[_literal, _mode.Strong, _mode.Fast, _ttl, _ifAbsent, _mode.IfVersion, _mode.RequestId, _keyBase64, _valueBase64])
+        Option[] conditions = [_ifAbsent, _mode.IfPresent, _mode.IfVersion];
+        foreach (var option in (Option[])[_literal, _mode.Strong, _mode.Fast, _ttl, .. conditions, _mode.PrintOld, _mode.RequestId, _keyBase64, _valueBase64])
             Options.Add(option);
         Exclusive(_mode.Strong, _mode.Fast);
-        Exclusive(_ifAbsent, _mode.IfVersion);
+        Exclusive(conditions);
     }
 
     public override bool KnowsTrace => true;
@@ -41,7 +42,10 @@ internal sealed class PutCommand : CtlCommand
             _mode.Mode(parse, context.Settings.Write, condition is not null),
             TtlMs: (ulong)(parse.GetValue(_ttl)?.TotalMilliseconds ?? 0),
             Condition: condition ?? WriteCondition.None,
-            RequestId: _mode.IdOf(parse));
+            RequestId: _mode.IdOf(parse))
+        {
+            ReturnsPrevious = parse.GetValue(_mode.PrintOld),
+        };
         var key = ValueSource.Key(parse.GetRequiredValue(_key), parse.GetValue(_keyBase64));
         var value = await ValueAsync(parse, context);
         if (value.Length <= Limits.ValueBytes) return await new WriteRun(context.ToTheEnd(), WriteKind.Put, options).RunAsync([key], value);

@@ -4,7 +4,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Data;
 
-/// <summary>--strong, --fast, --if-version and --request-id, which the writing commands share.</summary>
+/// <summary>The options that the writing commands share: mode, conditions, idempotency ID and --print-old.</summary>
 internal sealed class WriteModeOptions
 {
     private readonly Option<WriteCondition?> _ifVersion = Parameters.Word<WriteCondition?>(
@@ -30,22 +30,29 @@ internal sealed class WriteModeOptions
 
     public Option<bool> Fast { get; } = Parameters.Flag("--fast", "acknowledge when the primary has the write on disk; it is replicated asynchronously");
 
+    public Option<bool> IfPresent { get; } = Parameters.Flag("--if-present", "write only if the key exists; implies --strong");
+
+    public Option<bool> PrintOld { get; } = Parameters.Flag("--print-old", "print the value that the key had, of at most 64 KiB; implies --strong");
+
     public Option IfVersion => _ifVersion;
 
     public Option RequestId => _requestId;
 
-    public WriteCondition? Condition(ParseResult parse) => parse.GetValue(_ifVersion);
+    public WriteCondition? Condition(ParseResult parse) => parse.GetValue(IfPresent) ? WriteCondition.IfPresent : parse.GetValue(_ifVersion);
 
     /// <summary>None if it was not given.</summary>
     public IdempotencyId IdOf(ParseResult parse) => parse.GetValue(_requestId);
 
-    /// <summary>Returns the requested mode. Conditions and idempotency IDs need a quorum, so they imply strong.</summary>
+    /// <summary>Returns the requested mode. Conditions, idempotency IDs and stored values need a quorum, so they imply strong.</summary>
+    /// <param name="readsValues">Whether an operation adds, or returns the old value.</param>
     /// <exception cref="UsageException">--fast together with one of these.</exception>
-    public WriteMode Mode(ParseResult parse, WriteMode otherwise, bool conditional)
+    public WriteMode Mode(ParseResult parse, WriteMode otherwise, bool conditional, bool readsValues = false)
     {
+        readsValues |= parse.GetValue(PrintOld);
+        if (readsValues && parse.GetValue(Fast)) throw new UsageException("a write that adds, or prints the old value, is always strong: leave out --fast");
         if (conditional && parse.GetValue(Fast)) throw new UsageException("a write with a condition is always strong: leave out --fast");
         if (!IdOf(parse).IsNone && parse.GetValue(Fast)) throw new UsageException("a write with --request-id is always strong: leave out --fast");
-        if (conditional || !IdOf(parse).IsNone || parse.GetValue(Strong)) return WriteMode.Strong;
+        if (conditional || readsValues || !IdOf(parse).IsNone || parse.GetValue(Strong)) return WriteMode.Strong;
         return parse.GetValue(Fast) ? WriteMode.Fast : otherwise;
     }
 }

@@ -2,20 +2,21 @@ using System.Diagnostics;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Tracing;
 
 namespace KvStore.Daemon.Ctl.Commands.Data;
 
-/// <summary>The part that put and delete share: it sends one write per key and prints each outcome.</summary>
+/// <summary>The part that put, delete and add share: it sends one write per key and prints each outcome.</summary>
 /// <param name="context">A context from <see cref="CtlContext.ToTheEnd"/>, because every write must be sent even if the output closes.</param>
 internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions options)
 {
     /// <summary>How many deletes are in flight at once.</summary>
     private const int AtOnce = 128;
 
-    /// <param name="value">What to put; empty for deletes.</param>
+    /// <param name="value">The value of the operation; empty for deletes.</param>
     public async Task<int> RunAsync(byte[][] keys, ReadOnlyMemory<byte> value)
     {
         KvClient client;
@@ -49,9 +50,14 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
         var start = Stopwatch.GetTimestamp();
         try
         {
-            var result = kind == WriteKind.Put
-                ? await client.PutAsync(key, value, options, context.Interrupted)
-                : await client.DeleteAsync(key, options, context.Interrupted);
+            var result = kind switch
+            {
+                WriteKind.Put => await client.PutAsync(key, value, options, context.Interrupted),
+                WriteKind.Delete => await client.DeleteAsync(key, options, context.Interrupted),
+
+                // AddAsync returns only the sum, and the document needs the whole result.
+                _ => (await client.BatchAsync(new WriteOperation[] { new(kind, key, value, options.TtlMs) }, options, cancellation: context.Interrupted))[0],
+            };
             var elapsedUs = ElapsedUs(start);
             return new Answer(
                 result, null, elapsedUs, await RequestTrace.AskAsync(client, TimesRequest.OfWrite(result.Partition, result.Revision.Index), start, context));
@@ -72,13 +78,24 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
             return context.Fail(error, key, options.Mode.Name(), names);
         }
 
-        context.Print(
-            WriteDocument.Json(key, kind, write.Result, names, write.ElapsedUs, options.RequestId).Trace(write.Steps, names),
-            WriteDocument.Text(key, kind, write.Result, names, namesKey));
+        if (context.Settings.Json) context.Print(Document(key, write, names));
+        else if (options.ReturnsPrevious) PrintPrevious(key, write.Result.Previous);
+        else context.Print(WriteDocument.Text(key, kind, write.Result, names, namesKey));
         if (!context.Settings.Json) RequestTrace.Say(write.Steps, names, write.ElapsedUs, context);
         if (kind == WriteKind.Delete && !write.Result.Existed && key[^1] == '*' && !context.Settings.Json)
             context.Say("kvctl: keys take no wildcards; to delete all keys with a prefix, use --prefix");
         return ExitCode.Done;
+    }
+
+    private DocumentWriter Document(byte[] key, in Answer write, NodeNames names) =>
+        WriteDocument.Json(key, kind, write.Result, names, write.ElapsedUs, options.RequestId, options.ReturnsPrevious).Trace(write.Steps, names);
+
+    /// <summary>Prints the old value as `get` would have.</summary>
+    private void PrintPrevious(byte[] key, ReadOnlyMemory<byte>? previous)
+    {
+        if (previous is not { } value) context.Say($"kvctl: {KeyText.Display(key)}: there was no old value");
+        else if (context.Streams.OutIsTerminal) context.Print($"{KeyText.DisplayLines(value.Span)}\n");
+        else context.Print([.. value.Span, (byte)'\n']);
     }
 
     private int FailAll(byte[][] keys, CtlError error)

@@ -18,9 +18,11 @@ internal sealed class ImportFormatTests
         + "{'key':'L2w=','create_revision':4,'mod_revision':4,'version':1,'value':'eA==','lease':7587848875122224907}],'count':3}";
 
     [TestCase(Consul, "", "app/\t\napp/greeting\thello\n", "Records written: 2.\nRecords that lost their Consul flags: 1.\n")]
-    [TestCase(Etcd, "", "/e\t\n/g\thello\n", "Records written: 2.\nKeys skipped because they have a lease in etcd: 1.\n")]
+    [TestCase(Etcd, "", "/e\t\n/g\thello\n", "Records written: 2.\nKeys skipped because they have a lease: 1.\n")]
     [TestCase(Etcd, "--format etcd --prefix {etcd}", "{etcd}/e\t\n{etcd}/g\thello\n",
-        "Records written: 2.\nKeys skipped because they have a lease in etcd: 1.\n")]
+        "Records written: 2.\nKeys skipped because they have a lease: 1.\n")]
+    [TestCase("{'schema':'kvd.scan/1','key':'a','value':'1','lease':'00000000000000ab'}{'schema':'kvd.scan/1','key':'b','value':'2','lease':null}", "",
+        "b\t2\n", "Records written: 1.\nKeys skipped because they have a lease: 1.\n")]
     [TestCase("{'key':'L2c=','mod_revision':'3','value':'eA==','lease':'0'}", "", "/g\tx\n", "Records written: 1.\n")]
     [TestCase("{'key':'a','value':'eA=='}", "--format consul", "a\tx\n", "Records written: 1.\n")]
     [TestCase("{'key':'YQ==','value':null}", "--format etcd", "a\t\n", "Records written: 1.\n")]

@@ -6,6 +6,7 @@ using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Queries;
 using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Snapshots;
@@ -70,6 +71,14 @@ public sealed class DocumentTests
                 AckedBy = default(NodeList).With(9),
             },
             s_names, 5),
+        ["write-add"] = () => WriteDocument.Json(
+            Samples.Key, WriteKind.Add, Samples.StrongWrite with { Sum = -3, Previous = "2"u8.ToArray() }, s_names, 812, withPrevious: true),
+        ["event-put"] = () => EventDocument.Json(
+            new WatchEvent { Key = Record.Key, Record = Record with { Lease = 0xab, ExpiresAtMs = null }, Revision = Samples.Revision }, withValues: true),
+        ["event-delete"] = () => EventDocument.Json(
+            new WatchEvent { Key = Record.Key, Previous = Record, Cause = DeleteCause.Unknown, IsGap = true }, withValues: true),
+        ["event-synced"] = () => EventDocument.StateJson(null),
+        ["event-stale"] = () => EventDocument.StateJson("partition 7 has no primary"),
         ["read"] = () => ReadDocument.Json(Samples.Key, Samples.LocalRead, ReadConsistency.Local, s_names, 201),
         ["read-expiring"] = () => ReadDocument.Json(
             "\"quoted\" \u00e9\n"u8,

@@ -1,0 +1,43 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Commands.Data;
+
+/// <summary>`add KEY [N]`: adds to a counter, and prints the sum.</summary>
+internal sealed class AddCommand : CtlCommand
+{
+    private readonly Argument<string> _key = Parameters.Operand("KEY", "the key of the counter");
+    private readonly Argument<string?> _amount = Parameters.OptionalNumber("N", "a 64-bit integer, which may be negative (default: 1)");
+    private readonly WriteModeOptions _mode = new();
+    private readonly Option<TimeSpan?> _ttl = Parameters.Duration("--ttl", "time to live, if the key does not exist yet");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
+
+    public AddCommand() : base("add", "add to a counter atomically, and print the sum", "kvctl add visits 5")
+    {
+        Arguments.Add(_key);
+        Arguments.Add(_amount);
+        foreach (Option option in (Option[])[_ttl, _mode.IfPresent, _mode.IfVersion, _mode.RequestId, _keyBase64]) Options.Add(option);
+        Exclusive(_mode.IfPresent, _mode.IfVersion);
+    }
+
+    public override string Details =>
+        "A counter is a value that is a decimal 64-bit integer. A missing key counts as 0, and an existing one keeps its expiry and its lease. "
+        + "Any other value, or an overflow, changes nothing and ends with status 4. An add is always a strong write.";
+
+    public override bool KnowsTrace => true;
+
+    public override bool WritesArguments => true;
+
+    public override Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var key = ValueSource.Key(parse.GetRequiredValue(_key), parse.GetValue(_keyBase64));
+        var word = parse.GetValue(_amount) ?? "1";
+        if (!Amounts.TryParse(word, out var amount)) throw new UsageException($"N: '{word}' is not {Amounts.Expected}");
+        var options = new WriteOptions(
+            TtlMs: (ulong)(parse.GetValue(_ttl)?.TotalMilliseconds ?? 0), Condition: _mode.Condition(parse) ?? WriteCondition.None,
+            RequestId: _mode.IdOf(parse));
+        return new WriteRun(context.ToTheEnd(), WriteKind.Add, options).RunAsync([key], WriteOperation.Add(key, amount).Value);
+    }
+}
