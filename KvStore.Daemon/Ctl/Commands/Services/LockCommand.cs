@@ -18,7 +18,8 @@ internal sealed class LockCommand : CtlCommand
     private readonly Option<bool> _evict = Parameters.Flag("--evict", "run no command, but make the holder stop its own at its next renewal, and release");
     private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
 
-    public LockCommand() : base("lock", "run a command while holding a lock", "kvctl lock {billing}/lock -- /usr/bin/billing\nkvctl lock {billing}/lock --evict")
+    public LockCommand()
+        : base("lock", "run a command while holding a lock", "kvctl lock {billing}/lock -- /usr/bin/billing\nkvctl lock {billing}/lock --evict")
     {
         Arguments.Add(_key);
         foreach (Option option in (Option[])[_ttl, _wait, _value, _evict, _keyBase64]) Options.Add(option);

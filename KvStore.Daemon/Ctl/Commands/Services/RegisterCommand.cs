@@ -42,7 +42,8 @@ internal sealed class RegisterCommand : CtlCommand
     {
         var words = parse.GetRequiredValue(_pairs);
         if (words.Length % 2 != 0) throw new UsageException($"'{words[^1]}' has no VALUE: give pairs of KEY and VALUE, then -- and the command");
-        if (words.Chunk(2).CountBy(pair => pair[0]).FirstOrDefault(key => key.Value > 1).Key is { } twice) throw new UsageException($"'{twice}' is listed twice");
+        if (words.Chunk(2).CountBy(pair => pair[0]).FirstOrDefault(key => key.Value > 1).Key is { } twice)
+            throw new UsageException($"'{twice}' is listed twice");
         return [.. words.Chunk(2).Select(pair => new WriteOperation(
             WriteKind.Put, ValueSource.Key(pair[0], parse.GetValue(_keyBase64)), ValueSource.Literal(pair[1], parse.GetValue(_valueBase64))))];
     }

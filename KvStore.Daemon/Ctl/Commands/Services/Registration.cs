@@ -91,8 +91,8 @@ internal sealed class Registration(CtlContext context, WriteOperation[] records,
         await foreach (var update in client.WatchAsync(key, s_oneKey, kept.Token))
         {
             if (update.IsStale) Report([place], $"its state is unknown: {update.StaleReason}");
-            else if (update.Records.TryGetValue(key, out var record)) Report([place], record.Lease == lease ? null : "waiting until the record of another client is gone");
-            else await WriteAgainAsync();
+            else if (!update.Records.TryGetValue(key, out var record)) await WriteAgainAsync();
+            else Report([place], record.Lease == lease ? null : "waiting until the record of another client is gone");
         }
 
         async Task WriteAgainAsync()
@@ -110,7 +110,7 @@ internal sealed class Registration(CtlContext context, WriteOperation[] records,
         }
     }
 
-    /// <summary>Runs an attempt again and again, until the token is cancelled. Its failures are the problems of the records at <paramref name="places"/>.</summary>
+    /// <summary>Repeats an attempt until the token is cancelled. Its failures are the problems of the records at <paramref name="places"/>.</summary>
     private async Task RepeatAsync(int[] places, Func<Task> attempt, CancellationToken cancellation)
     {
         while (!cancellation.IsCancellationRequested)

@@ -1,0 +1,42 @@
+using NUnit.Framework;
+
+namespace KvStore.Tests.Processes.Services;
+
+/// <summary>A cluster that the tests of a fixture share, each with a key of its own.</summary>
+internal abstract class ServiceFixture
+{
+    /// <summary>A command that runs until the test types a line, which is its exit status.</summary>
+    protected static readonly string[] Obedient = ["--", "sh", "-c", "echo running; read status; exit $status"];
+
+    protected KvdCluster Cluster { get; private set; } = null!;
+
+    protected virtual IReadOnlyDictionary<string, string> NodeVariables => KvdCluster.PatientNodes;
+
+    protected static string Key => $"{{{TestContext.CurrentContext.Test.ID}}}/key";
+
+    [OneTimeSetUp]
+    public void StartCluster() => Cluster = new KvdCluster(NodeVariables, partitions: 16);
+
+    [OneTimeTearDown]
+    public void StopCluster() => Cluster.Dispose();
+
+    protected BackgroundProcess Start(params string[] arguments) => BackgroundProcess.Kvctl(Cluster.Endpoints, ["--timeout", "30s", .. arguments]);
+
+    protected CtlResult Run(params string[] arguments) => Kvctl.Run(Cluster.Endpoints, ["--timeout", "30s", .. arguments]);
+
+    /// <summary>Null if the key has no record.</summary>
+    protected string? ValueOf(string key) => Run("get", key, "--quorum") switch
+    {
+        { ExitCode: 0 } found => found.Out.TrimEnd('\n'),
+        { ExitCode: 3 } => null,
+        var failed => throw new AssertionException(failed.ToString()),
+    };
+
+    protected void WaitForValue(string key, string? value) => KvdCluster.Within(60, () => ValueOf(key), found => found == value);
+
+    protected CtlResult Shell(string script)
+    {
+        using var shell = new BackgroundProcess($"KVCTL_ENDPOINTS={Cluster.Endpoints}", $"KEY={Key}", "bash", "-c", script);
+        return shell.End();
+    }
+}

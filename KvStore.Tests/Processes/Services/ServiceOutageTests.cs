@@ -1,0 +1,35 @@
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Processes.Services;
+
+[NonParallelizable]
+internal sealed class ServiceOutageTests
+{
+    [Test]
+    [Slow]
+    public void An_outage_stops_a_holder_but_no_registered_service_and_new_commands_wait_for_its_end()
+    {
+        using var cluster = new KvdCluster(partitions: 16);
+        using var holder = Start("lock", "held", "--", "sh", "-c", "trap 'echo stopping' TERM; echo running; while :; do sleep 600 & wait; done")
+            .Prints("running");
+        using var old = Start("register", "web/old", "1", "--", "sh", "-c", "echo running; read line").Prints("running");
+        foreach (var node in cluster.Nodes) node.Kill();
+
+        using var waiter = Start("lock", "free", "--", "echo", "started").Prints("waiting for the cluster");
+        using var job = Start("run-once", "job", "--every", "1h", "--", "echo", "started").Prints("waiting for the cluster");
+        using var young = Start("register", "web/young", "2", "--", "sh", "-c", "echo running; read line").Prints("running");
+        Kvctl.Run(cluster.Endpoints, "lock", "free", "--wait", "0", "--", "true").ExitCode.ShouldBe(8);
+        holder.End().ExitCode.ShouldBe(11);
+        holder.Out.ShouldContain("stopping");
+        holder.Error.ShouldContain("was killed");
+
+        foreach (var node in cluster.Nodes) node.Start(cluster.Options);
+        waiter.End().Out.ShouldBe("started\n");
+        job.End().Out.ShouldBe("started\n");
+        KvdCluster.Within(60, () => Kvctl.Run(cluster.Endpoints, "scan", "web/", "--quorum").Out, found => found == "web/old\t1\nweb/young\t2\n");
+        (old.IsRunning, young.IsRunning).ShouldBe((true, true));
+
+        BackgroundProcess Start(params string[] arguments) => BackgroundProcess.Kvctl(cluster.Endpoints, arguments);
+    }
+}
