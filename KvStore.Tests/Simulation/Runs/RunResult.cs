@@ -1,3 +1,5 @@
+using KvStore.Tests.Simulation.Coordination;
+
 namespace KvStore.Tests.Simulation.Runs;
 
 /// <summary>A violated guarantee.</summary>
@@ -34,6 +36,8 @@ internal sealed record RunResult(
 
     /// <summary>The number of merged writes that lost a conflict.</summary>
     public int Conflicts { get; init; }
+
+    public CoordinationCounts Coordination { get; init; }
 
     public bool IsClean => Violations.Count == 0;
 

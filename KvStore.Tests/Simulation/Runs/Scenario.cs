@@ -82,7 +82,7 @@ internal sealed record Scenario
             DurationMs = durationMs,
             Nodes = nodes,
             Partitions = random.Chance(3, 4) ? 16 : 32,
-            Options = WithGcHorizons(DrawOptions(random), new Prng(seed ^ 0xF1_0025)),
+            Options = WithFeeds(WithGcHorizons(DrawOptions(random), new Prng(seed ^ 0xF1_0025)), new Prng(seed ^ 0xFEED)),
             MinDelayNs = 20_000,
             JitterNs = random.Chance(1, 4) ? 20_000_000 : 300_000,
             Clients = 2 + random.Next(8),
@@ -123,6 +123,13 @@ internal sealed record Scenario
     /// <summary>In half of the scenarios, GC horizons rise all the time, and nodes are soon away for too long.</summary>
     private static NodeOptions WithGcHorizons(NodeOptions options, Prng random) =>
         random.Chance(1, 2) ? options : options with { GcHorizonIntervalMs = random.Next(300, 5_000), TombstoneMs = random.Next(1_000, 60_000) };
+
+    /// <summary>In half of the scenarios, feeds keep a few changes or none. In half of them, a reply has one or a few records.</summary>
+    private static NodeOptions WithFeeds(NodeOptions options, Prng random) => options with
+    {
+        FeedBytes = random.Chance(1, 2) ? options.FeedBytes : random.Next(4_000),
+        PollReplyBytes = random.Chance(1, 2) ? options.PollReplyBytes : random.Next(1, 300),
+    };
 
     private static ImmutableArray<Operation> DrawOperations(Prng random)
     {

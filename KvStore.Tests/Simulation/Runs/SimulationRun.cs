@@ -8,6 +8,7 @@ using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Simulation.Checkers;
+using KvStore.Tests.Simulation.Coordination;
 
 namespace KvStore.Tests.Simulation.Runs;
 
@@ -37,6 +38,8 @@ internal sealed class SimulationRun : IDisposable
     private readonly MergeChecker _merges = new();
     private readonly IdempotencyChecker _repeats = new();
     private readonly EntrySent _onEntrySent;
+    private readonly CoordinationChecker _coordination;
+    private readonly CoordinationClients _coordinating;
 
     private SimulationRun(Scenario scenario)
     {
@@ -54,6 +57,8 @@ internal sealed class SimulationRun : IDisposable
             SentEntries.Read(type, body, _onEntrySent);
             _nemesis.OnSent(from, type, body);
         };
+        _coordination = new CoordinationChecker(_cluster);
+        _coordinating = new CoordinationClients(_cluster, _coordination.History, new Prng(scenario.Seed ^ 0xC00_4D17));
         var random = new Prng(scenario.Seed ^ 0xC11E_4715);
         for (var i = 1; i <= scenario.Clients; i++)
             _clients.Add(new SimClient(_cluster, scenario, new ClientNotes(_cluster, _history, i) { Shown = OnShown },
@@ -79,14 +84,19 @@ internal sealed class SimulationRun : IDisposable
             Look();
             _cluster.Bootstrap(_scenario.Nodes, _scenario.Partitions);
             _nemesis.Plan(_scenario.Faults);
+            var faults = new FaultTimes(_scenario.Faults, _cluster.World.NowNs / NsPerMs);
             foreach (var client in _clients) client.Start();
+            _coordinating.Start();
             var liveness = SlowPlan.IsFor(_scenario.Seed) ? new LivenessProbe(_cluster, _scenario) : null;
             _cluster.World.RunFor(_scenario.DurationMs * NsPerMs);
             if (liveness?.Stop() is { } stall) Note("liveness", $"{stall}:\n{Standing()}");
             foreach (var client in _clients) client.Stop();
+            _coordinating.Stop();
             _nemesis.HealAll();
             _healedNs = _cluster.World.NowNs;
             replicas = Rest();
+            if (replicas.Count > 0)
+                _violations.AddRange([.. _coordination.AwaitWatchers(_coordinating.Watchers), .. _coordination.Check(faults, _scenario.ClockErrorMs)]);
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {
@@ -270,6 +280,7 @@ internal sealed class SimulationRun : IDisposable
             Fragments = _cluster.Network.Fragments,
             Merged = _merges.Merged.Count,
             ToldLater = _history.ToldLater,
+            Coordination = CoordinationCounts.Of(_coordination),
             Detached = history.Writes.Count(w => w.IsDetached),
             Conflicts = history.Replicas.GroupBy(replica => replica.Partition).Sum(g => g.First().Journal.Count),
         };

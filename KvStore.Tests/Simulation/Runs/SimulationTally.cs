@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using KvStore.Tests.Simulation.Coordination;
 
 namespace KvStore.Tests.Simulation.Runs;
 
@@ -23,6 +24,7 @@ internal sealed class SimulationTally
     private long _toldLater;
     private long _conflicts;
     private ulong _steps;
+    private CoordinationCounts _coordination;
 
     public int Runs { get; private set; }
 
@@ -48,6 +50,7 @@ internal sealed class SimulationTally
         _toldLater += result.ToldLater;
         _conflicts += result.Conflicts;
         _steps += result.Steps;
+        _coordination = _coordination.Plus(result.Coordination);
         foreach (var (kind, count) in result.Faults) _faults[kind] = _faults.GetValueOrDefault(kind) + count;
     }
 
@@ -68,6 +71,7 @@ internal sealed class SimulationTally
         if (_detached < Runs) yield return $"only {_detached} writes taken without a primary";
         if (_conflicts == 0 || _merged == _conflicts) yield return $"{_merged} writes merged, {_conflicts} of them in conflict";
         if (_fragments < 100L * Runs) yield return $"only {_fragments} fragments of large frames";
+        if (!_coordination.IsEnoughFor(Runs)) yield return $"only {_coordination}";
         foreach (var kind in Enum.GetValues<FaultKind>())
             if (!_faults.ContainsKey(kind)) yield return $"no {kind}";
     }
@@ -83,6 +87,7 @@ internal sealed class SimulationTally
             + $"{_batches} batches applied, {_fastBatches} of them fast, {_refusedBatches} refused by a condition; "
             + $"{_cut} fast ones acknowledged and cut, {_detached} taken without a primary, {_merged} merged, {_conflicts} of them in conflict; reads: "
             + $"{_reads}, {_getsOfMany} gets of several keys, {_laterPages} pages after a first one; {_fragments} fragments of large frames");
+        text.AppendLine(CultureInfo.InvariantCulture, $"coordination: {_coordination}");
         text.Append(CultureInfo.InvariantCulture, $"faults: {string.Join(", ", _faults.Select(f => $"{f.Key} {f.Value}"))}");
         return text.ToString();
     }

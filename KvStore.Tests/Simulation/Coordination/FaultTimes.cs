@@ -1,0 +1,35 @@
+using KvStore.Tests.Simulation.Runs;
+
+namespace KvStore.Tests.Simulation.Coordination;
+
+/// <summary>Says in which periods of a run the faults allow a promise about time.</summary>
+/// <param name="startedMs">When the plan began.</param>
+internal sealed class FaultTimes(IReadOnlyList<Fault> faults, long startedMs)
+{
+    /// <summary>Some faults wait up to 20 seconds for their occasion, and a node needs time to recover from a bad disk.</summary>
+    private const long AftermathMs = 25_000;
+
+    /// <summary>Whether, in a period, each node either works well or is plainly gone. Any number of nodes may be gone.</summary>
+    public bool HasOnlyOutages(long fromMs, long untilMs) => Within(fromMs, untilMs).All(fault => IsHarmless(fault) || IsOutage(fault));
+
+    /// <summary>Whether at most one node is gone in a period, since before it, and all else works well.</summary>
+    public bool IsCalm(long fromMs, long untilMs) => Within(fromMs, untilMs).Where(fault => !IsHarmless(fault)).ToList() switch
+    {
+        [] => true,
+        [var only] => IsOutage(only) && only.Kind != FaultKind.PowerCutOfAll && startedMs + only.AtMs <= fromMs,
+        _ => false,
+    };
+
+    private static bool IsHarmless(Fault fault) =>
+        fault.Kind is FaultKind.WallClock or FaultKind.Drift or FaultKind.Flush or FaultKind.Move or FaultKind.ChangeMembers or FaultKind.Repeat;
+
+    private static bool IsOutage(Fault fault) =>
+        fault.Kind is FaultKind.PowerCut or FaultKind.PowerCutOfAll or FaultKind.Kill or FaultKind.Leave or FaultKind.Pause or FaultKind.Isolate;
+
+    private static long LastsMs(Fault fault) =>
+        fault.Kind is FaultKind.BitRot or FaultKind.LogRot or FaultKind.ManifestRot or FaultKind.BeginRejoin ? int.MaxValue
+        : fault.DurationMs + (IsOutage(fault) ? 1_000 : AftermathMs);
+
+    private IEnumerable<Fault> Within(long fromMs, long untilMs) =>
+        faults.Where(fault => startedMs + fault.AtMs <= untilMs && startedMs + fault.AtMs + LastsMs(fault) >= fromMs);
+}
