@@ -92,7 +92,8 @@ internal sealed class CoordinationChecker
         for (var all = view.Scan(SimWriter.Utf8(CoordinationHistory.Prefix), SimWriter.Utf8(CoordinationHistory.Prefix + "~"), false); all.MoveNext();)
         {
             if (all.Info.IsDead((long)nowMs)) continue;
-            var record = new ModelRecord(Encoding.UTF8.GetString(all.Value), all.Info.Revision.Version.Index.Value, (ulong)all.Info.ExpiresAtMs, all.Info.Lease);
+            var info = all.Info;
+            var record = new ModelRecord(Encoding.UTF8.GetString(all.Value), info.Revision.Version.Index.Value, (ulong)info.ExpiresAtMs, info.Lease);
             records.Add(KeyValuePair.Create(Encoding.UTF8.GetString(all.Key), record));
         }
 
@@ -113,7 +114,8 @@ internal sealed class CoordinationChecker
     {
         var (nowMs, name) = ((ulong)replica.Store.Applied.TimeMs, $"partition {replica.Id} on {replica.Context.Self}");
         var (records, due) = (RecordsOf(replica, nowMs), model.States[^1].Records.Where(record => !record.Value.IsExpired(nowMs)).ToList());
-        if (!records.SequenceEqual(due)) return $"{name} has {string.Join(' ', records.Except(due))}, but its log gives {string.Join(' ', due.Except(records))}";
+        if (!records.SequenceEqual(due))
+            return $"{name} has {string.Join(' ', records.Except(due))}, but its log gives {string.Join(' ', due.Except(records))}";
         using var system = replica.Store.PinSystem();
         var leases = LeaseRecords.All(system).ConvertAll(lease => (lease.Id, lease.Version.Index.Value));
         var dueLeases = model.Leases.Values.Select(lease => (lease.Id, lease.Version)).ToList();

@@ -9,6 +9,9 @@ internal sealed class FaultTimes(IReadOnlyList<Fault> faults, long startedMs)
     /// <summary>Some faults wait up to 20 seconds for their occasion, and a node needs time to recover from a bad disk.</summary>
     private const long AftermathMs = 25_000;
 
+    /// <summary>For a test that causes its own faults. It allows no promise about time.</summary>
+    public static FaultTimes Unknown { get; } = new([new Fault(0, int.MaxValue, FaultKind.Split, 1)], 0);
+
     /// <summary>Whether, in a period, each node either works well or is plainly gone. Any number of nodes may be gone.</summary>
     public bool HasOnlyOutages(long fromMs, long untilMs) => Within(fromMs, untilMs).All(fault => IsHarmless(fault) || IsOutage(fault));
 

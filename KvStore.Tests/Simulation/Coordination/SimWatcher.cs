@@ -21,10 +21,7 @@ internal sealed class SimWatcher(SimLink link, CoordinationHistory history, stri
     public int BusyMs { get; set; }
 
     /// <summary>Whether polls go to a random node, which forwards them.</summary>
-    public bool IsForwarded { get; init; }
-
-    /// <summary>The node whose view of the primaries the watch begins with. 0 = any.</summary>
-    public int FirstNode { get; init; }
+    public bool IsForwarded { get; set; }
 
     public Action<WatchUpdate>? Updated { get; set; }
 
@@ -35,9 +32,10 @@ internal sealed class SimWatcher(SimLink link, CoordinationHistory history, stri
 
     public IEnumerable<WatchEvent> Events => Seen.Updates.SelectMany(seen => seen.Update?.Events ?? []);
 
-    public SimWatcher Start()
+    /// <param name="askedNode">The node whose view of the primaries the watch begins with. 0 = any.</param>
+    public SimWatcher Start(int askedNode = 0)
     {
-        var (cluster, node) = (link.Cluster, FirstNode == 0 ? link.AnyNode() : FirstNode);
+        var (cluster, node) = (link.Cluster, askedNode == 0 ? link.AnyNode() : askedNode);
         ushort[] primaries = [.. cluster.Topology.Partitions.Select(partition => cluster.IsUp(node) ? cluster[node].LeaderOf(partition).Value : (ushort)0)];
         _state = new WatchState(
             Encoding.UTF8.GetBytes(prefix), options with { Timeout = Timeout.InfiniteTimeSpan }, primaries, link.Random.NextUInt64(), link.NowMs);
@@ -51,6 +49,15 @@ internal sealed class SimWatcher(SimLink link, CoordinationHistory history, stri
         if (Seen.EndedMs != long.MaxValue) return;
         Seen.EndedMs = link.NowMs;
         foreach (var poll in _state.Close()) Send(poll);
+    }
+
+    /// <summary>The user takes no update until <see cref="Resume"/>.</summary>
+    public void Suspend() => _isBusy = true;
+
+    public void Resume()
+    {
+        _isBusy = false;
+        Advance();
     }
 
     private void Advance()
@@ -94,12 +101,8 @@ internal sealed class SimWatcher(SimLink link, CoordinationHistory history, stri
         Last = update;
         Updated?.Invoke(update);
         if (BusyMs == 0) return;
-        _isBusy = true;
-        link.After(link.Random.Next(BusyMs), () =>
-        {
-            _isBusy = false;
-            Advance();
-        });
+        Suspend();
+        link.After(link.Random.Next(BusyMs), Resume);
     }
 
     private void Wait()

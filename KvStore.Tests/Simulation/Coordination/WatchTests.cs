@@ -1,0 +1,220 @@
+using KvStore.Core.Node.Requests;
+using KvStore.Core.Node.Runtime;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+using NUnit.Framework;
+using Shouldly;
+using static KvStore.Tests.Simulation.Coordination.CoordinationScene;
+
+namespace KvStore.Tests.Simulation.Coordination;
+
+/// <summary>The limits of watches, and the coincidences that random runs reach rarely or never.</summary>
+[TestFixture]
+internal sealed class WatchTests
+{
+    [Test]
+    public void Follows_a_failover_within_five_seconds([Values("kill", "pause", "isolate")] string fault, [Values] bool isForwarded)
+    {
+        using var scene = new CoordinationScene();
+        var watcher = scene.Watch();
+        watcher.IsForwarded = isForwarded;
+        scene.Put("before");
+        scene.RunFor(100);
+        var (old, failedMs) = (scene.Primary, scene.NowMs);
+        if (fault == "kill") scene.Cluster.Kill(old);
+        else if (fault == "pause") scene.Cluster.SchedulerOf(old).Pause();
+        else scene.Isolate(old);
+        scene.Put("after");
+        scene.Await(() => watcher.Last is { Records.Count: 2, IsStale: false }, failedMs + 5_000 - scene.NowMs);
+        scene.MustBeClean();
+    }
+
+    [Test]
+    public void Is_stale_while_there_is_no_majority_and_keeps_its_copy()
+    {
+        using var scene = new CoordinationScene();
+        scene.Put("kept");
+        var (watcher, followers) = (scene.Watch(), scene.Followers);
+        foreach (var node in followers) scene.Cluster.Kill(node);
+        scene.Await(() => watcher.Last!.IsStale, 5_000);
+        watcher.Last!.Records.Count.ShouldBe(1);
+        foreach (var node in followers) scene.Cluster.Restart(node);
+        scene.Await(() => !watcher.Last!.IsStale, 5_000);
+        watcher.Events.Count().ShouldBe(1, "only that of the first update");
+    }
+
+    [Test]
+    public void Reports_an_expiry_when_it_is_due_and_not_before()
+    {
+        using var scene = new CoordinationScene();
+        var (watcher, sentMs) = (scene.Watch(), scene.NowMs);
+        scene.Write(scene.Writer.Put(Tag + "brief") with { TtlMs = 2_500 });
+        scene.Await(() => watcher.Events.Any(change => change.Cause == DeleteCause.Expired), 3_000);
+        (scene.NowMs - sentMs).ShouldBeInRange(2_500, 2_700);
+    }
+
+    [Test]
+    public void Feeds_stay_within_their_memory_and_only_the_slow_watcher_of_the_busy_prefix_has_a_gap()
+    {
+        const long limit = 20_000;
+        using var scene = new CoordinationScene(SimCluster.SmallOptions with { FeedBytes = limit });
+        var (prompt, slow, quiet) = (scene.Watch(Tag + "busy"), scene.Watch(Tag + "busy"), scene.Watch(Tag + "quiet"));
+        slow.Suspend();
+        quiet.Suspend();
+        for (var i = 0; i < 600; i++)
+        {
+            scene.Put(i < 3 ? $"quiet{i}" : $"busy{i % 10}");
+            scene.Cluster[scene.Primary].Counters.FeedBytes.ShouldBeInRange(1, limit);
+        }
+
+        slow.Resume();
+        quiet.Resume();
+        scene.MustBeClean(prompt, slow, quiet);
+        (prompt.Events.Count(change => !change.IsGap), quiet.Events.Count(change => !change.IsGap)).ShouldBe((597, 3));
+        slow.Events.Count(change => change.IsGap).ShouldBe(10);
+        scene.Cluster[scene.Primary].Counters.WatchGaps.ShouldBe(1);
+    }
+
+    [Test]
+    public void An_idle_feed_ends_and_frees_its_memory([Values] bool isClosed)
+    {
+        using var scene = new CoordinationScene();
+        SimWatcher[] watchers = [scene.Watch(CoordinationHistory.Prefix), scene.Watch(Tag + "key", new WatchOptions { IsKey = true })];
+        scene.Put("key");
+        scene.RunFor(100);
+        var primary = scene.Cluster[scene.Primary];
+        (primary.Counters.Feeds, primary.Counters.Watchers, primary.Counters.FeedBytes > 0).ShouldBe((2, 2, true));
+        foreach (var watcher in watchers)
+        {
+            if (isClosed) watcher.Close();
+            else watcher.Suspend();
+        }
+
+        scene.RunFor(isClosed ? 100 : Limits.PollMs + 1_000);
+        scene.Cluster.Running.Sum(node => node.Counters.Watchers).ShouldBe(0);
+        scene.RunFor(isClosed ? 62_000 : 31_000);
+        foreach (var node in scene.Cluster.Running)
+        {
+            (node.Counters.Feeds, node.Counters.FeedBytes, node.Coordinator.ShardOf(default).Feeds.Memory.Taken).ShouldBe((0, 0, 0));
+            node.Replicas.ShouldAllBe(replica => replica.Feeds.Listener == null);
+        }
+    }
+
+    [Test]
+    public void A_host_that_watches_too_many_keys_is_refused_and_another_host_is_not()
+    {
+        using var scene = new CoordinationScene(SimCluster.SmallOptions with { WatchBytes = 50_000 });
+        var replies = Enumerable.Range(0, 100).Select(key => FirstPoll(scene, key, host: 1)).ToList();
+        replies.Count(reply => reply.Type == FrameType.ChangesReply).ShouldBeInRange(50, 70);
+        (replies[^1].Error!.Code, replies[^1].Error!.Retryable).ShouldBe((KvError.Overloaded, true));
+        replies[^1].Error!.Message.ShouldContain("watch a common prefix");
+        FirstPoll(scene, 100, host: 2).Type.ShouldBe(FrameType.ChangesReply);
+        scene.RunFor(62_000);
+        FirstPoll(scene, 99, host: 1).Type.ShouldBe(FrameType.ChangesReply);
+    }
+
+    [Test]
+    public void A_release_wakes_the_oldest_waiter_at_once_and_the_others_within_a_heartbeat()
+    {
+        using var scene = new CoordinationScene();
+        var held = scene.Grant("lock", 15_000, isLock: true);
+        var waiters = Enumerable.Range(0, 5).Select(_ => scene.Watch(Tag + "lock", new WatchOptions { IsKey = true, IsQueued = true })).ToList();
+        held.Release();
+        scene.Await(() => waiters.Exists(IsWoken), 10);
+        scene.RunFor(1);
+        waiters.Where(IsWoken).ShouldBe([waiters[0]]);
+        scene.Await(() => waiters.TrueForAll(IsWoken), 250);
+
+        static bool IsWoken(SimWatcher waiter) => waiter.Last!.Records.Count == 0;
+    }
+
+    [Test]
+    public void A_listing_in_pages_shows_one_state_while_writes_continue()
+    {
+        using var scene = new CoordinationScene(SimCluster.SmallOptions with { PollReplyBytes = 400 });
+        for (var key = 10; key < 70; key++) scene.Put($"{key}");
+        scene.Writer.Link.LateMs = 5;
+        var watcher = scene.NewWatcher().Start();
+        for (var i = 0; i < 20; i++) scene.Write(scene.Writer.Put($"{Tag}{10 + i}"), scene.Writer.Put($"{Tag}{69 - i}"));
+        watcher.Seen.Updates[0].Update!.Records.Values.ShouldContain(record => record.Revision.Index > 62, "writes fell into the listing");
+        scene.MustBeClean(watcher);
+    }
+
+    [Test]
+    public void A_deposed_primary_gives_no_first_update()
+    {
+        using var scene = new CoordinationScene();
+        var old = scene.Primary;
+
+        // With a slow clock, it notices the cut later than the others do.
+        scene.Cluster.ClockOf(old).DriftPpm = -500_000;
+        scene.Isolate(old);
+        scene.Await(() => scene.Primary != old, 5_000);
+        scene.Cluster.BodyOf(scene.Cluster.Put(scene.Primary, Tag + "new", "v"));
+        scene.Cluster[old].LeaderOf(scene.Cluster.PartitionOf(Tag)).Value.ShouldBe((ushort)old, "it has not noticed");
+        var watcher = scene.NewWatcher().Start(askedNode: old);
+        scene.Await(() => watcher.Last is not null, 5_000);
+        watcher.Last!.Records.Count.ShouldBe(1);
+    }
+
+    [Test]
+    public void A_fast_write_appears_only_when_it_is_committed()
+    {
+        using var scene = new CoordinationScene(SimCluster.SmallOptions with { PollReplyBytes = 1 });
+        foreach (var key in (string[])["a", "b", "c"]) scene.Put(key);
+
+        // The first page has confirmed the primary, and the later ones are read after the cut.
+        var (watcher, old) = (scene.NewWatcher().Start(), scene.Primary);
+        watcher.Suspend();
+        scene.RunFor(10);
+        scene.Isolate(old);
+        scene.Cluster.BodyOf(scene.Cluster.Put(old, Tag + "fast", "v", WriteMode.Fast));
+        watcher.Resume();
+        scene.Await(() => watcher.Last is not null, 100);
+        watcher.Last!.Records.Count.ShouldBe(3);
+        scene.RunFor(3_000);
+        scene.Cluster.Network.Heal();
+        scene.Await(() => watcher.Last!.Records.Count == 4, 5_000);
+        scene.MustBeClean(watcher);
+    }
+
+    [Test]
+    public void Goes_back_with_a_forced_recovery()
+    {
+        using var scene = new CoordinationScene();
+        scene.Put("kept");
+        var (watcher, survivor) = (scene.Watch(), scene.Followers[0]);
+        int[] lost = [scene.Primary, scene.Followers[1]];
+        scene.RunFor(500);
+        scene.Isolate(survivor);
+        for (var i = 0; i < 20; i++) scene.Cluster.BodyOf(scene.Cluster.Put(lost[0], Tag + "lost", $"v{i}"));
+        scene.RunFor(100);
+        watcher.Last!.Records.Count.ShouldBe(2);
+        watcher.Suspend();
+        foreach (var node in lost) scene.Cluster.Crash(node);
+        scene.Cluster.Network.Heal();
+        scene.RunFor(3_000);
+        scene.Cluster.ForceRecovery(lost);
+        scene.Await(scene.Cluster.EveryPartitionIsLed, 20_000);
+
+        // This watcher makes a feed that begins below the other's index.
+        scene.Watch().Last!.Records.Count.ShouldBe(1);
+        watcher.Resume();
+        scene.Await(() => watcher.Last is { Records.Count: 1, IsStale: false }, 5_000);
+        (watcher.Events.Last().Cause, watcher.Events.Last().IsGap).ShouldBe((DeleteCause.Unknown, true));
+    }
+
+    private static SimReply FirstPoll(CoordinationScene scene, int key, ulong host)
+    {
+        var poll = new ChangesRequest
+        {
+            Prefix = SimWriter.Utf8($"{Tag}{key}"),
+            IsKey = true,
+            PartitionCount = 16,
+            Watcher = 1,
+            Positions = [new FeedPosition(scene.Cluster.PartitionOf(Tag).Value)],
+        };
+        return scene.Cluster.Await(scene.Cluster.Send(scene.Primary, FrameType.Changes, poll.Encode, client: new ClientAddress(host, 1)));
+    }
+}
