@@ -9,7 +9,7 @@ internal static class PlantedSources
     public const string Variable = "KVD_PLANTED";
 
     /// <summary>The projects in which edits may lie. Each gets its own <see cref="SwitchClass"/>.</summary>
-    public static IReadOnlyList<string> Projects { get; } = ["KvStore.Core", "KvStore.Daemon"];
+    public static IReadOnlyList<string> Projects { get; } = ["KvStore.Protocol", "KvStore.Core", "KvStore.Daemon"];
 
     /// <summary>The edits of a file, and which bug each belongs to.</summary>
     public static ILookup<string, (PlantedBug Bug, PlantedEdit Edit)> ByFile(IEnumerable<PlantedBug> bugs) =>
