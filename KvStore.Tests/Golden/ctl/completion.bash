@@ -70,12 +70,12 @@ _kvctl() {
     esac
     case "$path" in
         '') words='put get delete add scan batch outcome export import conflicts watch lock register run-once cluster op node repair gc snapshot token explain top leases doctor check bench help version schema completion --help --endpoints --json --timeout --consistency --no-color --trace' ;;
-        'put') asks=keys words='--value --strong --fast --ttl --if-absent --if-present --if-version --print-old --request-id --key-base64 --value-base64 --trace --help --endpoints --json --timeout --consistency --no-color' ;;
+        'put') asks=keys words='--value --strong --fast --ttl --if-absent --if-present --if-version --if-held --print-old --request-id --key-base64 --value-base64 --trace --help --endpoints --json --timeout --consistency --no-color' ;;
         'get') asks=keys words='--quorum --local --nearest --at-least --raw --key-base64 --trace --help --endpoints --json --timeout --consistency --no-color' ;;
-        'delete') asks=keys words='--prefix --strong --fast --if-present --if-version --print-old --request-id --key-base64 --trace --help --endpoints --json --timeout --consistency --no-color' ;;
-        'add') asks=keys words='--ttl --if-present --if-version --request-id --key-base64 --trace --help --endpoints --json --timeout --consistency --no-color' ;;
+        'delete') asks=keys words='--prefix --strong --fast --if-present --if-version --if-held --print-old --request-id --key-base64 --trace --help --endpoints --json --timeout --consistency --no-color' ;;
+        'add') asks=keys words='--ttl --if-present --if-version --if-held --request-id --key-base64 --trace --help --endpoints --json --timeout --consistency --no-color' ;;
         'scan') asks=keys words='--start --end --limit --keys-only --null --count --quorum --local --nearest --cursor --key-base64 --help --endpoints --json --timeout --consistency --no-color' ;;
-        'batch') words='--strong --fast --if-present --print-old --request-id --per-partition --help --endpoints --json --timeout --consistency --no-color' ;;
+        'batch') words='--strong --fast --if-present --if-held --print-old --request-id --per-partition --help --endpoints --json --timeout --consistency --no-color' ;;
         'outcome') words='--key --key-base64 --help --endpoints --json --timeout --consistency --no-color' ;;
         'export') asks=keys words='--key-base64 --local --help --endpoints --json --timeout --consistency --no-color' ;;
         'import') words='--format --prefix --strong --fast --if-absent --offset --help --endpoints --json --timeout --consistency --no-color' ;;

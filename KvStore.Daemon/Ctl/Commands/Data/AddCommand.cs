@@ -18,7 +18,7 @@ internal sealed class AddCommand : CtlCommand
     {
         Arguments.Add(_key);
         Arguments.Add(_amount);
-        foreach (Option option in (Option[])[_ttl, _mode.IfPresent, _mode.IfVersion, _mode.RequestId, _keyBase64]) Options.Add(option);
+        foreach (Option option in (Option[])[_ttl, _mode.IfPresent, _mode.IfVersion, _mode.IfHeld, _mode.RequestId, _keyBase64]) Options.Add(option);
         Exclusive(_mode.IfPresent, _mode.IfVersion);
     }
 
@@ -38,6 +38,7 @@ internal sealed class AddCommand : CtlCommand
         var options = new WriteOptions(
             TtlMs: (ulong)(parse.GetValue(_ttl)?.TotalMilliseconds ?? 0), Condition: _mode.Condition(parse) ?? WriteCondition.None,
             RequestId: _mode.IdOf(parse));
-        return new WriteRun(context.ToTheEnd(), WriteKind.Add, options).RunAsync([key], WriteOperation.Add(key, amount).Value);
+        return new WriteRun(context.ToTheEnd(), WriteKind.Add, options, _mode.Held(parse, context, [key]))
+            .RunAsync([key], WriteOperation.Add(key, amount).Value);
     }
 }

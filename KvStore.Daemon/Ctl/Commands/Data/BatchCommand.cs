@@ -22,7 +22,9 @@ internal sealed class BatchCommand : CtlCommand
     public BatchCommand() : base("batch", "apply several writes and checks atomically", "kvctl batch @operations.jsonl")
     {
         Arguments.Add(_source);
-        foreach (Option option in (Option[])[_mode.Strong, _mode.Fast, _ifPresent, _printOld, _mode.RequestId, _perPartition]) Options.Add(option);
+        foreach (Option option in (Option[])[_mode.Strong, _mode.Fast, _ifPresent, _mode.IfHeld, _printOld, _mode.RequestId, _perPartition])
+            Options.Add(option);
+        Exclusive(_mode.IfHeld, _perPartition);
         Exclusive(_mode.Strong, _mode.Fast);
     }
 
@@ -44,7 +46,10 @@ internal sealed class BatchCommand : CtlCommand
         var conditional = operations.Any(operation => operation.Condition.Kind != ConditionKind.None);
         var readsValues = operations.Any(operation => operation.Kind == WriteKind.Add || operation.ReturnsPrevious);
         var options = new WriteOptions(_mode.Mode(parse, context.Settings.Write, conditional, readsValues), RequestId: _mode.IdOf(parse));
-        return await SendAsync(operations, options, parse.GetValue(_perPartition), context);
+        var held = _mode.Held(parse, context, operations.Select(operation => operation.Key.ToArray()));
+        if (held is not null && operations.Length == Limits.BatchOperations)
+            return context.Fail(TooLarge($"with --if-held, a batch has at most {Limits.BatchOperations - 1} operations"));
+        return await SendAsync(operations, options, parse.GetValue(_perPartition), held, context);
     }
 
     private WriteOperation WithFlags(WriteOperation operation, ParseResult parse) => operation with
@@ -53,7 +58,7 @@ internal sealed class BatchCommand : CtlCommand
         ReturnsPrevious = operation.ReturnsPrevious || parse.GetValue(_printOld),
     };
 
-    private static async Task<int> SendAsync(WriteOperation[] operations, WriteOptions options, bool perPartition, CtlContext context)
+    private static async Task<int> SendAsync(WriteOperation[] operations, WriteOptions options, bool perPartition, HeldLock? held, CtlContext context)
     {
         try
         {
@@ -62,7 +67,9 @@ internal sealed class BatchCommand : CtlCommand
             var start = Stopwatch.GetTimestamp();
             try
             {
-                var results = await client.BatchAsync(operations, options, perPartition, context.Interrupted);
+                var results = held is null
+                    ? await client.BatchAsync(operations, options, perPartition, context.Interrupted)
+                    : await held.BatchAsync(client, operations, options.RequestId, context.Interrupted);
                 var elapsedUs = (long)Stopwatch.GetElapsedTime(start).TotalMicroseconds;
                 return Print(operations, results, options, await names.GetAsync(), elapsedUs, context);
             }

@@ -16,7 +16,7 @@ internal sealed class DeleteCommand : CtlCommand
     public DeleteCommand() : base("delete", "delete keys; a missing key is not an error", "kvctl delete user/42 user/43")
     {
         Arguments.Add(_keys);
-        Option[] forKeys = [_mode.IfPresent, _mode.IfVersion, _mode.PrintOld, _mode.RequestId];
+        Option[] forKeys = [_mode.IfPresent, _mode.IfVersion, _mode.IfHeld, _mode.PrintOld, _mode.RequestId];
         foreach (var option in (Option[])[_prefix, _mode.Strong, _mode.Fast, .. forKeys, _keyBase64]) Options.Add(option);
         Exclusive(_mode.Strong, _mode.Fast);
         Exclusive(_mode.IfPresent, _mode.IfVersion);
@@ -48,6 +48,6 @@ internal sealed class DeleteCommand : CtlCommand
         {
             ReturnsPrevious = parse.GetValue(_mode.PrintOld),
         };
-        return new WriteRun(context.ToTheEnd(), WriteKind.Delete, options).RunAsync(keys, default);
+        return new WriteRun(context.ToTheEnd(), WriteKind.Delete, options, _mode.Held(parse, context, keys)).RunAsync(keys, default);
     }
 }

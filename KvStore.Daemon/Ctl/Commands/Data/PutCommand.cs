@@ -25,8 +25,8 @@ internal sealed class PutCommand : CtlCommand
         Arguments.Add(_key);
         Arguments.Add(_value);
         Option[] conditions = [_ifAbsent, _mode.IfPresent, _mode.IfVersion];
-        foreach (var option in (Option[])[_literal, _mode.Strong, _mode.Fast, _ttl, .. conditions, _mode.PrintOld, _mode.RequestId, _keyBase64, _valueBase64])
-            Options.Add(option);
+        Option[] options = [_literal, _mode.Strong, _mode.Fast, _ttl, .. conditions, _mode.IfHeld, _mode.PrintOld, _mode.RequestId, _keyBase64, _valueBase64];
+        foreach (var option in options) Options.Add(option);
         Exclusive(_mode.Strong, _mode.Fast);
         Exclusive(conditions);
     }
@@ -47,8 +47,9 @@ internal sealed class PutCommand : CtlCommand
             ReturnsPrevious = parse.GetValue(_mode.PrintOld),
         };
         var key = ValueSource.Key(parse.GetRequiredValue(_key), parse.GetValue(_keyBase64));
+        var held = _mode.Held(parse, context, [key]);
         var value = await ValueAsync(parse, context);
-        if (value.Length <= Limits.ValueBytes) return await new WriteRun(context.ToTheEnd(), WriteKind.Put, options).RunAsync([key], value);
+        if (value.Length <= Limits.ValueBytes) return await new WriteRun(context.ToTheEnd(), WriteKind.Put, options, held).RunAsync([key], value);
         var tooLarge = new CtlError(KvError.TooLarge, $"the value has more than {Limits.ValueBytes >> 20} MiB, which is the limit", Outcome.NotApplied);
         return context.ToTheEnd().Fail(tooLarge with { Advice = "compress it, or split it over several keys" }, key, options.Mode.Name());
     }

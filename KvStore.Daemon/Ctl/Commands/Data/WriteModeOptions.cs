@@ -32,6 +32,9 @@ internal sealed class WriteModeOptions
 
     public Option<bool> IfPresent { get; } = Parameters.Flag("--if-present", "write only if the key exists; implies --strong");
 
+    public Option<bool> IfHeld { get; } =
+        Parameters.Flag("--if-held", "write only while the surrounding 'kvctl lock' is held; keys need the lock's {hash tag}; implies --strong");
+
     public Option<bool> PrintOld { get; } = Parameters.Flag("--print-old", "print the value that the key had, of at most 64 KiB; implies --strong");
 
     public Option IfVersion => _ifVersion;
@@ -39,6 +42,11 @@ internal sealed class WriteModeOptions
     public Option RequestId => _requestId;
 
     public WriteCondition? Condition(ParseResult parse) => parse.GetValue(IfPresent) ? WriteCondition.IfPresent : parse.GetValue(_ifVersion);
+
+    /// <summary>The lock that must guard the write of these keys. Null without --if-held.</summary>
+    /// <exception cref="UsageException">There is no such lock.</exception>
+    public HeldLock? Held(ParseResult parse, CtlContext context, IEnumerable<byte[]> keys) =>
+        parse.GetValue(IfHeld) ? HeldLock.For(keys, context.Streams.Environment) : null;
 
     /// <summary>None if it was not given.</summary>
     public IdempotencyId IdOf(ParseResult parse) => parse.GetValue(_requestId);
@@ -48,6 +56,7 @@ internal sealed class WriteModeOptions
     /// <exception cref="UsageException">--fast together with one of these.</exception>
     public WriteMode Mode(ParseResult parse, WriteMode otherwise, bool conditional, bool readsValues = false)
     {
+        conditional |= parse.GetValue(IfHeld);
         readsValues |= parse.GetValue(PrintOld);
         if (readsValues && parse.GetValue(Fast)) throw new UsageException("a write that adds, or prints the old value, is always strong: leave out --fast");
         if (conditional && parse.GetValue(Fast)) throw new UsageException("a write with a condition is always strong: leave out --fast");

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Queries;
@@ -11,7 +12,8 @@ namespace KvStore.Daemon.Ctl.Commands.Data;
 
 /// <summary>The part that put, delete and add share: it sends one write per key and prints each outcome.</summary>
 /// <param name="context">A context from <see cref="CtlContext.ToTheEnd"/>, because every write must be sent even if the output closes.</param>
-internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions options)
+/// <param name="held">The lock of --if-held.</param>
+internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions options, HeldLock? held = null)
 {
     /// <summary>How many deletes are in flight at once.</summary>
     private const int AtOnce = 128;
@@ -50,13 +52,15 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
         var start = Stopwatch.GetTimestamp();
         try
         {
+            var operation = new WriteOperation(kind, key, value, options.TtlMs, options.Condition) { ReturnsPrevious = options.ReturnsPrevious };
             var result = kind switch
             {
+                _ when held is not null => (await held.BatchAsync(client, [operation], options.RequestId, context.Interrupted))[0],
                 WriteKind.Put => await client.PutAsync(key, value, options, context.Interrupted),
                 WriteKind.Delete => await client.DeleteAsync(key, options, context.Interrupted),
 
                 // AddAsync returns only the sum, and the document needs the whole result.
-                _ => (await client.BatchAsync(new WriteOperation[] { new(kind, key, value, options.TtlMs) }, options, cancellation: context.Interrupted))[0],
+                _ => (await client.BatchAsync(new[] { operation }, options, cancellation: context.Interrupted))[0],
             };
             var elapsedUs = ElapsedUs(start);
             return new Answer(
