@@ -4,10 +4,10 @@ using static KvStore.Daemon.Ctl.Children.ProcessCalls;
 namespace KvStore.Daemon.Ctl.Children;
 
 /// <summary>A call of posix_spawnp(3). The runtime's own Process takes only text, and knows neither process groups nor signal masks.</summary>
-/// <param name="Program">A path, or a name to look for in PATH.</param>
+/// <param name="Executable">A path, or a name to look for in PATH.</param>
 /// <param name="Arguments">All of argv.</param>
 /// <param name="Variables">The whole environment, as NAME=VALUE.</param>
-internal sealed unsafe partial record Spawn(byte[] Program, IReadOnlyList<byte[]> Arguments, IReadOnlyList<byte[]> Variables)
+internal sealed unsafe partial record Spawn(byte[] Executable, IReadOnlyList<byte[]> Arguments, IReadOnlyList<byte[]> Variables)
 {
     private const string Libc = "libc.so.6";
     private const short SetGroup = 2, SetDefaults = 4, SetMask = 8;
@@ -55,7 +55,7 @@ internal sealed unsafe partial record Spawn(byte[] Program, IReadOnlyList<byte[]
             pid = 0;
             foreach (var (here, there) in Descriptors)
                 if (AddDuplicate(actions, here, there) is var error and not 0) return error;
-            return Run(out pid, [.. Program, 0], actions, attributes, arguments, variables);
+            return Run(out pid, [.. Executable, 0], actions, attributes, arguments, variables);
         }
         finally
         {
