@@ -150,6 +150,26 @@ internal sealed class TraceTests
         LineOf(cluster, primary).ShouldContain("deadline_exceeded: confirmation 5");
     }
 
+    [Test]
+    public void A_renewal_that_the_primary_holds_is_not_logged_as_slow()
+    {
+        using var cluster = NewCluster();
+        var (primary, name) = (cluster.LeaderOf(Key), Encoding.UTF8.GetBytes(Key));
+        Write(WriteOperation.Grant(name, 1, TimeSpan.FromSeconds(15)));
+
+        // The second renewal arrives just after the first has left, so it waits for a whole interval.
+        Write(WriteOperation.Renew(name, 1));
+        var startNs = cluster.World.NowNs;
+        Write(WriteOperation.Renew(name, 1));
+        (cluster.World.NowNs - startNs).ShouldBeGreaterThan(200 * Millisecond);
+        cluster.World.RunFor(1_500 * Millisecond);
+        LinesOf(cluster, primary).ShouldBeEmpty();
+
+        void Write(WriteOperation operation) => cluster
+            .Await(cluster.Send(primary, FrameType.Write, output => WriteRequest.Encode(output, WriteMode.Strong, [operation])))
+            .Type.ShouldBe(FrameType.WriteReply);
+    }
+
     /// <summary>The logs are idle. A lane that still works for the elections would take the next write along, before its delay counts.</summary>
     private static SimCluster NewCluster()
     {

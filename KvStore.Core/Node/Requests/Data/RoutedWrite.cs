@@ -18,6 +18,7 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
 {
     private readonly WriteMode _mode = view.Mode;
     private readonly int _operations = view.Count;
+    private readonly bool _isRenewal = IsRenewal(view);
     private bool _isDetached;
 
     public override RequestKind Kind { get; } = view.Count > 1 ? RequestKind.Batch : view.First.Kind == WriteKind.Delete ? RequestKind.Delete : RequestKind.Put;
@@ -25,6 +26,9 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
     public override bool NeedsMajority => _mode == WriteMode.Strong;
 
     public override bool HasId { get; } = view.RequestId.Length > 0;
+
+    /// <summary>The primary holds a renewal on purpose, so its latency would make a healthy cluster look slow in the log and the metrics.</summary>
+    protected override bool IsObserved => !_isRenewal;
 
     /// <summary>
     /// The write waits a second if other nodes still reach a majority. They may name a leader soon, and a detached write would stay here until the network
@@ -89,7 +93,7 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
             Partition = Partition,
             Fast = _mode == WriteMode.Fast,
             IsDetached = _isDetached,
-            IsRenewal = IsRenewal(view),
+            IsRenewal = _isRenewal,
             DeadlineNs = DeadlineNs,
             Completion = this,
         };
