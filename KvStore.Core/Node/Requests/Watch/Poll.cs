@@ -128,14 +128,22 @@ internal sealed class Poll : IHeldPoll, IBarrierCompletion
             var budget = new ReplyBudget(Math.Min(ThisNode.Options.PollReplyBytes, _context.Sink.CapacityBytes), Request.KeysOnly);
             var reply = new PollReader(_coordinator, _feed, budget).Read(Request.Positions, _listings);
             if (_coordinator.IsStopping) Refuse(KvError.ShuttingDown, Failure.IsStopping);
-            else if (mayWait || budget.Bytes <= NodeContext.MaxBytesNow) Send(reply);
-            else if (!ThisNode.LongWork.TryPost(_context.Client, (int)budget.Bytes, () => Send(reply))) Refuse(KvError.Overloaded, Failure.TooMuchWaits);
+            else if (budget.Bytes <= NodeContext.MaxBytesNow) Send(reply);
+            else if (mayWait) SendLarge(reply, budget.Bytes);
+            else if (!ThisNode.LongWork.TryPost(_context.Client, 0, () => SendLarge(reply, budget.Bytes))) Refuse(KvError.Overloaded, Failure.TooMuchWaits);
         }
         catch (Exception cause)
         {
             var fault = Failure.Of(cause, ThisNode.Log);
             Refuse(fault.Code, fault.Message);
         }
+    }
+
+    /// <summary>All watchers share a large value until it is encoded. It is not encoded for a connection that would refuse it.</summary>
+    private void SendLarge(ChangesReply reply, long bytes)
+    {
+        if (bytes > _context.Sink.CapacityBytes) Refuse(KvError.Overloaded, Failure.AnswersWait);
+        else Send(reply);
     }
 
     private void Send(ChangesReply reply)
