@@ -26,7 +26,9 @@ public sealed record LeasesRequest(ushort Partition, ReadOnlyMemory<byte> Prefix
     [EditorBrowsable(EditorBrowsableState.Never)]
     public static LeasesRequest Decode(ReadOnlySpan<byte> body)
     {
-        var reader = WireReader.OpenAtEnd(body);
-        return new LeasesRequest(reader.ReadUInt16(), reader.ReadBytes16().ToArray(), reader.ReadUInt64());
+        var reader = new WireReader(body);
+        var request = new LeasesRequest(reader.ReadUInt16(), reader.ReadBytes16().ToArray(), reader.ReadUInt64());
+        reader.End();
+        return request;
     }
 }

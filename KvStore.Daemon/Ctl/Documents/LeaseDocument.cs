@@ -19,7 +19,7 @@ internal static class LeaseDocument
     {
         var document = new DocumentWriter(Schema, ok: true)
             .Bytes("key", lease.Name.Span)
-            .Text("lease", IdText(lease.Id))
+            .Lease(lease.Id)
             .Number("ttl_ms", (long)lease.TtlMs)
             .Number("remaining_ms", (long)lease.RemainingMs)
             .Number("keys", lease.Keys);
@@ -33,7 +33,7 @@ internal static class LeaseDocument
         foreach (var lease in leases)
         {
             table.Add(
-                KeyText.Display(lease.Name.Span), IdText(lease.Id), Time(lease.TtlMs), Time(lease.RemainingMs), Digits(lease.Keys),
+                KeyText.Display(lease.Name.Span), $"{lease.Id:x16}", Time(lease.TtlMs), Time(lease.RemainingMs), Digits(lease.Keys),
                 lease.Fence == 0 ? "-" : Digits(lease.Fence), lease.Fence == 0 ? "-" : ValueText(lease.Value.Span));
         }
 
@@ -53,8 +53,6 @@ internal static class LeaseDocument
             new("fence", Shape.Wide.OrNull(), "the lock's fencing token; null unless the record under the name is attached to the lease"),
             new("value", Shape.Bytes.OrNull(), "the first 1,024 bytes of that record's value; for a lock, its holder"),
         ]);
-
-    private static string IdText(ulong id) => id.ToString("x16", CultureInfo.InvariantCulture);
 
     private static string Digits(ulong number) => number.ToString(CultureInfo.InvariantCulture);
 

@@ -1,6 +1,7 @@
 using System.Buffers;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
+using static KvStore.Tests.Protocol.Messages.RandomValues;
 
 namespace KvStore.Tests.Protocol.Messages;
 
@@ -42,7 +43,7 @@ internal static class RandomMessages
         new("InitReply", r => Bytes(RandomInitReply(r).Encode), b => Bytes(InitReply.Decode(b.Span).Encode)),
         new("TopologyReply", r => Bytes(RandomTopology(r).Encode), b => Bytes(TopologyReply.Decode(b.Span).Encode)),
         new("TopologyChanged", r => Bytes(new TopologyChanged(U64(r)).Encode), b => Bytes(TopologyChanged.Decode(b.Span).Encode)),
-        new("StatusReply", r => Bytes(RandomStatus(r).Encode), b => Bytes(StatusReply.Decode(b.Span).Encode)),
+        new("StatusReply", r => Bytes(RandomStatus.Of(r).Encode), b => Bytes(StatusReply.Decode(b.Span).Encode)),
         new("Explain", r => Bytes(new ExplainRequest(Blob(r, 100)).Encode), b => Bytes(ExplainRequest.Decode(b.Span).Encode)),
         new("Drain", r => Bytes(new DrainRequest(r.Next(2) == 0).Encode), b => Bytes(DrainRequest.Decode(b.Span).Encode)),
         new("DrainReply", r => Bytes(new DrainReply((uint)r.Next(), U64(r)).Encode), b => Bytes(DrainReply.Decode(b.Span).Encode)),
@@ -72,7 +73,8 @@ internal static class RandomMessages
     /// <summary>The requests, which must have exactly their fields.</summary>
     public static IEnumerable<MessageCase> Requests => All.Where(message => message.Name is
         "Write" or "Get" or "Scan" or "Changes" or "Export" or "Conflicts" or "Init" or "Join" or "Invite" or "Recover"
-        or "Explain" or "ChangeTopology" or "Drain" or "Repair" or "ChangeKey" or "Accept" or "Times");
+        or "Explain" or "ChangeTopology" or "Drain" or "Repair" or "ChangeKey" or "Accept" or "Times"
+        or "Leases");
 
     /// <summary>The replies and the handshake, which may be shorter or longer than expected.</summary>
     public static IEnumerable<MessageCase> Replies => All.Except(Requests);
@@ -392,79 +394,8 @@ internal static class RandomMessages
         Vacant = RandomList(r, 3, Text),
     };
 
-    private static PeerView RandomPeer(Random r) => new()
-    {
-        Node = U16(r),
-        IsHeard = r.Next(2) == 0,
-        StoresNothing = r.Next(2) == 0,
-        Condition = (NodeCondition)r.Next(),
-        SkewMs = r.Next(int.MinValue, int.MaxValue),
-        Damaged = (uint)r.Next(),
-        Outdated = (uint)r.Next(),
-        Behind = (uint)r.Next(),
-        BehindEntries = U64(r),
-        BehindBytes = U64(r),
-        BehindMs = (uint)r.Next(),
-        Forgetful = (uint)r.Next(),
-        SlownessMs = (uint)r.Next(),
-        DurableLsn = U64(r),
-    };
-
-    private static StatusReply RandomStatus(Random r) => new()
-    {
-        Node = U16(r),
-        State = (NodeState)r.Next(1, 7),
-        ClusterId = U128(r),
-        TopologyVersion = U64(r),
-        Incarnation = U64(r),
-        BootId = U64(r),
-        UptimeMs = U64(r),
-        PartitionCount = (uint)r.Next(),
-        Replicas = (uint)r.Next(),
-        DataBytes = U64(r),
-        WalBytes = U64(r),
-        Condition = (NodeCondition)r.Next(),
-        FsyncP95Us = (uint)r.Next(),
-        SkewMs = r.Next(int.MinValue, int.MaxValue),
-        AtRiskWrites = U64(r),
-        DetachedWrites = U64(r),
-        Name = Text(r),
-        Address = Text(r),
-        Zone = Text(r),
-        BuildVersion = Text(r),
-        Leaders = RandomList(r, 20, U16),
-        Undecided = RandomList(r, 20, U16),
-        Standstill = Text(r),
-        FreeBytes = U64(r),
-        ReserveBytes = U64(r),
-        Differing = RandomList(r, 3, U16),
-        DetachedOldestMs = U64(r),
-        ExpiryDelayMs = U64(r),
-        RolledBack = RandomList(r, 3, Text),
-        AddressObstacle = Text(r),
-        AwaitsRestart = r.Next(2) == 0,
-        Traffic = new Traffic { Reads = (uint)r.Next(), Writes = (uint)r.Next(), Failures = (uint)r.Next(), MedianUs = (uint)r.Next(), P99Us = (uint)r.Next() },
-        FeatureLevel = (byte)r.Next(256),
-        Counts = new RequestCounts(U64(r), U64(r), U64(r)),
-        NewestSnapshotMs = U64(r),
-        Watchers = (uint)r.Next(),
-        Leases = (uint)r.Next(),
-        Peers = RandomList(r, 5, RandomPeer),
-        Moves = RandomList(r, 3, RandomMove),
-    };
-
     private static LeaseInfo RandomLease(Random r) =>
         new() { Id = U64(r), Name = Blob(r, 40), TtlMs = U64(r), RemainingMs = U64(r), Keys = U16(r), Fence = U64(r), Value = Blob(r, 40) };
-
-    private static PartitionMove RandomMove(Random r) => new()
-    {
-        Partition = U16(r),
-        Voters = RandomList(r, 4, U16),
-        CopiedBytes = U64(r),
-        Bytes = U64(r),
-        Obstacle = (MoveObstacle)r.Next(4),
-        WaitsFor = U16(r),
-    };
 
     private static ExplainReply RandomExplain(Random r) => new()
     {
@@ -501,36 +432,4 @@ internal static class RandomMessages
     };
 
     private static ExplainVerdict Verdict(Random r) => new(r.Next(2) == 0, Text(r));
-
-    private static NodeList RandomNodes(Random r)
-    {
-        var list = default(NodeList);
-        for (var i = r.Next(5); i > 0; i--) list = list.With((ushort)r.Next(1, 65536));
-        return list;
-    }
-
-    private static WriteMode Mode(Random r) => (WriteMode)r.Next(1, 3);
-
-    private static ReadConsistency Reads(Random r) => (ReadConsistency)r.Next(1, 3);
-
-    private static T[] RandomList<T>(Random r, int max, Func<Random, T> make, int min = 0) =>
-        [.. Enumerable.Range(0, r.Next(min, max + 1)).Select(_ => make(r))];
-
-    private static T? Maybe<T>(Random r, Func<Random, T> make)
-        where T : struct => r.Next(2) == 0 ? null : make(r);
-
-    private static byte[] Blob(Random r, int max, int min = 0)
-    {
-        var bytes = new byte[r.Next(min, max + 1)];
-        r.NextBytes(bytes);
-        return bytes;
-    }
-
-    private static string Text(Random r) => string.Concat(Enumerable.Range(0, r.Next(12)).Select(_ => "aZ9:.-é€😀"[r.Next(7)]));
-
-    private static ulong U64(Random r) => (ulong)r.NextInt64(long.MinValue, long.MaxValue);
-
-    private static UInt128 U128(Random r) => new(U64(r), U64(r));
-
-    private static ushort U16(Random r) => (ushort)r.Next(65536);
 }
