@@ -79,6 +79,17 @@ internal sealed class WritePlanTests(bool isCold)
     }
 
     [Test]
+    public void A_query_for_an_outcome_gets_the_first_sum_and_no_previous_value()
+    {
+        var query = new WriteOperation(WriteKind.Check, Records.Key("other"));
+        Apply(Put("secret", "v"), Put("n", "1"));
+        ApplyOnce("id", Put("secret", "w") with { ReturnsPrevious = true }, Add("n", 2) with { ReturnsPrevious = true }, Add("n", 4));
+        ApplyOnce("id", query).Results.ShouldBe([new ReturnedValues(0, 3, null)]);
+        ApplyOnce("no add", Delete("secret") with { ReturnsPrevious = true });
+        ApplyOnce("no add", query).Results.ShouldBeNull();
+    }
+
+    [Test]
     public void A_lone_check_that_returns_the_value_is_no_query_for_an_outcome()
     {
         Apply(Put("k", "v"));

@@ -75,6 +75,7 @@ internal static class IdempotencyTable
         {
             outcome = known.RequestHash == request.RequestHash || IsOutcomeQuery(payload) ? known.Outcome
                 : Refused(known.Outcome.Refusal == IdRefusal.Cancelled ? IdRefusal.TooLate : IdRefusal.Reused);
+            if (outcome.Results is { } results && known.RequestHash != request.RequestHash) outcome = outcome with { Results = FirstSumOf(results) };
         }
         else if (IsOutcomeQuery(payload)) outcome = Refused(IdRefusal.Cancelled);
         return true;
@@ -123,6 +124,12 @@ internal static class IdempotencyTable
             return operation is { Kind: WriteKind.Check, ConditionKind: ConditionKind.None, ReturnsPrevious: false };
         return false;
     }
+
+    /// <summary>
+    /// Returns what a query for the outcome may learn. Its token was checked only against the key of the query, so it gets no previous values.
+    /// </summary>
+    private static ReturnedValues[]? FirstSumOf(ReturnedValues[] results) =>
+        Array.Find(results, result => result.Sum is not null).Sum is { } sum ? [new ReturnedValues(0, sum, null)] : null;
 
     private static PartitionStateMachine.Outcome Refused(IdRefusal refusal, Revision current = default) => new(false, false, current) { Refusal = refusal };
 

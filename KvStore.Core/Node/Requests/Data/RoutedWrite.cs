@@ -135,7 +135,7 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
         return true;
     }
 
-    /// <summary>Gives each operation its own sum and previous value. A query for the outcome has one operation, and gets those of the first.</summary>
+    /// <summary>Gives each operation its own sum and previous value.</summary>
     private WriteResult[] Spread(in WriteResult shared, ReturnedValues[] own)
     {
         var results = new WriteResult[_operations];
