@@ -52,7 +52,7 @@ internal static class CtlMain
         try
         {
             var settings = tree.Global.Read(parse, streams.Environment, command.IsForOwnNode(parse));
-            if (settings.Trace && !command.KnowsTrace) throw new UsageException("--trace works with put, get and delete");
+            if (settings.Trace && !command.KnowsTrace) throw new UsageException("--trace works with put, get, delete and add");
             if (child is { Words: [] }) throw new UsageException("a command must follow --");
             var context = new CtlContext(streams, settings with { Child = child?.Checked(streams.Environment) }, endsUnread: true, interrupted);
             return Deliver(streams, await RunAsync(command, parse, context));

@@ -33,7 +33,7 @@ internal sealed class GlobalOptions
     private readonly Option<bool> _noColor = Parameters.Flag("--no-color", $"disable coloured output (env {NoColorVariable})");
 
     /// <summary>Only some commands support this option, but it may precede their name.</summary>
-    public Option<bool> Trace { get; } = Parameters.Flag("--trace", "show the latency breakdown of a put, get or delete");
+    public Option<bool> Trace { get; } = Parameters.Flag("--trace", "show the latency breakdown of a put, get, delete or add");
 
     public void AddTo(Command root)
     {

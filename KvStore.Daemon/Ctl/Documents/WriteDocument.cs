@@ -32,7 +32,7 @@ internal static class WriteDocument
         // The operations of a batch share one flag, but each has its own previous value.
         if (kind == WriteKind.Delete) document.Flag("existed", withPrevious ? result.Previous is not null : result.Existed);
         if (result.Sum is { } sum) document.Text("sum", sum.ToString(CultureInfo.InvariantCulture));
-        return withPrevious || result.Previous is not null ? document.BytesOrNull("previous", result.Previous) : document;
+        return withPrevious ? document.BytesOrNull("previous", result.Previous) : document;
     }
 
     /// <param name="namesKey">The line begins with the key, because there are several.</param>
@@ -65,7 +65,7 @@ internal static class WriteDocument
         optional:
         [
             new("existed", Shape.Flag, "deletes only: whether the key existed; in a batch without print_old, whether any deleted key did"),
-            new("sum", Shape.Pattern("^-?[0-9]+$"), "adds only: the new value; from 'kvctl outcome', that of the write's first operation"),
+            new("sum", Shape.Pattern("^-?[0-9]+$"), "adds only: the new value; from 'kvctl outcome', that of the write's first add"),
             new("previous", Shape.Bytes.OrNull(), "with --print-old: the value before the operation; null if there was none"),
             TraceDocument.Field,
         ]);

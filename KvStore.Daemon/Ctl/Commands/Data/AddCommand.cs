@@ -18,7 +18,11 @@ internal sealed class AddCommand : CtlCommand
     {
         Arguments.Add(_key);
         Arguments.Add(_amount);
-        foreach (Option option in (Option[])[_ttl, _mode.IfPresent, _mode.IfVersion, _mode.IfHeld, _mode.RequestId, _keyBase64]) Options.Add(option);
+
+        // A script may pass --strong to all its writes.
+        _mode.Strong.Hidden = true;
+        foreach (Option option in (Option[])[_mode.Strong, _ttl, _mode.IfPresent, _mode.IfVersion, _mode.IfHeld, _mode.RequestId, _keyBase64])
+            Options.Add(option);
         Exclusive(_mode.IfPresent, _mode.IfVersion);
     }
 

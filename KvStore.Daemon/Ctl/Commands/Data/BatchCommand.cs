@@ -89,8 +89,9 @@ internal sealed class BatchCommand : CtlCommand
     {
         var error = CtlError.Of(e);
         if (error.Outcome == Outcome.None) error = error with { Outcome = Outcome.NotApplied }; // Nothing was sent.
+        var others = error with { Current = null, Message = e.Operation is { } failed ? $"operation {failed + 1} has failed: {e.Message}" : e.Message };
         for (var i = 0; i < operations.Length; i++)
-            context.Fail(i == (e.Operation ?? 0) ? error : error with { Current = null }, operations[i].Key.ToArray(), mode.Name(), names);
+            context.Fail(i == (e.Operation ?? 0) ? error : others, operations[i].Key.ToArray(), mode.Name(), names);
         return error.ExitCode;
     }
 

@@ -24,7 +24,7 @@ internal sealed class OutcomeCommand : CtlCommand
 
     public override string Details =>
         "Use it after a write with --request-id has ended with status 6 (outcome unknown). It reports whether the write was applied. If it was not, "
-        + "it is aborted, so that it cannot be applied later. It also shows the sum of an add; of a batch, only that of the first operation.";
+        + "it is aborted, so that it cannot be applied later. It also shows the sum of the write's first add.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

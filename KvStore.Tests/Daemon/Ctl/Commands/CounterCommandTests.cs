@@ -14,7 +14,7 @@ internal sealed class CounterCommandTests
 {
     [TestCase("add k", "Add k 1 0 None")]
     [TestCase("add k -5", "Add k -5 0 None")]
-    [TestCase("add k +5 --ttl 2s", "Add k 5 2000 None")]
+    [TestCase("add k +5 --strong --ttl 2s", "Add k 5 2000 None")]
     [TestCase("add --if-present k -9223372036854775808", "Add k -9223372036854775808 0 IfPresent")]
     [TestCase("add -- -k -1", "Add -k -1 0 None")]
     public async Task An_add_is_strong_and_prints_only_the_sum(string line, string sent)
@@ -54,6 +54,15 @@ internal sealed class CounterCommandTests
     {
         await using var node = new ScriptedNode().Refuse(FrameType.Write, ErrorReply.Refusal(error, "refused", isWrite: true));
         (await RunAsync(node, "add k")).Code.ShouldBe(4);
+    }
+
+    [Test]
+    public async Task A_failed_batch_names_the_operation_that_has_failed()
+    {
+        await using var node =
+            new ScriptedNode().Refuse(FrameType.Write, ErrorReply.Refusal(KvError.NotANumber, "no number", isWrite: true) with { Operation = 1 });
+        var run = await RunAsync(node, "batch -", "{'op':'add','key':'a'} {'op':'add','key':'b'}");
+        run.Documents.Select(document => document.GetProperty("message").GetString()).ShouldBe(["operation 2 has failed: no number", "no number"]);
     }
 
     [TestCase("put k v --if-present --print-old", false, "a\u001b\nb\n", "Put k 0 0 IfPresent old")]

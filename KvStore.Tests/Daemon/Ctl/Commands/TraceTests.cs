@@ -83,7 +83,7 @@ public sealed class TraceTests
     {
         var run = await CtlRun.OfAsync("--trace", "scan");
         run.Code.ShouldBe(ExitCode.Usage);
-        run.Error.ShouldStartWith("kvctl: --trace works with put, get and delete\n");
+        run.Error.ShouldStartWith("kvctl: --trace works with put, get, delete and add\n");
     }
 
     private static ScriptedNode Node(TimesReply reply) => new ScriptedNode().On(FrameType.Times, _ => ScriptedReply.Of(FrameType.TimesReply, reply.Encode));
