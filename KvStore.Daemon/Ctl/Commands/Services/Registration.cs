@@ -84,6 +84,7 @@ internal sealed class Registration(CtlContext context, WriteOperation[] records,
         }, _stop.Token);
     }
 
+    /// <summary>Waits until a record is missing, and writes it again.</summary>
     /// <param name="kept">Is cancelled when the lease is gone.</param>
     private async Task KeepRecordAsync(KvClient client, int place, ulong lease, CancellationTokenSource kept)
     {
@@ -91,22 +92,21 @@ internal sealed class Registration(CtlContext context, WriteOperation[] records,
         await foreach (var update in client.WatchAsync(key, s_oneKey, kept.Token))
         {
             if (update.IsStale) Report([place], $"its state is unknown: {update.StaleReason}");
-            else if (!update.Records.TryGetValue(key, out var record)) await WriteAgainAsync();
-            else Report([place], record.Lease == lease ? null : "waiting until the record of another client is gone");
+            else if (update.Records.TryGetValue(key, out var record))
+                Report([place], record.Lease == lease ? null : "waiting until the record of another client is gone");
+            else break;
         }
 
-        async Task WriteAgainAsync()
+        // The next watch begins after this write. This one could miss in a gap that a record came and went, and would then never say so.
+        if (_problems[place] is null) Report([place], "its record is missing");
+        try
         {
-            if (_problems[place] is null) Report([place], "its record is missing");
-            try
-            {
-                await client.PutAsync(key, value, new WriteOptions(Condition: WriteCondition.IfAbsent) { Lease = lease }, kept.Token);
-            }
-            catch (KvException failure) when (failure.Code is KvError.ConditionFailed or KvError.LeaseGone)
-            {
-                // After a failed condition, the watch shows the other record.
-                if (failure.Code == KvError.LeaseGone) await kept.CancelAsync();
-            }
+            await client.PutAsync(key, value, new WriteOptions(Condition: WriteCondition.IfAbsent) { Lease = lease }, kept.Token);
+        }
+        catch (KvException failure) when (failure.Code is KvError.ConditionFailed or KvError.LeaseGone)
+        {
+            // After a failed condition, the next watch shows the other record.
+            if (failure.Code == KvError.LeaseGone) await kept.CancelAsync();
         }
     }
 
