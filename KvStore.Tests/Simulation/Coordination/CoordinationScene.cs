@@ -16,9 +16,9 @@ internal sealed class CoordinationScene : IDisposable
     private readonly CoordinationChecker _checker;
 
     /// <summary>Runs until the first primaries have ended their grace for leases.</summary>
-    public CoordinationScene(NodeOptions? options = null)
+    public CoordinationScene(NodeOptions? options = null, ulong seed = 1)
     {
-        Cluster = new SimCluster(1, 3, 16, options ?? SimCluster.SmallOptions);
+        Cluster = new SimCluster(seed, 3, 16, options ?? SimCluster.SmallOptions);
         _checker = new CoordinationChecker(Cluster);
         Writer = new SimWriter(new SimLink(Cluster, new Prng(1)), _checker.History, "w");
         Cluster.Led(8_000 * NsPerMs);

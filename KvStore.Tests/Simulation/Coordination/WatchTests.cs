@@ -105,13 +105,13 @@ internal sealed class WatchTests
     public void A_host_that_watches_too_many_keys_is_refused_and_another_host_is_not()
     {
         using var scene = new CoordinationScene(SimCluster.SmallOptions with { WatchBytes = 50_000 });
-        var replies = Enumerable.Range(0, 100).Select(key => FirstPoll(scene, key, host: 1)).ToList();
+        var replies = Enumerable.Range(0, 100).Select(key => Poll(scene, key, host: 1)).ToList();
         replies.Count(reply => reply.Type == FrameType.ChangesReply).ShouldBeInRange(50, 70);
         (replies[^1].Error!.Code, replies[^1].Error!.Retryable).ShouldBe((KvError.Overloaded, true));
         replies[^1].Error!.Message.ShouldContain("watch a common prefix");
-        FirstPoll(scene, 100, host: 2).Type.ShouldBe(FrameType.ChangesReply);
+        Poll(scene, 100, host: 2).Type.ShouldBe(FrameType.ChangesReply);
         scene.RunFor(62_000);
-        FirstPoll(scene, 99, host: 1).Type.ShouldBe(FrameType.ChangesReply);
+        Poll(scene, 99, host: 1).Type.ShouldBe(FrameType.ChangesReply);
     }
 
     [Test]
@@ -197,15 +197,28 @@ internal sealed class WatchTests
         scene.RunFor(3_000);
         scene.Cluster.ForceRecovery(lost);
         scene.Await(scene.Cluster.EveryPartitionIsLed, 20_000);
-
-        // This watcher makes a feed that begins below the other's index.
-        scene.Watch().Last!.Records.Count.ShouldBe(1);
         watcher.Resume();
         scene.Await(() => watcher.Last is { Records.Count: 1, IsStale: false }, 5_000);
         (watcher.Events.Last().Cause, watcher.Events.Last().IsGap).ShouldBe((DeleteCause.Unknown, true));
     }
 
-    private static SimReply FirstPoll(CoordinationScene scene, int key, ulong host)
+    /// <summary>A watch may outlive its cluster, if a snapshot is restored into a new one at the same addresses. There, indexes begin again.</summary>
+    [Test]
+    public void A_position_from_another_cluster_begins_a_listing()
+    {
+        using var old = new CoordinationScene();
+        using var restored = new CoordinationScene(seed: 2);
+        for (var i = 0; i < 20; i++) old.Put("1");
+        var position = NewsOf(Poll(old, key: 1, host: 1)).Position;
+        NewsOf(Poll(restored, key: 1, host: 1)).Position.Index.ShouldBeLessThan(position.Index);
+        restored.Put("1");
+        var news = NewsOf(Poll(restored, key: 1, host: 1, position));
+        (news.BeginsListing, news.Changes.Count).ShouldBe((true, 1));
+
+        static PartitionChanges NewsOf(SimReply reply) => ChangesReply.Decode(reply.Body).Partitions.ShouldHaveSingleItem();
+    }
+
+    private static SimReply Poll(CoordinationScene scene, int key, ulong host, FeedPosition? position = null)
     {
         var poll = new ChangesRequest
         {
@@ -213,7 +226,7 @@ internal sealed class WatchTests
             IsKey = true,
             PartitionCount = 16,
             Watcher = 1,
-            Positions = [new FeedPosition(scene.Cluster.PartitionOf(Tag).Value)],
+            Positions = [position ?? new FeedPosition(scene.Cluster.PartitionOf(Tag).Value)],
         };
         return scene.Cluster.Await(scene.Cluster.Send(scene.Primary, FrameType.Changes, poll.Encode, client: new ClientAddress(host, 1)));
     }

@@ -65,7 +65,7 @@ internal static class CoordinationBugs
         new("position-of-another-feed", "an index means nothing in another history",
             new PlantedEdit(FeedLog, "position.Feed == id", "position.Feed != 0"))
         {
-            Story = "Goes_back_with_a_forced_recovery",
+            Story = "A_position_from_another_cluster_begins_a_listing",
         },
         new("listing-without-barrier", "a deposed primary begins no listing",
             new PlantedEdit(

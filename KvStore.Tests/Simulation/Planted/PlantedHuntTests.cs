@@ -11,7 +11,8 @@ internal sealed class PlantedHuntTests
     private const int Seeds = 60;
 
     /// <summary>Each is found within <see cref="Seeds"/>.</summary>
-    private static readonly string[] Hunted = ["acked-by-everybody", "follower-acks-unsynced", "recycle-last-vote", "resend-after-break"];
+    private static readonly string[] Hunted =
+        ["acked-by-everybody", "follower-acks-unsynced", "recycle-last-vote", "resend-after-break", "revoke-deletes-detached", "trimming-unnoticed"];
 
     [Test]
     public void The_simulation_finds_planted_bugs_and_nothing_without_them()
