@@ -14,6 +14,7 @@ internal sealed class LeaseTests
     private static readonly byte[] s_name = SimWriter.Utf8(Tag + "name");
 
     [Test]
+    [Slow]
     public void A_full_partition_refuses_a_grant_until_a_lease_ends()
     {
         using var scene = new CoordinationScene();
