@@ -21,7 +21,7 @@ usage: ./build.sh VERB [arguments]
   chaos [--minutes N] [--seed S] [arguments]
                       real processes in network namespaces under faults, checked as the simulation is; needs root;
                       with --sequence NAME: splits and restarts show what becomes of acknowledged writes; members and
-                      interrupted-moves change who belongs to the cluster
+                      interrupted-moves change who belongs to the cluster; locks runs commands under 'kvctl lock'
   fuzz [--seconds N] [--seed S] [--target NAME[,NAME]]
                       attack the decoders with changed inputs, all of them for N seconds together (60)
   bench WHAT [arguments]
@@ -98,12 +98,15 @@ need_test_tools() {
   command -v promtool > /dev/null || apt_install_idle prometheus || say "going on without"
 }
 
-# Without Chromium, the tests of the status page are skipped.
+# Without Chromium, the tests of the status page are skipped; without systemd and nginx, those of the how-tos' units.
 need_slow_test_tools() {
   need apt-ftparchive apt-utils
   need gpg gpg
   need git git
-  if [[ $(id -u) == 0 ]]; then (need chromium chromium) || say "going on without"; fi
+  if [[ $(id -u) != 0 ]]; then return; fi
+  (need chromium chromium) || say "going on without"
+  (need curl curl) || say "going on without"
+  [[ -x /usr/lib/systemd/systemd && -x /usr/sbin/nginx ]] || apt_install_idle systemd nginx || say "going on without"
 }
 
 need_peers() {
@@ -218,8 +221,8 @@ run_tests() {
   print_slowest "$results"
   echo "== Took $((SECONDS / 60)) min $((SECONDS % 60)) s, build included"
   if [[ $tier != TestCategory=Slow ]]; then
-    echo "Left out: most random seeds, long and loaded scenarios with real processes, upgrades, chaos, planted bugs, timed fuzzing, Chromium"
-    echo "and packaging. './build.sh test --slow' runs them."
+    echo "Left out: most random seeds, long and loaded scenarios with real processes, upgrades, chaos, planted bugs, timed fuzzing, Chromium,"
+    echo "systemd and packaging. './build.sh test --slow' runs them."
   fi
   print_failures "$results"
   passed=$(count "$results" succeeded)

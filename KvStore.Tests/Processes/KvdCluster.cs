@@ -177,7 +177,8 @@ internal sealed class KvdCluster : IDisposable
     }
 
     /// <summary>Accepts slow nodes, because a busy machine makes them slow.</summary>
-    private static bool IsWritable(CtlResult status) =>
+    /// <summary>Whether a JSON status says that every partition has a primary and all nodes are up. They may be slow on a busy machine.</summary>
+    public static bool IsWritable(CtlResult status) =>
         IsLed(status) && status.Json.GetProperty("nodes").EnumerateArray().All(node => node.GetProperty("state").GetString() is "up" or "balancing" or "slow");
 
     private static bool IsLed(CtlResult status) => status.ExitCode is 0 or Degraded && WithoutPrimary(status) == 0;

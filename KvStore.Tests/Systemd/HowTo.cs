@@ -1,0 +1,17 @@
+using System.Text.RegularExpressions;
+using KvStore.Tests.Tidy;
+
+namespace KvStore.Tests.Systemd;
+
+/// <summary>A page of docs/how-to. A fenced block is a file if its first comment is the file's name, so the tests run what the reader copies.</summary>
+internal sealed partial class HowTo(string page)
+{
+    private readonly string _text = File.ReadAllText(Path.Combine(SourceFiles.Root, "docs", "how-to", page));
+
+    /// <param name="name">The name of a unit, or the path of another file.</param>
+    public string this[string name] => Block().Matches(_text).SingleOrDefault(block => block.Groups["name"].Value == name)?.Groups["file"].Value
+        ?? throw new InvalidOperationException($"{page} has no block that begins with '# {name}'");
+
+    [GeneratedRegex(@"^```\w+\n(?<file>(#![^\n]*\n)?# (?<name>\S+)\n.*?)^```$", RegexOptions.Multiline | RegexOptions.Singleline)]
+    private static partial Regex Block();
+}

@@ -1,0 +1,103 @@
+using System.Diagnostics;
+using KvStore.Tests.Chaos.Nodes;
+using KvStore.Tests.Processes;
+
+namespace KvStore.Tests.Systemd;
+
+/// <summary>Three hosts on a network of their own, which form a secured cluster as docs/how-to/install.md describes.</summary>
+internal sealed class SystemdCluster : IDisposable
+{
+    private const int Size = 3;
+
+    /// <summary>Keeps the network namespace of the bridge until its input ends.</summary>
+    private readonly Process _switch = Process.Start(
+        new ProcessStartInfo("unshare", ["--net", "sh", "-ec", "ip link add switch type bridge; ip link set switch up; echo ready; exec cat"])
+        {
+            RedirectStandardInput = true,
+            RedirectStandardOutput = true,
+        })!;
+
+    private readonly List<SystemdHost> _hosts = [];
+
+    public IReadOnlyList<SystemdHost> Hosts => _hosts;
+
+    /// <summary>Why this machine cannot run the hosts; null if it can.</summary>
+    public static string? BlockedReason()
+    {
+        foreach (var tool in (string[])["unshare", "nsenter", "setpriv", "findmnt", "pivot_root", "ip", "systemctl", "nginx", "curl", "jq"])
+            if (!SystemTool.Exists(tool)) return $"{tool} is not installed";
+        if (!File.Exists("/usr/share/base-passwd/passwd.master") || new DirectoryInfo("/bin").LinkTarget is null)
+            return "the hosts share this machine's /usr, so it must be a Debian or Ubuntu whose /bin is a link to /usr/bin";
+        (string Need, string Probe)[] probes =
+        [
+            ("namespaces (root is needed)", "true"),
+            ("bridges and veth interfaces", "ip link add switch type bridge; ip link add one type veth peer name other"),
+            ("overlay mounts of /usr", "mount -t tmpfs probe /mnt; cd /mnt; mkdir u w m; mount -t overlay -o lowerdir=/usr,upperdir=u,workdir=w probe m"),
+        ];
+        try
+        {
+            foreach (var (need, probe) in probes)
+                Probe(need, "unshare", "--cgroup", "--ipc", "--mount", "--net", "--uts", "--pid", "--fork", "sh", "-ec", probe);
+            Probe("writable cgroups of version 2", "sh", "-ec", "at=$(findmnt -nf -t cgroup2 -o TARGET); test -w $at$(sed -n s/^0:://p /proc/self/cgroup)");
+            return null;
+        }
+        catch (NotSupportedException missing)
+        {
+            return missing.Message;
+        }
+    }
+
+    /// <summary>Boots the hosts, starts kvd.service on each, and waits until the cluster takes writes.</summary>
+    public void Form()
+    {
+        if (_switch.StandardOutput.ReadLine() is null) throw new InvalidOperationException("the bridge cannot be created");
+        for (var number = 1; number <= Size; number++) _hosts.Add(new SystemdHost(number, _switch.Id));
+        foreach (var host in _hosts)
+        {
+            Await($"{host.Name} has booted", () => host.Try("systemctl is-system-running").ExitCode == 0);
+            host.Run("systemctl start kvd");
+        }
+
+        var invitation = _hosts[0].Run("kvctl cluster init | grep kvd-join:");
+        foreach (var host in _hosts.Skip(1)) host.Run("kvctl cluster join", invitation);
+        foreach (var host in _hosts) Await($"{host.Name} finds all nodes up", () => KvdCluster.IsWritable(host.Try("kvctl cluster status --json")));
+    }
+
+    /// <summary>The link goes down first. Otherwise the kernel would close the host's connections, which tells its peers at once.</summary>
+    public void CutPower(SystemdHost host)
+    {
+        SystemTool.Run("nsenter", $"--net=/proc/{_switch.Id}/ns/net", "ip", "link", "set", host.Name, "down");
+        host.Dispose();
+    }
+
+    /// <summary>Waits for a condition whose check starts a process. The deadline is far above every goal, so that a busy machine fails no test.</summary>
+    public static void Await(string what, Func<bool> condition)
+    {
+        using var attempts = Eventually.Poll(condition).GetEnumerator();
+        Eventually.Holds(() => attempts.MoveNext() && attempts.Current, TimeSpan.FromSeconds(90), what);
+    }
+
+    /// <summary>The end of the journal of each host that is on.</summary>
+    public string Journals() =>
+        string.Join('\n', _hosts.Where(host => host.IsOn).Select(host => host.Try("journalctl --no-pager --output short-precise --lines 60").Out));
+
+    public void Dispose()
+    {
+        foreach (var host in _hosts) host.Dispose();
+        _switch.StandardInput.Close();
+        _switch.WaitForExit();
+        _switch.Dispose();
+    }
+
+    private static void Probe(string need, string tool, params string[] arguments)
+    {
+        try
+        {
+            SystemTool.Run(tool, arguments);
+        }
+        catch (InvalidOperationException failure)
+        {
+            throw new NotSupportedException($"this machine does not permit {need}: {failure.Message}", failure);
+        }
+    }
+}

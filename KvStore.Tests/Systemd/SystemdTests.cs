@@ -1,0 +1,223 @@
+using System.Globalization;
+using NUnit.Framework;
+using NUnit.Framework.Interfaces;
+using Shouldly;
+using static KvStore.Tests.Systemd.SystemdCluster;
+
+namespace KvStore.Tests.Systemd;
+
+/// <summary>
+/// The units of the how-tos under a real systemd on three hosts. The tests print how long each handover took, but assert only order and correctness.
+/// </summary>
+[TestFixture]
+[NonParallelizable]
+[Slow]
+internal sealed class SystemdTests
+{
+    private const string Units = "/etc/systemd/system";
+    private const string PowerCutGoal = "goal: the lease of 15 s, plus 2 s";
+
+    /// <summary>The hosts share the kernel's clock, so their times can be compared.</summary>
+    private const string Billing = """
+        #!/bin/sh
+        note() { echo "$1 $(date +%s%3N) $KVCTL_FENCE" >> /var/tmp/billing; }
+        trap 'note stop; exit 0' TERM
+        note start
+        until kvctl put {billing}/state "$(uname -n)" --if-held; do sleep 1; done
+        sleep infinity & wait
+        """;
+
+    private const string Web = """
+        #!/bin/sh
+        cat > /tmp/web.conf << END
+        daemon off; pid /tmp/web.pid; events {}
+        http {
+            client_body_temp_path /tmp; proxy_temp_path /tmp; fastcgi_temp_path /tmp; uwsgi_temp_path /tmp; scgi_temp_path /tmp; access_log off;
+            server { listen 8080; return 200 $(uname -n); }
+        }
+        END
+        exec /usr/sbin/nginx -e stderr -c /tmp/web.conf
+        """;
+
+    private SystemdCluster? _cluster;
+
+    private IReadOnlyList<SystemdHost> Hosts => _cluster!.Hosts;
+
+    private static long NowMs => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+
+    [SetUp]
+    public void Boot()
+    {
+        if (BlockedReason() is { } reason) Assert.Ignore(reason);
+        _cluster = new SystemdCluster();
+        _cluster.Form();
+    }
+
+    [TearDown]
+    public void PowerOff()
+    {
+        try
+        {
+            if (TestContext.CurrentContext.Result.Outcome.Status == TestStatus.Failed) TestContext.Out.WriteLine(_cluster?.Journals());
+        }
+        finally
+        {
+            _cluster?.Dispose();
+            _cluster = null;
+        }
+    }
+
+    [Test]
+    public void A_service_under_a_lock_moves_after_a_stop_and_after_a_power_cut()
+    {
+        Install("billing", Billing, _ => new HowTo("run-one-copy.md")["billing.service"]);
+        DropPrivileges("billing", "{billing}/");
+        foreach (var host in Hosts) host.Run("touch /var/tmp/billing; chown daemon /var/tmp/billing; systemctl start billing");
+        var first = AwaitCopy(after: null);
+
+        var stoppedMs = Number(first.Host.Run("date +%s%3N; systemctl stop billing"));
+        first.Host.Run("systemctl show --property Result --value billing").ShouldBe("success");
+        first.Host.Run("systemctl start billing");
+        var second = AwaitCopy(after: first);
+        second.Host.ShouldNotBe(first.Host);
+        Report("the service moved after systemctl stop", second.AtMs - stoppedMs, "goal: 100 ms");
+        Notes().Select(note => (note.Event, note.Host)).ShouldBe([("start", first.Host), ("stop", first.Host), ("start", second.Host)]);
+
+        var cutMs = NowMs;
+        _cluster!.CutPower(second.Host);
+        var third = AwaitCopy(after: second);
+        Report("the service moved after a power cut", third.AtMs - cutMs, PowerCutGoal);
+        Notes().Where(note => note.AtMs >= cutMs).ShouldBe([third]);
+    }
+
+    [Test]
+    public void The_upstreams_of_nginx_follow_the_registered_services()
+    {
+        Install("web", Web, host => new HowTo("register-services.md")["web.service"].Replace("10.0.0.7", host.Address));
+        DropPrivileges("web", "web/");
+        var (balancer, page) = (Hosts[0], new HowTo("reload-configuration.md"));
+        balancer.Install($"{Units}/upstreams.service", page["upstreams.service"]);
+        balancer.Install("/usr/local/bin/upstreams", page["/usr/local/bin/upstreams"], "755");
+        balancer.Run("systemctl start nginx upstreams");
+        Await("the first list of upstreams is written", () => balancer.Try("test -e /etc/nginx/conf.d/upstreams.conf").ExitCode == 0);
+
+        // Without retries, an upstream that is gone shows as a failed request.
+        balancer.Install(
+            "/etc/nginx/sites-enabled/web",
+            "server { listen 80; proxy_next_upstream off; proxy_connect_timeout 1s; location / { proxy_pass http://web; } }");
+        balancer.Run("systemctl reload nginx");
+
+        foreach (var host in Hosts) host.Run("systemctl start web");
+        AwaitUpstreams(balancer, Hosts);
+
+        var stoppedMs = NowMs;
+        Hosts[1].Run("systemctl stop web");
+        Report("nginx dropped a stopped service", AwaitUpstreams(balancer, [Hosts[0], Hosts[2]]) - stoppedMs, "the watch waits for changes to settle");
+        Hosts[1].Run("systemctl start web");
+        AwaitUpstreams(balancer, Hosts);
+
+        var cutMs = NowMs;
+        _cluster!.CutPower(Hosts[2]);
+        Report("nginx dropped a host after a power cut", AwaitUpstreams(balancer, [Hosts[0], Hosts[1]]) - cutMs, PowerCutGoal);
+    }
+
+    [Test]
+    public void A_timer_on_all_hosts_runs_the_job_once()
+    {
+        var page = new HowTo("run-a-job-once.md");
+
+        // The job lasts until the timer has started the unit on every host, so the other two meet it while it runs.
+        Install("backup", "#!/bin/sh\nuname -n >> /var/tmp/runs\nuntil [ -e /var/tmp/go ]; do sleep 0.1; done", _ => page["backup.service"]);
+        foreach (var host in Hosts)
+        {
+            host.Install($"{Units}/backup.timer", page["backup.timer"]);
+            host.Install($"{Units}/backup.timer.d/often.conf", "[Timer]\nOnCalendar=\nOnCalendar=*:*:0/3\nAccuracySec=1ms");
+            host.Install($"{Units}/backup.service.d/count.conf", "[Service]\nExecStopPost=sh -c 'echo $SERVICE_RESULT >> /var/tmp/results'");
+            host.Run("touch /var/tmp/runs /var/tmp/results");
+        }
+
+        foreach (var host in Hosts) host.Run("systemctl start backup.timer");
+        Await("the job runs", () => Lines("/var/tmp/runs").Any());
+        var runner = Lines("/var/tmp/runs").ShouldHaveSingleItem().Host;
+        AwaitWaiters("backup", runner);
+        foreach (var host in Hosts) host.Run("touch /var/tmp/go");
+
+        Await("the timer has elapsed again on each host", () => Hosts.All(host => Number(host.Run("wc -l < /var/tmp/results")) >= 2));
+        Lines("/var/tmp/results").ShouldAllBe(result => result.Text == "success");
+        Lines("/var/tmp/runs").ShouldBe([(runner, runner.Name)]);
+    }
+
+    private static long Number(string text) => long.Parse(text, CultureInfo.InvariantCulture);
+
+    private static void Report(string what, long ms, string remark) => TestContext.Progress.WriteLine($"systemd: {what} in {ms} ms ({remark})");
+
+    /// <summary>Waits until nginx is configured with exactly these hosts, and all of them and no others answer through it.</summary>
+    /// <returns>When its configuration was written.</returns>
+    private static long AwaitUpstreams(SystemdHost balancer, IReadOnlyList<SystemdHost> hosts)
+    {
+        const string Configured = @"grep -Eo '10\.0\.0\.[0-9]+' /etc/nginx/conf.d/upstreams.conf | sort";
+        const string Answering = @"curl --silent --write-out '\n' 'http://127.0.0.1/[1-12]' | sort -u";
+        var (addresses, names) = (string.Join('\n', hosts.Select(host => host.Address)), string.Join('\n', hosts.Select(host => host.Name)));
+        Await($"the upstreams are {addresses}", () => balancer.Run(Configured) == addresses);
+        var writtenMs = Number(balancer.Run("date --reference /etc/nginx/conf.d/upstreams.conf +%s%3N"));
+        Await($"the answers come from {names}", () => balancer.Run(Answering) == names);
+        return writtenMs;
+    }
+
+    /// <summary>Installs a service on each host, with a script as the program that ends its <c>ExecStart</c>.</summary>
+    private void Install(string service, string script, Func<SystemdHost, string> unitOf)
+    {
+        foreach (var host in Hosts)
+        {
+            var unit = unitOf(host);
+            host.Install($"{Units}/{service}.service", unit);
+            host.Install(unit.Split('\n').Single(line => line.StartsWith("ExecStart=", StringComparison.Ordinal)).Split(' ')[^1], script, "755");
+        }
+    }
+
+    /// <summary>The service runs as a user who cannot reach the local socket, with a token for its prefix.</summary>
+    private void DropPrivileges(string service, string prefix)
+    {
+        var connection = Hosts[0].Run($"kvctl token create {service} --prefix '{prefix}'");
+        foreach (var host in Hosts)
+        {
+            host.Install($"/etc/default/{service}", $"KVCTL_ENDPOINTS={connection}", "600");
+            host.Install($"{Units}/{service}.service.d/user.conf", $"[Service]\nUser=daemon\nEnvironmentFile=/etc/default/{service}");
+        }
+    }
+
+    /// <summary>Waits for a copy with a higher fencing token, until its fenced write is stored and the other hosts wait for it.</summary>
+    private Note AwaitCopy(Note? after)
+    {
+        Note? copy = null;
+        Await("a copy starts", () => (copy = Notes().Find(note => note.Event == "start" && note.AtMs > (after?.AtMs ?? 0))) is not null);
+        copy!.Fence.ShouldBeGreaterThan(after?.Fence ?? 0);
+        Await("its fenced write is stored", () => copy.Host.Try("kvctl get {billing}/state").Out.TrimEnd() == copy.Host.Name);
+        AwaitWaiters("billing", copy.Host);
+        return copy;
+    }
+
+    private void AwaitWaiters(string service, SystemdHost holder)
+    {
+        foreach (var host in Hosts.Where(host => host.IsOn && host != holder))
+            Await($"{host.Name} names {holder.Name} as the holder", () => host.Run($"systemctl show --property StatusText {service}").Contains(holder.Name));
+    }
+
+    /// <summary>The starts and stops of billing on the hosts that are on, in the order of time.</summary>
+    private List<Note> Notes() =>
+    [
+        .. from line in Lines("/var/tmp/billing")
+           let words = line.Text.Split(' ')
+           let note = new Note(line.Host, words[0], Number(words[1]), ulong.Parse(words[2], CultureInfo.InvariantCulture))
+           orderby note.AtMs, note.Fence
+           select note,
+    ];
+
+    private IEnumerable<(SystemdHost Host, string Text)> Lines(string path) =>
+        from host in Hosts
+        where host.IsOn
+        from line in host.Run($"cat {path}").Split('\n', StringSplitOptions.RemoveEmptyEntries)
+        select (host, line);
+
+    private sealed record Note(SystemdHost Host, string Event, long AtMs, ulong Fence);
+}
