@@ -33,11 +33,12 @@ internal sealed class CoordinationRun(StoreCatalog stores, IReadOnlyList<string>
         "locks" => await CompareAsync([Handover(2), Handover(50)], rounds, cancellation),
         "memory" =>
         [
-            .. await CompareAsync([new WatcherMemoryScenario(WatcherLayout.ClientEach(Size(2_000)))], 1, cancellation),
-            .. await CompareAsync([new WatcherMemoryScenario(WatcherLayout.OneClient(Size(20_000)))], 1, cancellation),
+            .. await CompareAsync([new WatcherMemoryScenario(WatcherLayout.ClientEach(Size(1_000)))], 1, cancellation),
+            .. await CompareAsync([new WatcherMemoryScenario(WatcherLayout.OneClient(Size(10_000)))], 1, cancellation),
         ],
         _ when !names.Contains("kvd") => [],
-        "idle" => await OnKvdAsync(kvd => WatchCostScenario.IdleAsync(kvd, Size(5_000), TimeSpan.FromSeconds(Size(30)), cancellation), cancellation),
+        "idle" => await OnKvdAsync(
+            kvd => WatchCostScenario.IdleAsync(kvd, new WatcherLayout(Size(5_000), Size(1_000)), TimeSpan.FromSeconds(Size(30)), cancellation), cancellation),
         "unwatched" => await OnKvdAsync(watched => UnwatchedAsync(watched, cancellation), cancellation),
         "keys" => await GrowAsync("keys", Size(10_000), WatchedKeysScenario.MeasureAsync, cancellation),
         "leases" => await GrowAsync("leases", Size(1_000), LeaseScenario.MeasureAsync, cancellation),
@@ -47,13 +48,14 @@ internal sealed class CoordinationRun(StoreCatalog stores, IReadOnlyList<string>
 
     private int Size(int full) => isQuick ? full / 10 : full;
 
+    /// <summary>The largest comes first, because its warm-up is long enough for the JIT compiler to optimize the client.</summary>
     private IComparedScenario[] FanOuts() =>
     [
-        new FanOutScenario(WatcherLayout.OneClient(1), Size(300)),
-        new FanOutScenario(WatcherLayout.OneClient(100), Size(100)),
-        new FanOutScenario(WatcherLayout.ClientEach(100), Size(100)),
-        new FanOutScenario(WatcherLayout.OneClient(1_000), Size(50)),
         new FanOutScenario(WatcherLayout.ClientEach(1_000), Size(50)),
+        new FanOutScenario(WatcherLayout.OneClient(1_000), Size(50)),
+        new FanOutScenario(WatcherLayout.ClientEach(100), Size(100)),
+        new FanOutScenario(WatcherLayout.OneClient(100), Size(100)),
+        new FanOutScenario(WatcherLayout.OneClient(1), Size(300)),
     ];
 
     private HandoverScenario Handover(int contenders) =>

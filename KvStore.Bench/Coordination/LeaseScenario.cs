@@ -7,7 +7,7 @@ using KvStore.Protocol.Client;
 
 namespace KvStore.Bench.Coordination;
 
-/// <summary>The cost of leases, each with one record. While only renewals arrive, all that a node writes to its disk is WAL.</summary>
+/// <summary>The cost of leases, each with one record.</summary>
 internal static class LeaseScenario
 {
     private const int RenewalsPerTtl = 5;
@@ -33,7 +33,7 @@ internal static class LeaseScenario
             ServerUsage usage = await ServerUsage.ObserveAsync(cluster, 2 * Ttl / RenewalsPerTtl, cancellation);
             RequireKept(leases);
             costs.Add(new Cost("servers' CPU for renewals", 100 * usage.Cores, "% of a core"));
-            costs.Add(new Cost("WAL of a node for renewals", usage.WrittenBytes / 1e3, "kB/s"));
+            costs.Add(new Cost("WAL of a node for renewals", usage.WalBytes / 1e3, "kB/s"));
             costs.Add(new Cost("servers' memory", (cluster.ResidentBytes - before) / 1e6, "MB"));
         }
         costs.Add(new Cost("time until all have expired (TTL 10 s)", (await ExpiryAsync(observer, cancellation)).TotalSeconds, "s"));
@@ -54,7 +54,7 @@ internal static class LeaseScenario
         await Task.Delay(CoordinationRun.Settling, cancellation);
         ServerUsage usage = await ServerUsage.ObserveAsync(cluster, periods * period, cancellation);
         RequireKept(leases);
-        double gigabytes = usage.WrittenBytes * TimeSpan.SecondsPerDay / 1e9;
+        double gigabytes = usage.WalBytes * TimeSpan.SecondsPerDay / 1e9;
         return [new ReportRow($"{FewLeases} leases of {ttl.TotalSeconds} s: WAL of a node", gigabytes, null, null, "GB a day", Goal.AtMost(3))];
     }
 

@@ -14,11 +14,10 @@ internal static class WatchCostScenario
     private static readonly LoadTiming Slice = new(TimeSpan.FromSeconds(0.1), TimeSpan.FromSeconds(0.7));
 
     /// <param name="observed">A poll is held for 30 s, so a shorter time misses the cost of renewing the polls.</param>
-    public static async Task<IReadOnlyList<ReportRow>> IdleAsync(KvdCluster cluster, int watchers, TimeSpan observed, CancellationToken cancellation)
+    public static async Task<IReadOnlyList<ReportRow>> IdleAsync(KvdCluster cluster, WatcherLayout layout, TimeSpan observed, CancellationToken cancellation)
     {
-        var layout = WatcherLayout.ClientEach(watchers);
         await using ClientGroup clients = await ClientGroup.ConnectAsync(cluster, layout.Clients, cancellation);
-        await clients.WatchAsync(watchers, "idle/"u8.ToArray(), static () => { }, cancellation);
+        await clients.WatchAsync(layout.Watchers, "idle/"u8.ToArray(), static () => { }, cancellation);
         await Task.Delay(CoordinationRun.Settling, cancellation);
         ServerUsage usage = await ServerUsage.ObserveAsync(cluster, observed, cancellation);
         return

@@ -7,6 +7,8 @@ internal readonly record struct WatcherLayout(int Watchers, int Clients)
 
     public static WatcherLayout OneClient(int watchers) => new(watchers, 1);
 
-    public override string ToString() =>
-        Watchers == 1 ? "1 watcher" : FormattableString.Invariant($"{Watchers:N0} watchers, {(Clients == 1 ? "one client" : "a client each")}");
+    public override string ToString() => Watchers == 1 ? "1 watcher"
+        : Clients == 1 ? FormattableString.Invariant($"{Watchers:N0} watchers, one client")
+        : Clients == Watchers ? FormattableString.Invariant($"{Watchers:N0} watchers, a client each")
+        : FormattableString.Invariant($"{Watchers:N0} watchers, {Clients:N0} clients");
 }

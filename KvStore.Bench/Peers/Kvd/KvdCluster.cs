@@ -13,6 +13,8 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
 
     private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(2) };
 
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+
     private bool _initialised;
 
     public override string Settings =>
@@ -31,9 +33,10 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     public override (string Program, string[] Arguments) CommandLineGet(string key) =>
         (binary.ControlPath, ["--endpoints", Endpoint(0), "get", key]);
 
-    /// <summary>A new client, whose continuations must not block.</summary>
-    public Task<KvClient> ConnectAsync(CancellationToken cancellation) =>
-        KvClient.ConnectAsync(new KvClientOptions { Endpoints = Endpoints, InlineCompletions = true, Name = "kvd-bench" }, cancellation);
+    /// <summary>A new client, whose continuations must not block. Its timeouts are long, because thousands of them may share this process.</summary>
+    public Task<KvClient> ConnectAsync(CancellationToken cancellation) => KvClient.ConnectAsync(
+        new KvClientOptions { Endpoints = Endpoints, InlineCompletions = true, Name = "kvd-bench", Timeout = Patience, ConnectTimeout = Patience },
+        cancellation);
 
     /// <summary>A fourth node joins. Data moves to it when this returns.</summary>
     public async Task<ServerProcess> JoinAsync(CancellationToken cancellation)
