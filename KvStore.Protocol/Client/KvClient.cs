@@ -31,6 +31,8 @@ public sealed partial class KvClient : IAsyncDisposable
         Admin = new KvAdmin(this);
     }
 
+    internal LockContention Contention { get; } = new();
+
     /// <summary>The operator's requests: status, membership, tokens, conflicts and recovery.</summary>
     public KvAdmin Admin { get; }
 

@@ -27,6 +27,8 @@ internal sealed class LockWaiter(KvClient client, ReadOnlyMemory<byte> key, Lock
         if (options.Wait is { } wait && wait >= TimeSpan.Zero && wait.TotalMilliseconds < uint.MaxValue - 1) waiting.CancelAfter(wait);
         try
         {
+            if (options.Wait != TimeSpan.Zero && client.Contention.TakeTurn(key.Span)
+                && await WaitAsync(waiting.Token, cancellation).ConfigureAwait(false) is { } queued) return queued;
             while (true)
             {
                 if (await TryAcquireAsync(cancellation).ConfigureAwait(false) is { } held) return held;
@@ -40,6 +42,7 @@ internal sealed class LockWaiter(KvClient client, ReadOnlyMemory<byte> key, Lock
             // The wait is over.
         }
 
+        if (_failure is null && await TryAcquireAsync(cancellation).ConfigureAwait(false) is { } last) return last;
         if (!IsHeld) throw _failure!;
         if (_reported.IsNone) await ReportHolderAsync(cancellation).ConfigureAwait(false);
         throw new KvException(KvError.ConditionFailed, "the lock is held", Outcome.NotApplied) { Advice = "wait longer, or stop its holder" };
@@ -80,6 +83,7 @@ internal sealed class LockWaiter(KvClient client, ReadOnlyMemory<byte> key, Lock
         try
         {
             var results = await client.BatchAsync(operations, cancellation: cancellation).ConfigureAwait(false);
+            if (IsHeld || !_reported.IsNone) client.Contention.OnWaited(key);
             if (BootClock.NowMs < schedule.StopAtMs) return new KvLock(client, key, lease, results[0].Revision, schedule);
             _failure = new KvException(KvError.DeadlineExceeded, "the cluster answers too slowly for the time to live of this lock", Outcome.Unknown);
         }

@@ -45,7 +45,7 @@ public sealed record ChangesRequest
 
     public bool KeysOnly { get; init; }
 
-    /// <summary>Whether the watcher waits for a lock. A delete then wakes only the oldest such poll at once, and the others within a heartbeat.</summary>
+    /// <summary>Whether the watcher waits for a lock. A delete then wakes only the oldest such poll at once, and the others when the key rests.</summary>
     public bool IsQueued { get; init; }
 
     /// <summary>How many partitions the watcher takes the cluster to have. With a wrong number, it would miss keys.</summary>

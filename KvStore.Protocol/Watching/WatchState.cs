@@ -17,6 +17,9 @@ internal sealed class WatchState
     /// <summary>A failover takes less, and is not worth telling the user.</summary>
     private const long StaleAfterMs = 2_000;
 
+    /// <summary>How long a node may hold the first poll of a waiter, while it hands the lock to an earlier one.</summary>
+    private const uint HandoverMs = 100;
+
     private const long ShortestPauseMs = 10;
     private const long LongestPauseMs = 1_000;
 
@@ -147,7 +150,7 @@ internal sealed class WatchState
         var poll = _emptyPoll with
         {
             Node = node,
-            WaitMs = asked.Min(partition => partition.WaitMs),
+            WaitMs = _options.IsQueued && !_copy.IsShown ? HandoverMs : asked.Min(partition => partition.WaitMs),
             Positions = Array.ConvertAll(asked, partition => partition.Copy.Position),
         };
         foreach (var partition in asked) partition.Poll = poll;

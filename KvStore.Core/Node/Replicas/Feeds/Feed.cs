@@ -9,7 +9,7 @@ internal interface IHeldPoll
     ChangesRequest Request { get; }
 
     /// <summary>When it is answered without news (ns since boot).</summary>
-    long DueNs { get; set; }
+    long DueNs { get; }
 
     /// <summary>When it arrived (ns since boot).</summary>
     long StartedNs { get; }
@@ -25,6 +25,10 @@ internal interface IHeldPoll
 /// The recent changes of one watched prefix or key on this node, and the polls that wait for more. All its watchers share it, and it keeps nothing for a
 /// watcher between two polls. So a slow watcher costs only itself. Any thread.
 /// </summary>
+/// <remarks>
+/// Only one of the waiters for a lock can get it, so their polls are queued: a deletion wakes the first. The others sleep while the lock changes hands,
+/// because their attempts would only fail and delay the holder. They get their news after a heartbeat without a change, since the first may have died.
+/// </remarks>
 /// <param name="host">The client host that is charged for the feed's memory.</param>
 internal sealed class Feed(FeedTable table, ReadOnlyMemory<byte> prefix, bool isKey, ulong host)
 {
@@ -39,6 +43,12 @@ internal sealed class Feed(FeedTable table, ReadOnlyMemory<byte> prefix, bool is
     private long _nextCheckNs;
     private long _ageAtNs;
     private bool _isClosed;
+
+    /// <summary>The checks until all queued polls get their news. 0 if they have none.</summary>
+    private int _quietChecksLeft;
+
+    /// <summary>Whether the last change has woken a waiter, whose attempt is expected.</summary>
+    private bool _isHandingOver;
 
     public ReadOnlyMemory<byte> Prefix => prefix;
 
@@ -67,8 +77,12 @@ internal sealed class Feed(FeedTable table, ReadOnlyMemory<byte> prefix, bool is
         {
             foreach (var position in positions)
             {
-                if (position.IsListing || !_logs.TryGetValue(position.Partition, out var log) || !log.Continues(position) || log.Published > position.Index)
-                    return false;
+                // A new waiter would find the key absent, and race the woken one. It lists the key after that one's attempt.
+                if (poll.Request.IsQueued && position.Feed == 0 && _isHandingOver) continue;
+                if (position.IsListing || !_logs.TryGetValue(position.Partition, out var log) || !log.Continues(position)) return false;
+                if (log.Published <= position.Index) continue;
+                if (!poll.Request.IsQueued || FirstQueued() is null) return false;
+                if (_quietChecksLeft == 0) DeferQueuedNews();
             }
 
             _held.Remove(watcher, out earlier);
@@ -127,19 +141,13 @@ internal sealed class Feed(FeedTable table, ReadOnlyMemory<byte> prefix, bool is
         lock (_gate)
         {
             log.Publish();
-            IHeldPoll? first = null;
             foreach (var poll in _held.Values)
-            {
-                if (!poll.Request.IsQueued) Take(poll, woken);
-                else
-                {
-                    // Only one waiter can get the lock. The others hear of it at the next check, which also covers a first one that has died.
-                    poll.DueNs = _nextCheckNs = 0;
-                    if (first is null || poll.StartedNs < first.StartedNs) first = poll;
-                }
-            }
-
-            if (first is not null && log.EndsWithDeletion) Take(first, woken);
+                if (!poll.Request.IsQueued || poll.Request.Positions[0].Feed == 0) Take(poll, woken);
+            _isHandingOver = false;
+            if (FirstQueued() is not { } first) return;
+            _isHandingOver = log.EndsWithDeletion;
+            if (_isHandingOver) Take(first, woken);
+            DeferQueuedNews();
         }
     }
 
@@ -175,10 +183,12 @@ internal sealed class Feed(FeedTable table, ReadOnlyMemory<byte> prefix, bool is
     {
         lock (_gate)
         {
-            _nextCheckNs = nowNs + CheckEveryNs;
+            var wakesQueue = _quietChecksLeft > 0 && --_quietChecksLeft == 0;
+            if (wakesQueue) _isHandingOver = false;
+            _nextCheckNs = _quietChecksLeft > 0 ? 0 : nowNs + CheckEveryNs;
             foreach (var poll in _held.Values)
             {
-                if (poll.DueNs <= nowNs || !poll.IsOpen) Take(poll, woken);
+                if (poll.DueNs <= nowNs || !poll.IsOpen || (wakesQueue && poll.Request.IsQueued)) Take(poll, woken);
                 else _nextCheckNs = Math.Min(_nextCheckNs, poll.DueNs);
             }
 
@@ -204,6 +214,17 @@ internal sealed class Feed(FeedTable table, ReadOnlyMemory<byte> prefix, bool is
         lock (_gate)
             foreach (var log in _logs.Values) Trim(log, bytes);
     }
+
+    private IHeldPoll? FirstQueued()
+    {
+        IHeldPoll? first = null;
+        foreach (var poll in _held.Values)
+            if (poll.Request.IsQueued && poll.IsOpen && (first is null || poll.StartedNs < first.StartedNs)) first = poll;
+        return first;
+    }
+
+    /// <summary>The next check may come at once, so only the second shows that a heartbeat has passed.</summary>
+    private void DeferQueuedNews() => (_quietChecksLeft, _nextCheckNs) = (2, 0);
 
     private void Trim(FeedLog log, long bytes)
     {

@@ -56,6 +56,7 @@ internal sealed class FeedLog(Feed feed, Shard shard, ushort partition, ulong id
     /// <summary>Adds the whole entries after one index and up to another to a reply. Returns the index up to which it has all of them.</summary>
     public ulong CopyTo(ReplyBudget reply, List<KeyChange> copy, ulong after, ulong through)
     {
+        if (LastIndex <= after) return Math.Max(after, through);
         var changes = CollectionsMarshal.AsSpan(_changes);
         changes = changes[CountThrough(after)..Math.Max(CountThrough(after), CountThrough(through))];
         while (!changes.IsEmpty)

@@ -1,0 +1,32 @@
+namespace KvStore.Protocol.Leasing;
+
+/// <summary>Remembers the last lock for which a client had to wait, for the next few acquisitions. Any thread.</summary>
+/// <remarks>
+/// A holder that releases and asks again at once would overtake the waiter that its release has woken, again and again. So it begins with the watch instead of
+/// an attempt. That takes a round trip more, which a lock without contention need not pay.
+/// </remarks>
+internal sealed class LockContention
+{
+    /// <summary>One acquisition without a wait proves little, because another contender may have been between two polls.</summary>
+    private const int Acquisitions = 4;
+
+    private readonly Lock _gate = new();
+    private ReadOnlyMemory<byte> _key;
+    private int _left;
+
+    public void OnWaited(ReadOnlyMemory<byte> key)
+    {
+        lock (_gate) (_key, _left) = (key, Acquisitions);
+    }
+
+    /// <summary>Whether the acquisition that begins now should let other waiters go first.</summary>
+    public bool TakeTurn(ReadOnlySpan<byte> key)
+    {
+        lock (_gate)
+        {
+            if (_left == 0 || !key.SequenceEqual(_key.Span)) return false;
+            _left--;
+            return true;
+        }
+    }
+}

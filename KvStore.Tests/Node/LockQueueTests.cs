@@ -1,0 +1,99 @@
+using KvStore.Core.Node.Replicas.Feeds;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Node;
+
+/// <summary>Which of the waiters for a lock a feed wakes, and when.</summary>
+public sealed class LockQueueTests
+{
+    private static readonly byte[] s_key = "lock"u8.ToArray();
+
+    private Feed _feed = null!;
+    private FeedLog _log = null!;
+    private long _nowNs;
+
+    [SetUp]
+    public void OpenFeed()
+    {
+        _feed = new Feed(new FeedTable(BareNode.With(), firstId: 1), s_key, isKey: true, host: 0);
+        _log = _feed.Attach(null!, new PartitionId(0), default)!;
+    }
+
+    [Test]
+    public void Each_deletion_wakes_the_oldest_waiter_and_the_others_sleep_while_the_lock_changes_hands()
+    {
+        foreach (var watcher in (ulong[])[3, 1, 2]) TryHold(watcher).ShouldBeTrue();
+        foreach (var next in (ulong[])[3, 1, 2])
+        {
+            Change(ChangeKind.Put).ShouldBeEmpty();
+            Change(ChangeKind.LeaseEnded).ShouldBe([next]);
+            Heartbeat().ShouldBeEmpty();
+        }
+    }
+
+    [Test]
+    public void The_others_are_woken_if_the_first_does_not_take_the_lock()
+    {
+        foreach (var watcher in (ulong[])[1, 2, 3]) TryHold(watcher).ShouldBeTrue();
+        Change(ChangeKind.Delete).ShouldBe([1UL]);
+        Heartbeat().ShouldBeEmpty();
+        Heartbeat().ShouldBe([2UL, 3UL], ignoreOrder: true);
+    }
+
+    [Test]
+    public void A_waiter_that_is_behind_gets_its_news_at_once_only_if_no_other_waits()
+    {
+        Change(ChangeKind.Delete).ShouldBeEmpty();
+        TryHold(1).ShouldBeFalse();
+        TryHold(1, _log.Published).ShouldBeTrue();
+        Heartbeat().ShouldBeEmpty();
+
+        TryHold(2).ShouldBeTrue();
+        Heartbeat().ShouldBeEmpty();
+        Heartbeat().ShouldContain(2UL);
+    }
+
+    [Test]
+    public void A_new_waiter_lists_the_key_after_the_attempt_of_the_woken_one()
+    {
+        TryHold(1, new FeedPosition(0)).ShouldBeFalse();
+        TryHold(1).ShouldBeTrue();
+        Change(ChangeKind.Delete).ShouldBe([1UL]);
+        TryHold(2, new FeedPosition(0)).ShouldBeTrue();
+        Change(ChangeKind.Put).ShouldBe([2UL]);
+        TryHold(3, new FeedPosition(0)).ShouldBeFalse();
+    }
+
+    private bool TryHold(ulong watcher, ulong index = 0) => TryHold(watcher, new FeedPosition(0, _log.Id, index));
+
+    private bool TryHold(ulong watcher, FeedPosition position) => _feed.TryHold(
+        new HeldPoll(new ChangesRequest { Prefix = s_key, IsQueued = true, PartitionCount = 16, Watcher = watcher, Positions = [position] }, ++_nowNs));
+
+    private ulong[] Change(ChangeKind kind)
+    {
+        _feed.Add(_log, new KeyChange(kind, new ScanRecord(s_key, default, new WireRevision(1, _log.Published + 1, 1, 1), null)));
+        return Woken(woken => _feed.Publish(_log, woken));
+    }
+
+    /// <summary>As the table does, it checks the feed only if that is due.</summary>
+    private ulong[] Heartbeat() => _feed.NextCheckNs > 0 ? [] : Woken(woken => _feed.Check(nowNs: 0, woken));
+
+    private static ulong[] Woken(Action<List<IHeldPoll>> wake)
+    {
+        var woken = new List<IHeldPoll>();
+        wake(woken);
+        return [.. woken.Select(poll => poll.Request.Watcher)];
+    }
+
+    private sealed record HeldPoll(ChangesRequest Request, long StartedNs) : IHeldPoll
+    {
+        public long DueNs => long.MaxValue;
+
+        public bool IsOpen => true;
+
+        public void Answer() => Assert.Fail("no poll of these tests is replaced");
+    }
+}
