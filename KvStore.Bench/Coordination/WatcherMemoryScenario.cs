@@ -3,7 +3,7 @@ using KvStore.Bench.Reports;
 
 namespace KvStore.Bench.Coordination;
 
-/// <summary>The growth of the resident memory of all three servers, for each watcher of a prefix. It needs a new cluster, whose heaps have no free room.</summary>
+/// <summary>The growth of the resident memory of all three servers, for each watcher of a prefix. It needs a new cluster.</summary>
 internal sealed class WatcherMemoryScenario(WatcherLayout layout) : IComparedScenario
 {
     private readonly Dictionary<string, double> _bytes = [];
