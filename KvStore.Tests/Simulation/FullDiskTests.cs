@@ -12,6 +12,30 @@ internal sealed class FullDiskTests
     private const long Second = 1_000_000_000;
 
     [Test]
+    public void A_lease_is_renewed_without_free_space_and_expires_when_space_returns()
+    {
+        using var cluster = new SimCluster(1).Led();
+        var name = "lock"u8.ToArray();
+        Write(WriteOperation.Grant(name, 1, TimeSpan.FromSeconds(6))).Error.ShouldBeNull();
+        cluster.World.RunFor(2 * Second);
+        foreach (var node in (int[])[1, 2, 3]) cluster.DiskOf(node).CapacityBytes = cluster.DiskOf(node).UsedBytes;
+        for (var i = 0; i < 20; i++)
+        {
+            cluster.World.RunFor(Second);
+            Write(WriteOperation.Renew(name, 1)).Error.ShouldBeNull();
+        }
+
+        cluster.Await(cluster.Delete(1, "refused", WriteMode.Strong)).Error!.Code.ShouldBe(KvError.DiskFull);
+        cluster.World.RunFor(10 * Second);
+        foreach (var node in (int[])[1, 2, 3]) cluster.DiskOf(node).CapacityBytes = long.MaxValue;
+        cluster.World.RunFor(10 * Second);
+        Write(WriteOperation.Renew(name, 1)).Error!.Code.ShouldBe(KvError.LeaseGone);
+
+        SimReply Write(WriteOperation operation) =>
+            cluster.Await(cluster.Send(1, FrameType.Write, output => WriteRequest.Encode(output, WriteMode.Strong, [operation])));
+    }
+
+    [Test]
     public void Deletions_on_a_full_disk_leave_the_log_what_the_node_needs_to_continue_and_to_start_again([Range(1, 4)] int seed)
     {
         using var cluster = new SimCluster((ulong)seed).Led();

@@ -27,7 +27,7 @@ internal sealed class WriteAdmission(
     /// <summary>Whether the leader can commit the renewal of a lease now.</summary>
     public bool TakesRenewals => raft.Role == RaftRole.Leader && raft.Log.TermAt(raft.Applied) == raft.Term && Context.Clock.IsKnown
         && !applies.IsHalted && !applies.IsFull && !followers.IsUndecided && !followers.IsAlone
-        && (Context.Storage().Pressure != WritePressure.DiskFull || (Context.Storage().TakesDeletions && shard.Log.HasCapacityFor(0)));
+        && (Context.Storage().Pressure != WritePressure.DiskFull || FitsRenewal(0));
 
     /// <summary>Returns why a write is refused, or null if it is admitted.</summary>
     public WriteVerdict? RefusalOf(PendingWrite write)
@@ -39,7 +39,7 @@ internal sealed class WriteAdmission(
         if (write.Records?.Corruption is not null) return WriteVerdict.Corrupt;
         if (applies.IsFull || write.Records is { MustReadAgain: true }) return WriteVerdict.Overloaded;
         var pressure = Context.Storage().Pressure;
-        if (pressure == WritePressure.DiskFull && !MakesSpace(write)) return WriteVerdict.DiskFull;
+        if (pressure == WritePressure.DiskFull && !(write.IsRenewal ? FitsRenewal(write.EntryLength) : MakesSpace(write))) return WriteVerdict.DiskFull;
         if (write.IsRenewal) return null;
         if (pressure == WritePressure.Stall || Volatile.Read(ref Context.UncommittedBytes) > Context.Options.MaxNodeUncommittedBytes)
             return WriteVerdict.Overloaded;
@@ -71,8 +71,11 @@ internal sealed class WriteAdmission(
         return false;
     }
 
+    /// <summary>A renewal adds no key, so it passes even without free space, while memory and the WAL's existing files have room.</summary>
+    private bool FitsRenewal(int bytes) => !Context.Storage().IsFull && shard.Log.HasCapacityFor(bytes);
+
     /// <summary>
-    /// On a full disk, deletions and renewals are still accepted, as long as tables and WAL have some reserve. So is a new topology, because adding a node
+    /// On a full disk, deletions and revocations are still accepted, as long as tables and WAL have some reserve. So is a new topology, because adding a node
     /// may be the only remedy.
     /// </summary>
     private bool MakesSpace(PendingWrite write) =>
