@@ -27,11 +27,16 @@ internal sealed class ChaosTests
     [Test]
     public void Writes_on_both_sides_of_a_split_leave_a_trace() => Check("--sequence splits --seconds 8", ["isolate-from-peers", "isolate-all-from-peers"]);
 
+    [Test]
+    public void A_command_under_a_lock_runs_once_and_a_watch_follows_a_forced_recovery() =>
+        Check("--sequence locks --rounds 16", ["kill-holders", "isolate", "pause-holders", "slow-disk"])
+            .ShouldMatch("16 lock-rounds\n.* [1-4] fenced writes of the old copy were refused");
+
     private static void Check(string options, params ChaosFaultKind[] kinds) =>
         Check($"{options} --nodes 3 --faults {string.Join(',', kinds.Select(ChaosFault.NameOf))} --in-order", [.. kinds.Take(2).Select(ChaosFault.NameOf)]);
 
     /// <param name="faults">The faults that the run must have injected.</param>
-    private static void Check(string options, string[] faults)
+    private static string Check(string options, string[] faults)
     {
         if (ChaosSandbox.BlockedReason() is { } blockedReason) Assert.Ignore(blockedReason);
         var seed = Environment.GetEnvironmentVariable(SeedVariable) is { Length: > 0 } given ? given : "1";
@@ -41,6 +46,7 @@ internal sealed class ChaosTests
         status.ShouldBe(0, $"again: ./build.sh chaos {arguments}\n{output}");
         foreach (var fault in faults) output.ShouldContain($"FAULT {fault}");
         output.TrimEnd().ShouldEndWith(" passed, 0 failed");
+        return output;
     }
 
     private static (int Status, string Output) Run(string[] arguments)

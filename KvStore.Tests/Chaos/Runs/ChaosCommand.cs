@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using KvStore.Tests.Chaos.Locks;
 using KvStore.Tests.Chaos.Nodes;
 
 namespace KvStore.Tests.Chaos.Runs;
@@ -43,6 +44,7 @@ internal static class ChaosCommand
 
         // `ip netns` keeps its names here, and those of the host are not ours.
         SystemTool.Run("mount", "-t", "tmpfs", "tmpfs", "/run");
+        if (options.Sequence == ChaosSequence.Locks) return await LockRun.RunAsync(options, directory, Console.Out, stop.Token) ? 0 : 1;
         var report = await ChaosRun.RunAsync(options, directory, Console.Out, stop.Token);
         Console.WriteLine(report.Text());
         return report.Violations.Count == 0 ? 0 : 1;

@@ -1,3 +1,4 @@
+using KvStore.Tests.Chaos.Locks;
 using NUnit.Framework;
 using Shouldly;
 
@@ -17,6 +18,16 @@ internal sealed class ChaosOptionsTests
         new ChaosPlan(options, nodes: 3, new Core.Primitives.Prng(1)).Faults.Count().ShouldBe(faults);
         ChaosOptions.TryParse(options.Command().Split(' ').AsSpan(2), out var again).ShouldBeNull();
         again.ShouldBe(options);
+    }
+
+    [TestCase(1, 1, 1)]
+    [TestCase(16, 4, 4)]
+    [TestCase(1_000, 25, 40)]
+    [TestCase(1_001, 25, 41)]
+    public void The_rounds_of_locks_are_locks_times_faults(int rounds, int locks, int faults)
+    {
+        var plan = new LockPlan(rounds);
+        (plan.Locks, plan.Faults.Count()).ShouldBe((locks, faults));
     }
 
     [TestCase("--sequence restarts --seconds 20", "--rounds")]

@@ -20,7 +20,7 @@ internal static class ChaosSandbox
     /// <summary>Why there can be no sandbox here; null if there can.</summary>
     public static string? BlockedReason()
     {
-        foreach (var tool in (string[])["setsid", "unshare", "nsenter", "ip", "mkfs.ext4", "mount", "umount", "fsfreeze", "cc"])
+        foreach (var tool in (string[])["setsid", "unshare", "nsenter", "ip", "mkfs.ext4", "mount", "umount", "fsfreeze", "flock", "cc"])
             if (!SystemTool.Exists(tool)) return $"{tool} is not installed";
         if (!File.Exists("/dev/net/tun")) return "there is no /dev/net/tun";
         if (!File.Exists("/dev/loop-control")) return "there are no loop devices";

@@ -21,6 +21,9 @@ internal sealed record ChaosSequence(string Name, int Partitions, int Rounds, Fu
     /// <summary>For how long a primary takes fast writes that no other node receives, before it is killed: as primary, and then without one.</summary>
     private static readonly int[] s_aloneMs = [700, 5_000];
 
+    /// <summary>Its faults also hit the holders of locks, so <see cref="Chaos.Locks.LockPlan"/> has them.</summary>
+    public static ChaosSequence Locks { get; } = new("locks", 16, 1_000, (_, _) => []);
+
     public static IReadOnlyList<ChaosSequence> All { get; } =
     [
         // From three nodes to five and back. Then one of three is replaced.
@@ -28,6 +31,7 @@ internal sealed record ChaosSequence(string Name, int Partitions, int Rounds, Fu
         new("interrupted-moves", 64, s_victims.Length * s_moments.Length, (round, _) => Interrupted(round)),
         new("splits", 16, 1, (_, seconds) => Splits(seconds * 1_000)) { IsOfSplits = true },
         new("restarts", 16, 10, (round, _) => Restarts(s_aloneMs[round % s_aloneMs.Length])),
+        Locks,
     ];
 
     /// <summary>Its faults last as long as the command says. Soon after each one, all replicas must have everything.</summary>
