@@ -58,7 +58,7 @@ internal sealed class ContendedLock(int number, ChaosCluster cluster, string dir
     private async Task RunKvctlAsync(ChaosNode host, CancellationToken stop)
     {
         using var kvctl = Start(host);
-        await using var end = stop.Register(() => kvctl.Kill(entireProcessTree: true));
+        await using var end = stop.Register(() => kvctl.Kill());
         CommandCopy? copy = null;
         while (await kvctl.StandardOutput.ReadLineAsync(CancellationToken.None) is { } line)
         {
