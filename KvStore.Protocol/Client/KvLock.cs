@@ -17,6 +17,9 @@ public sealed record LockOptions
 
     /// <summary>Is called with each record that keeps the caller waiting. A record without a lease is no lock, but blocks the key as well.</summary>
     public Action<ScanRecord>? Waiting { get; init; }
+
+    /// <summary>Is called with each failure of the cluster after which the caller waits on.</summary>
+    public Action<KvException>? Retrying { get; init; }
 }
 
 /// <summary>

@@ -34,6 +34,7 @@ internal sealed class LockWaiter(KvClient client, ReadOnlyMemory<byte> key, Lock
                 if (await TryAcquireAsync(cancellation).ConfigureAwait(false) is { } held) return held;
                 if (options.Wait == TimeSpan.Zero) break;
                 if (IsHeld && await WaitAsync(waiting.Token, cancellation).ConfigureAwait(false) is { } later) return later;
+                if (!IsHeld) options.Retrying?.Invoke(_failure!);
                 await Task.Delay(s_retryPause, waiting.Token).ConfigureAwait(false);
             }
         }

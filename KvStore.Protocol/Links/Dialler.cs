@@ -146,7 +146,11 @@ public static class Dialler
         {
             Advice = "check that kvd listens there, and that the OpenSSL configuration of both hosts allows TLS 1.3 with ECDSA P-256",
         },
-        _ => new KvException(KvError.Unreachable, $"{address}: {ReasonOf(exception, timeout)}"),
+        _ => new KvException(KvError.Unreachable, $"{address}: {ReasonOf(exception, timeout)}")
+        {
+            // A firewall refuses with the same error, and that may pass.
+            Retryable = !(exception is SocketException { SocketErrorCode: SocketError.AccessDenied } && NodeAddress.IsPath(address)),
+        },
     };
 
     private static string ReasonOf(Exception exception, TimeSpan timeout) => exception switch

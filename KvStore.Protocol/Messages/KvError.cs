@@ -130,7 +130,7 @@ public static class KvErrorNames
         KvError.DiskFull => "free some disk space on the node: it then accepts writes again automatically",
         KvError.ConditionFailed => "read the record again, and retry with its current revision if the write still applies",
         KvError.LeaseGone => "grant a new lease. Its name and its keys must share a {hash tag}",
-        KvError.NotANumber => "use another key, or put a decimal integer first",
+        KvError.NotANumber => "use another key, or put a value first that is a decimal integer with room for the sum",
         KvError.IdReused => "use an id for one request only",
         KvError.DeadlineExceeded => "try again, or with a longer --timeout",
         KvError.NotInitialized => "if there is no cluster yet, run 'sudo kvctl cluster init' on one host, and 'sudo kvctl cluster join' on the others. "

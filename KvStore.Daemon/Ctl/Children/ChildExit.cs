@@ -10,6 +10,9 @@ internal readonly record struct ChildExit(int Code, int Signal = 0, bool IsExpir
 
     public bool IsSuccess => Code == 0;
 
+    /// <summary>Whether it ended by itself before its descendants did, so that their work was cut short.</summary>
+    public bool LeftProcesses { get; init; }
+
     /// <summary>
     /// What a command of kvctl returns to end in the same way. For these signals systemd reports a clean stop, and a shell leaves its loop, only if kvctl
     /// itself dies of them.

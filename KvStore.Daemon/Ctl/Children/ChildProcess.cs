@@ -45,9 +45,12 @@ internal static class ChildProcess
             var ended = Task.Factory.StartNew(() => AwaitReport(channel, guard), default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
             await SuperviseAsync(channel, options, ended);
             var report = await ended;
+            if (report.Kind == GuardMessageKind.EndedEarly)
+                context.Say($"kvctl: '{command.Name}' left processes running, which were terminated: it must wait for them, or stop them");
             return report.Kind switch
             {
                 GuardMessageKind.Ended => ChildExit.OfWaitStatus((int)report.Value),
+                GuardMessageKind.EndedEarly => ChildExit.OfWaitStatus((int)report.Value) with { LeftProcesses = true },
                 GuardMessageKind.NotStarted => throw command.Failure((int)report.Value),
                 _ => ChildExit.Killed with { IsExpired = report.Kind == GuardMessageKind.Expired },
             };

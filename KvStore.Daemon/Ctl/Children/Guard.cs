@@ -26,6 +26,10 @@ internal sealed unsafe class Guard
     public const long NoDeadline = long.MaxValue;
 
     private const long GraceNs = 2_000_000_000;
+
+    /// <summary>Unless the command was told to stop, its descendants may finish for this long, as a `tee` of its output must.</summary>
+    private const long LingerNs = 1_000_000_000;
+
     private const int KillAgainMs = 200;
 
     private readonly GuardChannel _channel;
@@ -34,6 +38,8 @@ internal sealed unsafe class Guard
     private readonly HashSet<int> _unkillable = [];
     private long _deadlineNs;
     private long _graceEndNs = NoDeadline;
+    private long _lingerEndNs = NoDeadline;
+    private bool _isToldToStop;
     private int _command;
     private bool _isTerminating;
     private GuardMessage? _report;
@@ -103,8 +109,13 @@ internal sealed unsafe class Guard
             var isOrphaned = !ReadOrders();
             var killAtNs = Math.Min(_deadlineNs, _graceEndNs);
             if (isOrphaned || BootTimeNs() >= killAtNs) break;
-            if (_report is not null) Terminate();
-            Wait([new(_signals), new(_channel.Descriptor), new(TimerAt(killAtNs))], timeoutMs: -1);
+            if (_report is { } ended && (_isToldToStop || BootTimeNs() >= _lingerEndNs))
+            {
+                if (!_isToldToStop && !_isTerminating) _report = ended with { Kind = GuardMessageKind.EndedEarly };
+                Terminate();
+            }
+
+            Wait([new(_signals), new(_channel.Descriptor), new(TimerAt(_isTerminating ? killAtNs : Math.Min(killAtNs, _lingerEndNs)))], timeoutMs: -1);
         }
 
         _report ??= new GuardMessage(GuardMessageKind.Expired);
@@ -136,7 +147,8 @@ internal sealed unsafe class Guard
         {
             if (pid != _command || _report is not null) continue;
             _report = new GuardMessage(GuardMessageKind.Ended, status);
-            _graceEndNs = BootTimeNs() + GraceNs;
+            _lingerEndNs = BootTimeNs() + (_isToldToStop ? 0 : LingerNs);
+            _graceEndNs = _lingerEndNs + GraceNs;
         }
 
         return pid == 0;
@@ -165,6 +177,7 @@ internal sealed unsafe class Guard
     /// <summary>Once the command is reaped, its pid may belong to another process.</summary>
     private void SignalCommand(int signal)
     {
+        _isToldToStop |= signal is SigInt or SigQuit or SigTerm;
         if (_report is null) _ = Kill(_command, signal);
     }
 

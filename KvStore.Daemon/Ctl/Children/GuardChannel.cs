@@ -20,6 +20,9 @@ internal enum GuardMessageKind : long
     /// <summary>From the guard: all have ended, the command with this wait status.</summary>
     Ended,
 
+    /// <summary>As <see cref="Ended"/>, but the command ended by itself, and left processes running that had to be terminated.</summary>
+    EndedEarly,
+
     /// <summary>From the guard: the deadline passed before the command ended.</summary>
     Expired,
 

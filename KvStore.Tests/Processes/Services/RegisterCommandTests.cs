@@ -12,7 +12,7 @@ internal sealed class RegisterCommandTests : ServiceFixture
         string[] keys = [Key, $"{Key}2", "web/a", "web/b", "web/c"];
         using var service = Start(["register", .. keys.SelectMany(key => new[] { key, "@value" }), .. Obedient]).Prints("running");
         Run(["get", "--quorum", .. keys]).Out.Split("@value").Length.ShouldBe(keys.Length + 1);
-        service.Type("5\n");
+        service.Prints("web/a, web/b, web/c").Type("5\n");
         (service.End().ExitCode, service.Out).ShouldBe((5, "running\n"));
         Run(["get", "--quorum", .. keys]).ExitCode.ShouldBe(3);
     }
@@ -26,15 +26,22 @@ internal sealed class RegisterCommandTests : ServiceFixture
     }
 
     [Test]
-    public void The_newer_of_two_registrations_keeps_the_key_until_it_ends()
+    public void A_registration_waits_for_a_key_that_is_taken([Values("lock", "register")] string holder)
     {
-        using var older = Start(["register", Key, "older", .. Obedient]).Prints("running");
-        using var newer = Start(["register", Key, "newer", .. Obedient]).Prints("running");
-        older.Prints("waiting until the record of another client is gone");
-        ValueOf(Key).ShouldBe("newer");
-        newer.Type("0\n");
-        newer.End().Error.ShouldNotContain("another client");
-        WaitForValue(Key, "older");
+        using var older = Start([holder, Key, holder == "lock" ? "--value=older" : "older", .. Obedient]).Prints("running");
+        using var newer = Start(["register", Key, "newer", .. Obedient]).Prints("running").Prints("waiting until the record of another client is gone");
+        ValueOf(Key).ShouldBe("older");
+        older.Type("0\n");
+        older.End().ExitCode.ShouldBe(0);
+        WaitForValue(Key, "newer");
+    }
+
+    [Test]
+    public void A_permanent_record_is_neither_replaced_nor_deleted()
+    {
+        Run("put", Key, "data").ExitCode.ShouldBe(0);
+        Run("register", Key, "mine", "--", "true").Error.ShouldContain("without a lease");
+        ValueOf(Key).ShouldBe("data");
     }
 
     [Test]

@@ -52,6 +52,14 @@ internal sealed class RunOnceCommandTests : ServiceFixture
     }
 
     [Test]
+    public void A_job_whose_background_work_is_terminated_does_not_count_as_done()
+    {
+        var job = Run("run-once", Key, "--every", "1h", "--", "sh", "-c", "sleep 600 &");
+        (job.ExitCode, ValueOf(Key)).ShouldBe((1, null));
+        job.Error.ShouldContain("left processes running");
+    }
+
+    [Test]
     public void A_success_without_the_lock_is_not_recorded()
     {
         Shell("kvctl run-once $KEY --every 1h -- kvctl delete $KEY").ExitCode.ShouldBe(11);

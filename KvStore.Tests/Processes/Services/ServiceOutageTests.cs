@@ -14,7 +14,9 @@ internal sealed class ServiceOutageTests
         using var holder = Start("lock", "held", "--", "sh", "-c", "trap 'echo stopping' TERM; echo running; while :; do sleep 600 & wait; done")
             .Prints("running");
         using var old = Start("register", "web/old", "1", "--", "sh", "-c", "echo running; read line").Prints("running");
-        foreach (var node in cluster.Nodes) node.Kill();
+        foreach (var node in cluster.Nodes.Skip(1)) node.Kill();
+        using (var withoutMajority = Start("lock", "other", "--", "true")) withoutMajority.Prints("waiting for the cluster");
+        cluster.Nodes[0].Kill();
 
         using var waiter = Start("lock", "free", "--", "echo", "started").Prints("waiting for the cluster");
         using var job = Start("run-once", "job", "--every", "1h", "--", "echo", "started").Prints("waiting for the cluster");

@@ -44,6 +44,7 @@ internal sealed class LockRun(CtlContext context, byte[] key, TimeSpan ttl, Time
             Ttl = ttl,
             Wait = WaitLeft,
             Value = value is null ? default(ReadOnlyMemory<byte>?) : value,
+            Retrying = failure => _status.Say($"waiting for the cluster: {failure.Message}"),
             Waiting = record =>
             {
                 Blocker = record;
@@ -79,7 +80,7 @@ internal sealed class LockRun(CtlContext context, byte[] key, TimeSpan ttl, Time
     {
         var fence = Held.Fence.ToString(CultureInfo.InvariantCulture);
         var holding = $"holding the lock {_name} with fencing token {fence}";
-        if (Blocker is null) _status.Show(holding);
+        if (!_status.HasSaid) _status.Show(holding);
         else _status.Say(holding);
         var options = new ChildOptions
         {
@@ -124,7 +125,7 @@ internal sealed class LockRun(CtlContext context, byte[] key, TimeSpan ttl, Time
             {
                 return await context.ConnectToAllAsync();
             }
-            catch (KvException failure) when (failure.Code.IsRetryable() && !(WaitLeft < s_connectPause))
+            catch (KvException failure) when (ServiceStatus.IsOutage(failure) && !(WaitLeft < s_connectPause))
             {
                 _status.Say($"waiting for the cluster: {failure.Message}");
             }

@@ -22,8 +22,8 @@ internal sealed class RegisterCommand : CtlCommand
     public override string ChildUsage => ChildCommand.Usage;
 
     public override string Details =>
-        "CMD starts even if the cluster is down, and is never stopped. The records replace existing ones at the start, and are written again whenever "
-        + "they are missing. This is no health check. The exit status is that of CMD.";
+        "CMD starts even if the cluster is down, and is never stopped. A record is written whenever its key has none, and never replaces "
+        + "another. This is no health check. The exit status is that of CMD.";
 
     public override bool IsService => true;
 

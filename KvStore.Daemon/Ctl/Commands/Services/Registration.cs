@@ -5,8 +5,8 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Daemon.Ctl.Commands.Services;
 
 /// <summary>
-/// Keeps records in the cluster until it is disposed, with one lease for each partition. The first write replaces what is there, so that a service which
-/// restarts takes over from its dead predecessor. Later writes only fill a key that has no record, so two registrations of one key do not take turns.
+/// Keeps records in the cluster until it is disposed, with one lease for each partition. It only fills keys that have no record. To replace one could
+/// break a lock, or delete permanent data when the lease ends.
 /// </summary>
 /// <param name="records">Puts.</param>
 internal sealed class Registration(CtlContext context, WriteOperation[] records, TimeSpan ttl) : IAsyncDisposable
@@ -22,7 +22,6 @@ internal sealed class Registration(CtlContext context, WriteOperation[] records,
 
     /// <summary>For each record, why it is not registered. Null if it is, and empty before its first attempt has ended.</summary>
     private readonly string?[] _problems = [.. records.Select(_ => "")];
-    private bool _hadProblem;
     private Task _keeping = Task.CompletedTask;
 
     /// <summary>Waits for the first attempt, so that a mistake shows before the command starts. An outage only delays it by the timeout.</summary>
@@ -65,24 +64,13 @@ internal sealed class Registration(CtlContext context, WriteOperation[] records,
         }, _stop.Token);
     }
 
-    private Task KeepPartitionAsync(KvClient client, int[] places)
+    private Task KeepPartitionAsync(KvClient client, int[] places) => RepeatAsync(places, async () =>
     {
-        var isWritten = false;
-        return RepeatAsync(places, async () =>
-        {
-            await using var lease = await client.GrantAsync(records[places[0]].Key, ttl, _stop.Token);
-            using var kept = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token, lease.Lost);
-            if (!isWritten)
-            {
-                await client.BatchAsync(Array.ConvertAll(places, place => records[place] with { Lease = lease.Id }), cancellation: _stop.Token);
-                isWritten = true;
-                Report(places, problem: null);
-            }
-
-            await Task.WhenAll(places.Select(place => RepeatAsync([place], () => KeepRecordAsync(client, place, lease.Id, kept), kept.Token)));
-            if (!_stop.IsCancellationRequested) Report(places, lease.LostReason ?? "the lease has expired, or was revoked");
-        }, _stop.Token);
-    }
+        await using var lease = await client.GrantAsync(records[places[0]].Key, ttl, _stop.Token);
+        using var kept = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token, lease.Lost);
+        await Task.WhenAll(places.Select(place => RepeatAsync([place], () => KeepRecordAsync(client, place, lease.Id, kept), kept.Token)));
+        if (!_stop.IsCancellationRequested) Report(places, lease.LostReason ?? "the lease has expired, or was revoked");
+    }, _stop.Token);
 
     /// <summary>Waits until a record is missing, and writes it again.</summary>
     /// <param name="kept">Is cancelled when the lease is gone.</param>
@@ -92,9 +80,9 @@ internal sealed class Registration(CtlContext context, WriteOperation[] records,
         await foreach (var update in client.WatchAsync(key, s_oneKey, kept.Token))
         {
             if (update.IsStale) Report([place], $"its state is unknown: {update.StaleReason}");
-            else if (update.Records.TryGetValue(key, out var record))
-                Report([place], record.Lease == lease ? null : "waiting until the record of another client is gone");
-            else break;
+            else if (!update.Records.TryGetValue(key, out var record)) break;
+            else if (record.Lease == 0) Report([place], "the key has a record without a lease: delete it, or use another key");
+            else Report([place], record.Lease == lease ? null : "waiting until the record of another client is gone");
         }
 
         // The next watch begins after this write. This one could miss in a gap that a record came and went, and would then never say so.
@@ -126,7 +114,7 @@ internal sealed class Registration(CtlContext context, WriteOperation[] records,
             catch (KvException failure)
             {
                 // A node that refuses the first attempt for good keeps the command from starting. Later, no failure stops it.
-                if (!failure.Code.IsRetryable() && _firstAttempt.TrySetException(failure)) return;
+                if (!ServiceStatus.IsOutage(failure) && _firstAttempt.TrySetException(failure)) return;
                 if (!_firstAttempt.Task.IsFaulted) Report(places, ServiceStatus.Text(failure));
                 await Task.Delay(s_retryPause, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
@@ -140,13 +128,13 @@ internal sealed class Registration(CtlContext context, WriteOperation[] records,
             foreach (var place in places) _problems[place] = problem;
             if (Array.FindIndex(_problems, known => known is { Length: > 0 }) is var first and >= 0)
             {
-                _hadProblem = true;
                 _status.Say($"registering {ServiceStatus.Text(records[first].Key)}: {_problems[first]}");
             }
             else if (Array.TrueForAll(_problems, known => known is null))
             {
-                var registered = $"registered {ServiceStatus.Text(records[0].Key)}{(records.Length > 1 ? $" and {records.Length - 1} more" : "")}";
-                if (_hadProblem) _status.Say(registered);
+                // Several keys may be words of the command, before a misplaced `--`.
+                var registered = $"registered {string.Join(", ", records.Select(record => ServiceStatus.Text(record.Key)))}";
+                if (_status.HasSaid || records.Length > 1) _status.Say(registered);
                 else _status.Show(registered);
             }
             else

@@ -51,6 +51,11 @@ internal sealed class RunOnceCommand : CtlCommand
         }
 
         if (await run.RunAsync(command) is not { } exit) return ExitCode.LockLost;
+        if (exit is { IsSuccess: true, LeftProcesses: true })
+        {
+            context.Say("kvctl: the job does not count as a success, because a part of it may not have finished");
+            return ExitCode.Unclassified;
+        }
 
         // A job that is told to stop may exit with 0 although it has not finished.
         return exit.IsSuccess && !context.Interrupted.IsCancellationRequested ? await RecordSuccessAsync(run, every, context) : exit.OwnCode;

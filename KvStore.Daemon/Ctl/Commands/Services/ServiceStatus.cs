@@ -1,5 +1,6 @@
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Services;
 
@@ -12,11 +13,17 @@ internal sealed class ServiceStatus(CtlContext context) : IDisposable
     private readonly Lock _gate = new();
     private string _shown = "";
 
+    /// <summary>Whether a status was printed. The end of that problem is then printed, too.</summary>
+    public bool HasSaid { get; private set; }
+
     /// <summary>A key or a value as part of a status: escaped, and cut off if it is long.</summary>
     public static string Text(ReadOnlyMemory<byte> bytes) =>
         EscapedText.Of(bytes.Span[..Math.Min(bytes.Length, LongestText)], keepsLines: false) + (bytes.Length > LongestText ? "..." : "");
 
     public static string Text(KvException failure) => failure.Advice.Length > 0 ? $"{failure.Message}; {failure.Advice}" : failure.Message;
+
+    /// <summary>Whether a service should wait for a failure to pass. An address that this user may not open is no outage.</summary>
+    public static bool IsOutage(KvException failure) => failure.Code == KvError.Unreachable ? failure.Retryable : failure.Code.IsRetryable();
 
     /// <summary>Tells only systemd, because standard error stays empty while all is well.</summary>
     public void Show(string status) => Set(status, isLogged: false);
@@ -32,6 +39,7 @@ internal sealed class ServiceStatus(CtlContext context) : IDisposable
         {
             if (status == _shown) return;
             _shown = status;
+            HasSaid |= isLogged;
             _ = _systemd?.Send($"STATUS={status.ReplaceLineEndings(" ")}");
             if (isLogged) context.Say($"kvctl: {status}");
         }

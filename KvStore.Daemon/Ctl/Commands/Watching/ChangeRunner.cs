@@ -127,7 +127,7 @@ internal sealed class ChangeRunner(ChildCommand command, TimeSpan settle, Servic
                     await using var client = await context.Until(stop).ConnectToAllAsync();
                     await foreach (var update in client.WatchAsync(prefix, options, stop)) Take(update);
                 }
-                catch (KvException failure) when (_latest is null && failure.Code.IsRetryable())
+                catch (KvException failure) when (_latest is null && ServiceStatus.IsOutage(failure))
                 {
                     status.Say($"waiting for the cluster: {failure.Message}");
                     await Task.Delay(s_shortestPause, stop);
