@@ -44,7 +44,7 @@ internal sealed class ServerProcess : IAsyncDisposable
     /// <summary>Resident set in bytes (VmRSS); 0 when it has exited.</summary>
     public long ResidentBytes => ReadProcNumber("status", "VmRSS:") * 1024;
 
-    /// <summary>Bytes that kvd's log writer has written, in whole pages. Another thread fills new segments with zeros, until there are old ones to recycle.</summary>
+    /// <summary>Bytes that kvd's log writer has written, in whole pages. The zeros of new segments do not count.</summary>
     public long WalBytes => Directory.EnumerateDirectories($"/proc/{_process.Id}/task").Select(Path.GetFileName)
         .Where(thread => ReadProc($"task/{thread}/comm") == "wal\n").Sum(thread => ReadProcNumber($"task/{thread}/io", "wchar:"));
 

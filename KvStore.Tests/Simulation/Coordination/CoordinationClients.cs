@@ -38,7 +38,13 @@ internal sealed class CoordinationClients(SimCluster cluster, CoordinationHistor
     public void Stop()
     {
         _isStopped = true;
-        foreach (var watcher in _watchers) watcher.BusyMs = 0;
+
+        // The check of the watchers allows them five seconds, so a user who is busy now must take updates again at once.
+        foreach (var watcher in _watchers)
+        {
+            watcher.BusyMs = 0;
+            watcher.Resume();
+        }
     }
 
     private SimLink NewLink(int lateMs) => new(cluster, random.Fork()) { LostPercent = random.Chance(1, 2) ? 0 : random.Next(10), LateMs = lateMs };
