@@ -28,6 +28,8 @@ internal sealed class WatchLoad : IAsyncDisposable
     private readonly ChaosJournal _journal;
     private readonly Prng _random;
     private readonly List<Watcher> _watchers = [];
+    private readonly HashSet<Watcher> _unrouted = [];
+    private readonly ushort[] _firstMembers;
     private readonly SemaphoreSlim _writing = new(1);
     private readonly CancellationTokenSource _stopWriting = new();
     private readonly Task _writer;
@@ -37,6 +39,7 @@ internal sealed class WatchLoad : IAsyncDisposable
     public WatchLoad(KvClient client, int partitions, ChaosJournal journal, Prng random)
     {
         (_client, _partitions, _journal, _random) = (client, partitions, journal, random);
+        _firstMembers = [.. client.KnownTopology!.Members.Select(member => member.Node)];
         _writer = ClientLoop.RunAsync("the writer of pairs", WritePeriodMs, WriteAsync, journal, _stopWriting.Token);
     }
 
@@ -45,7 +48,11 @@ internal sealed class WatchLoad : IAsyncDisposable
         + $"a copy equalled a quorum scan {_comparisons} times, after at most {_longestSeconds:F1} s");
 
     /// <summary>Adds a watcher. If the prefix is not that of the pairs, its copy is compared only after the writing has stopped.</summary>
-    public void Watch(KvClient client, string prefix) => _watchers.Add(new Watcher(_watchers.Count + 1, client, prefix, _partitions, _journal));
+    public void Watch(KvClient client, string prefix)
+    {
+        _watchers.Add(new Watcher(_watchers.Count + 1, client, prefix, _partitions, _journal));
+        if (client.KnownTopology is null) _unrouted.Add(_watchers[^1]);
+    }
 
     /// <summary>Compares the copies with quorum scans. The faults must have healed.</summary>
     /// <returns>Whether all became equal in time.</returns>
@@ -55,7 +62,8 @@ internal sealed class WatchLoad : IAsyncDisposable
         await _writing.WaitAsync();
         try
         {
-            var results = await Task.WhenAll(_watchers.Where(each => each.IsOfPairs || _writer.IsCompleted).Select(each => CompareAsync(each, watch)));
+            var compared = _watchers.Where(each => (each.IsOfPairs || _writer.IsCompleted) && HasEndpoint(each));
+            var results = await Task.WhenAll(compared.Select(each => CompareAsync(each, watch)));
             _comparisons += results.Count(isEqual => isEqual);
             _longestSeconds = Math.Max(_longestSeconds, watch.Elapsed.TotalSeconds);
             return results.All(isEqual => isEqual);
@@ -86,6 +94,10 @@ internal sealed class WatchLoad : IAsyncDisposable
         _stopWriting.Dispose();
         _writing.Dispose();
     }
+
+    /// <summary>A client that does not route knows only the first members, and a long run replaces them all.</summary>
+    private bool HasEndpoint(Watcher watcher) => !_unrouted.Contains(watcher)
+        || _client.KnownTopology!.Members.Any(member => member.State != MemberState.Vacant && _firstMembers.Contains(member.Node));
 
     /// <summary>Only a scan that began after the limit proves a violation: a slow or failed scan says nothing about the watcher.</summary>
     private async Task<bool> CompareAsync(Watcher watcher, Stopwatch watch)

@@ -9,6 +9,8 @@ namespace KvStore.Tests.Simulation.Coordination;
 /// <summary>Runs the client's <see cref="WatchState"/> in the simulation, in the steps of <see cref="Watcher"/>.</summary>
 internal sealed class SimWatcher(SimLink link, CoordinationHistory history, string prefix, WatchOptions options)
 {
+    public const long LongestPollMs = Limits.PollMs + TimeoutMs;
+
     private const long TimeoutMs = 5_000;
 
     private readonly Queue<(ChangesRequest Poll, byte[]? Body, KvException? Failure)> _inputs = new();
