@@ -20,7 +20,8 @@ internal static class DaemonCommands
     public const int ExitIo = 74;
     public const int ExitReplaced = 75;
 
-    private static readonly Setting[] Flags = [Settings.DataDirectory, Settings.Listen, Settings.Advertise, Settings.Http, Settings.NodeName, Settings.Zone];
+    private static readonly Setting[] Flags =
+        [Settings.DataDirectory, Settings.Listen, Settings.Advertise, Settings.Http, Settings.Api, Settings.NodeName, Settings.Zone];
 
     private static readonly HelpSection ExitStatus = new(
         "Exit status",

@@ -5,8 +5,8 @@ using KvStore.Daemon.Config.Legacy;
 namespace KvStore.Daemon.Config;
 
 /// <summary>
-/// Settings that name a directory. Nearly every text is a valid path, and a node with a wrong one starts empty. So whatever looks like the syntax of
-/// a shell or of another format is refused.
+/// Settings that name a directory or a file. Nearly every text is a valid path, and a node with a wrong data directory starts empty. So whatever looks
+/// like the syntax of a shell or of another format is refused.
 /// </summary>
 internal static partial class ConfigPath
 {
@@ -22,6 +22,14 @@ internal static partial class ConfigPath
         return Requirement(value) is { } wanted ? throw ConfigValues.Refuse(value, wanted) : Path.GetFullPath(value.Text);
     }
 
+    /// <summary>The absolute path of a file, or null if the setting is empty. Throws as <see cref="Of"/> does.</summary>
+    public static string? OptionalFile(ConfigValue value)
+    {
+        if (value.Text.Length == 0) return null;
+        if (value.Text.Contains('\0') || Encoding.UTF8.GetByteCount(value.Text) > MaxPathBytes) throw ConfigValues.Refuse(value, "the path of a file");
+        return Requirement(value) is { } wanted ? throw ConfigValues.Refuse(value, wanted) : Path.GetFullPath(value.Text);
+    }
+
     /// <summary>Returns the requirement that the text violates, or null if it is valid.</summary>
     private static string? Requirement(ConfigValue value) => value.Text switch
     {
@@ -34,7 +42,7 @@ internal static partial class ConfigPath
         var text when Variable().IsMatch(text) && value.Written is not ['\'', ..] => "a path without variables: kvd does not expand them",
         var text when ForeignSyntax().IsMatch(text) && value.Written is not ['\'' or '"', ..] =>
             "the path alone. If all of this is the path, write it in kvd.conf between straight double quotes",
-        [not '/', ..] when value.Line > 0 => $"an absolute path, such as {value.Setting.Default}",
+        [not '/', ..] when value.Line > 0 => $"an absolute path{(value.Setting.Default.Length > 0 ? $", such as {value.Setting.Default}" : "")}",
         _ => null,
     };
 

@@ -19,6 +19,9 @@ public static class ConfigReport
         if (value.Setting == Settings.Advertise) return config.Advertise?.ToString() ?? "(auto-detected: this host's outbound address)";
         if (value.Setting == Settings.Listen) return Resolved(value.Text, config.ListenOn);
         if (value.Setting == Settings.Http) return Resolved(value.Text, config.HttpOn);
+        if (value.Setting == Settings.Api) return config.ApiOn is { } api ? Resolved(value.Text, api) : "(off)";
+        if (value.Setting == Settings.TlsCertFile) return config.TlsCertFile ?? "";
+        if (value.Setting == Settings.TlsKeyFile) return config.TlsKeyFile ?? "";
         if (value.Setting == Settings.Snapshots) return config.SnapshotDirectory;
         return value.Setting == Settings.DataDirectory ? config.DataDirectory : value.Text;
     }

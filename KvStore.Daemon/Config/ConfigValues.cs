@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Net;
 using KvStore.Daemon.Notation;
 using KvStore.Protocol.Links;
 
@@ -50,12 +51,38 @@ internal static class ConfigValues
     /// <summary>Host names or "*", separated by commas or spaces.</summary>
     public static string[] HostNames(ConfigValue value)
     {
-        var names = value.Text.Split([',', ' ', '\t'], StringSplitOptions.RemoveEmptyEntries);
+        var names = ListOf(value);
         return Array.TrueForAll(names, name => name == "*" || HostPort.TryParse($"{name}:1", out _))
             ? names
             : throw Refuse(value, "host names without ports, separated by commas, or * for every name");
     }
 
+    /// <summary>Host names, wildcards such as *.example.com, and IP addresses, separated by commas or spaces.</summary>
+    public static string[] CertificateNames(ConfigValue value)
+    {
+        var names = ListOf(value);
+        return Array.TrueForAll(names, name => IsAddress(name) || IsDnsName(name.StartsWith("*.", StringComparison.Ordinal) ? name[2..] : name))
+            ? names
+            : throw Refuse(value, "ASCII host names or IP addresses without ports, separated by commas, such as kv.example.com, *.kv.example.com, 10.0.0.9");
+
+        // The parser also takes "7402" and "10.1" as IPv4 addresses, and drops the port of "[::1]:7402".
+        static bool IsAddress(string text) =>
+            IPAddress.TryParse(text, out var address) && (text.Contains(':') ? !text.Contains('[') : address.ToString() == text);
+    }
+
+    /// <summary>Whether a certificate can hold the name. A last label of digits alone is a mistyped IP address.</summary>
+    public static bool IsDnsName(string name)
+    {
+        const int longestName = 253;
+        const int longestLabel = 63;
+        var labels = name.Split('.');
+        return name.Length <= longestName
+            && !labels[^1].All(char.IsAsciiDigit)
+            && Array.TrueForAll(labels, label => label.Length is > 0 and <= longestLabel && label.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_'));
+    }
+
     public static ConfigException Refuse(ConfigValue value, string wanted) =>
         new($"{value.Setting.Key} = \"{ConfigText.Excerpt(value.Text)}\" (from {value.Place}) cannot be used: it must be {wanted}");
+
+    private static string[] ListOf(ConfigValue value) => value.Text.Split([',', ' ', '\t'], StringSplitOptions.RemoveEmptyEntries);
 }

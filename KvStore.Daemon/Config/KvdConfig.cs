@@ -55,6 +55,22 @@ public sealed record KvdConfig
     /// <summary>Whether this node may be in a cluster that has no authentication: only this host reaches the node, or the operator accepts it.</summary>
     public bool MayBeOpen => Insecure || IPAddress.IsLoopback(ListenOn.Address);
 
+    /// <summary>As it was written; <see cref="ApiOn"/> is the address behind it. Null: the API listener is off.</summary>
+    public HostPort? Api { get; init; }
+
+    public IPEndPoint? ApiOn { get; init; }
+
+    /// <summary>The rule of <see cref="MayBeOpen"/> for the API listener. True if the listener is off.</summary>
+    public bool ApiMayBeOpen => Insecure || ApiOn is null || IPAddress.IsLoopback(ApiOn.Address);
+
+    /// <summary>Further host names and IP addresses for the server certificate that the node issues to itself.</summary>
+    public IReadOnlyList<string> TlsNames { get; init; } = [];
+
+    /// <summary>Absolute. Null if the node issues its own certificate; <see cref="TlsKeyFile"/> is null exactly then.</summary>
+    public string? TlsCertFile { get; init; }
+
+    public string? TlsKeyFile { get; init; }
+
     public required long MemTableBytes { get; init; }
 
     public required long BlockCacheBytes { get; init; }
@@ -98,6 +114,7 @@ public sealed record KvdConfig
         var reader = ConfigReader.Read(sources);
         var (listen, http) = (ConfigValues.Address(reader[Settings.Listen]), ConfigValues.Address(reader[Settings.Http]));
         var listenOn = ListenAddress.Of(reader[Settings.Listen], listen, sources.Resolve);
+        var api = reader[Settings.Api].Text.Length == 0 ? (HostPort?)null : ConfigValues.Address(reader[Settings.Api]);
         var dataDirectory = ConfigPath.Of(reader[Settings.DataDirectory]);
         var config = new KvdConfig
         {
@@ -115,6 +132,11 @@ public sealed record KvdConfig
             HttpHosts = ConfigValues.HostNames(reader[Settings.HttpHosts]),
             MaxConnections = ConfigValues.Count(reader[Settings.MaxConnections], 16, 1_000_000),
             Insecure = ConfigValues.Switch(reader[Settings.Insecure]),
+            Api = api,
+            ApiOn = api is { } written ? ListenAddress.Of(reader[Settings.Api], written, sources.Resolve) : null,
+            TlsNames = ConfigValues.CertificateNames(reader[Settings.TlsNames]),
+            TlsCertFile = ConfigPath.OptionalFile(reader[Settings.TlsCertFile]),
+            TlsKeyFile = ConfigPath.OptionalFile(reader[Settings.TlsKeyFile]),
             MemTableBytes = ConfigValues.Bytes(reader[Settings.MemTable], 1 << 20, MaxMemTableBytes),
             BlockCacheBytes = ConfigValues.Bytes(reader[Settings.BlockCache], 1 << 20, 1L << 40),
             WalRetentionBytes = ConfigValues.Bytes(reader[Settings.WalRetention], 1 << 20, 1L << 44),
@@ -149,9 +171,13 @@ public sealed record KvdConfig
     /// <summary>Checks the constraints between settings.</summary>
     private static void CheckTogether(KvdConfig config, ConfigReader reader)
     {
-        if (config.HttpOn.Port == config.ListenOn.Port
-            && (config.HttpOn.Equals(config.ListenOn) || IsAny(config.HttpOn.Address) || IsAny(config.ListenOn.Address)))
-            throw ConfigValues.Refuse(reader[Settings.Http], $"another address than network.listen ({config.Listen})");
+        if (Overlap(config.HttpOn, config.ListenOn)) throw ConfigValues.Refuse(reader[Settings.Http], $"another address than network.listen ({config.Listen})");
+        if (Overlap(config.ApiOn, config.ListenOn)) throw ConfigValues.Refuse(reader[Settings.Api], $"another address than network.listen ({config.Listen})");
+        if (Overlap(config.ApiOn, config.HttpOn)) throw ConfigValues.Refuse(reader[Settings.Api], $"another address than network.http ({config.Http})");
+        if (config is { TlsCertFile: not null, TlsKeyFile: null })
+            throw ConfigValues.Refuse(reader[Settings.TlsCertFile], "set together with tls.key_file. Both may name the same file");
+        if (config is { TlsCertFile: null, TlsKeyFile: not null })
+            throw ConfigValues.Refuse(reader[Settings.TlsKeyFile], "set together with tls.cert_file. Both may name the same file");
 
         // Two heartbeats may be lost before the third saves a living node from being dropped.
         if (config.TimeoutMs < 3 * config.HeartbeatMs)
@@ -172,6 +198,9 @@ public sealed record KvdConfig
                 reader[Settings.Uncommitted], $"at least limits.uncommitted_per_partition ({SizeText.Format(config.MaxPartitionUncommittedBytes)})");
         }
     }
+
+    private static bool Overlap(IPEndPoint? one, IPEndPoint other) =>
+        one?.Port == other.Port && (one.Equals(other) || IsAny(one.Address) || IsAny(other.Address));
 
     private static bool IsAny(IPAddress address) => address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any);
 }

@@ -4,7 +4,7 @@ using KvStore.Protocol.Links;
 
 namespace KvStore.Daemon.Config;
 
-/// <summary>The address that is bound for `listen` and `http`, where people may write a name.</summary>
+/// <summary>The address that is bound for a listener, where people may write a name.</summary>
 internal static class ListenAddress
 {
     private const string Remedy = "write an IP address of this host, or 0.0.0.0 for all of them";

@@ -23,6 +23,12 @@ public static class Settings
     public static readonly Setting MaxConnections = new("network", "max_connections", "20000");
     public static readonly Setting Insecure = new("network", "insecure", "false");
 
+    public static readonly Setting Api = new("api", "listen", "", "listen address for the HTTP API and the key browser (default: off)", "--api");
+
+    public static readonly Setting TlsNames = new("tls", "names", "");
+    public static readonly Setting TlsCertFile = new("tls", "cert_file", "");
+    public static readonly Setting TlsKeyFile = new("tls", "key_file", "");
+
     public static readonly Setting MemTable = new("storage", "memtable", "64MiB");
     public static readonly Setting BlockCache = new("storage", "block_cache", "128MiB");
     public static readonly Setting WalRetention = new("storage", "wal_retention", "1GiB");
@@ -46,6 +52,8 @@ public static class Settings
     [
         NodeName, Zone, DataDirectory, Snapshots,
         Listen, Advertise, Http, HttpHosts, MaxConnections, Insecure,
+        Api,
+        TlsNames, TlsCertFile, TlsKeyFile,
         MemTable, BlockCache, WalRetention, WalSegment, ScrubInterval, ScrubRate,
         Heartbeat, Timeout, MaxClockSkew, DeadNodeTimeout, TombstoneDays, MoveRate,
         UncommittedPerPartition, Uncommitted, SlowRequest,
