@@ -12,9 +12,9 @@ namespace KvStore.Daemon.Hosting;
 /// <summary>The pages of the HTTP port.</summary>
 internal static class HttpRoutes
 {
-    public static IReadOnlyDictionary<string, Func<HttpResponse>> Of(NodeHost host, NodeMetrics metrics) => new Dictionary<string, Func<HttpResponse>>
+    public static IReadOnlyDictionary<string, Func<HttpResponse>> Of(NodeHost host, NodeMetrics metrics) => new Dictionary<string, Func<HttpResponse>>(
+        StatusPage.Files)
     {
-        ["/"] = () => StatusPage.Html,
         [StatusPage.DataPath] = () => Overview(host),
         ["/metrics"] = () => new HttpResponse(200, HttpResponse.PrometheusText, metrics.ExportText()),
         ["/livez"] = () => Live(host),

@@ -108,7 +108,7 @@ public sealed partial class StatusPageTests
     [Test]
     public void Nothing_in_it_comes_from_elsewhere()
     {
-        var html = Encoding.UTF8.GetString(StatusPage.Html.Body.Span);
+        var html = Encoding.UTF8.GetString(StatusPage.Files["/"]().Body.Span);
         html.ShouldContain("default-src 'none'");
         Regex.Matches(html, @"\w+://[^\s'""]*").Select(address => address.Value).Distinct().ShouldBe(["http://www.w3.org/2000/svg"]);
         html.ShouldNotContain("innerHTML");
@@ -120,8 +120,8 @@ public sealed partial class StatusPageTests
     /// <param name="outer">Another page, which is read instead.</param>
     private static async Task<string> ReadAsync(Func<HttpResponse> answer, string? outer = null)
     {
-        var routes = new Dictionary<string, Func<HttpResponse>> { ["/"] = () => StatusPage.Html, [StatusPage.DataPath] = answer };
-        if (outer is not null) routes["/outer"] = () => StatusPage.Html with { Body = Encoding.UTF8.GetBytes(outer) };
+        var routes = new Dictionary<string, Func<HttpResponse>>(StatusPage.Files) { [StatusPage.DataPath] = answer };
+        if (outer is not null) routes["/outer"] = () => StatusPage.Files["/"]() with { Body = Encoding.UTF8.GetBytes(outer) };
         await using var endpoint = HttpEndpoint.Start(new IPEndPoint(IPAddress.Loopback, 0), routes, NullLogger.Instance);
         return Chromium.Read($"http://{endpoint.Address}/{(outer is null ? "" : "outer")}");
     }
