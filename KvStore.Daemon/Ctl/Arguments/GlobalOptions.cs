@@ -9,7 +9,6 @@ namespace KvStore.Daemon.Ctl.Arguments;
 /// <summary>The options that every command takes, before or after its name.</summary>
 internal sealed class GlobalOptions
 {
-    public const string EndpointsVariable = "KVCTL_ENDPOINTS";
     public const string ConsistencyVariable = "KVCTL_CONSISTENCY";
     public const string NoColorVariable = "NO_COLOR";
 
@@ -19,8 +18,12 @@ internal sealed class GlobalOptions
 
     private readonly Option<string?> _endpoints = Parameters.Text(
         "--endpoints", "H:P[,H:P...]",
-        $"addresses of any nodes, or the path of a Unix socket (default: the local node). {EndpointsVariable} sets it too, "
+        $"addresses of any nodes, or the path of a Unix socket (default: the local node). {ConnectionSource.EndpointsVariable} sets it too, "
         + "and also accepts a kvd:// connection string");
+
+    private readonly Option<string?> _tokenFile = Parameters.Text(
+        "--token-file", "FILE",
+        $"a file with a connection string (env {ConnectionSource.TokenFileVariable}; in a systemd unit, the credential named kvd)");
 
     private readonly Option<bool> _json = Parameters.Flag("--json", "print JSON documents, one per line (see 'kvctl schema')");
 
@@ -38,7 +41,7 @@ internal sealed class GlobalOptions
     public void AddTo(Command root)
     {
         _consistency.CompletionSources.Add("fast", "strong");
-        foreach (Option option in (Option[])[_endpoints, _json, _timeout, _consistency, _noColor])
+        foreach (Option option in (Option[])[_endpoints, _tokenFile, _json, _timeout, _consistency, _noColor])
         {
             option.Recursive = true;
             root.Options.Add(option);
@@ -54,15 +57,14 @@ internal sealed class GlobalOptions
     /// <exception cref="UsageException">An option or a variable has a value that is invalid.</exception>
     public Settings Read(ParseResult parse, Func<string, string?> environment, bool isForOwnNode)
     {
-        var (endpointText, endpointSource) = Pick(parse.GetValue(_endpoints), "--endpoints", EndpointsVariable, isForOwnNode ? _ => null : environment);
-        if (endpointText.Length == 0 && endpointSource == Default) endpointText = isForOwnNode ? OwnNode.SocketPath : OwnNode.Endpoint();
-        var (endpoints, credentials) = ReadEndpoints(endpointText, endpointSource);
+        var (endpoints, tokenFile) = (parse.GetValue(_endpoints), parse.GetValue(_tokenFile));
+        var cluster = FindCluster(isForOwnNode ? _ => null : environment, endpoints, tokenFile);
         var (consistency, consistencySource) = Pick(parse.GetValue(_consistency), "--consistency", ConsistencyVariable, environment);
         if (consistency is not ("" or "fast" or "strong")) throw new UsageException($"{consistencySource}: '{consistency}' is neither fast nor strong");
         return new Settings
         {
-            Endpoints = endpoints,
-            Credentials = credentials,
+            Endpoints = cluster is null ? [isForOwnNode ? OwnNode.SocketPath : OwnNode.Endpoint()] : [.. cluster.Endpoints],
+            Credentials = cluster?.Credentials,
             Json = parse.GetValue(_json),
             Timeout = parse.GetValue(_timeout) ?? s_defaultTimeout,
             Write = consistency == "fast" ? WriteMode.Fast : WriteMode.Strong,
@@ -70,27 +72,32 @@ internal sealed class GlobalOptions
             IsTimeoutGiven = parse.GetValue(_timeout) is not null,
             Trace = parse.GetValue(Trace),
             NoColor = parse.GetValue(_noColor) || environment(NoColorVariable) is { Length: > 0 },
-            Inherited = parse.GetValue(_endpoints) is { } given ? [(EndpointsVariable, credentials is null ? Absolute(endpoints) : given)] : [],
+            Inherited = [.. VariablesFor(endpoints, tokenFile)],
         };
     }
 
-    private static (string[] Endpoints, Credentials? Credentials) ReadEndpoints(string text, string source)
+    private static KvClientOptions? FindCluster(Func<string, string?> environment, string? endpoints, string? tokenFile)
     {
-        if (!text.StartsWith(ConnectionString.Scheme, StringComparison.Ordinal))
-            return (EndpointText.Parse(text, out var error) ?? throw new UsageException($"{source}: {error}"), null);
         try
         {
-            var cluster = ConnectionString.Parse(text);
-            return ([.. cluster.Endpoints], cluster.Credentials);
+            return ConnectionSource.Find(environment, endpoints, tokenFile);
         }
         catch (FormatException wrong)
         {
-            throw new UsageException($"{source}: {wrong.Message}");
+            throw new UsageException(wrong.Message);
         }
     }
 
-    /// <summary>A child may change its directory.</summary>
-    private static string Absolute(string[] endpoints) => string.Join(',', endpoints.Select(one => NodeAddress.IsPath(one) ? Path.GetFullPath(one) : one));
+    /// <summary>Paths become absolute, because a child may change its directory.</summary>
+    private static IEnumerable<(string Name, string Value)> VariablesFor(string? endpoints, string? tokenFile)
+    {
+        if (tokenFile is not null) yield return (ConnectionSource.TokenFileVariable, Path.GetFullPath(tokenFile));
+        if (endpoints is not null && EndpointText.Parse(endpoints, out _) is { } addresses)
+            endpoints = string.Join(',', addresses.Select(one => NodeAddress.IsPath(one) ? Path.GetFullPath(one) : one));
+
+        // An inherited KVCTL_ENDPOINTS would override the token file in the child.
+        if (endpoints is not null || tokenFile is not null) yield return (ConnectionSource.EndpointsVariable, endpoints ?? "");
+    }
 
     private static (string Value, string Source) Pick(string? option, string optionName, string variable, Func<string, string?> environment)
     {

@@ -97,7 +97,7 @@ public sealed class CommandLineTests
     [TestCase("version --consistency eventual", "--consistency: 'eventual' is neither fast nor strong")]
     [TestCase("version --endpoints shop:c07d1be2@a:7400/9xLW", "--endpoints: a host name cannot contain @, and a connection string begins with kvd://")]
     [TestCase("version --endpoints host", "--endpoints: 'host' is not HOST:PORT")]
-    [TestCase("--token-file f version", "")]
+    [TestCase("--token-file /nonexistent version", "--token-file: token file '/nonexistent': no such file")]
     public async Task Wrong_command_lines_end_with_2(string line, string message)
     {
         foreach (var json in (string[][])[[], ["--json"]])

@@ -61,6 +61,8 @@ internal static class DaemonTargets
         Text("host-port", ["HostPort.TryParse"], ["127.0.0.1:7400", "[::1]:80", "host:65535"], t => HostPort.TryParse(t, out var value) ? $"{value}" : null),
         Text("connection-string", ["ConnectionString.Parse", "KeyPin.TryParse", "KeyPin.TryRead"], [$"kvd://shop:c07d1be2@a,b:7400/{new string('A', 43)}"],
             t => ConnectionString.Parse(t).Reveal(), typeof(FormatException)),
+        Text("token-file", ["TokenFile"], [$"# shop\nKVCTL_ENDPOINTS='kvd://shop:c07d1be2@a,b:7400/{new string('A', 43)}'\n"],
+            t => TokenFile.Parse(Encoding.UTF8.GetBytes(t)).Reveal(), typeof(FormatException)) with { BytesPerByte = 400 },
         Text("invitation", ["Invitation.TryParse"], ["kvd-join:a:7400/0102030405060708090a0b0c0d0e0f10111213141516"], t => Invitation.TryParse(t, out var value)
             ? $"{value}"
             : null),
@@ -78,7 +80,7 @@ internal static class DaemonTargets
             RoundTrips = true,
         },
         Text("nearest-name", ["NearestName.Of"], ["node.nam", "storage.memtabel"], t => NearestName.Of(t).Key) with { BytesPerByte = 4000 },
-        Text("ctl-endpoints", ["EndpointText.Parse"], ["a:1,b:2", "[::1]:7400"], t => EndpointText.Parse(t, out _) is { } list
+        Text("ctl-endpoints", ["EndpointText.Parse", "ConnectionSource.Parse"], ["a:1,b:2", "[::1]:7400"], t => EndpointText.Parse(t, out _) is { } list
             ? string.Join(',', list)
             : null) with { BytesPerByte = 4000 },
         Text("ctl-mix", ["OperationMix.TryParse"], ["get=95,put=5", "put=1"], t => OperationMix.TryParse(t, out var mix)

@@ -12,6 +12,7 @@ function __kvctl_ask
 end
 complete -c kvctl -l help -d 'show help'
 complete -c kvctl -l endpoints -x -d 'addresses of any nodes, or the path of a Unix socket (default: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd:// connection string'
+complete -c kvctl -l token-file -x -d 'a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
 complete -c kvctl -l json -d 'print JSON documents, one per line (see \'kvctl schema\')'
 complete -c kvctl -l timeout -x -d 'deadline of each request, also enforced by the servers (default 5s)'
 complete -c kvctl -l consistency -x -a 'fast strong' -d 'defaults for writes and reads. fast: --fast and --local; strong: --strong and --quorum; unset: --strong and --local (env KVCTL_CONSISTENCY)'

@@ -30,7 +30,7 @@ internal static class TokenLine
         else
         {
             context.Print(line + "\n");
-            context.Say("Pass this connection string to KvClient, or to kvctl in KVCTL_ENDPOINTS. It contains the secret, and is shown only once.");
+            context.Say("Save this connection string in a token file, or put it into KVCTL_ENDPOINTS. It contains the secret, and is shown only once.");
         }
     }
 }

@@ -1,4 +1,5 @@
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Protocol.Client;
 using NUnit.Framework;
 using Shouldly;
 

@@ -1,10 +1,11 @@
-using KvStore.Protocol.Client;
+using System.ComponentModel;
 using KvStore.Protocol.Links;
 
-namespace KvStore.Daemon.Ctl.Arguments;
+namespace KvStore.Protocol.Client;
 
 /// <summary>Lists of node addresses: `host:port`, `[v6]:port` or the path of a local socket, separated by commas.</summary>
-internal static class EndpointText
+[EditorBrowsable(EditorBrowsableState.Never)]
+public static class EndpointText
 {
     /// <summary>Splits a list; null, with the reason in <paramref name="error"/>, if one part is not an address or is listed twice.</summary>
     public static string[]? Parse(string text, out string error)
