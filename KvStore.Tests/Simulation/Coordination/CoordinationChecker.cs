@@ -36,8 +36,7 @@ internal sealed class CoordinationChecker
     private IEnumerable<Replica> Replicas => _cluster.Running.SelectMany(node => node.Replicas);
 
     /// <summary>Runs the world until each watcher has shown what a quorum scan shows: the live records of the primaries.</summary>
-    /// <param name="forwardedFromMs">The time for forwarded watchers does not begin before this: see <see cref="FaultTimes.ForwardedPollsEndMs"/>.</param>
-    public List<Violation> AwaitWatchers(IEnumerable<SimWatcher> watchers, long forwardedFromMs = 0)
+    public List<Violation> AwaitWatchers(IEnumerable<SimWatcher> watchers)
     {
         var behind = watchers.ToList();
         for (var untilMs = NowMs + CatchesUpWithinMs; ; _cluster.World.RunFor(LookEveryMs * NsPerMs))
@@ -46,8 +45,7 @@ internal sealed class CoordinationChecker
                 .SelectMany(replica => RecordsOf(replica, (ulong)replica.Context.Clock.ExpiryNowMs(replica.Store.Applied.LogTime)))
                 .OrderBy(record => record.Key, StringComparer.Ordinal).ToList();
             behind.RemoveAll(watcher => watcher.Last is { IsStale: false } last && WatchCheck.RecordsOf(last).SequenceEqual(Shown(watcher.Seen, live)));
-            var mayHaveLostPoll = behind.TrueForAll(watcher => watcher.IsForwarded) && NowMs < forwardedFromMs + CatchesUpWithinMs;
-            if (behind.Count > 0 && (NowMs < untilMs || mayHaveLostPoll)) continue;
+            if (behind.Count > 0 && NowMs < untilMs) continue;
             return behind.ConvertAll(watcher => new Violation("watch", $"at rest, {watcher.Seen} has "
                 + $"{(watcher.Last is { } last ? WatchCheck.Show(WatchCheck.RecordsOf(last)) + last.StaleReason : "no update")}, and the primaries have "
                 + WatchCheck.Show(Shown(watcher.Seen, live))));

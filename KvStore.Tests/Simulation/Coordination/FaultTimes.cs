@@ -12,10 +12,6 @@ internal sealed class FaultTimes(IReadOnlyList<Fault> faults, long startedMs)
     /// <summary>For a test that causes its own faults. It allows no promise about time.</summary>
     public static FaultTimes Unknown { get; } = new([new Fault(0, int.MaxValue, FaultKind.Split, 1)], 0);
 
-    /// <summary>A frame that is lost without a broken connection may be a forwarded poll. Its watcher notices that only at the poll's deadline.</summary>
-    public long ForwardedPollsEndMs => faults.Where(fault => fault.Kind == FaultKind.Loss).Select(fault => startedMs + fault.AtMs + fault.DurationMs)
-        .DefaultIfEmpty(-SimWatcher.LongestPollMs).Max() + SimWatcher.LongestPollMs;
-
     /// <summary>Whether, in a period, each node either works well or is plainly gone. Any number of nodes may be gone.</summary>
     public bool HasOnlyOutages(long fromMs, long untilMs) => Within(fromMs, untilMs).All(fault => IsHarmless(fault) || IsOutage(fault));
 
@@ -35,7 +31,7 @@ internal sealed class FaultTimes(IReadOnlyList<Fault> faults, long startedMs)
 
     private static long LastsMs(Fault fault) =>
         fault.Kind is FaultKind.BitRot or FaultKind.LogRot or FaultKind.ManifestRot or FaultKind.BeginRejoin ? int.MaxValue
-        : fault.DurationMs + (IsOutage(fault) ? 1_000 : fault.Kind == FaultKind.Loss ? SimWatcher.LongestPollMs : AftermathMs);
+        : fault.DurationMs + (IsOutage(fault) ? 1_000 : AftermathMs);
 
     private IEnumerable<Fault> Within(long fromMs, long untilMs) =>
         faults.Where(fault => startedMs + fault.AtMs <= untilMs && startedMs + fault.AtMs + LastsMs(fault) >= fromMs);

@@ -9,8 +9,6 @@ namespace KvStore.Tests.Simulation.Coordination;
 /// <summary>Runs the client's <see cref="WatchState"/> in the simulation, in the steps of <see cref="Watcher"/>.</summary>
 internal sealed class SimWatcher(SimLink link, CoordinationHistory history, string prefix, WatchOptions options)
 {
-    public const long LongestPollMs = Limits.PollMs + TimeoutMs;
-
     private const long TimeoutMs = 5_000;
 
     private readonly Queue<(ChangesRequest Poll, byte[]? Body, KvException? Failure)> _inputs = new();
@@ -24,6 +22,9 @@ internal sealed class SimWatcher(SimLink link, CoordinationHistory history, stri
 
     /// <summary>Whether polls go to a random node, which forwards them.</summary>
     public bool IsForwarded { get; set; }
+
+    /// <summary>The node that gets all polls. 0 = as <see cref="IsForwarded"/> says.</summary>
+    public int ForwardedBy { get; set; }
 
     public Action<WatchUpdate>? Updated { get; set; }
 
@@ -116,8 +117,10 @@ internal sealed class SimWatcher(SimLink link, CoordinationHistory history, stri
         link.After(dueMs - link.NowMs, Advance);
     }
 
+    private int NodeFor(ChangesRequest poll) => ForwardedBy != 0 ? ForwardedBy : link.Prefer(IsForwarded ? 0 : poll.Node);
+
     private void Send(ChangesRequest poll) =>
-        link.Send(link.Prefer(IsForwarded ? 0 : poll.Node), FrameType.Changes, poll.Encode, TimeoutMs + poll.WaitMs, (body, failure) =>
+        link.Send(NodeFor(poll), FrameType.Changes, poll.Encode, TimeoutMs + poll.WaitMs, (body, failure) =>
         {
             _inputs.Enqueue((poll, body, failure));
             Advance();

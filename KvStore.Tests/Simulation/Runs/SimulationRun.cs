@@ -96,10 +96,7 @@ internal sealed class SimulationRun : IDisposable
             _healedNs = _cluster.World.NowNs;
             replicas = Rest();
             if (replicas.Count > 0)
-            {
-                _violations.AddRange(_coordination.AwaitWatchers(_coordinating.Watchers, faults.ForwardedPollsEndMs));
-                _violations.AddRange(_coordination.Check(faults, _scenario.ClockErrorMs));
-            }
+                _violations.AddRange([.. _coordination.AwaitWatchers(_coordinating.Watchers), .. _coordination.Check(faults, _scenario.ClockErrorMs)]);
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {

@@ -7,15 +7,18 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Watch;
 
 /// <summary>The long poll of a watch, for the node that it names. Answered by a <see cref="ChangesReply"/>.</summary>
-public readonly ref struct WatchKeys(ChangesRequest request, ReadOnlySpan<byte> encoded) : IRequest<WatchKeys>
+public readonly ref struct WatchKeys(ChangesRequest request) : IRequest<WatchKeys>
 {
-    private readonly ReadOnlySpan<byte> _encoded = encoded;
+    /// <summary>A full link between two nodes drops a frame without notice. The watcher learns of that at the poll's deadline, so it must come soon.</summary>
+    private const uint LongestForwardedWaitMs = 2_500;
+
+    private const long ForwardedReplyNs = 2_000_000_000;
 
     public static bool IsWrite => false;
 
     public static RequestKind? Kind => null;
 
-    public static WatchKeys Of(ReadOnlySpan<byte> body) => new(ChangesRequest.Decode(body), body);
+    public static WatchKeys Of(ReadOnlySpan<byte> body) => new(ChangesRequest.Decode(body));
 
     void IRequest<WatchKeys>.Run(Coordinator coordinator, in RequestContext context)
     {
@@ -28,6 +31,16 @@ public readonly ref struct WatchKeys(ChangesRequest request, ReadOnlySpan<byte> 
                 new RequestFault(KvError.WrongCluster, $"the cluster has {partitions} partitions, and not {request.PartitionCount}: start the watch again"));
         }
         else if (node.IsNone || node == coordinator.ThisNode.Self) Poll.Start(coordinator, context, request);
-        else coordinator.Route(new RequestToNode(coordinator, context, FrameType.Changes, _encoded, node, isReplaceable: false));
+        else Forward(coordinator, context, node);
+    }
+
+    private void Forward(Coordinator coordinator, RequestContext context, NodeId node)
+    {
+        var waitMs = Math.Min(request.WaitMs, LongestForwardedWaitMs);
+        var answeredNs = coordinator.ThisNode.NowNs + (waitMs * 1_000_000L) + ForwardedReplyNs;
+        if (waitMs > 0) context = context with { DeadlineNs = Math.Min(context.DeadlineNs, answeredNs) };
+        using var body = new FrameBuffer();
+        (request with { WaitMs = waitMs }).Encode(body);
+        coordinator.Route(new RequestToNode(coordinator, context, FrameType.Changes, body.Written, node, isReplaceable: false));
     }
 }
