@@ -19,4 +19,7 @@ public sealed record WatchOptions
 
     /// <summary>See <see cref="Messages.ChangesRequest.IsQueued"/>. Such a watch also has an update for each reply without changes.</summary>
     internal bool IsQueued { get; init; }
+
+    /// <summary>Whether the watch keeps no copy. Its updates are empty, and say only that records may have changed. An expiry causes none.</summary>
+    internal bool IsSignal { get; init; }
 }

@@ -28,7 +28,7 @@ public readonly record struct FeedPosition(ushort Partition, ulong Feed = 0, ulo
 /// <summary>
 /// The long poll of a watch: it asks one node for the changes of a prefix in some partitions.
 /// <code>
-/// u16 node, u8 flags (1 one key, 2 keys only, 4 queued), u16 partitions of the cluster, u64 watcher, u32 wait in ms, u16 n + n bytes prefix,
+/// u16 node, u8 flags (1 one key, 2 keys only, 4 queued, 8 no listing), u16 partitions of the cluster, u64 watcher, u32 wait in ms, u16 n + n bytes prefix,
 /// list of positions, each: u16 partition, u64 feed, u64 index, u16 n + n bytes next key
 /// </code>
 /// </summary>
@@ -48,6 +48,9 @@ public sealed record ChangesRequest
     /// <summary>Whether the watcher waits for a lock. A delete then wakes only the oldest such poll at once, and the others when the key rests.</summary>
     public bool IsQueued { get; init; }
 
+    /// <summary>Whether every listing is empty. The watcher then learns only of changes, and reads the records itself.</summary>
+    public bool SkipsListings { get; init; }
+
     /// <summary>How many partitions the watcher takes the cluster to have. With a wrong number, it would miss keys.</summary>
     public required ushort PartitionCount { get; init; }
 
@@ -64,7 +67,7 @@ public sealed record ChangesRequest
     {
         var writer = new WireWriter(output);
         writer.UInt16(Node);
-        writer.UInt8((byte)((IsKey ? 1 : 0) | (KeysOnly ? 2 : 0) | (IsQueued ? 4 : 0)));
+        writer.UInt8((byte)((IsKey ? 1 : 0) | (KeysOnly ? 2 : 0) | (IsQueued ? 4 : 0) | (SkipsListings ? 8 : 0)));
         writer.UInt16(PartitionCount);
         writer.UInt64(Watcher);
         writer.UInt32(WaitMs);
@@ -77,13 +80,14 @@ public sealed record ChangesRequest
     public static ChangesRequest Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
-        var (node, flags) = (reader.ReadUInt16(), reader.ReadFlags(known: 7));
+        var (node, flags) = (reader.ReadUInt16(), reader.ReadFlags(known: 15));
         var request = new ChangesRequest
         {
             Node = node,
             IsKey = (flags & 1) != 0,
             KeysOnly = (flags & 2) != 0,
             IsQueued = (flags & 4) != 0,
+            SkipsListings = (flags & 8) != 0,
             PartitionCount = reader.ReadUInt16(),
             Watcher = reader.ReadUInt64(),
             WaitMs = reader.ReadUInt32(),

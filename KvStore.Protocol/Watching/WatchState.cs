@@ -30,7 +30,9 @@ internal sealed class WatchState
     private readonly Dictionary<ushort, ChangesRequest> _polls = [];
     private int _refusalsInARow;
     private bool _isStale;
-    private bool _hasReply;
+
+    /// <summary>Whether an update is due although the copy has not changed.</summary>
+    private bool _hasSignal;
 
     /// <param name="primaries">The primary of each partition of the cluster, or 0 where it is unknown.</param>
     /// <param name="watcher">See <see cref="ChangesRequest.Watcher"/>.</param>
@@ -44,6 +46,7 @@ internal sealed class WatchState
             IsKey = options.IsKey,
             KeysOnly = options.KeysOnly,
             IsQueued = options.IsQueued,
+            SkipsListings = options.IsSignal,
             PartitionCount = (ushort)primaries.Count,
             Watcher = watcher,
             Positions = [],
@@ -92,14 +95,15 @@ internal sealed class WatchState
     public void OnReply(ChangesRequest poll, ChangesReply reply, long nowMs)
     {
         if (!TryEnd(poll)) return;
-        (_refusalsInARow, _hasReply) = (0, true);
+        (_refusalsInARow, _hasSignal) = (0, _hasSignal || _options.IsQueued);
         foreach (var news in reply.Partitions)
         {
             if (Find(news.Position.Partition) is not { } partition || !ReferenceEquals(partition.Poll, poll)) continue;
             if (news.IsElsewhere) Redirect(partition, news.Primary, nowMs);
             else
             {
-                partition.Copy.Apply(news);
+                _hasSignal |= _options.IsSignal && (news.BeginsListing || news.Changes.Count > 0);
+                partition.Copy.Apply(_options.IsSignal ? news with { Changes = [] } : news);
                 Serve(partition, reply, isCurrent: !news.Position.IsListing, nowMs);
             }
         }
@@ -137,10 +141,10 @@ internal sealed class WatchState
         var late = Array.Find(_partitions, partition => partition.LostAtMs is { } lostAtMs && (_isStale || nowMs - lostAtMs >= PatienceMs));
         if (!_copy.IsShown && late is not null) throw late.Problem;
         var hasNews = _copy.IsShown
-            ? _copy.HasEvents || _isStale != late is not null || (_options.IsQueued && _hasReply)
+            ? _copy.HasEvents || _isStale != late is not null || _hasSignal
             : Array.TrueForAll(_partitions, partition => partition.LostAtMs is null);
         if (!hasNews) return null;
-        (_isStale, _hasReply) = (late is not null, false);
+        (_isStale, _hasSignal) = (late is not null, false);
         return _copy.TakeUpdate(late?.Problem.Message);
     }
 

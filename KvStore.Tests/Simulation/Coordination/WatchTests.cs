@@ -1,5 +1,7 @@
+using System.Text;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.Transport;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -28,6 +30,38 @@ internal sealed class WatchTests
         scene.Put("after");
         scene.Await(() => watcher.Last is { Records.Count: 2, IsStale: false }, failedMs + 5_000 - scene.NowMs);
         scene.MustBeClean();
+    }
+
+    [Test]
+    public void A_forwarded_watch_recovers_from_a_lost_reply_within_five_seconds()
+    {
+        using var scene = new CoordinationScene();
+        var watcher = scene.Watch();
+        watcher.ForwardedBy = scene.Followers[0];
+        scene.Put("before");
+        scene.RunFor(100);
+        var lost = 0;
+        scene.Cluster.Network.IsLost = (_, _, type) => type == PeerFrame.ForwardReply && lost++ == 0;
+        scene.Put("after");
+        scene.Await(() => watcher.Last!.Records.Count == 2, 5_000);
+        lost.ShouldBeGreaterThan(1);
+    }
+
+    [Test]
+    public void A_signal_watch_lists_nothing_and_has_an_update_for_each_change_and_gap([Values] bool isKey)
+    {
+        using var scene = new CoordinationScene();
+        scene.Put("key");
+        var (watcher, updates) = (scene.Watch(Tag + "key", new WatchOptions { IsSignal = true, IsKey = isKey }), 0);
+        watcher.Updated = _ => updates++;
+        scene.Put("other");
+        scene.RunFor(Limits.PollMs + 1_000);
+        updates.ShouldBe(0);
+        scene.Write(new WriteOperation(WriteKind.Delete, Encoding.UTF8.GetBytes(Tag + "key")));
+        scene.Await(() => updates == 1, 100);
+        scene.Cluster.Kill(scene.Primary);
+        scene.Await(() => updates > 1 && !watcher.Last!.IsStale, 5_000);
+        watcher.Events.ShouldBeEmpty();
     }
 
     [Test]

@@ -126,7 +126,7 @@ internal sealed class Poll : IHeldPoll, IBarrierCompletion
             }
 
             var budget = new ReplyBudget(Math.Min(ThisNode.Options.PollReplyBytes, _context.Sink.CapacityBytes), Request.KeysOnly);
-            var reply = new PollReader(_coordinator, _feed, budget).Read(Request.Positions, _listings);
+            var reply = new PollReader(_coordinator, _feed, budget, Request.SkipsListings).Read(Request.Positions, _listings);
             if (_coordinator.IsStopping) Refuse(KvError.ShuttingDown, Failure.IsStopping);
             else if (budget.Bytes <= NodeContext.MaxBytesNow) Send(reply);
             else if (mayWait) SendLarge(reply, budget.Bytes);

@@ -12,7 +12,7 @@ namespace KvStore.Core.Node.Requests.Watch;
 /// Each page of a listing is read from a new view. The changes up to that view come with it, so the pages before are brought to the same index. The listing
 /// is then the state of the partition at the index of its last page.
 /// </remarks>
-internal sealed class PollReader(Coordinator coordinator, Feed feed, ReplyBudget budget)
+internal sealed class PollReader(Coordinator coordinator, Feed feed, ReplyBudget budget, bool skipsListings)
 {
     /// <summary>How many records the pages of a reply may look at, deleted ones included.</summary>
     private int _looksLeft = Limits.ScanRecords;
@@ -47,7 +47,7 @@ internal sealed class PollReader(Coordinator coordinator, Feed feed, ReplyBudget
         var partition = new PartitionId(position.Partition);
         if ((begun ?? feed.LogAfter(position)) is not { } log) return Elsewhere(partition);
         if (begun is not null || position.IsListing)
-            return (feed.IsKey ? ReadKey(log, position) : ReadPage(log, position, isFirst: begun is not null)) ?? Elsewhere(partition);
+            return (feed.IsKey || skipsListings ? ReadKey(log, position) : ReadPage(log, position, isFirst: begun is not null)) ?? Elsewhere(partition);
 
         // The time is read first, because a change before it may have prolonged a record.
         var timeMs = TimeMs(coordinator.Reads.StoreOf(partition)?.Applied.LogTime ?? 0);
@@ -57,15 +57,16 @@ internal sealed class PollReader(Coordinator coordinator, Feed feed, ReplyBudget
             : new PartitionChanges { Position = position with { Index = index }, TimeMs = isBehind ? 0 : timeMs, Changes = changes };
     }
 
-    /// <summary>Lists a single key. A get needs no sorted memtable, as a scan does.</summary>
+    /// <summary>Lists a single key, or none. A get needs no sorted memtable, as a scan does.</summary>
     private PartitionChanges? ReadKey(FeedLog log, in FeedPosition asked)
     {
         using var view = coordinator.Reads.PinAny(new PartitionId(asked.Partition));
         var position = new FeedPosition(asked.Partition, log.Id, view.ReadIndex.Value);
         if (feed.LogAfter(position) is null) return null;
         var (changes, timeMs) = (new List<KeyChange>(), TimeMs(view.LogTime));
-        var lookup = view.Find(feed.Prefix.Span, includeOverlay: false, budget.KeysOnly ? 0 : int.MaxValue, out var info, out var value);
-        if (lookup != Lookup.Absent && !info.IsDead((long)timeMs)
+        if (!skipsListings
+            && view.Find(feed.Prefix.Span, includeOverlay: false, budget.KeysOnly ? 0 : int.MaxValue, out var info, out var value) != Lookup.Absent
+            && !info.IsDead((long)timeMs)
             && !budget.TryAdd(changes, [ReplicaFeeds.ChangeOf(ChangeKind.Put, feed.Prefix.Span, value, info)])) return null;
         return new PartitionChanges { Position = position, BeginsListing = true, TimeMs = timeMs, Changes = changes };
     }
