@@ -45,6 +45,9 @@ internal static unsafe partial class Native
     /// <summary>FS_NOCOW_FL.</summary>
     public const int NoCopyOnWrite = 0x00800000;
 
+    /// <summary>BTRFS_SUPER_MAGIC.</summary>
+    public const long BtrfsMagic = 0x9123683e;
+
     /// <summary>SYNC_FILE_RANGE_WAIT_BEFORE and SYNC_FILE_RANGE_WRITE.</summary>
     public const uint WaitThenWrite = 1 | 2;
 
@@ -119,6 +122,9 @@ internal static unsafe partial class Native
     [LibraryImport(LibC, EntryPoint = "statvfs", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     public static partial int FileSystemStatus(string path, out FileSystemStatistics statistics);
 
+    [LibraryImport(LibC, EntryPoint = "fstatfs")]
+    public static partial int FileSystemKind(FileDescriptor file, out FileSystemType type);
+
     /// <summary>A vDSO call of some 30 ns that never blocks. So the thread does not need to tell the garbage collector about it.</summary>
     [LibraryImport(LibC, EntryPoint = "clock_gettime")]
     [SuppressGCTransition]
@@ -141,6 +147,13 @@ internal static unsafe partial class Native
     /// <summary>struct rlimit of 64-bit Linux.</summary>
     [StructLayout(LayoutKind.Sequential)]
     public record struct ResourceLimit(ulong Soft, ulong Hard);
+
+    /// <summary>The first field of struct statfs on 64-bit Linux, and room for the others.</summary>
+    [StructLayout(LayoutKind.Sequential, Size = 120)]
+    public struct FileSystemType
+    {
+        public long Magic;
+    }
 
     /// <summary>struct statvfs of glibc on 64-bit systems.</summary>
     [StructLayout(LayoutKind.Sequential)]

@@ -5,6 +5,8 @@ namespace KvStore.Core.Io;
 /// <summary>A file of the operating system. After EINTR, calls are repeated if that is harmless. A sync is never repeated.</summary>
 internal sealed unsafe class OsFile(FileDescriptor descriptor, string path) : IFile
 {
+    private const long FirstExtentBytes = 16 << 10;
+
     /// <summary>The largest unit of the page cache: as many pages as a page table has entries. With pages of 4 KiB, that is 2 MiB.</summary>
     private static readonly long s_maxFolioBytes = (long)Environment.SystemPageSize * (Environment.SystemPageSize / sizeof(long));
 
@@ -83,6 +85,24 @@ internal sealed unsafe class OsFile(FileDescriptor descriptor, string path) : IF
     public void Allocate(long length)
     {
         if (Length == 0) DisableCopyOnWrite();
+
+        // btrfs frees an extent only as a whole, so a file that was allocated at once and is then truncated keeps all of its space. Each call makes its own
+        // extent. If their sizes double, a truncated file keeps at most twice its length.
+        if (length > FirstExtentBytes && IsOnBtrfs())
+            for (var end = Math.Max(FirstExtentBytes, 2 * Length); end < length; end *= 2) AllocateAtOnce(end);
+        AllocateAtOnce(length);
+    }
+
+    public void Truncate(long length)
+    {
+        while (Native.Truncate(descriptor, length) != 0)
+            if (!WasInterrupted()) throw OsFileSystem.LastError("ftruncate", Path);
+    }
+
+    public void Dispose() => descriptor.Dispose();
+
+    private void AllocateAtOnce(long length)
+    {
         while (Native.Allocate(descriptor, 0, 0, length) != 0)
         {
             var errno = Marshal.GetLastPInvokeError();
@@ -93,13 +113,7 @@ internal sealed unsafe class OsFile(FileDescriptor descriptor, string path) : IF
         }
     }
 
-    public void Truncate(long length)
-    {
-        while (Native.Truncate(descriptor, length) != 0)
-            if (!WasInterrupted()) throw OsFileSystem.LastError("ftruncate", Path);
-    }
-
-    public void Dispose() => descriptor.Dispose();
+    private bool IsOnBtrfs() => Native.FileSystemKind(descriptor, out var kind) == 0 && kind.Magic == Native.BtrfsMagic;
 
     /// <summary>
     /// On btrfs, overwriting needs new blocks, so a full disk refuses writes to space that the file owns. With this attribute, btrfs overwrites in place.

@@ -25,7 +25,8 @@ public sealed class EveryCallFailsTests
     private static readonly string[] HarmlessWithoutSpace =
     [
         "ManifestLog.Reserve Allocate", "Ballast.Restore Open", "Ballast.Restore Allocate", "TableWriter.ctor Open", "TableWriter.FlushBuffer Write",
-        "TableWriter.GiveName Rename",
+        "TableWriter.GiveName Rename", "StartReserve.Recreate FileExists", "StartReserve.Recreate Open", "StartReserve.TryGrow Allocate",
+        "StartReserve.TryGrow Truncate",
         "LogOpening.Allocate Allocate", "SegmentSupply.TryFill FileExists", "SegmentSupply.TryFill Delete", "SegmentSupply.TryFill FreeBytes",
         "SegmentSupply.TryFill Open", "SegmentSupply.TryFill Allocate", "SegmentSupply.FillWithZeros Write", "SegmentSupply.FillWithZeros DataSync",
     ];
