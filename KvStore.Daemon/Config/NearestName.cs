@@ -9,7 +9,8 @@ internal static class NearestName
     public static Setting Of(string key)
     {
         var name = key[(key.LastIndexOf('.') + 1)..];
-        return Settings.All.FirstOrDefault(s => string.Equals(s.Name, name, StringComparison.OrdinalIgnoreCase))
+        return Settings.All.FirstOrDefault(s => string.Equals(s.Key, key, StringComparison.OrdinalIgnoreCase))
+            ?? Settings.All.FirstOrDefault(s => string.Equals(s.Name, name, StringComparison.OrdinalIgnoreCase))
             ?? Settings.All.MinBy(s => Spelling.Distance(key.ToLowerInvariant(), s.Key))!;
     }
 }
