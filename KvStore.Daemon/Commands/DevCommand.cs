@@ -1,12 +1,10 @@
-using System.Text;
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Runtime;
+using KvStore.Core.Ring;
 using KvStore.Daemon.Commands.Legacy;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl;
-using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Doctor;
 using KvStore.Daemon.Hosting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
@@ -27,23 +25,19 @@ internal static class DevCommand
     private const string TemporaryPrefix = "kvd-dev-";
     private static readonly TimeSpan ReadyWithin = TimeSpan.FromSeconds(20);
 
-    public static int Run(int nodes, string? directory, string listen)
+    public static int Run(int nodes, string? directory, string listen, bool json)
     {
         try
         {
             if (nodes is < 3 or > 100) throw new UsageException($"--nodes {nodes}: a cluster has 3 to 100 nodes");
-            if (!HostPort.TryParse(listen, out var first)) throw new UsageException($"--listen {listen} is not HOST:PORT");
-            if (!first.IsLoopback)
-                throw new UsageException($"--listen {listen}: a development cluster is local only. Use a loopback address, such as 127.0.0.1:{first.Port}");
-            if (HttpOf(first, nodes - 1).Port is > ushort.MaxValue and var last)
-                throw new UsageException($"--listen {listen}: {nodes} nodes would need ports up to {last}. Use a lower port");
+            var first = DevPorts.FirstOf(listen, nodes);
             if (directory == "") throw new UsageException("--data-dir is empty: name a directory, or leave the option out");
             var temporary = directory is null;
             SweepTemporaries();
             directory ??= Directory.CreateTempSubdirectory(TemporaryPrefix + Environment.ProcessId + "-").FullName;
             try
             {
-                return RunIn(directory, nodes, first, temporary);
+                return RunIn(directory, nodes, first, temporary, json);
             }
             finally
             {
@@ -61,17 +55,19 @@ internal static class DevCommand
         }
     }
 
-    private static int RunIn(string directory, int nodes, HostPort first, bool temporary)
+    private static int RunIn(string directory, int nodes, HostPort first, bool temporary, bool json)
     {
+        using var ports = new DevPorts(first);
         using var host = ServiceHost.Build(LogLevel.Warning);
         var log = host.Services.GetRequiredService<ILoggerFactory>().CreateLogger("kvd");
         var failure = new FailureLatch(log, host.Services.GetRequiredService<IHostApplicationLifetime>());
         var running = new List<NodeHost>();
         try
         {
-            var configs = Enumerable.Range(0, nodes).Select(i => ConfigOf(directory, i, first)).ToList();
-            foreach (var config in configs) ConvertCommand.RequireCurrentFormat(config.DataDirectory);
-            RequireMembers(directory, configs);
+            foreach (var name in NamesOf(nodes)) ConvertCommand.RequireCurrentFormat(Path.GetFullPath(Path.Combine(directory, name)));
+            var known = MembersIn(directory, nodes);
+            var configs = NamesOf(nodes)
+                .Select((name, i) => ConfigOf(directory, name, ports.Of(i, known.FirstOrDefault(m => m.Name == name)?.Address))).ToList();
             foreach (var config in configs)
             {
                 running.Add(new NodeHost(config, OptionsOf(config, nodes), log, failure.Report));
@@ -81,11 +77,14 @@ internal static class DevCommand
             var endpoints = configs.Select(config => $"{config.Listen}").ToArray();
             Form([.. configs.Select(config => config.LocalSocket)]).GetAwaiter().GetResult();
             AwaitPrimaries(endpoints).GetAwaiter().GetResult();
-            Announce(directory, endpoints, first, temporary);
+
+            // A fixture may send SIGTERM as soon as it has read the line, so the handler comes first.
             host.Start();
+            Console.Out.Write(json ? DevDocument.Json(directory, configs) : DevDocument.Text(directory, configs, temporary));
+            Console.Out.Flush();
             host.WaitForShutdown();
             if (failure.Cause is { } cause) return DaemonCommands.ExitCodeOf(cause);
-            Console.Out.WriteLine("stopping");
+            if (!json) Console.Out.WriteLine("stopping");
             return 0;
         }
         finally
@@ -95,33 +94,33 @@ internal static class DevCommand
     }
 
     /// <summary>
-    /// Checks that the nodes match an existing cluster in the directory. Extra nodes would belong to no cluster, and missing ones would lack data.
+    /// Returns the members of the cluster in the directory, or none. They must match the nodes: extra nodes would belong to no cluster, and missing ones would
+    /// lack data.
     /// </summary>
     /// <exception cref="UsageException">These are not its members.</exception>
-    internal static void RequireMembers(string directory, IReadOnlyList<KvdConfig> nodes)
+    internal static IReadOnlyList<ClusterMember> MembersIn(string directory, int nodes)
     {
-        var existing = nodes.Select(node => ClusterFile.Read(new OsFileSystem(), node.DataDirectory)).FirstOrDefault(file => file is not null);
-        if (existing is not { Topology.Members: var members }) return;
-        if (members.Select(member => member.Name).ToHashSet().SetEquals(nodes.Select(node => node.NodeName))) return;
+        var existing = NamesOf(nodes)
+            .Select(name => ClusterFile.Read(new OsFileSystem(), Path.Combine(directory, name))).FirstOrDefault(file => file is not null);
+        if (existing is not { Topology.Members: var members }) return [];
+        if (members.Select(member => member.Name).ToHashSet().SetEquals(NamesOf(nodes))) return members;
         throw new UsageException(
-            $"--nodes {nodes.Count}: the cluster in {directory} consists of {string.Join(", ", members.Select(member => member.Name))}. "
+            $"--nodes {nodes}: the cluster in {directory} consists of {string.Join(", ", members.Select(member => member.Name))}. "
             + "Start the same number of nodes, or use another --data-dir");
     }
 
-    internal static KvdConfig ConfigOf(string directory, int number, HostPort first) => KvdConfig.Load(new ConfigSources
+    private static IEnumerable<string> NamesOf(int nodes) => Enumerable.Range(1, nodes).Select(number => $"n{number}");
+
+    private static KvdConfig ConfigOf(string directory, string name, (HostPort Listen, HostPort Http, HostPort Api) ports) => KvdConfig.Load(new ConfigSources
     {
         File = "/dev/null",
         Environment = new Dictionary<string, string> { [Settings.MaxConnections.EnvironmentVariable] = DevConnections },
         Flags =
         [
-            new("--name", $"n{number + 1}"), new("--data-dir", Path.Combine(directory, $"n{number + 1}")),
-            new("--listen", AddressOf(first, number).ToString()), new("--http", HttpOf(first, number).ToString()),
+            new("--name", name), new("--data-dir", Path.Combine(directory, name)),
+            new("--listen", $"{ports.Listen}"), new("--http", $"{ports.Http}"), new("--api", $"{ports.Api}"),
         ],
     });
-
-    private static HostPort AddressOf(HostPort first, int number) => first with { Port = first.Port + (10 * number) };
-
-    private static HostPort HttpOf(HostPort first, int number) => first with { Port = AddressOf(first, number).Port + 1 };
 
     /// <summary>The nodes share this process and this disk: so they share the budgets.</summary>
     private static NodeOptions OptionsOf(KvdConfig config, int nodes)
@@ -172,23 +171,6 @@ internal static class DevCommand
             if (DateTime.UtcNow >= deadline) throw new TimeoutException($"some partitions still have no primary after {ReadyWithin.TotalSeconds} s");
         }
     }
-
-    private static void Announce(string directory, string[] endpoints, HostPort first, bool temporary)
-    {
-        var text = new StringBuilder();
-        text.AppendLine($"kvd {BuildInfo.Version}: {endpoints.Length} nodes, ready");
-        for (var i = 0; i < endpoints.Length; i++)
-            text.AppendLine($"  n{i + 1}  {endpoints[i]}  http://{HttpOf(first, i)}/");
-        var warning = IsMemory(directory) ? "; NOT DURABLE: this is an in-memory file system" : "";
-        text.AppendLine($"  data in {directory}{(temporary ? ", removed at exit" : "")}{warning}");
-        var option = endpoints[0] == OwnNode.Endpoint() ? "" : $" --endpoints {endpoints[0]}";
-        text.AppendLine($"try:  kvctl{option} put hello world && kvctl{option} get hello");
-        text.AppendLine("stop: Ctrl-C");
-        Console.Out.Write(text);
-        Console.Out.Flush();
-    }
-
-    private static bool IsMemory(string directory) => HostFacts.FileSystemOf(directory, InputFile.ReadLines("/proc/mounts")) is "tmpfs" or "ramfs";
 
     /// <summary>Directories of runs that were killed, whose process is gone.</summary>
     private static void SweepTemporaries()

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
+using System.Text.Json;
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Ring;
@@ -31,6 +32,39 @@ public sealed class DevCommandTests
         error.ShouldNotContain("--http");
     }
 
+    [TestCase("0.0.0.0:0", "local only")]
+    [TestCase("127.0.0.1:", "not HOST:PORT")]
+    [TestCase("127.0.0.1:65514", "ports up to 65536")]
+    public void A_wrong_address_is_refused(string listen, string reason) =>
+        Should.Throw<UsageException>(() => DevPorts.FirstOf(listen, 3)).Message.ShouldContain(reason);
+
+    [Test]
+    public void The_ports_follow_from_the_first()
+    {
+        using var ports = new DevPorts(DevPorts.FirstOf("[::1]:7400", 3));
+        ports.Of(2, known: "[::1]:1").ShouldBe((new HostPort("::1", 7420), new HostPort("::1", 7421), new HostPort("::1", 7422)));
+    }
+
+    [Test]
+    [Slow]
+    public async Task A_fixture_gets_free_ports_in_one_line_and_finds_its_data_again()
+    {
+        var directory = Directory.CreateTempSubdirectory("kvd-test-").FullName;
+        try
+        {
+            await RunFixtureAsync(directory, ready => Kvctl.Run(ready.GetProperty("endpoints")[0].GetString()!, "put", "k", "v").ExitCode.ShouldBe(0));
+            await RunFixtureAsync(directory, ready =>
+            {
+                Kvctl.Run(ready.GetProperty("sockets")[2].GetString()!, "get", "k", "--quorum").Out.ShouldStartWith("v");
+                ready.GetProperty("api").EnumerateArray().Select(url => new Uri(url.GetString()!).Port).Distinct().Count().ShouldBe(3);
+            });
+        }
+        finally
+        {
+            Directory.Delete(directory, recursive: true);
+        }
+    }
+
     /// <summary>The others would be in no cluster, or without a part of the data.</summary>
     [TestCase(3, true)]
     [TestCase(4, false)]
@@ -39,18 +73,36 @@ public sealed class DevCommandTests
         var directory = Directory.CreateTempSubdirectory("kvd-test-").FullName;
         try
         {
-            var configs = Enumerable.Range(0, nodes).Select(i => DevCommand.ConfigOf(directory, i, new HostPort("127.0.0.1", 7400))).ToList();
-            Should.NotThrow(() => DevCommand.RequireMembers(directory, configs));
+            DevCommand.MembersIn(directory, nodes).ShouldBeEmpty();
             var members = Enumerable.Range(1, 3).Select(i => SimCluster.Member(i) with { Name = $"n{i}" }).ToList();
-            Directory.CreateDirectory(configs[0].DataDirectory);
-            new ClusterFile(Topology.Form(1, 16, members), new byte[ClusterFile.SecretBytes]).Write(new OsFileSystem(), configs[0].DataDirectory);
-            if (isTheSame) Should.NotThrow(() => DevCommand.RequireMembers(directory, configs));
-            else Should.Throw<UsageException>(() => DevCommand.RequireMembers(directory, configs))
+            var first = Directory.CreateDirectory(Path.Combine(directory, "n1")).FullName;
+            new ClusterFile(Topology.Form(1, 16, members), new byte[ClusterFile.SecretBytes]).Write(new OsFileSystem(), first);
+            if (isTheSame) DevCommand.MembersIn(directory, nodes).Count.ShouldBe(nodes);
+            else Should.Throw<UsageException>(() => DevCommand.MembersIn(directory, nodes))
                 .Message.ShouldStartWith($"--nodes {nodes}: the cluster in {directory} consists of n1, n2, n3");
         }
         finally
         {
             Directory.Delete(directory, recursive: true);
+        }
+    }
+
+    private static async Task RunFixtureAsync(string directory, Action<JsonElement> use)
+    {
+        string[] arguments = ["dev", "--listen", "127.0.0.1:0", "--json", "--data-dir", directory];
+        using var dev = Process.Start(new ProcessStartInfo(KvdBinary.Path, arguments) { RedirectStandardOutput = true })!;
+        try
+        {
+            using var ready = JsonDocument.Parse((await dev.StandardOutput.ReadLineAsync())!);
+            use(ready.RootElement);
+            using var stop = Process.Start("sh", ["-c", $"kill {dev.Id}"]);
+            (await dev.StandardOutput.ReadToEndAsync()).ShouldBeEmpty();
+            await dev.WaitForExitAsync();
+            dev.ExitCode.ShouldBe(0);
+        }
+        finally
+        {
+            dev.Kill();
         }
     }
 }

@@ -1,7 +1,7 @@
 using KvStore.Core.Node.Requests;
 using KvStore.Daemon.Commands;
+using KvStore.Daemon.Config;
 using KvStore.Daemon.Hosting;
-using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Simulation;
@@ -20,7 +20,7 @@ internal sealed class NodeHostTests
         var directory = Directory.CreateTempSubdirectory("kvd-test-");
         try
         {
-            var config = DevCommand.ConfigOf(directory.FullName, 0, new HostPort("127.0.0.1", 20_000));
+            var config = KvdConfig.Load(new ConfigSources { File = "/dev/null", Flags = [new("--data-dir", directory.FullName)] });
             using var host = new NodeHost(config, RunCommand.OptionsOf(config), NullLogger.Instance, fatal => Assert.Fail($"{fatal}"));
             foreach (var type in Enumerable.Range(0, 256).Select(number => (FrameType)number))
             {

@@ -1,0 +1,43 @@
+using System.Text;
+using KvStore.Daemon.Config;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Doctor;
+using KvStore.Daemon.Reporting;
+
+namespace KvStore.Daemon.Commands;
+
+/// <summary>What `kvd dev` prints when its cluster is ready.</summary>
+internal static class DevDocument
+{
+    public const string Schema = "kvd.dev/1";
+
+    public static string Json(string directory, IReadOnlyList<KvdConfig> nodes)
+    {
+        using var document = new DocumentWriter(Schema, ok: true)
+            .Texts("endpoints", nodes.Select(node => $"{node.Listen}"))
+            .Texts("api", nodes.Select(ApiOf))
+            .Texts("http", nodes.Select(node => $"http://{node.Http}"))
+            .Texts("sockets", nodes.Select(node => node.LocalSocket))
+            .Text("directory", Path.GetFullPath(directory));
+        return Encoding.UTF8.GetString(document.Finish().Span);
+    }
+
+    public static string Text(string directory, IReadOnlyList<KvdConfig> nodes, bool isTemporary)
+    {
+        var text = new StringBuilder();
+        text.AppendLine($"kvd {BuildInfo.Version}: {nodes.Count} nodes, ready");
+        foreach (var node in nodes) text.AppendLine($"  {node.NodeName}  {node.Listen}  status http://{node.Http}/  API {ApiOf(node)}");
+        var warning = IsMemory(directory) ? "; NOT DURABLE: this is an in-memory file system" : "";
+        text.AppendLine($"  data in {directory}{(isTemporary ? ", removed at exit" : "")}{warning}");
+        var option = $"{nodes[0].Listen}" == OwnNode.Endpoint() ? "" : $" --endpoints {nodes[0].Listen}";
+        text.AppendLine($"try:    kvctl{option} put hello world && kvctl{option} get hello");
+        text.AppendLine($"        curl {ApiOf(nodes[0])}/v1/keys/hello");
+        text.AppendLine($"browse: {ApiOf(nodes[0])}/");
+        text.AppendLine("stop:   Ctrl-C");
+        return text.ToString();
+    }
+
+    private static string ApiOf(KvdConfig node) => $"http://{node.Api}";
+
+    private static bool IsMemory(string directory) => HostFacts.FileSystemOf(directory, InputFile.ReadLines("/proc/mounts")) is "tmpfs" or "ramfs";
+}
