@@ -112,8 +112,9 @@ internal static class DaemonCommands
             // Without --config, the command checks the service, to which systemd passes variables that this shell does not have.
             if (sources.File is null) sources = sources with { EnvironmentFile = Settings.EnvironmentFile };
             var config = KvdConfig.Load(sources);
+            string[] warnings = [.. config.Warnings, .. CertificateFiles.WarningsOf(config)];
             ConfigReport.Write(Console.Out, config);
-            foreach (var warning in config.Warnings) Console.Error.WriteLine($"kvd: warning: {warning}");
+            foreach (var warning in warnings) Console.Error.WriteLine($"kvd: warning: {warning}");
             return 0;
         });
 

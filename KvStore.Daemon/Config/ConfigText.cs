@@ -11,8 +11,8 @@ internal static class ConfigText
 
     /// <summary>Reads at most <see cref="MaxFileBytes"/>. Bytes that are not valid in the encoding become U+FFFD.</summary>
     /// <param name="followsByteOrderMark">Whether a byte order mark selects the encoding. If not, the text is UTF-8 and keeps its mark.</param>
-    /// <exception cref="IOException">The file is too large, is not text, or cannot be read. See also <see cref="InputFile.OpenRead"/>.</exception>
-    public static IReadOnlyList<string> ReadLines(string path, bool followsByteOrderMark)
+    /// <exception cref="IOException">The file is too large, or cannot be read. See also <see cref="InputFile.OpenRead"/>.</exception>
+    public static string Read(string path, bool followsByteOrderMark)
     {
         using var file = InputFile.OpenRead(path);
         using var bytes = new MemoryStream();
@@ -25,6 +25,13 @@ internal static class ConfigText
 
         bytes.Position = 0;
         using var reader = new StreamReader(bytes, new UTF8Encoding(encoderShouldEmitUTF8Identifier: false), followsByteOrderMark);
+        return reader.ReadToEnd();
+    }
+
+    /// <summary>Reads as <see cref="Read"/> does, and refuses a file that is not text.</summary>
+    public static IReadOnlyList<string> ReadLines(string path, bool followsByteOrderMark)
+    {
+        using var reader = new StringReader(Read(path, followsByteOrderMark));
         var lines = new List<string>();
         while (reader.ReadLine() is { } line)
         {

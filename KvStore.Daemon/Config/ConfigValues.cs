@@ -64,11 +64,11 @@ internal static class ConfigValues
         return Array.TrueForAll(names, name => IsAddress(name) || IsDnsName(name.StartsWith("*.", StringComparison.Ordinal) ? name[2..] : name))
             ? names
             : throw Refuse(value, "ASCII host names or IP addresses without ports, separated by commas, such as kv.example.com, *.kv.example.com, 10.0.0.9");
-
-        // The parser also takes "7402" and "10.1" as IPv4 addresses, and drops the port of "[::1]:7402".
-        static bool IsAddress(string text) =>
-            IPAddress.TryParse(text, out var address) && (text.Contains(':') ? !text.Contains('[') : address.ToString() == text);
     }
+
+    /// <summary>Stricter than the parser, which takes "7402" and "10.1" as IPv4 addresses, and drops the port of "[::1]:7402".</summary>
+    public static bool IsAddress(string text) =>
+        IPAddress.TryParse(text, out var address) && (text.Contains(':') ? !text.Contains('[') : address.ToString() == text);
 
     /// <summary>Whether a certificate can hold the name. A last label of digits alone is a mistyped IP address.</summary>
     public static bool IsDnsName(string name)

@@ -70,7 +70,7 @@ internal sealed class CommandTree
     {
         new ClusterInitCommand(), new ClusterJoinCommand(), new ClusterInviteCommand(), new ClusterReplaceCommand(), new ClusterLeaveCommand(),
         new ClusterRebalanceCommand(), new ClusterRecoverCommand(), AcceptCommand.Acknowledge(), new ClusterRotateKeyCommand(), new ClusterFinalizeCommand(),
-        new ClusterStatusCommand(), new ClusterRingCommand(), new ClusterMembersCommand(),
+        new ClusterStatusCommand(), new ClusterRingCommand(), new ClusterMembersCommand(), new ClusterCaCommand(),
     };
 
     private static ToolCommand Node() => new("node", "prepare a node for maintenance", "kvctl node safe-to-stop n3")

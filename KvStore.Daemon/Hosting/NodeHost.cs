@@ -8,6 +8,7 @@ using KvStore.Daemon.Backup;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Daemon.Listeners;
+using KvStore.Daemon.Listeners.Certificates;
 using KvStore.Daemon.Listeners.Http;
 using KvStore.Daemon.Membership;
 using KvStore.Daemon.Membership.Lifecycle;
@@ -215,6 +216,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         if (request.Type == FrameType.ChangeTopology) LogTokenChange(principal!.Origin, request.Body);
         if (request.Type == FrameType.Status) ReplyStatus(request);
         else if (request.Type == FrameType.Tokens && Lifecycle.Cluster is { } cluster) ReplyTokens(request, cluster);
+        else if (request.Type == FrameType.CaCertificates && Lifecycle.Cluster is { } own) CertificateAuthority.Reply(request, own);
         else if (request.Type == FrameType.Topology && request.Body.IsEmpty && Lifecycle.QuarantineReason.Length > 0) ReplyTopology(request);
         else if (MembershipHandler.Takes(request.Type)) _membershipHandler.Handle(request);
         else if (Node is { } node) request.SubmitTo(node.Coordinator);

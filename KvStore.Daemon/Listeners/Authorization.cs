@@ -40,7 +40,7 @@ internal static class Authorization
         var reads = token.Role >= AccessRole.Read;
         bool? isAllowed = type switch
         {
-            FrameType.Topology or FrameType.Status => true,
+            FrameType.Topology or FrameType.Status or FrameType.CaCertificates => true,
 
             // It names a get by the hash of its key, which may lie outside the token's prefixes.
             FrameType.Times => reads && (token.Prefixes.Count == 0 || TimesRequest.Decode(body).IsWrite),

@@ -1,3 +1,4 @@
+using System.Text;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -49,6 +50,10 @@ public sealed class KvAdmin
             ? _client.AskAsync(endpoint, request, TokensReply.Decode, timeout, cancellation)
             : _client.AskAsync(Target.AnyNode, request, TokensReply.Decode, timeout, cancellation);
     }
+
+    /// <summary>Returns the CA certificates that verify the HTTP API, as PEM. During a key rotation there are two. Any token may ask.</summary>
+    public ValueTask<string> CaCertificatesAsync(TimeSpan timeout = default, CancellationToken cancellation = default) =>
+        _client.AskAsync(Target.AnyNode, new OtherRequest(FrameType.CaCertificates), static body => Encoding.ASCII.GetString(body), timeout, cancellation);
 
     /// <summary>Begins the export of a partition, or reads its next records. A failed request ends the export: begin another one.</summary>
     public ValueTask<ExportReply> ExportAsync(ExportRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>

@@ -27,6 +27,10 @@ public enum FrameType : byte
     Leases = 0x08,
     LeasesReply = 0x09,
 
+    /// <summary>Asks for the CA certificates that verify the HTTP API.</summary>
+    CaCertificates = 0x0a,
+    CaCertificatesReply = 0x0b,
+
     Write = 0x10,
     WriteReply = 0x11,
     Get = 0x12,

@@ -11,6 +11,7 @@ internal static class Schemas
     [
         (AcceptDocument.Schema, AcceptDocument.JsonSchema),
         (BenchDocument.Schema, BenchDocument.JsonSchema),
+        (AuthorityDocument.Schema, AuthorityDocument.JsonSchema),
         (ChangeDocument.Schema, ChangeDocument.JsonSchema),
         (ConflictDocument.Schema, ConflictDocument.JsonSchema),
         (CountDocument.Schema, CountDocument.JsonSchema),

@@ -49,7 +49,7 @@ internal sealed partial class AuthorizationTests
         RefusalOf((type, []), AccessRole.Write).ShouldEndWith("use 'sudo kvctl' on the host of a node");
 
     [Test]
-    public void Every_token_may_find_the_nodes([Values(FrameType.Topology, FrameType.Status)] FrameType type) =>
+    public void Every_token_may_find_and_verify_the_nodes([Values(FrameType.Topology, FrameType.Status, FrameType.CaCertificates)] FrameType type) =>
         RefusalOf((type, []), AccessRole.Monitor, "shop/").ShouldBe("");
 
     [Test]

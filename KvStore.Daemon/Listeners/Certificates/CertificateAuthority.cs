@@ -1,0 +1,88 @@
+using System.Net;
+using System.Runtime.CompilerServices;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+using KvStore.Core.Node.DataDirectory;
+using KvStore.Core.Node.Requests;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Listeners.Certificates;
+
+/// <summary>
+/// The CA of a cluster. It is a function of one of the cluster's secrets, so every member makes the same certificate, byte for byte, and stores nothing.
+/// Operators keep that certificate in files: a release that changes the key or the subject locks their clients out.
+/// </summary>
+internal sealed class CertificateAuthority : IDisposable
+{
+    private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
+    private const int SerialBytes = 16;
+
+    private static readonly DateTimeOffset s_begin = new(2000, 1, 1, 0, 0, 0, TimeSpan.Zero);
+
+    /// <summary>This date means that a certificate does not expire (RFC 5280, section 4.1.2.5).</summary>
+    private static readonly DateTimeOffset s_end = new(9999, 12, 31, 23, 59, 59, TimeSpan.Zero);
+
+    /// <summary>Any token may ask for the certificates, and making them takes milliseconds.</summary>
+    private static readonly ConditionalWeakTable<ClusterFile, string> s_pem = [];
+
+    private readonly DerivedSigner _signer;
+    private readonly X509Certificate2 _certificate;
+
+    public CertificateAuthority(ReadOnlySpan<byte> secret)
+    {
+        _signer = new DerivedSigner(secret);
+        var keyId = new X509SubjectKeyIdentifierExtension(_signer.PublicKey, critical: false);
+
+        // Some clients find an issuer by its name alone, and they trust two CAs during a key rotation.
+        var name = new X500DistinguishedName($"CN=kvd CA {keyId.SubjectKeyIdentifier![..16]}");
+        var request = new CertificateRequest(name, _signer.PublicKey, HashAlgorithmName.SHA256);
+        request.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForCertificateAuthority(pathLengthConstraint: 0));
+        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign, critical: true));
+        request.CertificateExtensions.Add(keyId);
+        _certificate = request.Create(name, _signer, s_begin, s_end, keyId.SubjectKeyIdentifierBytes.Span[..SerialBytes]);
+    }
+
+    /// <summary>The certificates of the cluster's CAs. During a key rotation there are two, and the old one comes first.</summary>
+    public static string PemOf(ClusterFile cluster) => s_pem.GetValue(cluster, static file => string.Concat(file.Secrets.Select(secret =>
+    {
+        using var authority = new CertificateAuthority(secret.Span);
+        return authority._certificate.ExportCertificatePem() + "\n";
+    })));
+
+    /// <summary>Answers a <see cref="FrameType.CaCertificates"/> request.</summary>
+    public static void Reply(in RequestFrame request, ClusterFile cluster)
+    {
+        if (request.Body.IsEmpty) request.Context.Reply(FrameType.CaCertificatesReply, output => Encoding.ASCII.GetBytes(PemOf(cluster), output));
+        else request.Context.Reply(ErrorReply.Refusal(KvError.InvalidRequest, "a CaCertificates request must have an empty body", isWrite: false));
+    }
+
+    /// <summary>Returns a server certificate with a new private key.</summary>
+    /// <param name="names">Host names and IP addresses.</param>
+    public X509Certificate2 Issue(string nodeName, IEnumerable<string> names)
+    {
+        var alternatives = new SubjectAlternativeNameBuilder();
+        foreach (var name in names)
+        {
+            if (IPAddress.TryParse(name, out var address)) alternatives.AddIpAddress(address);
+            else alternatives.AddDnsName(name);
+        }
+
+        var subject = new X500DistinguishedNameBuilder();
+        subject.AddCommonName(nodeName);
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var request = new CertificateRequest(subject.Build(), key, HashAlgorithmName.SHA256);
+        request.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForEndEntity(critical: true));
+        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true));
+        request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid(ServerAuthentication)], critical: false));
+        request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, critical: false));
+        request.CertificateExtensions.Add(
+            X509AuthorityKeyIdentifierExtension.CreateFromCertificate(_certificate, includeKeyIdentifier: true, includeIssuerAndSerial: false));
+        request.CertificateExtensions.Add(alternatives.Build());
+        using var issued = request.Create(_certificate.SubjectName, _signer, s_begin, s_end, RandomNumberGenerator.GetBytes(SerialBytes));
+        return issued.CopyWithPrivateKey(key);
+    }
+
+    public void Dispose() => _certificate.Dispose();
+}

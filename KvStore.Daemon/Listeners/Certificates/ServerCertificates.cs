@@ -1,0 +1,53 @@
+using System.Net.Security;
+using System.Runtime.CompilerServices;
+using KvStore.Core.Node.DataDirectory;
+using KvStore.Daemon.Config;
+using KvStore.Daemon.Listeners.Http;
+using KvStore.Protocol.Links;
+using Microsoft.Extensions.Logging;
+
+namespace KvStore.Daemon.Listeners.Certificates;
+
+/// <summary>
+/// The certificate that the API listener shows: the operator's own, or one from the cluster's CA. A timer does all that may block, so that a handshake
+/// waits neither for a file nor for a name server. Replaced certificates are left to the garbage collector, because handshakes may still use them.
+/// </summary>
+internal sealed class ServerCertificates : IDisposable
+{
+    private readonly ICertificateSource _source;
+    private readonly PeriodicTimer _timer;
+
+    /// <exception cref="ConfigException">The operator's files cannot be used.</exception>
+    public ServerCertificates(KvdConfig config, Func<ClusterFile?> cluster, ILogger log)
+    {
+        // Its static constructor lets a user without a home directory build certificate chains.
+        RuntimeHelpers.RunClassConstructor(typeof(TlsKey).TypeHandle);
+        _source = config is { TlsCertFile: { } certificate, TlsKeyFile: { } key }
+            ? new OperatorCertificate(certificate, key, log)
+            : new IssuedCertificate(config, cluster, HostAddresses.WithName, HostCheck.SystemNamesAsync);
+        _timer = new PeriodicTimer(_source.RefreshInterval);
+        _ = Task.Run(() => RefreshAsync(log));
+    }
+
+    /// <summary>Returns the certificate for one handshake. Any thread.</summary>
+    public SslStreamCertificateContext Current() => _source.Current();
+
+    public void Dispose() => _timer.Dispose();
+
+    private async Task RefreshAsync(ILogger log)
+    {
+        do
+        {
+            try
+            {
+                await _source.RefreshAsync();
+            }
+            catch (Exception failure)
+            {
+                // The process may lack descriptors for a moment.
+                log.LogWarning("the TLS certificate could not be refreshed: {Reason}", failure.Message);
+            }
+        }
+        while (await _timer.WaitForNextTickAsync());
+    }
+}
