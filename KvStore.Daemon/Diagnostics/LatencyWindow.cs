@@ -47,6 +47,13 @@ public sealed class LatencyWindow
     /// <summary>The same since the last <see cref="Advance"/>.</summary>
     public double[] NewestQuantiles(params ReadOnlySpan<double> quantiles) => Quantiles([Volatile.Read(ref _current)], quantiles);
 
+    /// <summary>The quantiles of the observations of this window and another.</summary>
+    public double[] QuantilesWith(LatencyWindow other, params ReadOnlySpan<double> quantiles) => Quantiles([.. _slices, .. other._slices], quantiles);
+
+    /// <summary>The same since the last <see cref="Advance"/> of each.</summary>
+    public double[] NewestQuantilesWith(LatencyWindow other, params ReadOnlySpan<double> quantiles) =>
+        Quantiles([Volatile.Read(ref _current), Volatile.Read(ref other._current)], quantiles);
+
     private static double[] Quantiles(ReadOnlySpan<long[]> slices, ReadOnlySpan<double> quantiles)
     {
         var counts = new long[s_buckets];

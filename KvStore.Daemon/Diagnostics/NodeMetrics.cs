@@ -1,6 +1,8 @@
 using System.Globalization;
+using System.Runtime.CompilerServices;
 using System.Text;
 using KvStore.Core.Node.Runtime;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 using Prometheus;
 
@@ -18,7 +20,8 @@ public sealed class NodeMetrics : IDisposable
 
     private readonly CollectorRegistry _registry = Metrics.NewCustomRegistry();
     private readonly RequestDurations _requestDurations;
-    private readonly LatencyWindow _requestWindow = new();
+    private readonly LatencyWindow _readWindow = new();
+    private readonly LatencyWindow _writeWindow = new();
     private readonly LatencyWindow _syncWindow = new();
     private readonly Histogram _syncDurations;
     private readonly Histogram _batchRecords;
@@ -29,6 +32,7 @@ public sealed class NodeMetrics : IDisposable
     private Func<NodeSample> _readSample = () => NodeSample.None;
     private RequestCounts _counted;
     private Traffic _traffic = Traffic.None;
+    private StrongBox<OwnLatency> _latency = new();
 
     /// <summary>Starts a timer that calls <see cref="Advance"/>; <see cref="Dispose"/> ends it.</summary>
     /// <param name="version">The version label of kvd_build_info.</param>
@@ -56,6 +60,9 @@ public sealed class NodeMetrics : IDisposable
     /// <summary>The client requests since the start.</summary>
     public RequestCounts Counts => _requestDurations.Outcomes();
 
+    /// <summary>The latency of reads and of writes in the same ten seconds as <see cref="Traffic"/>.</summary>
+    internal OwnLatency Latency => Volatile.Read(ref _latency).Value;
+
     /// <summary>Sets the source of samples, which a scrape calls on its own thread.</summary>
     public void ReadSamplesFrom(Func<NodeSample> read) => Volatile.Write(ref _readSample, read);
 
@@ -63,7 +70,7 @@ public sealed class NodeMetrics : IDisposable
     public void ObserveRequest(RequestKind op, RequestMode mode, RequestResult result, long durationNs)
     {
         _requestDurations.Observe(op, mode, result, durationNs * SecondsPerNanosecond);
-        _requestWindow.Observe(durationNs);
+        (mode is RequestMode.Fast or RequestMode.Strong ? _writeWindow : _readWindow).Observe(durationNs);
     }
 
     /// <summary>One fdatasync of the log took <paramref name="durationNs"/> nanoseconds and made so many records durable.</summary>
@@ -103,7 +110,9 @@ public sealed class NodeMetrics : IDisposable
     internal void Advance()
     {
         var counted = _requestDurations.Outcomes();
-        var latencies = _requestWindow.NewestQuantiles(0.5, 0.99);
+        var latencies = _readWindow.NewestQuantilesWith(_writeWindow, 0.5, 0.99);
+        var (reads, writes) = (_readWindow.NewestQuantiles(0.5, 0.99), _writeWindow.NewestQuantiles(0.5, 0.99));
+        Volatile.Write(ref _latency, new(new OwnLatency(Microseconds(reads[0]), Microseconds(reads[1]), Microseconds(writes[0]), Microseconds(writes[1]))));
         Volatile.Write(ref _traffic, new Traffic
         {
             Reads = (uint)(counted.Reads - _counted.Reads),
@@ -113,7 +122,8 @@ public sealed class NodeMetrics : IDisposable
             P99Us = Microseconds(latencies[1]),
         });
         _counted = counted;
-        _requestWindow.Advance();
+        _readWindow.Advance();
+        _writeWindow.Advance();
         _syncWindow.Advance();
     }
 
@@ -125,7 +135,7 @@ public sealed class NodeMetrics : IDisposable
         const string name = "kvd_request_latency_seconds";
         var text = new StringBuilder(
             $"# HELP {name} Time from a request to its answer; quantiles over the last minute, NaN without requests.\n# TYPE {name} summary\n");
-        var latencies = _requestWindow.Quantiles(Quantiles);
+        var latencies = _readWindow.QuantilesWith(_writeWindow, Quantiles);
         for (var i = 0; i < Quantiles.Length; i++)
             text.Append(CultureInfo.InvariantCulture, $"{name}{{quantile=\"{Quantiles[i]}\"}} {latencies[i] * SecondsPerNanosecond}\n");
         var (count, seconds) = _requestDurations.Total();

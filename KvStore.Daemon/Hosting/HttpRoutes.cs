@@ -64,7 +64,7 @@ internal static class HttpRoutes
     private static HttpResponse Overview(NodeHost host)
     {
         var (health, blockedReason) = View(host);
-        var (samples, untilMs) = host.LastHour.Read();
+        var (samples, _, untilMs) = host.LastHour.Read();
         using var document = new OverviewDocument(host.Name, blockedReason, health, samples, untilMs).Json();
         return HttpResponse.Json(document.Finish());
     }

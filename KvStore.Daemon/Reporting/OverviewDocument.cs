@@ -13,16 +13,29 @@ internal sealed record OverviewDocument(string Node, string BlockedReason, Clust
 {
     public const string Schema = "kvd.overview/1";
 
-    private static readonly (string Name, string Meaning, Func<Glance, long> Read)[] s_lines =
+    private static readonly (string Name, string Meaning, Func<Glance, OwnLatency, long> Read)[] s_lines =
     [
-        ("levels", "0 healthy, 1 degraded, 2 critical", sample => (long)sample.Level),
-        ("reads", "reads served by all nodes", sample => sample.Traffic.Reads),
-        ("writes", "writes served by all nodes", sample => sample.Traffic.Writes),
-        ("failures", "requests that were refused, or whose outcome is unknown", sample => sample.Traffic.Failures),
-        ("median_us", "median latency of the slowest node", sample => sample.Traffic.MedianUs),
-        ("p99_us", "99th percentile latency of the slowest node", sample => sample.Traffic.P99Us),
-        ("lag_ms", "replication lag of the replica that is furthest behind", sample => sample.LagMs),
+        ("levels", "0 healthy, 1 degraded, 2 critical", (sample, _) => (long)sample.Level),
+        ("reads", "reads served by all nodes", (sample, _) => sample.Traffic.Reads),
+        ("writes", "writes served by all nodes", (sample, _) => sample.Traffic.Writes),
+        ("failures", "requests that were refused, or whose outcome is unknown", (sample, _) => sample.Traffic.Failures),
+        ("median_us", "median latency of the slowest node", (sample, _) => sample.Traffic.MedianUs),
+        ("p99_us", "99th percentile latency of the slowest node", (sample, _) => sample.Traffic.P99Us),
+        ("lag_ms", "replication lag of the replica that is furthest behind", (sample, _) => sample.LagMs),
+        ("own_read_median_us", "median latency of this node's reads; 0 if there were none", (_, own) => own.ReadMedianUs),
+        ("own_read_p99_us", "99th percentile latency of this node's reads", (_, own) => own.ReadP99Us),
+        ("own_write_median_us", "median latency of this node's writes; 0 if there were none", (_, own) => own.WriteMedianUs),
+        ("own_write_p99_us", "99th percentile latency of this node's writes", (_, own) => own.WriteP99Us),
     ];
+
+    /// <summary>One for each sample of <see cref="History"/>.</summary>
+    public IReadOnlyList<OwnLatency> Latencies { get; init; } = [];
+
+    /// <summary>The newest comes first.</summary>
+    public IReadOnlyList<ClusterEvent> Events { get; init; } = [];
+
+    /// <summary>When the newest nightly snapshot on this host was begun, since the Unix epoch. Null if there is none.</summary>
+    public long? SnapshotMs { get; init; }
 
     public DocumentWriter Json()
     {
@@ -34,7 +47,7 @@ internal sealed record OverviewDocument(string Node, string BlockedReason, Clust
         document.Json.WritePropertyName("status");
         if (Cluster is null) document.Json.WriteNullValue();
         else Append(document, StatusDocument.Json(Cluster));
-        document.Texts("remarks", Cluster is null ? [] : StatusDocument.Remarks(Cluster));
+        document.Texts("remarks", Cluster is null ? [] : StatusDocument.RemarksWorstFirst(Cluster));
         document.Json.WriteStartArray("changes");
         if (Cluster is not null)
             foreach (var operation in StatusDocument.OpenOperations(Cluster))
@@ -44,17 +57,19 @@ internal sealed record OverviewDocument(string Node, string BlockedReason, Clust
         foreach (var (name, _, read) in s_lines)
         {
             document.Json.WriteStartArray(name);
-            foreach (var sample in History)
+            foreach (var (index, sample) in History.Index())
             {
                 if (sample is null) document.Json.WriteNullValue();
-                else document.Json.WriteNumberValue(read(sample));
+                else document.Json.WriteNumberValue(read(sample, Latencies.ElementAtOrDefault(index)));
             }
 
             document.Json.WriteEndArray();
         }
 
         document.Json.WriteEndObject();
-        return document;
+        return document
+            .Moment("newest_snapshot", SnapshotMs)
+            .List("events", Events, (item, entry) => item.Moment("at", entry.AtMs).Text("kind", WordOf(entry.Kind)).Text("text", entry.Text));
     }
 
     public static string JsonSchema() => Shape.Document(
@@ -65,12 +80,22 @@ internal sealed record OverviewDocument(string Node, string BlockedReason, Clust
             new("step_seconds", Shape.Integer, "interval between two samples of the history"),
             new("obstacle", Shape.Text.OrNull(), "why the node cannot report the cluster's status; null if it can"),
             new("status", Shape.Part(StatusDocument.Schema, StatusDocument.Fields()).OrNull(), "the cluster's status"),
-            new("remarks", Shape.List(Shape.Text), "notes and advice for the operator, as in 'kvctl cluster status'"),
+            new("remarks", Shape.List(Shape.Text), "notes and advice for the operator, as in 'kvctl cluster status', most severe first"),
             new("changes", Shape.List(Shape.Part(OperationDocument.Schema, OperationDocument.Fields())), "operations in progress"),
             new(
                 "history", Shape.Object([.. s_lines.Select(line => new Field(line.Name, Shape.List(Shape.Integer.OrNull()), line.Meaning))]),
                 "samples of the last hour, newest last; null where this node has no data"),
+            new("newest_snapshot", Shape.Moment.OrNull(), "when the newest nightly snapshot on this node's host was begun; null if there is none"),
+            new(
+                "events",
+                Shape.List(Shape.Object(
+                    new Field("at", Shape.Moment, "when it happened, or when this node noticed it"),
+                    new Field("kind", Shape.OneOf([.. Enum.GetValues<ClusterEventKind>().Select(WordOf)]), "what it is about"),
+                    new Field("text", Shape.Text, "human-readable description"))),
+                "recent events, newest first; a restart of this node forgets all but operations"),
         ]);
+
+    private static string WordOf(ClusterEventKind kind) => kind.ToString().ToLowerInvariant();
 
     /// <summary>Embeds a document without its line feed, because a document is one line.</summary>
     private static void Append(DocumentWriter document, DocumentWriter part)

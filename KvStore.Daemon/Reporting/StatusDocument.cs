@@ -45,26 +45,11 @@ internal static class StatusDocument
     }
 
     /// <summary>Returns notes and advice for the operator, one paragraph each.</summary>
-    public static IEnumerable<string> Remarks(ClusterHealth cluster)
-    {
-        if (cluster.Topology.IsPaused)
-            yield return "Replica moves are paused, so the data of a dead node is not re-replicated. To resume, run 'sudo kvctl op resume'.";
-        if (cluster.Topology.Former.Count > 0)
-            yield return $"Tombstones are kept for removed nodes ({string.Join(", ", cluster.Topology.Former.Select(former => former.Name).Distinct())}), "
-                + "which may have fast writes that no other node has: see 'sudo kvctl gc why'.";
-        if (UpgradeNews.Of(cluster) is { Length: > 0 } upgrade) yield return upgrade;
-        if (cluster.Advice.Length > 0) yield return cluster.Advice;
-        foreach (var member in cluster.Members)
-        {
-            foreach (var finding in member.Findings)
-            {
-                var failure = finding.State is HealthState.Down or HealthState.Silent && !member.IsVacant && member.Failure.Length > 0
-                    ? $" ({member.Failure})"
-                    : "";
-                if (finding.Advice.Length + failure.Length > 0) yield return $"{member.Member.Name} {finding.What}{failure}. {finding.Advice}".TrimEnd();
-            }
-        }
-    }
+    public static IEnumerable<string> Remarks(ClusterHealth cluster) => RankedRemarks(cluster).Select(remark => remark.Text);
+
+    /// <summary>The same in another order: the advice for the whole cluster, the findings by severity, and then the notes.</summary>
+    public static IEnumerable<string> RemarksWorstFirst(ClusterHealth cluster) =>
+        RankedRemarks(cluster).OrderByDescending(remark => remark.Severity).Select(remark => remark.Text);
 
     public static string JsonSchema() => Shape.Document(
         Schema, ok: true, "The health of the cluster; unreachable nodes are listed too, with null for the fields that they report.",
@@ -108,6 +93,28 @@ internal static class StatusDocument
     }
 
     public static IEnumerable<ClusterOperation> OpenOperations(ClusterHealth cluster) => cluster.Topology.Operations.Where(operation => operation.IsOpen);
+
+    private static IEnumerable<(int Severity, string Text)> RankedRemarks(ClusterHealth cluster)
+    {
+        if (cluster.Topology.IsPaused)
+            yield return (0, "Replica moves are paused, so the data of a dead node is not re-replicated. To resume, run 'sudo kvctl op resume'.");
+        if (cluster.Topology.Former.Count > 0)
+            yield return (0, $"Tombstones are kept for removed nodes ({string.Join(", ", cluster.Topology.Former.Select(former => former.Name).Distinct())}), "
+                + "which may have fast writes that no other node has: see 'sudo kvctl gc why'.");
+        if (UpgradeNews.Of(cluster) is { Length: > 0 } upgrade) yield return (0, upgrade);
+        if (cluster.Advice.Length > 0) yield return (int.MaxValue, cluster.Advice);
+        foreach (var member in cluster.Members)
+        {
+            foreach (var finding in member.Findings)
+            {
+                var failure = finding.State is HealthState.Down or HealthState.Silent && !member.IsVacant && member.Failure.Length > 0
+                    ? $" ({member.Failure})"
+                    : "";
+                if (finding.Advice.Length + failure.Length > 0)
+                    yield return ((int)finding.State, $"{member.Member.Name} {finding.What}{failure}. {finding.Advice}".TrimEnd());
+            }
+        }
+    }
 
     private static Field[] MemberFields() =>
     [

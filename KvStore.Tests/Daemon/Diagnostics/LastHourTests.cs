@@ -22,7 +22,8 @@ public sealed class LastHourTests
         glances[0]!.Level.ShouldBe(HealthLevel.Critical);
         glances[1].ShouldBeNull();
         glances[^1]!.Level.ShouldBe(HealthLevel.Healthy);
-        hour.Note(HealthSamples.Degraded);
+        hour.Note(HealthSamples.Degraded, new(1, 2, 3, 4));
+        hour.Read().Latencies[^1].WriteP99Us.ShouldBe(4u);
         glances = hour.Read().Glances;
         glances[0].ShouldBeNull();
         glances[^1]!.Level.ShouldBe(HealthLevel.Degraded);

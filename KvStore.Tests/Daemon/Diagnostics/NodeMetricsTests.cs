@@ -135,6 +135,18 @@ public sealed class NodeMetricsTests
     }
 
     [Test]
+    public void Reads_and_writes_have_their_own_latency()
+    {
+        _metrics.ObserveRequest(RequestKind.Get, RequestMode.Quorum, RequestResult.Ok, 1_000_000);
+        _metrics.ObserveRequest(RequestKind.Put, RequestMode.Fast, RequestResult.Ok, 9_000_000);
+        _metrics.Advance();
+        _metrics.Latency.ReadP99Us.ShouldBeInRange(1_000u, 1_032u);
+        _metrics.Latency.WriteMedianUs.ShouldBeInRange(9_000u, 9_290u);
+        _metrics.Advance();
+        _metrics.Latency.ShouldBe(default);
+    }
+
+    [Test]
     public void Traffic_is_what_came_in_the_last_ten_seconds()
     {
         _metrics.ObserveRequest(RequestKind.Get, RequestMode.Local, RequestResult.NotFound, 1_000_000);
