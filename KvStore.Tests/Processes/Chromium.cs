@@ -1,52 +1,66 @@
 using System.Diagnostics;
-using System.Net;
-using System.Text.RegularExpressions;
 using NUnit.Framework;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>A headless browser.</summary>
-internal static partial class Chromium
+/// <summary>A headless browser, which the tests of a fixture share, because it takes seconds to start.</summary>
+internal sealed class Chromium : IDisposable
 {
-    // Scripts see this much virtual time pass. The browser does not really wait.
-    private const int BelievedMs = 9_000;
+    private const string Program = "/usr/bin/chromium";
 
-    private static readonly TimeSpan s_timeout = TimeSpan.FromMinutes(2);
+    private readonly string _profile;
+    private readonly Process _process;
+    private readonly HttpClient _devTools;
 
-    /// <summary>Returns the page as HTML, after its scripts have run for a few seconds. Skips the test if no browser is installed.</summary>
-    public static string Read(string address)
+    /// <summary>Skips the test if no browser is installed.</summary>
+    public Chromium(params string[] options)
     {
-        if (!File.Exists("/usr/bin/chromium")) Assert.Ignore("chromium is not installed");
-        var profile = Directory.CreateTempSubdirectory("kvd-browser-").FullName;
+        if (!File.Exists(Program)) Assert.Ignore("chromium is not installed");
+        _profile = Directory.CreateTempSubdirectory("kvd-browser-").FullName;
+
+        // Chromium's sandbox refuses to run as root. The browser reads only our own pages here.
+        _process = Process.Start(new ProcessStartInfo(
+            Program,
+            [
+                "--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--disable-background-networking", "--no-proxy-server",
+                "--remote-debugging-port=0", $"--user-data-dir={_profile}", .. options, "about:blank",
+            ])
+        { RedirectStandardOutput = true, RedirectStandardError = true })!;
+        AppDomain.CurrentDomain.ProcessExit += OnExit;
+        _process.BeginOutputReadLine();
+        _process.BeginErrorReadLine();
+        var portFile = Path.Combine(_profile, "DevToolsActivePort");
+        Eventually.Holds(() => File.Exists(portFile) && File.ReadAllLines(portFile).Length > 1, TimeSpan.FromMinutes(2));
+        _devTools = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { BaseAddress = new Uri($"http://127.0.0.1:{File.ReadAllLines(portFile)[0]}") };
+    }
+
+    /// <summary>Opens a page in a new tab of 1,280 pixels.</summary>
+    public Task<BrowserTab> OpenAsync(string address) => BrowserTab.OpenAsync(_devTools, address);
+
+    public void Dispose()
+    {
+        AppDomain.CurrentDomain.ProcessExit -= OnExit;
+        _devTools.Dispose();
+        _process.Kill(entireProcessTree: true);
+        _process.WaitForExit(TimeSpan.FromSeconds(30));
+        _process.Dispose();
+        Eventually.Holds(TryDeleteProfile);
+    }
+
+    /// <summary>A child of the browser may still write a file while it ends.</summary>
+    private bool TryDeleteProfile()
+    {
         try
         {
-            // Chromium's sandbox refuses to run as root. The browser reads only our own pages here.
-            using var browser = Process.Start(new ProcessStartInfo(
-                "/usr/bin/chromium",
-                ["--headless=new", "--no-sandbox", "--disable-gpu", $"--user-data-dir={profile}", $"--virtual-time-budget={BelievedMs}", "--dump-dom", address])
-            { RedirectStandardOutput = true, RedirectStandardError = true })!;
-            var errors = browser.StandardError.ReadToEndAsync();
-            var page = browser.StandardOutput.ReadToEndAsync();
-            if (page.Wait(s_timeout)) return page.Result;
-            browser.Kill(entireProcessTree: true);
-            throw new TimeoutException($"the browser has not read {address} within {s_timeout.TotalMinutes} min: {errors.Result}");
+            Directory.Delete(_profile, recursive: true);
+            return true;
         }
-        finally
+        catch (IOException)
         {
-            Directory.Delete(profile, recursive: true);
+            return false;
         }
     }
 
-    /// <summary>Returns the visible text of the first element with this name.</summary>
-    public static string TextOf(string page, string element) =>
-        Plain(Regex.Match(page, $"<{element}[^>]*>(.*?)</{element}>", RegexOptions.Singleline).Groups[1].Value);
-
-    /// <summary>Removes the markup. A command, which has its own element on a page, gets the quotation marks that it has in a terminal.</summary>
-    public static string Plain(string html) => WebUtility.HtmlDecode(Tag().Replace(Code().Replace(html, "'$1'"), ""));
-
-    [GeneratedRegex("<code>([^<]*)</code>")]
-    private static partial Regex Code();
-
-    [GeneratedRegex("<[^>]+>")]
-    private static partial Regex Tag();
+    /// <summary>An interrupted test run disposes of nothing.</summary>
+    private void OnExit(object? sender, EventArgs arguments) => _process.Kill(entireProcessTree: true);
 }

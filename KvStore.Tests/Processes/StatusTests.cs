@@ -77,9 +77,11 @@ internal sealed class StatusTests
     [Test]
     [Slow]
     [NonParallelizable]
-    public void The_status_page_agrees_with_the_status()
+    public async Task The_status_page_agrees_with_the_status()
     {
+        using var browser = new Chromium();
         using var cluster = new KvdCluster();
+        await using var tab = await browser.OpenAsync($"http://127.0.0.1:{cluster["n1"].HttpPort}/");
         KvdCluster.Within(60, Read, said => said.Page == said.Kvctl);
         cluster["n2"].Kill();
         cluster["n3"].Kill();
@@ -88,7 +90,7 @@ internal sealed class StatusTests
 
         (string Page, string Kvctl) Read()
         {
-            var page = Chromium.TextOf(Chromium.Read($"http://127.0.0.1:{cluster["n1"].HttpPort}/"), "h1");
+            var page = string.Concat(tab.TextsAsync("h1").GetAwaiter().GetResult());
             var status = Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status", "--json").Json;
             return (page, $"{status.GetProperty("health").GetString()}: {status.GetProperty("sentence").GetString()}.");
         }

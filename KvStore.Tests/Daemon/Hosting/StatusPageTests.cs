@@ -14,8 +14,8 @@ using Shouldly;
 
 namespace KvStore.Tests.Daemon.Hosting;
 
-/// <summary>The status page in a browser. Behind it is a node that says what the test wants.</summary>
-public sealed partial class StatusPageTests
+/// <summary>The status tab in a browser. Behind it is a node that says what the test wants.</summary>
+public sealed class StatusPageTests
 {
     private static readonly Dictionary<string, ClusterHealth> s_clusters = new()
     {
@@ -23,112 +23,144 @@ public sealed partial class StatusPageTests
         ["degraded"] = HealthSamples.Degraded,
         ["critical"] = HealthSamples.Critical,
         ["moving"] = HealthSamples.Moving,
+        ["quarantined"] = HealthSamples.StandingStill,
+        ["lagging"] = HealthSamples.CatchingUp,
     };
+
+    private static Chromium? s_browser;
 
     private static IEnumerable<string> Clusters => s_clusters.Keys;
 
+    [OneTimeTearDown]
+    public static void CloseBrowser() => s_browser?.Dispose();
+
     [TestCaseSource(nameof(Clusters))]
     [Slow]
-    public async Task It_says_what_kvctl_says(string name)
+    public Task It_says_what_kvctl_says_and_fits_a_phone(string name) => VisitAsync(() => Overview(s_clusters[name]), async tab =>
     {
         var cluster = s_clusters[name];
-        var page = await ReadAsync(() => Answer(cluster));
-        Chromium.TextOf(page, "h1").ShouldBe($"{cluster.Word}: {cluster.Sentence}.");
-        Regex.Count(page, "<tr role=\"row\"").ShouldBe(cluster.Members.Count + 1);
-        var text = StatusDocument.Text(cluster, color: false).Replace('\n', ' ');
-        foreach (var remark in ListItem().Matches(page).Select(item => Chromium.Plain(item.Groups[1].Value))) text.ShouldContain(remark);
-        ListItem().Count(page).ShouldBe(StatusDocument.Remarks(cluster).Count() + StatusDocument.OpenOperations(cluster).Count());
-        LostSection().IsMatch(page).ShouldBeFalse();
-    }
+        await tab.ShowsAsync("h1", $"{cluster.Word}: {cluster.Sentence}.");
+        (await tab.TextsAsync("tbody b")).ShouldBe(cluster.Members.Select(member => member.Member.Name), ignoreOrder: true);
 
-    /// <summary>The window of the browser cannot be so narrow, but a frame can.</summary>
+        // A command has an element of its own in place of quotation marks.
+        (await tab.TextsAsync("#remarks li")).Select(Unquoted).ShouldBe(StatusDocument.Remarks(cluster).Select(Unquoted), ignoreOrder: true);
+        (await tab.TextsAsync("#changes li")).Length.ShouldBe(StatusDocument.OpenOperations(cluster).Count());
+        await tab.ShowsAsync("#lost");
+        await tab.FitsPhonesAsync();
+
+        static string Unquoted(string text) => text.Replace("'", "", StringComparison.Ordinal);
+    });
+
     [Test]
     [Slow]
-    public async Task It_does_not_scroll_sideways_on_a_phone()
+    public Task A_dead_node_comes_first_and_has_its_own_colour()
     {
-        const string frames = """
-            <iframe src="/" width="320"></iframe><iframe src="/" width="420"></iframe><h1></h1>
-            <script>
-            setTimeout(() => document.querySelector('h1').append([...document.querySelectorAll('iframe')].map(({ contentDocument: page }) =>
-              `${page.querySelectorAll('tbody tr').length} rows, ${page.documentElement.scrollWidth - page.documentElement.clientWidth} px too wide`)
-              .join('; ')), 5000);
-            </script>
-            """;
-        foreach (var cluster in (ClusterHealth[])[HealthSamples.Critical, HealthSamples.StandingStill, HealthSamples.CatchingUp])
-            Chromium.TextOf(await ReadAsync(() => Answer(cluster), frames), "h1")
-                .ShouldBe("3 rows, 0 px too wide; 3 rows, 0 px too wide", cluster.Sentence);
+        var topology = Samples.Topology(Liveness.Down) with { IsPaused = true };
+        var first = Samples.Answering(topology, 1);
+        first = first with { Status = first.Status! with { AddressObstacle = "n2 cannot reach it" } };
+        var cluster = new ClusterHealth(topology, [first, Samples.Answering(topology, 2), Samples.Silent(topology, 3)]);
+        return VisitAsync(() => Overview(cluster), async tab =>
+        {
+            await tab.ShowsAsync("tbody b", "n3", "n1", "n2");
+            (await tab.TextsAsync("#remarks li")).Select(remark => remark.Split(' ')[0]).ShouldBe(["n3", "n1", "Replica"]);
+            (await tab.EvaluateAsync<string[]>("[...document.querySelectorAll('.badge')].map(badge => getComputedStyle(badge).backgroundColor)"))
+                .ShouldBeUnique();
+        });
+    }
+
+    [Test]
+    [Slow]
+    public Task It_shows_latencies_events_and_the_last_snapshot()
+    {
+        var overview = Overview(HealthSamples.Healthy) with
+        {
+            Latencies = [default, default, new(90, 400, 1_200, 5_000)],
+            Events = [new(Samples.WallMs, ClusterEventKind.Election, "n1 became the primary of 5 partitions")],
+            SnapshotMs = Samples.WallMs - (7 * 3_600_000),
+        };
+        return VisitAsync(() => overview, async tab =>
+        {
+            await tab.ShowsAsync("figure:nth-child(2) figcaption span", "read p99 400 µs", "read median 90 µs", "write p99 5 ms", "write median 1.2 ms");
+            await tab.ShowsAsync("figure:nth-child(2) .y-axis span", "6 ms", "3 ms", "0");
+            await tab.ShowsAsync("#events span", "election", "n1 became the primary of 5 partitions");
+            await tab.ShowsAsync("#snapshot", "Last nightly snapshot on n1: 7 h ago");
+        });
     }
 
     [TestCase("healthy", "healthy all the time")]
     [TestCase("critical", "healthy until a moment ago")]
     [Slow]
-    public async Task The_past_does_not_contradict_the_present(string name, string said)
-    {
-        var overview = new OverviewDocument("n1", "", s_clusters[name], [Glance.At(HealthSamples.Healthy)], Samples.WallMs);
-        var page = await ReadAsync(() => HttpResponse.Json(overview.Json().Finish()));
-        page.ShouldContain($"In the last 10 s: {said}<");
-    }
+    public Task The_past_does_not_contradict_the_present(string name, string said) => VisitAsync(
+        () => Overview(s_clusters[name]) with { History = [Glance.At(HealthSamples.Healthy)] }, tab => tab.ShowsAsync("#past", $"In the last 10 s: {said}"));
 
     [Test]
     [Slow]
-    public async Task Names_are_text_and_never_html()
+    public Task Names_are_text_and_never_html()
     {
         const string name = "<img src=x onerror=\"document.title='taken'\">";
         var topology = Samples.Topology(Liveness.Down);
         topology = topology with { Members = [.. topology.Members.Select(member => member with { Name = name, Zone = name, Address = name })] };
         var cluster = new ClusterHealth(topology, [Samples.Answering(topology, 1), Samples.Answering(topology, 2), Samples.Silent(topology, 3)]);
-        var page = await ReadAsync(() => Answer(cluster, name));
-        page.ShouldNotContain("<img");
-        Chromium.TextOf(page, "h1").ShouldContain(name);
-        Chromium.TextOf(page, "title").ShouldBe($"{cluster.Word}: kvd on {name}");
+        return VisitAsync(() => Overview(cluster) with { Node = name, Events = [new(0, ClusterEventKind.Node, name)] }, async tab =>
+        {
+            await tab.MentionsAsync("h1", name);
+            (await tab.EvaluateAsync<int>("document.images.length")).ShouldBe(0);
+            (await tab.EvaluateAsync<string>("document.title")).ShouldBe($"{cluster.Word}: kvd on {name}");
+        });
     }
 
     [Test]
     [Slow]
-    public async Task It_says_when_it_has_lost_the_node()
+    public Task It_says_when_it_has_lost_the_node()
     {
-        var asked = 0;
-        var page = await ReadAsync(() => asked++ == 0 ? Answer(HealthSamples.Healthy) : throw new InvalidOperationException("gone"));
-        asked.ShouldBeGreaterThan(1, "it keeps polling");
-        LostSection().Match(page).Groups[1].Value.ShouldStartWith("No answer from n1 since ");
-        Chromium.TextOf(page, "title").ShouldBe("no answer: kvd");
-        Chromium.TextOf(page, "h1").ShouldStartWith("healthy: ", customMessage: "what was known stays");
+        var isGone = false;
+        return VisitAsync(() => Volatile.Read(ref isGone) ? throw new InvalidOperationException("gone") : Overview(HealthSamples.Healthy), async tab =>
+        {
+            await tab.MentionsAsync("h1", "healthy: ");
+            Volatile.Write(ref isGone, true);
+            await tab.MentionsAsync("#lost", "No answer from n1 since ");
+            (await tab.EvaluateAsync<string>("document.title")).ShouldBe("no answer: kvd");
+            await tab.MentionsAsync(".stale h1", "healthy: ");
+            Volatile.Write(ref isGone, false);
+            await tab.ShowsAsync("#lost");
+        });
     }
 
     [Test]
     [Slow]
-    public async Task A_node_without_a_cluster_says_so()
-    {
-        var overview = new OverviewDocument("n1", "this node is not a member of a cluster yet", null, [null, null], 0);
-        var page = await ReadAsync(() => HttpResponse.Json(overview.Json().Finish()));
-        Chromium.TextOf(page, "h1").ShouldBe("unknown: this node is not a member of a cluster yet.");
-        LostSection().IsMatch(page).ShouldBeFalse();
-    }
+    public Task A_node_without_a_cluster_says_so() => VisitAsync(
+        () => new OverviewDocument("n1", "this node is not a member of a cluster yet", null, [null, null], 0),
+        tab => tab.ShowsAsync("h1, #lost, figure", "unknown: this node is not a member of a cluster yet."));
 
     [Test]
-    public void Nothing_in_it_comes_from_elsewhere()
+    [Slow]
+    public Task Without_the_api_the_keys_tab_says_how_to_turn_it_on() => VisitAsync(() => Overview(HealthSamples.Healthy), async tab =>
     {
-        var html = Encoding.UTF8.GetString(StatusPage.Files["/"]().Body.Span);
-        html.ShouldContain("default-src 'none'");
-        Regex.Matches(html, @"\w+://[^\s'""]*").Select(address => address.Value).Distinct().ShouldBe(["http://www.w3.org/2000/svg"]);
-        html.ShouldNotContain("innerHTML");
+        await tab.ClickAsync("#keys-tab");
+        await tab.MentionsAsync("#no-api", "[api]\nlisten = ");
+    });
+
+    [Test]
+    public void Every_file_that_the_page_names_is_its_own()
+    {
+        var all = string.Concat(StatusPage.Files.Values.Select(file => Encoding.UTF8.GetString(file().Body.Span)));
+        Regex.Matches(all, @"https?://\w[^\s'""]*").Select(address => address.Value).Distinct().ShouldBe(["http://www.w3.org/2000/svg"]);
+        Regex.Matches(all, @"(?:""page|from '\.)/([\w.]+)").Select(name => $"/page/{name.Groups[1].Value}").Distinct().Append("/")
+            .ShouldBe(StatusPage.Files.Keys, ignoreOrder: true);
+        all.ShouldNotContain("innerHTML");
     }
 
-    private static HttpResponse Answer(ClusterHealth cluster, string node = "n1") =>
-        HttpResponse.Json(new OverviewDocument(node, "", cluster, [null, Glance.At(cluster), Glance.At(cluster)], Samples.WallMs).Json().Finish());
+    private static OverviewDocument Overview(ClusterHealth cluster) => new("n1", "", cluster, [null, Glance.At(cluster), Glance.At(cluster)], Samples.WallMs);
 
-    /// <param name="outer">Another page, which is read instead.</param>
-    private static async Task<string> ReadAsync(Func<HttpResponse> answer, string? outer = null)
+    private static async Task VisitAsync(Func<OverviewDocument> overview, Func<BrowserTab, Task> check)
     {
-        var routes = new Dictionary<string, Func<HttpResponse>>(StatusPage.Files) { [StatusPage.DataPath] = answer };
-        if (outer is not null) routes["/outer"] = () => StatusPage.Files["/"]() with { Body = Encoding.UTF8.GetBytes(outer) };
+        s_browser ??= new Chromium();
+        var routes = new Dictionary<string, Func<HttpResponse>>(StatusPage.Files)
+        {
+            [StatusPage.DataPath] = () => HttpResponse.Json(overview().Json().Finish()),
+        };
         await using var endpoint = HttpEndpoint.Start(new IPEndPoint(IPAddress.Loopback, 0), routes, NullLogger.Instance);
-        return Chromium.Read($"http://{endpoint.Address}/{(outer is null ? "" : "outer")}");
+        await using var tab = await s_browser.OpenAsync($"http://{endpoint.Address}/");
+        await check(tab);
     }
-
-    [GeneratedRegex("<li>(.*?)(: [0-9.]+%)?(<progress.*?)?</li>")]
-    private static partial Regex ListItem();
-
-    [GeneratedRegex("<section id=\"lost\" role=\"alert\">([^<]*)")]
-    private static partial Regex LostSection();
 }

@@ -1,0 +1,118 @@
+// The requests of the page. The token's secret is in this module's memory, and nowhere else.
+import { fromArray, fromField, toArray, toUrl } from './bytes.js';
+
+const waitSeconds = 25;
+const timeoutMs = 60_000;
+const pageSize = 100;
+
+let secret = null;
+
+export const useSecret = value => { secret = value; };
+
+/** Receives `unauthorized` when a node refuses the secret, which happens once its token is revoked or has expired. */
+export const events = new EventTarget();
+
+/** The status is 0 if there was no answer. */
+export class ApiError extends Error {
+  constructor(status, message) {
+    super(message);
+    this.status = status;
+  }
+}
+
+const sentence = text => text.trim().replace(/^[a-z](?=[a-z]* )/, letter => letter.toUpperCase()).replace(/([^.])$/, '$1.');
+
+const errorOf = (response, body) => {
+  try {
+    const { message, advice } = JSON.parse(new TextDecoder().decode(body));
+    return new ApiError(response.status, [message, advice].filter(Boolean).map(sentence).join(' ') || `HTTP status ${response.status}.`);
+  } catch {
+    return new ApiError(response.status, `HTTP status ${response.status}.`);
+  }
+};
+
+/** Returns the whole answer if its status is 2xx or among `expected`. Otherwise throws an ApiError, or the reason of the signal. */
+const request = async (path, parameters, { headers = {}, expected = [], signal, limitMs = timeoutMs, ...options } = {}) => {
+  const query = Object.entries(parameters).filter(([, value]) => value).map(([name, value]) => `${name}=${toUrl(value)}`).join('&');
+  const sent = secret;
+  let response, body;
+  try {
+    response = await fetch(query ? `${path}?${query}` : path, {
+      ...options,
+      headers: sent ? { ...headers, Authorization: `Bearer ${sent}` } : headers,
+      signal: AbortSignal.any([signal ?? [], AbortSignal.timeout(limitMs)].flat()),
+      cache: 'no-store',
+      redirect: 'error',
+    });
+    body = await response.arrayBuffer();
+  } catch {
+    signal?.throwIfAborted();
+    throw new ApiError(0, 'The node does not answer.');
+  }
+  signal?.throwIfAborted();
+  if (response.ok || expected.includes(response.status)) return { status: response.status, headers: response.headers, body };
+  if (response.status === 401 && sent === secret && path !== 'v1/whoami') events.dispatchEvent(new Event('unauthorized'));
+  throw errorOf(response, body);
+};
+
+const documentsOf = ({ body }) => new TextDecoder().decode(body).split('\n').filter(Boolean).map(line => JSON.parse(line));
+
+// A proxy that compresses an answer marks its ETag as weak.
+const tagOf = ({ headers }) => headers.get('ETag')?.replace(/^W\//, '');
+
+/** Null on a port without the API. */
+export const whoami = async () => {
+  const answer = await request('v1/whoami', {}, { expected: [404], limitMs: 10_000 });
+  if (answer.status === 404) return null;
+  const [identity] = documentsOf(answer);
+  return { ...identity, prefixes: identity.prefixes.map(fromField) };
+};
+
+export const overview = async signal => documentsOf(await request('status.json', {}, { signal, limitMs: 5000 }))[0];
+
+/** With the `tag` of an earlier result, waits for a change, and returns null if there was none. */
+const readChanged = async (path, parameters, { tag, read = 'quorum', signal }, expected = []) => {
+  const answer = await request(
+    path, { ...parameters, read, wait: tag && `${waitSeconds}s` },
+    { headers: tag ? { 'If-None-Match': tag } : {}, expected: [304, ...expected], signal });
+  return answer.status === 304 ? null : answer;
+};
+
+/** One page of the keys and folders directly under a prefix. */
+export const list = async (prefix, cursor, options) => {
+  const answer = await readChanged('v1/keys', { prefix, cursor, delimiter: '/', keys_only: 'true', limit: `${pageSize}` }, options);
+  return answer && {
+    tag: tagOf(answer),
+    next: answer.headers.get('Kvd-Cursor'),
+    entries: documentsOf(answer).map(line => ({ ...line, key: fromField(line.prefix ?? line.key), isFolder: 'prefix' in line })),
+  };
+};
+
+/** The value of an absent key is null. The key is a parameter, because a browser would normalise a path such as "..". */
+export const get = async (key, options = {}) => {
+  const answer = await readChanged('v1/keys/', { key }, options, [404]);
+  if (!answer) return null;
+  if (answer.status === 404) return { key, tag: '"absent"', value: null };
+  const { headers, body } = answer;
+  return { key, tag: tagOf(answer), value: fromArray(new Uint8Array(body)), expiresAt: headers.get('Kvd-Expires-At'), lease: headers.get('Kvd-Lease') };
+};
+
+export const leases = async (prefix, signal) => documentsOf(await request('v1/leases', { prefix }, { signal }));
+
+/** Applies only if the record is still `base`. A browser repeats a request when a connection breaks, so each write has an idempotency key. */
+const write = (method, base, parameters, body) => request('v1/keys/', { key: base.key, ...parameters }, {
+  method,
+  body,
+  headers: {
+    ...base.value === null ? { 'If-None-Match': '*' } : { 'If-Match': base.tag },
+    'Idempotency-Key': crypto.getRandomValues(new Uint32Array(4)).join('-'),
+  },
+});
+
+export const put = (base, value, parameters) => write('PUT', base, parameters, toArray(value));
+
+export const remove = base => write('DELETE', base, {});
+
+/** The message for a failed write. Only an answer of the node itself proves that the write had no effect. */
+export const describeFailedWrite = error =>
+  [0, 500, 502, 504].includes(error.status) ? `${error.message} The change may have been applied or not. It is safe to try again.` : error.message;

@@ -1,0 +1,142 @@
+// The open key: its value, its metadata, and the buttons that change it.
+import { describeFailedWrite, get, leases, remove } from './api.js';
+import { fromField, toArray, toText } from './bytes.js';
+import { $, make, show } from './dom.js';
+import { editKey } from './editor.js';
+import { follow } from './follow.js';
+import { count, duration, moment, size } from './format.js';
+import { folderOf } from './route.js';
+import { allows, mayWrite, session } from './session.js';
+import { render, viewNames, viewsOf, visible } from './viewer.js';
+
+let key = null;
+let record = null;
+
+/** The document of the record's lease, once it has been found. */
+let lease = null;
+let chosenView = null;
+let following = null;
+
+const data = (...nodes) => make('span', { class: 'data' }, ...nodes);
+
+const leaseFacts = () => {
+  if (!record.lease) return [];
+  if (lease?.lease !== record.lease) return [['Lease', data(record.lease)]];
+  const name = fromField(lease.key);
+  return [
+    ['Lease', data(record.lease), ` (time to live ${duration(lease.ttl_ms * 1000)})`],
+    ...name === key ? [] : [['Lease name', data(...visible(name))]],
+    ...lease.value ? [['Holder', data(...visible(fromField(lease.value)))], ['Fencing token', data(lease.fence)]] : [],
+  ];
+};
+
+const drawFacts = () => {
+  const revision = record.tag.slice(1, -1);
+  const modifiedMs = revision.match(/@(\d+)/)?.[1];
+  const { length } = record.value;
+  const facts = [
+    ['Revision', data(revision)],
+    ...modifiedMs ? [['Modified', moment(Number(modifiedMs))]] : [],
+    ['Size', length < 1024 ? size(length) : `${size(length)} (${count(length)} bytes)`],
+    ['Expires', record.expiresAt ? moment(record.expiresAt) : record.lease ? 'with its lease' : 'never'],
+    ...leaseFacts(),
+  ];
+  show($('facts'), ...facts.flatMap(([name, ...nodes]) => [make('dt', {}, name), make('dd', {}, ...nodes)]));
+};
+
+/** A record has only the ID of its lease, and the API lists leases by name. That name is most often the key, or is near it. */
+const findLease = async (id, signal) => {
+  const widest = session.identity.prefixes.find(prefix => key.startsWith(prefix)) ?? '';
+  for (const prefix of new Set([key, folderOf(key), widest].filter(allows))) {
+    const found = (await leases(prefix, signal).catch(() => [])).find(candidate => candidate.lease === id);
+    if (signal.aborted || record?.lease !== id) return;
+    if (!found) continue;
+    lease = found;
+    return drawFacts();
+  }
+};
+
+const drawValue = () => {
+  const views = viewsOf(record.value);
+  const view = views.includes(chosenView) ? chosenView : views[0];
+  for (const button of $('views').children) {
+    button.disabled = !views.includes(button.value);
+    button.ariaPressed = button.value === view;
+  }
+  show($('value'), ...render(record.value, view));
+};
+
+const draw = fresh => {
+  // The holder and the fencing token of a lock change with its record.
+  const needsLease = fresh.lease && (fresh.lease !== record?.lease || (lease && fromField(lease.key) === key));
+  record = fresh;
+  const exists = record.value !== null;
+  $('absent').hidden = exists;
+  $('present').hidden = !exists;
+  $('actions').hidden = !exists || !mayWrite();
+  if (!exists) return;
+  drawFacts();
+  drawValue();
+  if (needsLease) findLease(record.lease, following.signal);
+};
+
+/** The key is null if none is open. */
+export const showRecord = (open, isLive) => {
+  if (open !== key || !isLive) {
+    following?.abort();
+    following = null;
+  }
+  if (open !== key) {
+    [key, record, lease, chosenView] = [open, null, null, null];
+    show($('record-key'), ...visible(key ?? ''));
+    for (const id of ['record-problem', 'facts', 'value']) show($(id));
+    for (const id of ['absent', 'present', 'actions']) $(id).hidden = true;
+
+    // On a narrow screen the record replaces the listing, which had the focus.
+    if (key !== null && !$('listing').checkVisibility()) $('record-key').focus();
+  }
+  if (key === null || !isLive || following) return;
+  following = new AbortController();
+  follow(options => get(open, options), draw, (_, problem) => show($('record-problem'), problem), following.signal);
+};
+
+for (const [view, name] of Object.entries(viewNames)) {
+  $('views').appendChild(make('button', { type: 'button', value: view }, name)).addEventListener('click', () => {
+    chosenView = view;
+    drawValue();
+  });
+}
+
+$('download').addEventListener('click', () => {
+  const href = URL.createObjectURL(new Blob([toArray(record.value)], { type: 'application/octet-stream' }));
+  make('a', { href, download: toText(key.slice(folderOf(key).length)) || 'value' }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 60_000);
+});
+
+$('edit').addEventListener('click', () => editKey(record));
+
+/** The revision that the user saw when the dialog opened. */
+let toDelete = null;
+
+$('delete').addEventListener('click', () => {
+  toDelete = record;
+  show($('deletion-key'), ...visible(key));
+  show($('deletion-problem'));
+  $('confirm-deletion').disabled = false;
+  $('deletion').showModal();
+});
+
+$('keep').addEventListener('click', () => $('deletion').close());
+
+$('confirm-deletion').addEventListener('click', async () => {
+  $('confirm-deletion').disabled = true;
+  try {
+    await remove(toDelete);
+    $('deletion').close();
+    $('record-key').focus();
+  } catch (error) {
+    const isConflict = error.status === 412;
+    show($('deletion-problem'), isConflict ? 'The key has changed meanwhile, so nothing was deleted. Cancel to see it.' : describeFailedWrite(error));
+    $('confirm-deletion').disabled = isConflict;
+  }
+});
