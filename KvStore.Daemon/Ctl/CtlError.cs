@@ -33,7 +33,7 @@ internal sealed record CtlError(KvError Code, string Message, Outcome Outcome)
     public static CtlError Of(in WriteResult result) => new(result.Error, result.Message ?? "", result.Outcome)
     {
         Retryable = result.Retryable,
-        Advice = AdviceFor(result.Error, result.Outcome),
+        Advice = AdviceFor(result.Error, result.Message ?? "", result.FailedHere ? result.Revision : null) ?? AdviceFor(result.Error, result.Outcome),
         Missing = result.Missing ?? [],
         Current = result.FailedHere ? result.Revision : null,
     };
@@ -56,9 +56,17 @@ internal sealed record CtlError(KvError Code, string Message, Outcome Outcome)
     private static CtlError Of(KvException e, Outcome outcome) => new(e.Code, e.Message, outcome)
     {
         Retryable = e.Retryable,
-        Advice = e.Advice.Length > 0 ? e.Advice : AdviceFor(e.Code, outcome),
+        Advice = AdviceFor(e.Code, e.Message, e.CurrentRevision) ?? (e.Advice.Length > 0 ? e.Advice : AdviceFor(e.Code, outcome)),
         Missing = e.Missing,
         Current = e.CurrentRevision,
+    };
+
+    /// <summary>Returns null unless the advice that goes with the code would mislead in this case.</summary>
+    private static string? AdviceFor(KvError code, string message, WireRevision? current) => code switch
+    {
+        KvError.ConditionFailed when current is { IsNone: true } => "the condition needs a key that exists: check its name, or write without the condition",
+        KvError.NotANumber when message.Contains("overflow", StringComparison.Ordinal) => "add an amount nearer to 0, or reset the counter with a put",
+        _ => null,
     };
 
     /// <summary>Returns the default advice, for errors that the server sent without any.</summary>

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text;
 using System.Text.Unicode;
 
@@ -17,6 +18,20 @@ internal static class EscapedText
             var isLayout = keepsLines && letters.AsSpan(i) is ['\n' or '\t', ..] or ['\r', '\n', ..];
             if (!isLayout && (char.IsControl(letter) || (!isText && letter > '~'))) text.Append($"\\x{(int)letter:x2}");
             else text.Append(letter);
+        }
+
+        return text.ToString();
+    }
+
+    /// <summary>One line from which `printf %b` restores the bytes: a backslash is doubled, and \xNN is always one byte.</summary>
+    public static string Reversible(ReadOnlySpan<byte> bytes)
+    {
+        var text = new StringBuilder(bytes.Length);
+        for (int length; !bytes.IsEmpty; bytes = bytes[length..])
+        {
+            if (Rune.DecodeFromUtf8(bytes, out var rune, out length) == OperationStatus.Done && !Rune.IsControl(rune))
+                text.Append(rune.Value == '\\' ? @"\\" : rune.ToString());
+            else foreach (var one in bytes[..length]) text.Append($"\\x{one:x2}");
         }
 
         return text.ToString();

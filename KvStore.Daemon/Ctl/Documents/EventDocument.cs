@@ -1,5 +1,4 @@
 using System.Text;
-using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 
@@ -39,13 +38,13 @@ internal static class EventDocument
     /// <summary>Escapes in pipes, too: a line feed in a key or a value would let any writer forge events.</summary>
     public static string Text(WatchEvent change, bool withValues) => change.Record switch
     {
-        null => $"delete\t{KeyText.Display(change.Key.Span)}\t{WordOf(change.Cause)}\n",
-        { } record when withValues => $"put\t{KeyText.Display(change.Key.Span)}\t{KeyText.Display(record.Value.Span)}\n",
-        _ => $"put\t{KeyText.Display(change.Key.Span)}\n",
+        null => $"delete\t{EscapedText.Reversible(change.Key.Span)}\t{WordOf(change.Cause)}\n",
+        { } record when withValues => $"put\t{EscapedText.Reversible(change.Key.Span)}\t{EscapedText.Reversible(record.Value.Span)}\n",
+        _ => $"put\t{EscapedText.Reversible(change.Key.Span)}\n",
     };
 
     public static string StateText(string? staleReason) =>
-        staleReason is null ? "synced\n" : $"stale\t{KeyText.Display(Encoding.UTF8.GetBytes(staleReason))}\n";
+        staleReason is null ? "synced\n" : $"stale\t{EscapedText.Reversible(Encoding.UTF8.GetBytes(staleReason))}\n";
 
     public static string JsonSchema() => Shape.Document(
         Schema, ok: true, "One event of a watch.",

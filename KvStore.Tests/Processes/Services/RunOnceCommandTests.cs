@@ -37,6 +37,15 @@ internal sealed class RunOnceCommandTests : ServiceFixture
     }
 
     [Test]
+    public void A_success_keeps_its_own_period_and_a_shorter_one_says_so()
+    {
+        Run("run-once", Key, "--every", "1h", "--", "true").ExitCode.ShouldBe(0);
+        var skipped = Run("run-once", Key, "--every", "1s", "--", "echo", "ran");
+        (skipped.ExitCode, skipped.Out).ShouldBe((0, ""));
+        skipped.Error.ShouldContain("that run had a longer --every");
+    }
+
+    [Test]
     public void A_job_that_is_due_runs_again()
     {
         for (var i = 0; i < 2; i++) Run("run-once", Key, "--every", "1ms", "--", "echo", "ran").Out.ShouldBe("ran\n");

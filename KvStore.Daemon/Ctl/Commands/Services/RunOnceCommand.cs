@@ -8,14 +8,14 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Services;
 
-/// <summary>`run-once KEY --every D -- CMD`: a lock that a success turns into a plain record, which expires D after the start.</summary>
+/// <summary>`run-once KEY --every D -- CMD`: a lock that a success turns into a plain record, which expires D after the lock was acquired.</summary>
 internal sealed class RunOnceCommand : CtlCommand
 {
     private static readonly TimeSpan s_retryPause = TimeSpan.FromMilliseconds(200);
 
     private readonly Argument<string> _key = Parameters.Operand("KEY", "the key of the job: a lock while it runs, and then the record of its success");
     private readonly Option<TimeSpan?> _every =
-        Parameters.Duration("--every", "required: skip the job for this long after the start of a successful run; choose less than the timer's period");
+        Parameters.Duration("--every", "required: a success of this run counts for this long after it got the lock; choose less than the timer's period");
     private readonly Option<TimeSpan> _ttl = LeaseOptions.Ttl("the lock outlives");
     private readonly Option<TimeSpan> _wait = LeaseOptions.Wait();
     private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
@@ -47,6 +47,8 @@ internal sealed class RunOnceCommand : CtlCommand
             // A record that never expires is not one of this command. To skip the job for good would hide the mistake.
             if (run.Blocker is not { Lease: 0, ExpiresAtMs: { } dueMs } done) return run.FailAsBlocked();
             context.Say($"kvctl: skipping {ServiceStatus.Text(key)} until {Time((long)dueMs)}: {ServiceStatus.Text(done.Value)}");
+            if ((long)dueMs - done.Revision.WallMs > every.TotalMilliseconds)
+                context.Say($"kvctl: that run had a longer --every. To run the job sooner: kvctl delete {ServiceStatus.Text(key)}");
             return ExitCode.Done;
         }
 
