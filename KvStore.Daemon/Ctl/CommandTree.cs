@@ -5,6 +5,7 @@ using KvStore.Daemon.Ctl.Commands;
 using KvStore.Daemon.Ctl.Commands.Cluster;
 using KvStore.Daemon.Ctl.Commands.Data;
 using KvStore.Daemon.Ctl.Commands.Diagnose;
+using KvStore.Daemon.Ctl.Commands.Exec;
 using KvStore.Daemon.Ctl.Commands.Operations;
 using KvStore.Daemon.Ctl.Commands.Services;
 using KvStore.Daemon.Ctl.Commands.Snapshots;
@@ -37,7 +38,7 @@ internal sealed class CommandTree
         Add(
             "Data", new PutCommand(), new GetCommand(), new DeleteCommand(), new AddCommand(), new ScanCommand(), new BatchCommand(), new OutcomeCommand(),
             new ExportCommand(), new ImportCommand(), Conflicts());
-        Add("Services", new WatchCommand(), new LockCommand(), new RegisterCommand(), new RunOnceCommand());
+        Add("Services", new ExecCommand(), new WatchCommand(), new LockCommand(), new RegisterCommand(), new RunOnceCommand());
         Add(
             "Cluster", Cluster(), Operations(), Node(), new RepairCommand(), Gc(), Snapshot(), Tokens(), new ExplainCommand(), new TopCommand(),
             new LeasesCommand(), new DoctorCommand(), new CheckCommand(), new BenchCommand());

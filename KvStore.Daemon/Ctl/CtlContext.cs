@@ -41,6 +41,9 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
     /// </summary>
     public CtlContext ToTheEnd() => new(streams, settings, endsUnread: false, interrupted);
 
+    /// <summary>Returns a context that discards standard output.</summary>
+    public CtlContext WithoutResults() => new(streams with { Out = Stream.Null }, settings, endsUnread, interrupted);
+
     /// <summary>Returns a context that another token interrupts.</summary>
     public CtlContext Until(CancellationToken cancellation) => new(streams, settings, endsUnread, cancellation);
 

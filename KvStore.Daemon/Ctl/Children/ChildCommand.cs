@@ -15,6 +15,12 @@ internal sealed record ChildCommand(IReadOnlyList<string> Words)
     /// <summary>The program, for messages.</summary>
     public string Name => CommandLine.Shortened(Words[0]);
 
+    /// <summary>Where <see cref="Checked"/> has found the program.</summary>
+    public string Location { get; private init; } = "";
+
+    /// <summary>Returns the same command with <see cref="Location"/> as its first word.</summary>
+    public ChildCommand WithPath() => this with { Words = [Location, .. Words.Skip(1)] };
+
     /// <summary>Looks for the program, so that a typing error shows at once and not at the first failover.</summary>
     /// <exception cref="CannotRunException">It does not exist, or is not executable.</exception>
     public ChildCommand Checked(Func<string, string?> environment)
@@ -22,12 +28,12 @@ internal sealed record ChildCommand(IReadOnlyList<string> Words)
         var program = Words[0];
         var paths = program.Length == 0 || program.Contains('/')
             ? [program]
-            : (environment("PATH") ?? "/bin:/usr/bin").Split(':').Select(directory => Path.Join(directory, program));
+            : (environment("PATH") ?? "/bin:/usr/bin").Split(':').Select(directory => Path.Join(directory.Length > 0 ? directory : ".", program));
         var error = ProcessCalls.NoSuchFile;
         foreach (var path in paths)
         {
             byte[] name = [.. RawArguments.ToBytes(path), 0];
-            if (ProcessCalls.Access(name, Execute) == 0 && !Directory.Exists(path)) return this;
+            if (ProcessCalls.Access(name, Execute) == 0 && !Directory.Exists(path)) return this with { Location = path };
             if (ProcessCalls.Access(name, Exists) == 0) error = ProcessCalls.AccessDenied;
             else if (path == program) error = Marshal.GetLastPInvokeError();
         }
@@ -40,7 +46,7 @@ internal sealed record ChildCommand(IReadOnlyList<string> Words)
     {
         var reason = error switch
         {
-            ProcessCalls.NoSuchFile when File.Exists(Words[0]) => "its interpreter does not exist; check its #! line",
+            ProcessCalls.NoSuchFile when File.Exists(Location) => "its interpreter does not exist; check its #! line",
             ProcessCalls.NoSuchFile when Words[0].Contains(' ') => "not found. No shell splits it: write separate words, or sh -c '...'",
             ProcessCalls.NoSuchFile => Words[0].Contains('/') ? "no such file" : "not found in PATH",
             ProcessCalls.AccessDenied => "it is not an executable file for this user",

@@ -62,6 +62,21 @@ internal static class ChildProcess
         }
     }
 
+    /// <summary>Replaces this process with the command, which keeps its pid and its inherited descriptors.</summary>
+    /// <returns>Only if that has failed.</returns>
+    /// <exception cref="OperationCanceledException">kvctl was interrupted before.</exception>
+    public static CannotRunException Become(ChildCommand command, IReadOnlyList<(string Name, string Value)> variables, CtlContext context)
+    {
+        const nint Default = 0, Ignored = 1;
+        var spawn = new Spawn(RawArguments.ToBytes(command.Location), [.. command.Words.Select(RawArguments.ToBytes)], Variables(variables, context));
+
+        // From here on, kvctl's handlers would swallow a signal that is meant to stop the service.
+        foreach (var signal in (int[])[SigInt, SigTerm])
+            if (SetHandler(signal, Default) == Ignored) _ = SetHandler(signal, Ignored);
+        context.Interrupted.ThrowIfCancellationRequested();
+        return command.Failure(spawn.Replace());
+    }
+
     private static List<PosixSignalRegistration> Forward(GuardChannel channel) =>
     [
         .. s_forwarded.Select(number => PosixSignalRegistration.Create((PosixSignal)number, signal =>
@@ -85,7 +100,7 @@ internal static class ChildProcess
         context.Interrupted.ThrowIfCancellationRequested();
         BecomeSubreaper();
         var spawn = Guard.For(
-            [.. command.Words.Select(RawArguments.ToBytes)], Variables(options, context), channel, DeadlineNs(options),
+            [.. command.Words.Select(RawArguments.ToBytes)], Variables(options.Variables, context), channel, DeadlineNs(options),
             (int?)input?.SafeFileHandle.DangerousGetHandle());
         return spawn.Start(out var guard) is var error and not 0
             ? throw new CannotRunException($"cannot run '{command.Name}': {Marshal.GetPInvokeErrorMessage(error)}", ExitCode.CannotRun)
@@ -112,10 +127,10 @@ internal static class ChildProcess
     }
 
     /// <summary>Starts from the original environment, because kvctl sets variables for its own runtime that would break TLS in the command.</summary>
-    private static List<byte[]> Variables(ChildOptions options, CtlContext context)
+    private static List<byte[]> Variables(IReadOnlyList<(string Name, string Value)> added, CtlContext context)
     {
         var variables = Spawn.OwnStrings("environ");
-        foreach (var (name, value) in context.Settings.Inherited.Concat(options.Variables))
+        foreach (var (name, value) in context.Settings.Inherited.Concat(added))
         {
             var start = RawArguments.ToBytes($"{name}=");
             variables.RemoveAll(variable => variable.AsSpan().StartsWith(start));

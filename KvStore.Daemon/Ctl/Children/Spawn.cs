@@ -3,7 +3,7 @@ using static KvStore.Daemon.Ctl.Children.ProcessCalls;
 
 namespace KvStore.Daemon.Ctl.Children;
 
-/// <summary>A call of posix_spawnp(3). The runtime's own Process takes only text, and knows neither process groups nor signal masks.</summary>
+/// <summary>A call of posix_spawnp(3) or execve(2). The runtime's own Process takes only text, and knows neither process groups nor signal masks.</summary>
 /// <param name="Executable">A path, or a name to look for in PATH.</param>
 /// <param name="Arguments">All of argv.</param>
 /// <param name="Variables">The whole environment, as NAME=VALUE.</param>
@@ -64,6 +64,21 @@ internal sealed unsafe partial record Spawn(byte[] Executable, IReadOnlyList<byt
         }
     }
 
+    /// <summary>Replaces this process. <see cref="Executable"/> must be a path: execvp would hand a file that is no program to a shell.</summary>
+    /// <returns>The errno of the failure.</returns>
+    public int Replace()
+    {
+        var (arguments, variables) = (Allocate(Arguments), Allocate(Variables));
+
+        // The runtime ignores SIGPIPE, and the program would inherit that.
+        var pipeHandler = SetHandler(SigPipe, handler: 0);
+        _ = Execute([.. Executable, 0], arguments, variables);
+        var error = Marshal.GetLastPInvokeError();
+        _ = SetHandler(SigPipe, pipeHandler);
+        foreach (var text in arguments.Concat(variables)) Marshal.FreeHGlobal(text);
+        return error;
+    }
+
     /// <summary>Returns C strings, and the null pointer that ends their list.</summary>
     private static nint[] Allocate(IReadOnlyList<byte[]> strings)
     {
@@ -80,6 +95,9 @@ internal sealed unsafe partial record Spawn(byte[] Executable, IReadOnlyList<byt
 
     [LibraryImport(Libc, EntryPoint = "posix_spawnp")]
     private static partial int Run(out int pid, ReadOnlySpan<byte> program, void* actions, void* attributes, ReadOnlySpan<nint> argv, ReadOnlySpan<nint> envp);
+
+    [LibraryImport(Libc, EntryPoint = "execve", SetLastError = true)]
+    private static partial int Execute(ReadOnlySpan<byte> program, ReadOnlySpan<nint> argv, ReadOnlySpan<nint> envp);
 
     [LibraryImport(Libc, EntryPoint = "posix_spawnattr_init")]
     private static partial int InitAttributes(void* attributes);

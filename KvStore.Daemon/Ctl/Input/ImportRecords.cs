@@ -19,6 +19,9 @@ internal enum ImportFormat
 
     /// <summary>`consul kv export`: values are base64.</summary>
     Consul,
+
+    /// <summary>NAME=VALUE lines, which <see cref="EnvironmentRecords"/> reads.</summary>
+    Env,
 }
 
 /// <summary>Turns the records of one import into puts, and counts what it leaves out.</summary>
@@ -48,7 +51,7 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
     /// <summary>Whether there were several records of etcd and none had a value, as after `etcdctl get --keys-only`.</summary>
     public bool LacksEtcdValues => _etcdRecords > 1 && !_hasEtcdValue;
 
-    public static string NameOf(ImportFormat format) => format switch { ImportFormat.Etcd => "etcd", ImportFormat.Consul => "consul", _ => "kvd" };
+    public static string NameOf(ImportFormat format) => format.ToString().ToLowerInvariant();
 
     public JsonRecordReader ReaderOf(Stream input) =>
         new(input, MaxBytes, "{\"key\":\"k\",\"value\":\"v\"}", opensEtcdResponses: stated is null or ImportFormat.Etcd);

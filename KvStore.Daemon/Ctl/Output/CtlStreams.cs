@@ -7,7 +7,7 @@ namespace KvStore.Daemon.Ctl.Output;
 /// The outside world as one invocation of kvctl sees it. Results are bytes on <see cref="Out"/> and nothing else goes there; messages go to
 /// <see cref="Error"/>.
 /// </summary>
-internal sealed class CtlStreams
+internal sealed record CtlStreams
 {
     /// <summary>Standard output, buffered; flushed by the caller at the end and whenever a reader may be waiting.</summary>
     public required Stream Out { get; init; }

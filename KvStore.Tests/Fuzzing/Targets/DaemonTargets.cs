@@ -99,6 +99,8 @@ internal static class DaemonTargets
             typeof(UsageException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
         Text("ctl-import", ["ImportRecords.PutOf", "JsonRecordReader.NextAsync"], RecordTexts, ReadRecord,
             typeof(FormatException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
+        Text("ctl-env", ["EnvironmentSyntax.Parse", "EnvironmentRecords"], ["# a\nexport A='1\n2'\nB=\"\\$x\"\r\nC=a\\ b\\\nc"], ReadVariables,
+            typeof(FormatException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
         Text("ctl-value", ["ValueSource.Key", "ValueSource.Text"], ["YWJj", "YQ=="], t => Convert.ToHexString(ValueSource.Key(t, base64: true)),
             typeof(UsageException)) with { BytesPerByte = 100 },
         new DecoderTarget
@@ -127,6 +129,10 @@ internal static class DaemonTargets
         Refuses = refuses,
         BytesPerByte = 64,
     };
+
+    private static string ReadVariables(string text) => string.Join(
+        '\0',
+        EnvironmentRecords.LoadAsync(new MemoryStream(Encoding.UTF8.GetBytes(text)), [], default).GetAwaiter().GetResult().Select(put => put.Value.Length));
 
     /// <summary>No input may ask the network.</summary>
     private static IPAddress[] NoAddress(string name) => [IPAddress.Loopback];

@@ -20,9 +20,9 @@ _kvctl() {
     local cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]} path= words= asks= word
     for word in "${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
         case "${path:+$path }$word" in
-            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'token'|'token create'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'token'|'token create'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
                 path="${path:+$path }$word" ;;
-            'watch --'|'lock --'|'register --'|'run-once --')
+            'exec --'|'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ $prev == -- ]]; then COMPREPLY=($(compgen -c -- "$cur")); fi; return ;;
         esac
     done
@@ -36,17 +36,21 @@ _kvctl() {
         --if-version) return ;;
         --request-id) return ;;
         --at-least) return ;;
+        --default) return ;;
         --prefix) _kvctl_offer keys; return ;;
         --start) _kvctl_offer keys; return ;;
         --end) _kvctl_offer keys; return ;;
         --limit) return ;;
         --cursor) return ;;
         --key) _kvctl_offer keys; return ;;
-        --format) COMPREPLY=($(compgen -W 'consul etcd kvd' -- "$cur")); return ;;
+        --format) COMPREPLY=($(compgen -W 'env kvd' -- "$cur")); return ;;
         --offset) return ;;
-        --settle) return ;;
-        --max-memory) return ;;
+        --env) _kvctl_offer keys; return ;;
+        --allow) return ;;
         --wait) return ;;
+        --settle) return ;;
+        --stop-timeout) return ;;
+        --max-memory) return ;;
         --every) return ;;
         --size) return ;;
         --partitions) return ;;
@@ -70,20 +74,21 @@ _kvctl() {
         --zipf) return ;;
     esac
     case "$path" in
-        '') words='put get delete add scan batch outcome export import conflicts watch lock register run-once cluster op node repair gc snapshot token explain top leases doctor check bench help version schema completion --help --endpoints --token-file --json --timeout --consistency --no-color --trace' ;;
-        'put') asks=keys words='--value --strong --fast --ttl --if-absent --if-present --if-version --if-held --print-old --request-id --key-base64 --value-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'get') asks=keys words='--quorum --local --nearest --at-least --raw --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'delete') asks=keys words='--prefix --strong --fast --if-present --if-version --if-held --print-old --request-id --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'add') asks=keys words='--ttl --if-present --if-version --if-held --request-id --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        '') words='put get delete add scan batch outcome export import conflicts exec watch lock register run-once cluster op node repair gc snapshot token explain top leases doctor check bench help version schema completion --help --endpoints --token-file --json --timeout --consistency --no-color --trace' ;;
+        'put') asks=keys words='--value --strong --fast --ttl --if-absent --if-present --if-version --if-held --print-old --request-id --quiet --key-base64 --value-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'get') asks=keys words='--quorum --local --nearest --at-least --default --raw --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'delete') asks=keys words='--prefix --strong --fast --if-present --if-version --if-held --print-old --request-id --quiet --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'add') asks=keys words='--ttl --if-present --if-version --if-held --request-id --quiet --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'scan') asks=keys words='--start --end --limit --keys-only --null --count --quorum --local --nearest --cursor --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'batch') words='--strong --fast --if-present --if-held --print-old --request-id --per-partition --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'batch') words='--strong --fast --if-present --if-held --print-old --request-id --per-partition --quiet --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'outcome') words='--key --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'export') asks=keys words='--key-base64 --local --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'import') words='--format --prefix --strong --fast --if-absent --offset --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'export') asks=keys words='--format --key-base64 --local --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'import') words='--format --prefix --strong --fast --if-absent --offset --quiet --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts') words='list show restore --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts list') words='--key --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts show') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts restore') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'exec') words='--env --allow --wait --restart-on-change --settle --stop-timeout --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'watch') asks=keys words='--key --keys-only --settle --max-memory --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'lock') asks=keys words='--ttl --wait --value --evict --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'register') asks=keys words='--ttl --key-base64 --value-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -135,7 +140,7 @@ _kvctl() {
         'doctor') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'check') words='--snapshot-age --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'bench') words='--clients --depth --connections --rate --ops --duration --mix --keys --value-size --strong --fast --quorum --local --nearest --zipf --no-fill --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'help') words='add batch bench check cluster completion conflicts delete doctor explain export gc get help import leases lock node op outcome put register repair run-once scan schema snapshot token top version watch --man --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'help') words='add batch bench check cluster completion conflicts delete doctor exec explain export gc get help import leases lock node op outcome put register repair run-once scan schema snapshot token top version watch --man --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'version') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'schema') words='kvd.accept/1 kvd.bench/1 kvd.ca/1 kvd.change/1 kvd.conflict/1 kvd.count/1 kvd.delete/1 kvd.doctor/1 kvd.drain/1 kvd.error/1 kvd.event/1 kvd.explain/1 kvd.gc/1 kvd.import/1 kvd.init/1 kvd.key/1 kvd.lease/1 kvd.members/1 kvd.op/1 kvd.overview/1 kvd.progress/1 kvd.read/1 kvd.record/1 kvd.recover/1 kvd.repair/1 kvd.restore/1 kvd.ring/1 kvd.scan/1 kvd.snapshot/1 kvd.status/1 kvd.stop/1 kvd.token/1 kvd.top/1 kvd.version/1 kvd.write/1 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'completion') words='bash fish zsh --help --endpoints --token-file --json --timeout --consistency --no-color' ;;

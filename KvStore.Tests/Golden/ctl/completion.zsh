@@ -12,9 +12,9 @@ _kvctl() {
     local -a offers
     for word in "${(@)words[2,CURRENT-1]}"; do
         case "${place:+$place }$word" in
-            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'token'|'token create'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'token'|'token create'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
                 place="${place:+$place }$word" ;;
-            'watch --'|'lock --'|'register --'|'run-once --')
+            'exec --'|'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ ${words[CURRENT-1]} == -- ]]; then _command_names -e; else _files; fi; return ;;
         esac
     done
@@ -28,17 +28,21 @@ _kvctl() {
         --if-version) return ;;
         --request-id) return ;;
         --at-least) return ;;
+        --default) return ;;
         --prefix) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
         --start) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
         --end) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
         --limit) return ;;
         --cursor) return ;;
         --key) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
-        --format) compadd -- consul etcd kvd; return ;;
+        --format) compadd -- env kvd; return ;;
         --offset) return ;;
-        --settle) return ;;
-        --max-memory) return ;;
+        --env) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
+        --allow) return ;;
         --wait) return ;;
+        --settle) return ;;
+        --stop-timeout) return ;;
+        --max-memory) return ;;
         --every) return ;;
         --size) return ;;
         --partitions) return ;;
@@ -70,9 +74,10 @@ _kvctl() {
             'scan:list keys and values in key order'
             'batch:apply several writes and checks atomically'
             'outcome:check if a write was applied; abort it if not'
-            'export:export records as JSON lines'
-            'import:import JSON records from kvd, etcd or Consul'
+            'export:export records as JSON lines or an env file'
+            'import:import records from kvd, etcd, Consul or an env file'
             'conflicts:inspect and restore fast writes discarded in conflicts'
+            'exec:run a command with keys as environment variables'
             'watch:print changes of keys, or run a command after them'
             'lock:run a command while holding a lock'
             'register:keep records while a command runs'
@@ -114,6 +119,7 @@ _kvctl() {
             '--if-held:write only while the surrounding '\''kvctl lock'\'' is held; keys need the lock'\''s {hash tag}; implies --strong'
             '--print-old:print the value that the key had, of at most 64 KiB; implies --strong'
             '--request-id:idempotency key TIME\:NAME, where NAME is any unique text. Until TIME (Unix time in ms, at most 1h ahead), a retry returns the first write'\''s outcome instead of writing again; implies --strong'
+            '--quiet:print only errors'
             '--key-base64:KEY is base64-encoded'
             '--value-base64:the value is base64-encoded, also if it is read from a file or standard input'
             '--trace:show the latency breakdown of a put, get, delete or add'
@@ -130,6 +136,7 @@ _kvctl() {
             '--local:read from the primary, on whichever host, or from another replica if it is unreachable; may be stale (default)'
             '--nearest:read from any replica\: cheapest, but may be stale'
             '--at-least:read your write\: return data no older than this revision'
+            '--default:print this for a key that does not exist, and succeed; a failed read still fails'
             '--raw:print the exact bytes of the values, with no escaping and no trailing newline, also on a terminal'
             '--key-base64:KEY is base64-encoded'
             '--trace:show the latency breakdown of a put, get, delete or add'
@@ -150,6 +157,7 @@ _kvctl() {
             '--if-held:write only while the surrounding '\''kvctl lock'\'' is held; keys need the lock'\''s {hash tag}; implies --strong'
             '--print-old:print the value that the key had, of at most 64 KiB; implies --strong'
             '--request-id:idempotency key TIME\:NAME, where NAME is any unique text. Until TIME (Unix time in ms, at most 1h ahead), a retry returns the first write'\''s outcome instead of writing again; implies --strong'
+            '--quiet:print only errors'
             '--key-base64:KEY and PREFIX are base64-encoded'
             '--trace:show the latency breakdown of a put, get, delete or add'
             '--help:show help'
@@ -166,6 +174,7 @@ _kvctl() {
             '--if-version:compare-and-swap\: write only if the key has this revision, or this term.index part of one, as '\''get --json'\'' prints them; implies --strong'
             '--if-held:write only while the surrounding '\''kvctl lock'\'' is held; keys need the lock'\''s {hash tag}; implies --strong'
             '--request-id:idempotency key TIME\:NAME, where NAME is any unique text. Until TIME (Unix time in ms, at most 1h ahead), a retry returns the first write'\''s outcome instead of writing again; implies --strong'
+            '--quiet:print only errors'
             '--key-base64:KEY is base64-encoded'
             '--trace:show the latency breakdown of a put, get, delete or add'
             '--help:show help'
@@ -204,6 +213,7 @@ _kvctl() {
             '--print-old:set "print_old" in each operation; implies --strong'
             '--request-id:idempotency key TIME\:NAME, where NAME is any unique text. Until TIME (Unix time in ms, at most 1h ahead), a retry returns the first write'\''s outcome instead of writing again; implies --strong'
             '--per-partition:allow keys from several partitions; the batch is then atomic per partition, each with its own outcome'
+            '--quiet:print only errors'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -224,6 +234,7 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'export') asks=keys offers=(
+            '--format:kvd is JSON lines (default); env is NAME=VALUE lines for systemd and sh, where NAME is the key without PREFIX'
             '--key-base64:PREFIX is base64-encoded'
             '--local:do not require a quorum\: partitions without a primary are read from any replica, and may be stale'
             '--help:show help'
@@ -235,12 +246,13 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'import') offers=(
-            '--format:input format (default\: detected from the fields)'
+            '--format:input format; env is NAME=VALUE lines (default\: JSON, detected from the fields)'
             '--prefix:prepend this to every key'
             '--strong:acknowledge when a quorum (two of three replicas) has the write on disk; linearizable (default)'
             '--fast:acknowledge when the primary has the write on disk; it is replicated asynchronously'
             '--if-absent:skip keys that already exist; implies --strong'
             '--offset:resume an interrupted import at this byte offset'
+            '--quiet:print only errors'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -290,6 +302,21 @@ _kvctl() {
             '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
+        'exec') offers=(
+            '--env:required\: each key with this prefix becomes a variable, without the prefix'
+            '--allow:accept this reserved name, such as PATH or LD_LIBRARY_PATH; may be repeated'
+            '--wait:give up if the cluster is unavailable for this long; 0 tries once (default\: no limit)'
+            '--restart-on-change:run CMD as a child, and restart it when the variables have changed'
+            '--settle:restart CMD when nothing has changed for this long, or 10 times as long after a change (default\: 200ms)'
+            '--stop-timeout:at a restart, the time from SIGTERM to SIGKILL (default 30s)'
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
         'watch') asks=keys offers=(
             '--key:watch only the key that equals PREFIX'
             '--keys-only:leave out the values; CMD reads them as empty'
@@ -331,7 +358,7 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'run-once') asks=keys offers=(
-            '--every:required\: skip the job for this long after the start of a successful run; choose less than the timer'\''s period'
+            '--every:required\: a success of this run counts for this long after it got the lock; choose less than the timer'\''s period'
             '--ttl:time to live of the lease\: how long the lock outlives a host that has died (default 15s)'
             '--wait:give up after this time, with status 4 if the lock is still held; 0 tries once (default\: no limit)'
             '--key-base64:KEY is base64-encoded'
@@ -860,6 +887,7 @@ _kvctl() {
             'conflicts'
             'delete'
             'doctor'
+            'exec'
             'explain'
             'export'
             'gc'

@@ -16,10 +16,12 @@ internal sealed class ServiceOutageTests
         using var old = Start("register", "web/old", "1", "--", "sh", "-c", "echo running; read line").Prints("running");
         foreach (var node in cluster.Nodes.Skip(1)) node.Kill();
         using (var withoutMajority = Start("lock", "other", "--", "true")) withoutMajority.Prints("waiting for the cluster");
+        Start("exec", "--env", "env/", "--", "echo", "started").Prints("started").Dispose();
         cluster.Nodes[0].Kill();
 
         using var waiter = Start("lock", "free", "--", "echo", "started").Prints("waiting for the cluster");
         using var job = Start("run-once", "job", "--every", "1h", "--", "echo", "started").Prints("waiting for the cluster");
+        using var configured = Start("exec", "--env", "env/", "--", "echo", "started").Prints("waiting for the cluster");
         using var young = Start("register", "web/young", "2", "--", "sh", "-c", "echo running; read line").Prints("running");
         Kvctl.Run(cluster.Endpoints, "lock", "free", "--wait", "0", "--", "true").ExitCode.ShouldBe(8);
         holder.End().ExitCode.ShouldBe(11);
@@ -28,6 +30,7 @@ internal sealed class ServiceOutageTests
 
         foreach (var node in cluster.Nodes) node.Start(cluster.Options);
         waiter.End().Out.ShouldBe("started\n");
+        configured.End().Out.ShouldBe("started\n");
         job.End().Out.ShouldBe("started\n");
         KvdCluster.Within(60, () => Kvctl.Run(cluster.Endpoints, "scan", "web/", "--quorum").Out, found => found == "web/old\t1\nweb/young\t2\n");
         (old.IsRunning, young.IsRunning).ShouldBe((true, true));

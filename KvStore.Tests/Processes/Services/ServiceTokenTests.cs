@@ -29,6 +29,28 @@ internal sealed class ServiceTokenTests
         result.ExitCode.ShouldBe(0, result.ToString());
     }
 
+    [Test]
+    public void A_token_file_reaches_a_nested_kvctl_in_another_directory()
+    {
+        File.WriteAllText(_cluster.PathOf("token"), $"{_token}\n");
+        _cluster.Operate("put", "app/env/NAME", "app/env/NAME", "--timeout", "30s").ExitCode.ShouldBe(0);
+        using var shell = new BackgroundProcess("KVCTL_ENDPOINTS=/nonexistent", "sh", "-c",
+            $"cd {_cluster.PathOf("")}; kvctl --token-file token exec --env app/env/ -- sh -c 'cd /; kvctl get $NAME --timeout 30s'");
+        shell.End().Out.ShouldBe("app/env/NAME\n", shell.Error);
+    }
+
+    [Test]
+    public void A_revoked_token_leaves_the_command_of_exec_running()
+    {
+        var token = _cluster.LineOf("token", "create", "brief", "--role", "read");
+        using var service = BackgroundProcess.Kvctl(token, "exec", "--env", "none/", "--restart-on-change", "--", "sh", "-c", "echo running; read line")
+            .Prints("running\n");
+        _cluster.Operate("token", "revoke", "brief", "--timeout", "30s").ExitCode.ShouldBe(0);
+        service.Prints("changes no longer restart it").Type("\n");
+        service.End().ExitCode.ShouldBe(0);
+    }
+
+    [TestCase("exec --env other/")]
     [TestCase("lock other/a")]
     [TestCase("run-once other/b --every 1h")]
     [TestCase("register app/d value other/c value")]

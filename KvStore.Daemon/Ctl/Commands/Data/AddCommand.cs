@@ -21,7 +21,7 @@ internal sealed class AddCommand : CtlCommand
 
         // A script may pass --strong to all its writes.
         _mode.Strong.Hidden = true;
-        foreach (Option option in (Option[])[_mode.Strong, _ttl, _mode.IfPresent, _mode.IfVersion, _mode.IfHeld, _mode.RequestId, _keyBase64])
+        foreach (Option option in (Option[])[_mode.Strong, _ttl, _mode.IfPresent, _mode.IfVersion, _mode.IfHeld, _mode.RequestId, _mode.Quiet, _keyBase64])
             Options.Add(option);
         Exclusive(_mode.IfPresent, _mode.IfVersion);
     }
@@ -36,6 +36,7 @@ internal sealed class AddCommand : CtlCommand
 
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
+        context = _mode.OutputOf(parse, context);
         var key = ValueSource.Key(parse.GetRequiredValue(_key), parse.GetValue(_keyBase64));
         var word = parse.GetValue(_amount) ?? "1";
         if (!Amounts.TryParse(word, out var amount)) throw new UsageException($"N: '{word}' is not {Amounts.Expected}");

@@ -22,9 +22,10 @@ internal sealed class BatchCommand : CtlCommand
     public BatchCommand() : base("batch", "apply several writes and checks atomically", "kvctl batch @operations.jsonl")
     {
         Arguments.Add(_source);
-        foreach (Option option in (Option[])[_mode.Strong, _mode.Fast, _ifPresent, _mode.IfHeld, _printOld, _mode.RequestId, _perPartition])
+        foreach (Option option in (Option[])[_mode.Strong, _mode.Fast, _ifPresent, _mode.IfHeld, _printOld, _mode.RequestId, _perPartition, _mode.Quiet])
             Options.Add(option);
         Exclusive(_mode.IfHeld, _perPartition);
+        Exclusive(_mode.Quiet, _printOld);
         Exclusive(_mode.Strong, _mode.Fast);
     }
 
@@ -37,9 +38,10 @@ internal sealed class BatchCommand : CtlCommand
     {
         var source = parse.GetRequiredValue(_source);
         if (!ValueSource.IsStream(source)) throw new UsageException($"'{source}': expected - (standard input) or @FILE");
+        context = _mode.OutputOf(parse, context);
         await using var input = ValueSource.OpenStream(source, context.Streams.OpenInput);
         var operations = (await BatchOperations.ReadAsync(input, context.Interrupted))?.Select(operation => WithFlags(operation, parse)).ToArray();
-        context = context.WithJson().ToTheEnd();
+        context = (parse.GetValue(_mode.Quiet) ? context : context.WithJson()).ToTheEnd();
         if (operations is null)
             return context.Fail(TooLarge($"a batch has at most {Limits.BatchOperations} operations and {Limits.BatchBytes >> 20} MiB, and the input has more"));
         if (operations.Length == 0) return ExitCode.Done;

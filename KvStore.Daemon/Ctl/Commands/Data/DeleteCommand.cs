@@ -17,7 +17,7 @@ internal sealed class DeleteCommand : CtlCommand
     {
         Arguments.Add(_keys);
         Option[] forKeys = [_mode.IfPresent, _mode.IfVersion, _mode.IfHeld, _mode.PrintOld, _mode.RequestId];
-        foreach (var option in (Option[])[_prefix, _mode.Strong, _mode.Fast, .. forKeys, _keyBase64]) Options.Add(option);
+        foreach (var option in (Option[])[_prefix, _mode.Strong, _mode.Fast, .. forKeys, _mode.Quiet, _keyBase64]) Options.Add(option);
         Exclusive(_mode.Strong, _mode.Fast);
         Exclusive(_mode.IfPresent, _mode.IfVersion);
         foreach (var option in forKeys) Exclusive(_prefix, option);
@@ -29,6 +29,7 @@ internal sealed class DeleteCommand : CtlCommand
 
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
+        context = _mode.OutputOf(parse, context);
         var keys = Array.ConvertAll(parse.GetValue(_keys) ?? [], key => ValueSource.Key(key, parse.GetValue(_keyBase64)));
         if (parse.GetValue(_prefix) is { } prefix)
         {

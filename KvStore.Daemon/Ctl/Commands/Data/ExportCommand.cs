@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Output;
@@ -10,7 +11,7 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Commands.Data;
 
-/// <summary>`export [PREFIX]`: records as JSON lines, in key order.</summary>
+/// <summary>`export [PREFIX]`: records as JSON lines or an environment file, in key order.</summary>
 internal sealed class ExportCommand : CtlCommand
 {
     private const uint PageBytes = 4 << 20;
@@ -20,9 +21,16 @@ internal sealed class ExportCommand : CtlCommand
     private readonly Option<bool> _local =
         Parameters.Flag("--local", "do not require a quorum: partitions without a primary are read from any replica, and may be stale");
 
-    public ExportCommand() : base("export", "export records as JSON lines", "kvctl export user/")
+    private readonly Option<string> _format = Parameters.Word(
+        "--format", "kvd|env", "kvd is JSON lines (default); env is NAME=VALUE lines for systemd and sh, where NAME is the key without PREFIX", "kvd or env",
+        (string word, out string format) => (format = word) is "kvd" or "env", otherwise: "kvd");
+
+    public ExportCommand() : base("export", "export records as JSON lines or an env file", "kvctl export user/")
     {
         Arguments.Add(_prefix);
+        _format.CompletionSources.Clear();
+        _format.CompletionSources.Add("kvd", "env");
+        Options.Add(_format);
         Options.Add(_keyBase64);
         Options.Add(_local);
     }
@@ -36,15 +44,25 @@ internal sealed class ExportCommand : CtlCommand
         var request = new ScanRequest { Consistency = consistency, Prefix = prefix, LimitRecords = Limits.ScanRecords, LimitBytes = PageBytes };
         await using var client = await context.ConnectToAllAsync();
         if (consistency == ReadConsistency.Quorum) await ClusterSurvey.AwaitMergesAsync(client, context);
-        var (achieved, leased) = await PrintAsync(client, request, context);
+
+        // An environment file is printed only when it is complete, because a part of one looks like a whole.
+        var file = parse.GetValue(_format) == "env" ? new StringBuilder() : null;
+        var (achieved, leased) = await ScanAsync(client, request, context, record =>
+        {
+            if (file is null) context.Print(RecordDocument.Json(record.Key.Span, record.Value.Span, record.ExpiresAtMs));
+            else if (file.Append(RecordVariable.Statement(record, prefix)).Length > Limits.ValueBytes)
+                throw RecordVariable.Refusal(record, $"with it, the file has more than {Limits.ValueBytes >> 20} MiB", "export these records as JSON");
+        });
+        if (file?.ToString() is { } text) context.Print(context.Streams.OutIsTerminal ? KeyText.DisplayLines(Encoding.UTF8.GetBytes(text)) : text);
         if (leased > 0) context.Say($"kvctl: left out {(leased == 1 ? "1 record" : $"{HumanText.Count(leased)} records")} with a lease");
         if (ReadModeOptions.Warning(consistency, achieved, stalenessMs: null) is { } warning) context.Say($"kvctl: {warning}");
         return ExitCode.Done;
     }
 
-    /// <summary>Prints all pages. The next page is prefetched while one is printed.</summary>
+    /// <summary>Hands each record without a lease to <paramref name="take"/>. The next page is prefetched meanwhile.</summary>
     /// <returns>The weakest consistency of any page, and the number of records that were left out.</returns>
-    private static async Task<(ReadConsistency Achieved, long Leased)> PrintAsync(KvClient client, ScanRequest request, CtlContext context)
+    private static async Task<(ReadConsistency Achieved, long Leased)> ScanAsync(
+        KvClient client, ScanRequest request, CtlContext context, Action<ScanRecord> take)
     {
         var achieved = request.Consistency;
         var (bytes, leased) = (0L, 0L);
@@ -61,7 +79,7 @@ internal sealed class ExportCommand : CtlCommand
             foreach (var record in page.Records)
             {
                 if (record.Lease != 0) leased++;
-                else context.Print(RecordDocument.Json(record.Key.Span, record.Value.Span, record.ExpiresAtMs));
+                else take(record);
                 Interlocked.Add(ref bytes, record.Key.Length + record.Value.Length);
             }
 

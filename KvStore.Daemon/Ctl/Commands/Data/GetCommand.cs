@@ -18,6 +18,8 @@ internal sealed class GetCommand : CtlCommand
 
     private readonly Argument<string[]> _keys = Parameters.Operands("KEY", "keys to read");
     private readonly ReadModeOptions _mode = new();
+    private readonly Option<string?> _default =
+        Parameters.Literal("--default", "VALUE", "print this for a key that does not exist, and succeed; a failed read still fails");
     private readonly Option<bool> _raw =
         Parameters.Flag("--raw", "print the exact bytes of the values, with no escaping and no trailing newline, also on a terminal");
     private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
@@ -36,7 +38,7 @@ internal sealed class GetCommand : CtlCommand
     public GetCommand() : base("get", "get the values of keys", "kvctl get user/42 --quorum")
     {
         Arguments.Add(_keys);
-        foreach (Option option in (Option[])[.. _mode.All, _atLeast, _raw, _keyBase64]) Options.Add(option);
+        foreach (Option option in (Option[])[.. _mode.All, _atLeast, _default, _raw, _keyBase64]) Options.Add(option);
         Exclusive(_mode.All);
     }
 
@@ -47,6 +49,8 @@ internal sealed class GetCommand : CtlCommand
         var keys = Array.ConvertAll(parse.GetRequiredValue(_keys), key => ValueSource.Key(key, parse.GetValue(_keyBase64)));
         var atLeast = parse.GetValue(_atLeast);
         if (atLeast is not null && keys.Length > 1) throw new UsageException("--at-least works with one key only, because a revision belongs to one partition");
+        var fallback = parse.GetValue(_default) is { } word ? RawArguments.ToBytes(word) : null;
+        if (fallback is not null && context.Settings.Json) throw new UsageException("--default and --json cannot be used together: read the field \"found\"");
         var options = new ReadOptions(_mode.Consistency(parse, context.Settings.Read), atLeast ?? WireRevision.None);
         KvClient client;
         try
@@ -63,7 +67,7 @@ internal sealed class GetCommand : CtlCommand
         await using (client)
         {
             using var names = new NamesRequest(client);
-            var print = new Printer(context, options.Consistency, parse.GetValue(_raw));
+            var print = new Printer(context, options.Consistency, parse.GetValue(_raw), fallback);
             int? code = null;
             foreach (var some in keys.Chunk(AtOnce))
             {
@@ -93,7 +97,8 @@ internal sealed class GetCommand : CtlCommand
 
     private readonly record struct Answer(ReadResult Result, CtlError? Error, long ElapsedUs, IReadOnlyList<TimelineStep>? Steps);
 
-    private sealed class Printer(CtlContext context, ReadConsistency requested, bool raw)
+    /// <param name="fallback">The value of --default, or null.</param>
+    private sealed class Printer(CtlContext context, ReadConsistency requested, bool raw, byte[]? fallback)
     {
         public int Print(byte[] key, in Answer answer, NodeNames names)
         {
@@ -107,10 +112,12 @@ internal sealed class GetCommand : CtlCommand
 
             if (ReadModeOptions.Warning(requested, result.Achieved, result.StalenessMs) is { } warning)
                 context.Say($"kvctl: {KeyText.Display(key)}: {warning}");
-            if (result.Found)
+            var hasValue = result.Found || fallback is not null;
+            if (hasValue)
             {
-                if (context.Streams.OutIsTerminal && !raw) context.Print(KeyText.DisplayLines(result.Value.Span));
-                else context.Print(result.Value.Span);
+                var value = result.Found ? result.Value.Span : fallback;
+                if (context.Streams.OutIsTerminal && !raw) context.Print(KeyText.DisplayLines(value));
+                else context.Print(value);
                 if (!raw) context.Print("\n"u8);
             }
             else
@@ -119,7 +126,7 @@ internal sealed class GetCommand : CtlCommand
             }
 
             RequestTrace.Say(answer.Steps, names, answer.ElapsedUs, context);
-            return result.Found ? ExitCode.Done : ExitCode.NotFound;
+            return hasValue ? ExitCode.Done : ExitCode.NotFound;
         }
     }
 }

@@ -13,14 +13,14 @@ namespace KvStore.Daemon.Ctl.Commands.Data;
 internal sealed class ImportCommand : CtlCommand
 {
     private readonly Argument<string> _source = Parameters.Operand(
-        "FILE|-", "records as JSON lines or a JSON array, optionally gzipped; - reads standard input");
+        "FILE|-", "records as JSON lines or a JSON array, or an environment file, optionally gzipped; - reads standard input");
     private readonly WriteModeOptions _mode = new();
     private readonly Option<bool> _ifAbsent = Parameters.Flag("--if-absent", "skip keys that already exist; implies --strong");
     private readonly Option<long?> _offset = Parameters.Number("--offset", "BYTES", "resume an interrupted import at this byte offset", 0, long.MaxValue);
     private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "prepend this to every key");
 
     private readonly Option<ImportFormat?> _format = Parameters.Word<ImportFormat?>(
-        "--format", "kvd|etcd|consul", "input format (default: detected from the fields)", "kvd, etcd or consul",
+        "--format", "kvd|etcd|consul|env", "input format; env is NAME=VALUE lines (default: JSON, detected from the fields)", "kvd, etcd, consul or env",
         (string word, out ImportFormat? format) =>
         {
             format = Enum.GetValues<ImportFormat>().Cast<ImportFormat?>().FirstOrDefault(known => ImportRecords.NameOf(known!.Value) == word);
@@ -28,12 +28,12 @@ internal sealed class ImportCommand : CtlCommand
         },
         otherwise: null);
 
-    public ImportCommand() : base("import", "import JSON records from kvd, etcd or Consul", "kvctl import users.jsonl")
+    public ImportCommand() : base("import", "import records from kvd, etcd, Consul or an env file", "kvctl import users.jsonl")
     {
         Arguments.Add(_source);
         _format.CompletionSources.Clear();
         _format.CompletionSources.Add([.. Enum.GetValues<ImportFormat>().Select(ImportRecords.NameOf)]);
-        foreach (Option option in (Option[])[_format, _prefix, _mode.Strong, _mode.Fast, _ifAbsent, _offset]) Options.Add(option);
+        foreach (Option option in (Option[])[_format, _prefix, _mode.Strong, _mode.Fast, _ifAbsent, _offset, _mode.Quiet]) Options.Add(option);
         Exclusive(_mode.Strong, _mode.Fast);
     }
 
@@ -42,14 +42,23 @@ internal sealed class ImportCommand : CtlCommand
         var path = SnapshotPath.OfAny(parse.GetRequiredValue(_source));
         var ifAbsent = parse.GetValue(_ifAbsent);
         var mode = _mode.Mode(parse, context.Settings.Write, ifAbsent);
+        var (format, prefix) = (parse.GetValue(_format), RawArguments.ToBytes(parse.GetValue(_prefix) ?? ""));
+        if (format == ImportFormat.Env && parse.GetValue(_offset) is not null)
+            throw new UsageException("--offset does not work with --format env: import the whole file again");
+        var advice = format is null && path.Contains(".env", StringComparison.Ordinal) ? "for NAME=VALUE lines, give --format env" : "";
+        context = _mode.OutputOf(parse, context);
         await using var input = path == "-" ? context.Streams.OpenInput() : SnapshotPath.Open(path);
         BulkWriter? writer = null;
         try
         {
             await using var client = await context.ConnectToAllAsync();
-            var records = new ImportRecords(parse.GetValue(_format), RawArguments.ToBytes(parse.GetValue(_prefix) ?? ""), () => BulkWriter.NowMs(client));
+            var records = new ImportRecords(format, prefix, () => BulkWriter.NowMs(client));
             await using (writer = new BulkWriter(client, client.KnownTopology!.PartitionCount, mode, ifAbsent, context.Retry, context.Interrupted))
-                return await ImportAsync(input, records, parse.GetValue(_offset) ?? 0, writer, context);
+            {
+                return format == ImportFormat.Env
+                    ? await ImportVariablesAsync(input, prefix, writer, context)
+                    : await ImportAsync(input, records, parse.GetValue(_offset) ?? 0, advice, writer, context);
+            }
         }
         catch (KvException e)
         {
@@ -57,7 +66,25 @@ internal sealed class ImportCommand : CtlCommand
         }
     }
 
-    private static async Task<int> ImportAsync(Stream input, ImportRecords records, long offset, BulkWriter writer, CtlContext context)
+    private static async Task<int> ImportVariablesAsync(Stream input, byte[] prefix, BulkWriter writer, CtlContext context)
+    {
+        try
+        {
+            foreach (var put in await EnvironmentRecords.LoadAsync(input, prefix, context.Interrupted)) await writer.AddAsync(put, position: 0);
+        }
+        catch (FormatException e)
+        {
+            return context.Fail(new CtlError(KvError.BadFile, e.Message, Outcome.None) { Advice = "nothing was written" });
+        }
+
+        await writer.CompleteAsync();
+        var result = new ImportDocument(writer.Written, writer.Kept);
+        context.Print(result.Json(), result.Text());
+        return ExitCode.Done;
+    }
+
+    /// <param name="advice">What to do if the first record is not understood.</param>
+    private static async Task<int> ImportAsync(Stream input, ImportRecords records, long offset, string advice, BulkWriter writer, CtlContext context)
     {
         var reader = records.ReaderOf(input);
         var length = input.CanSeek ? input.Length : 0;
@@ -84,7 +111,7 @@ internal sealed class ImportCommand : CtlCommand
         {
             await writer.CompleteAsync();
             canContinue = writer.Written + writer.Kept > 0;
-            return context.Fail(new CtlError(KvError.BadFile, e.Message, Outcome.None) { IsHalfDone = writer.HasWritten });
+            return context.Fail(new CtlError(KvError.BadFile, e.Message, Outcome.None) { IsHalfDone = writer.HasWritten, Advice = canContinue ? "" : advice });
         }
         finally
         {

@@ -25,7 +25,8 @@ internal sealed class PutCommand : CtlCommand
         Arguments.Add(_key);
         Arguments.Add(_value);
         Option[] conditions = [_ifAbsent, _mode.IfPresent, _mode.IfVersion];
-        Option[] options = [_literal, _mode.Strong, _mode.Fast, _ttl, .. conditions, _mode.IfHeld, _mode.PrintOld, _mode.RequestId, _keyBase64, _valueBase64];
+        Option[] options =
+            [_literal, _mode.Strong, _mode.Fast, _ttl, .. conditions, _mode.IfHeld, _mode.PrintOld, _mode.RequestId, _mode.Quiet, _keyBase64, _valueBase64];
         foreach (var option in options) Options.Add(option);
         Exclusive(_mode.Strong, _mode.Fast);
         Exclusive(conditions);
@@ -37,6 +38,7 @@ internal sealed class PutCommand : CtlCommand
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
+        context = _mode.OutputOf(parse, context);
         var condition = parse.GetValue(_ifAbsent) ? WriteCondition.IfAbsent : _mode.Condition(parse);
         var options = new WriteOptions(
             _mode.Mode(parse, context.Settings.Write, condition is not null),

@@ -4,7 +4,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Data;
 
-/// <summary>The options that the writing commands share: mode, conditions, idempotency ID and --print-old.</summary>
+/// <summary>The options that the writing commands share: mode, conditions, idempotency ID, --print-old and --quiet.</summary>
 internal sealed class WriteModeOptions
 {
     private readonly Option<WriteCondition?> _ifVersion = Parameters.Word<WriteCondition?>(
@@ -37,6 +37,8 @@ internal sealed class WriteModeOptions
 
     public Option<bool> PrintOld { get; } = Parameters.Flag("--print-old", "print the value that the key had, of at most 64 KiB; implies --strong");
 
+    public Option<bool> Quiet { get; } = new("--quiet", "-q") { Description = "print only errors" };
+
     public Option IfVersion => _ifVersion;
 
     public Option RequestId => _requestId;
@@ -47,6 +49,16 @@ internal sealed class WriteModeOptions
     /// <exception cref="UsageException">There is no such lock.</exception>
     public HeldLock? Held(ParseResult parse, CtlContext context, IEnumerable<byte[]> keys) =>
         parse.GetValue(IfHeld) ? HeldLock.For(keys, context.Streams.Environment) : null;
+
+    /// <summary>Returns the context that prints the results, or discards them with --quiet.</summary>
+    /// <exception cref="UsageException">--quiet together with an option that asks for output.</exception>
+    public CtlContext OutputOf(ParseResult parse, CtlContext context)
+    {
+        if (!parse.GetValue(Quiet)) return context;
+        if (context.Settings.Json || parse.GetValue(PrintOld))
+            throw new UsageException($"{Quiet.Name} and {(context.Settings.Json ? "--json" : PrintOld.Name)} cannot be used together");
+        return context.WithoutResults();
+    }
 
     /// <summary>None if it was not given.</summary>
     public IdempotencyId IdOf(ParseResult parse) => parse.GetValue(_requestId);

@@ -18,9 +18,8 @@ internal static class LeaseOptions
         Limits.ShortestLeaseMs, Limits.LongestLeaseMs, s_usualTtl);
 
     /// <summary>Its value is <see cref="Timeout.InfiniteTimeSpan"/> if it is not given.</summary>
-    public static Option<TimeSpan> Wait() => Duration(
-        "--wait", "give up after this time, with status 4 if the lock is still held; 0 tries once (default: no limit)", "0 or a duration up to 30d, such as 5s",
-        0, LongestWaitMs, Timeout.InfiniteTimeSpan);
+    public static Option<TimeSpan> Wait(string description = "give up after this time, with status 4 if the lock is still held") => Duration(
+        "--wait", $"{description}; 0 tries once (default: no limit)", "0 or a duration up to 30d, such as 5s", 0, LongestWaitMs, Timeout.InfiniteTimeSpan);
 
     private static Option<TimeSpan> Duration(string name, string description, string expected, long leastMs, long mostMs, TimeSpan otherwise) =>
         Parameters.Word(name, "DURATION", description, expected,

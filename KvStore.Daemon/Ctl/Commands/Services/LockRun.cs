@@ -12,8 +12,6 @@ namespace KvStore.Daemon.Ctl.Commands.Services;
 /// <param name="wait">How long to wait for the cluster and the lock together. May be infinite.</param>
 internal sealed class LockRun(CtlContext context, byte[] key, TimeSpan ttl, TimeSpan wait) : IAsyncDisposable
 {
-    private static readonly TimeSpan s_connectPause = TimeSpan.FromMilliseconds(500);
-
     private readonly ServiceStatus _status = new(context);
     private readonly long _start = Stopwatch.GetTimestamp();
     private readonly string _name = ServiceStatus.Text(key);
@@ -36,7 +34,7 @@ internal sealed class LockRun(CtlContext context, byte[] key, TimeSpan ttl, Time
     /// <exception cref="KvException">The cluster has refused the lock, or was unavailable for the whole wait.</exception>
     public async Task<bool> AcquireAsync(byte[]? value, bool waitsForPlainRecord)
     {
-        _client = await ConnectAsync();
+        _client = await _status.RetryOutagesAsync(context.ConnectToAllAsync, wait);
         _status.Show($"waiting for the lock {_name}");
         using var waiting = CancellationTokenSource.CreateLinkedTokenSource(context.Interrupted);
         var options = new LockOptions
@@ -115,22 +113,4 @@ internal sealed class LockRun(CtlContext context, byte[] key, TimeSpan ttl, Time
         record.Lease == 0 ? "the key has a record that is not a lock" : $"held by {ServiceStatus.Text(record.Value)}";
 
     private void SayLost() => _status.Say($"lost the lock {_name}: {Held.LostReason ?? "its lease was not renewed in time"}");
-
-    /// <summary>A service may start before the cluster does.</summary>
-    private async Task<KvClient> ConnectAsync()
-    {
-        while (true)
-        {
-            try
-            {
-                return await context.ConnectToAllAsync();
-            }
-            catch (KvException failure) when (ServiceStatus.IsOutage(failure) && !(WaitLeft < s_connectPause))
-            {
-                _status.Say($"waiting for the cluster: {failure.Message}");
-            }
-
-            await Task.Delay(s_connectPause, context.Interrupted);
-        }
-    }
 }

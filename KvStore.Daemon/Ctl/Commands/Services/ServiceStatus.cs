@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
@@ -8,6 +9,8 @@ namespace KvStore.Daemon.Ctl.Commands.Services;
 internal sealed class ServiceStatus(CtlContext context) : IDisposable
 {
     private const int LongestText = 200;
+
+    private static readonly TimeSpan s_retryPause = TimeSpan.FromMilliseconds(500);
 
     private readonly NotifySocket? _systemd = NotifySocket.Open(context.Streams.Environment(NotifySocket.Variable));
     private readonly Lock _gate = new();
@@ -24,6 +27,26 @@ internal sealed class ServiceStatus(CtlContext context) : IDisposable
 
     /// <summary>Whether a service should wait for a failure to pass. An address that this user may not open is no outage.</summary>
     public static bool IsOutage(KvException failure) => failure.Code == KvError.Unreachable ? failure.Retryable : failure.Code.IsRetryable();
+
+    /// <summary>Repeats an attempt during an outage, because a service may start before the cluster does.</summary>
+    /// <param name="limit">May be infinite.</param>
+    public async Task<T> RetryOutagesAsync<T>(Func<Task<T>> attempt, TimeSpan limit)
+    {
+        var start = Stopwatch.GetTimestamp();
+        while (true)
+        {
+            try
+            {
+                return await attempt();
+            }
+            catch (KvException failure) when (IsOutage(failure) && (limit < TimeSpan.Zero || Stopwatch.GetElapsedTime(start) + s_retryPause <= limit))
+            {
+                Say($"waiting for the cluster: {failure.Message}");
+            }
+
+            await Task.Delay(s_retryPause, context.Interrupted);
+        }
+    }
 
     /// <summary>Tells only systemd, because standard error stays empty while all is well.</summary>
     public void Show(string status) => Set(status, isLogged: false);

@@ -11,25 +11,13 @@ namespace KvStore.Daemon.Ctl.Commands.Watching;
 /// <summary>`watch PREFIX [-- CMD]`: prints records and their changes, or runs a command after changes.</summary>
 internal sealed class WatchCommand : CtlCommand
 {
-    private const long UsualSettleMs = 200;
-    private const long LongestSettleMs = 3_600_000;
-
     private static readonly WatchOptions s_usual = new();
 
     private readonly Argument<string> _prefix = Parameters.Operand("PREFIX", "watch the keys with this prefix; '' means all keys");
     private readonly Option<bool> _key = Parameters.Flag("--key", "watch only the key that equals PREFIX");
     private readonly Option<bool> _keysOnly = Parameters.Flag("--keys-only", "leave out the values; CMD reads them as empty");
     private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "PREFIX is base64-encoded");
-
-    private readonly Option<long?> _settleMs = Parameters.Word<long?>(
-        "--settle", "DURATION", $"run CMD when nothing has changed for this long, or {ChangeRunner.SettlesAtMost} times as long after a change "
-        + $"(default: {DurationText.Format(UsualSettleMs)})", "0, or a duration up to 1h such as 200ms or 5s",
-        (string word, out long? value) =>
-        {
-            value = word == "0" ? 0 : DurationText.TryParse(word, out var ms) ? ms : null;
-            return value <= LongestSettleMs;
-        },
-        otherwise: null);
+    private readonly Option<TimeSpan?> _settle = RecordFollower.SettleOption("run CMD");
 
     private readonly Option<long> _maxMemory = Parameters.Word(
         "--max-memory", "SIZE", $"fail if the watched records need more memory than this (default: {SizeText.Format(s_usual.MaxBytes)})",
@@ -38,7 +26,7 @@ internal sealed class WatchCommand : CtlCommand
     public WatchCommand() : base("watch", "print changes of keys, or run a command after them", "kvctl watch web/")
     {
         Arguments.Add(_prefix);
-        foreach (Option option in (Option[])[_key, _keysOnly, _settleMs, _maxMemory, _keyBase64]) Options.Add(option);
+        foreach (Option option in (Option[])[_key, _keysOnly, _settle, _maxMemory, _keyBase64]) Options.Add(option);
     }
 
     public override string Details =>
@@ -50,17 +38,24 @@ internal sealed class WatchCommand : CtlCommand
 
     public override bool IsService => true;
 
-    public override CtlError ErrorOf(KvException failure) => failure is { Code: KvError.TooLarge, Advice.Length: > 0 }
-        ? CtlError.Of(failure) with { Advice = $"watch a longer prefix, use {_keysOnly.Name}, or raise {_maxMemory.Name}" }
-        : CtlError.Of(failure);
+    public override CtlError ErrorOf(KvException failure) => failure switch
+    {
+        { Code: KvError.TooLarge, Advice.Length: > 0 } =>
+            CtlError.Of(failure) with { Advice = $"watch a longer prefix, use {_keysOnly.Name}, or raise {_maxMemory.Name}" },
+        { Code: KvError.NoQuorum } => CtlError.Of(failure) with
+        {
+            Advice = "a watch needs a majority for each of its partitions. 'kvctl cluster status' says what is missing; 'kvctl scan' may still answer",
+        },
+        _ => CtlError.Of(failure),
+    };
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var (word, isBase64) = (parse.GetRequiredValue(_prefix), parse.GetValue(_keyBase64));
         var options = new WatchOptions { IsKey = parse.GetValue(_key), KeysOnly = parse.GetValue(_keysOnly), MaxBytes = parse.GetValue(_maxMemory) };
         var prefix = options.IsKey ? ValueSource.Key(word, isBase64) : ValueSource.Text(word, isBase64);
-        var settleMs = parse.GetValue(_settleMs);
-        if (context.Settings.Child is null && settleMs is not null) throw new UsageException("--settle delays a command: give one after --");
+        var settle = parse.GetValue(_settle);
+        if (context.Settings.Child is null && settle is not null) throw new UsageException("--settle delays a command: give one after --");
         if (!options.IsKey && prefix is [.., (byte)'*'] && !context.Settings.Json)
             context.Say("kvctl: prefixes take no wildcards; this watches only keys that contain the *");
 
@@ -71,7 +66,8 @@ internal sealed class WatchCommand : CtlCommand
         }
 
         using var status = new ServiceStatus(context);
-        await new ChangeRunner(command, TimeSpan.FromMilliseconds(settleMs ?? UsualSettleMs), status, context).RunAsync(prefix, options);
+        await using var follower = new RecordFollower(prefix, options, settle, status, context);
+        await new ChangeRunner(command, follower, context).RunAsync();
         return ExitCode.Done;
     }
 }

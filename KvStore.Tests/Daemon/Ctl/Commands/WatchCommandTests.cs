@@ -1,6 +1,8 @@
 using System.Text;
 using KvStore.Daemon.Ctl;
+using KvStore.Daemon.Ctl.Commands.Watching;
 using KvStore.Daemon.Ctl.Output;
+using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Daemon.Ctl.Documents;
@@ -16,12 +18,12 @@ internal sealed class WatchCommandTests
     private static readonly ScriptedReply s_revoked =
         ScriptedReply.Of(FrameType.Error, ErrorReply.Refusal(KvError.Unauthorized, "the token was revoked", isWrite: false).Encode);
 
-    [TestCase("", "put\t{a}1\tx\\x0asynced\\x1b\nsynced\nput\t{a}2\ty\ndelete\t{a}1\tlease\n")]
+    [TestCase("", "put\t{a}1\tx\\x0asynced\\x1b\\\\x0a é\\xc2\\x85\nsynced\nput\t{a}2\ty\ndelete\t{a}1\tlease\n")]
     [TestCase("--keys-only", "put\t{a}1\nsynced\nput\t{a}2\ndelete\t{a}1\tlease\n")]
     public async Task Each_event_is_one_line_until_the_watch_is_refused(string option, string printed)
     {
         await using var node = Answering(
-            Listing(Put("{a}1", "x\nsynced\u001b")), Changes(Put("{a}2", "y"), Put("{a}1", "") with { Kind = ChangeKind.LeaseEnded }));
+            Listing(Put("{a}1", "x\nsynced\u001b\\x0a é\u0085")), Changes(Put("{a}2", "y"), Put("{a}1", "") with { Kind = ChangeKind.LeaseEnded }));
         var run = await CtlRun.AtAsync(node, ["watch", "{a}", .. option.Split(' ', StringSplitOptions.RemoveEmptyEntries)]);
         (run.Code, run.Out).ShouldBe((ExitCode.Unauthorized, printed));
         run.Error.ShouldContain("the token was revoked");
@@ -45,6 +47,13 @@ internal sealed class WatchCommandTests
         var run = await CtlRun.AtAsync(node, "watch", "{a}", "--max-memory", "1KiB");
         (run.Code, run.Out).ShouldBe((ExitCode.Refused, ""));
         run.Error.ShouldContain("raise --max-memory");
+    }
+
+    [Test]
+    public void Without_a_majority_it_does_not_promise_that_reads_answer()
+    {
+        var error = new WatchCommand().ErrorOf(new KvException(KvError.NoQuorum, "no majority"));
+        error.Advice.ShouldStartWith("a watch needs a majority");
     }
 
     [Test]

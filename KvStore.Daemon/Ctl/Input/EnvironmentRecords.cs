@@ -1,0 +1,72 @@
+using System.Text;
+using System.Text.Unicode;
+using KvStore.Daemon.Config;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Ctl.Input;
+
+/// <summary>
+/// Turns an environment file into puts. Unlike systemd it refuses what it cannot read, and it accepts `export`, a byte order mark and what
+/// <see cref="TextInput"/> decodes. No error shows a value, because such files hold passwords.
+/// </summary>
+internal static class EnvironmentRecords
+{
+    /// <summary>Reads the whole input, so that a mistake anywhere is found before the first write.</summary>
+    /// <param name="prefix">Is put before every name.</param>
+    /// <exception cref="FormatException">It names the line and the cause.</exception>
+    public static async Task<IReadOnlyCollection<WriteOperation>> LoadAsync(Stream input, byte[] prefix, CancellationToken cancellation)
+    {
+        var puts = new Dictionary<string, WriteOperation>();
+        foreach (var statement in EnvironmentSyntax.Parse(await TextAsync(input, cancellation).WaitAsync(cancellation)))
+        {
+            var name = statement.Name.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries) is ["export", var exported] ? exported : statement.Name;
+            var fault = statement.Value is null ? "expected NAME=VALUE, or a comment that begins with #"
+                : !EnvironmentSyntax.IsName(name) ? "the name before = must consist of ASCII letters, digits and _, and not begin with a digit"
+                : prefix.Length + name.Length > Limits.KeyBytes ? $"the key has more than {Limits.KeyBytes} bytes"
+                : statement.Doubt is { } doubt ? $"{name}: {doubt}"
+                : null;
+            if (fault is not null) throw new FormatException($"line {statement.Line}: {fault}");
+            byte[] key = [.. prefix, .. Encoding.ASCII.GetBytes(name)];
+            puts[name] = new WriteOperation(WriteKind.Put, key, Encoding.UTF8.GetBytes(statement.Value!));
+        }
+
+        return puts.Values;
+    }
+
+    private static async Task<string> TextAsync(Stream input, CancellationToken cancellation)
+    {
+        using var bytes = new MemoryStream();
+        try
+        {
+            var utf8 = await TextInput.AsUtf8Async(input, cancellation);
+            var block = new byte[16 << 10];
+            while (await utf8.ReadAsync(block, cancellation) is > 0 and var count)
+            {
+                bytes.Write(block, 0, count);
+                if (bytes.Length > Limits.ValueBytes) throw new FormatException($"an environment file has at most {Limits.ValueBytes >> 20} MiB");
+            }
+        }
+        catch (Exception e) when (e is InvalidDataException or DecoderFallbackException)
+        {
+            throw new FormatException($"the input is truncated or corrupt {(e is InvalidDataException ? "gzip" : "UTF-16 or UTF-32")}", e);
+        }
+
+        return Normalised(bytes.GetBuffer().AsSpan(0, (int)bytes.Length));
+    }
+
+    private static string Normalised(ReadOnlySpan<byte> bytes)
+    {
+        var line = 1;
+        foreach (var range in bytes.Split((byte)'\n'))
+        {
+            if (!Utf8.IsValid(bytes[range]) || bytes[range].Contains((byte)0))
+                throw new FormatException($"line {line}: it is not UTF-8 text. Save the file as UTF-8");
+            line++;
+        }
+
+        // If every line ends with CRLF, the editor has added the CR inside quotes, too. In any other file, a CR between quotes is part of the value.
+        var text = Encoding.UTF8.GetString(bytes).TrimStart('\ufeff');
+        return bytes.Count("\r\n"u8) == bytes.Count((byte)'\n') ? text.Replace("\r\n", "\n", StringComparison.Ordinal) : text;
+    }
+}

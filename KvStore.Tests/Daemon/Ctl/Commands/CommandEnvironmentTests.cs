@@ -1,0 +1,47 @@
+using System.Text;
+using KvStore.Daemon.Ctl.Commands.Exec;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Daemon.Ctl.Commands;
+
+internal sealed class CommandEnvironmentTests
+{
+    private readonly CommandEnvironment _environment = new("env/"u8.ToArray(), ["HOME"]);
+
+    [Test]
+    public void Usual_and_allowed_names_pass_and_a_folder_of_Consul_is_skipped()
+    {
+        string[] names = ["PORT", "_a1", "LISTEN_ADDRESS", "PATH_PREFIX", "DOTNET_ENVIRONMENT", "HOME"];
+        _environment.Of([Record("", ""), .. names.Select(name => Record(name, "x"))]).ShouldBe(names.Select(name => (name, "x")));
+    }
+
+    [TestCase("", "secret", "no variable name")]
+    [TestCase("1A", "secret", "no variable name")]
+    [TestCase("A=B", "secret", "no variable name")]
+    [TestCase("PATH\0", "secret", "no variable name")]
+    [TestCase("A", "secret\0", "NUL byte")]
+    [TestCase("LD_AUDIT", "secret", "run other code")]
+    [TestCase("PATH", "secret", "run other code")]
+    [TestCase("DOTNET_STARTUP_HOOKS", "secret", "run other code")]
+    [TestCase("KVCTL_ENDPOINTS", "secret", "run other code")]
+    public void A_refusal_does_not_show_the_value(string name, string value, string reason)
+    {
+        var message = Should.Throw<KvException>(() => _environment.Of([Record(name, value)])).Message;
+        message.ShouldContain(reason);
+        message.ShouldNotContain("secret");
+    }
+
+    [Test]
+    public void The_limits_of_Linux_are_checked_before_a_start()
+    {
+        var longest = new string('x', (128 << 10) - "A=\0".Length);
+        _environment.Of("ABCDEFGH".Select(name => Record($"{name}", longest))).Count.ShouldBe(8);
+        Should.Throw<KvException>(() => _environment.Of([Record("AB", longest)])).Message.ShouldContain("at most 128 KiB");
+        Should.Throw<KvException>(() => _environment.Of("ABCDEFGHI".Select(name => Record($"{name}", longest)))).Message.ShouldContain("more than 1 MiB");
+    }
+
+    private static ScanRecord Record(string name, string value) => new(Encoding.UTF8.GetBytes($"env/{name}"), Encoding.UTF8.GetBytes(value), default, null);
+}

@@ -1,0 +1,83 @@
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Processes.Services;
+
+[NonParallelizable]
+internal sealed class ExecCommandTests : ServiceFixture
+{
+    private const string Service = "trap 'echo stop $A; exit 0' TERM; echo start $A; sleep 600 & wait";
+
+    private static string Prefix => $"{Key}/";
+
+    [Test]
+    public void The_command_replaces_kvctl_and_gets_exact_values_and_the_signals_of_its_parent()
+    {
+        var result = Shell("""
+            printf 'a $(id) "\n\xff' | kvctl put -q $KEY/A - --timeout 30s
+            show='echo $$ "$KEPT" ${SSL_CERT_DIR:-}; grep -E "Sig(Ign|Blk)" /proc/self/status'
+            export A=inherited KEPT=kept show
+            sh -c 'eval "$show"; exec kvctl exec --env $KEY/ -- sh -c "$show; printf %s \"\$A\" | base64; exit 42"'
+            """);
+        result.ExitCode.ShouldBe(42, result.Error);
+        var lines = result.Out.Split('\n');
+        lines[3..6].ShouldBe(lines[..3]);
+        Convert.FromBase64String(lines[6]).ShouldBe([.. "a $(id) \"\n"u8, 0xFF]);
+    }
+
+    [Test]
+    public void A_reserved_name_needs_to_be_allowed()
+    {
+        Put("LD_LIBRARY_PATH", "/nonexistent");
+        var refused = Run("exec", "--env", Prefix, "--allow", "PATH", "--", "echo", "started");
+        (refused.ExitCode, refused.Out).ShouldBe((5, ""));
+        refused.Error.ShouldContain("--allow LD_LIBRARY_PATH");
+        Run("exec", "--env", Prefix, "--allow", "LD_LIBRARY_PATH", "--", "printenv", "LD_LIBRARY_PATH").Out.ShouldBe("/nonexistent\n");
+    }
+
+    [Test]
+    public void A_file_that_is_no_program_is_not_given_to_a_shell()
+    {
+        var result = Shell("f=$(mktemp); trap 'rm $f' EXIT; echo 'echo started' > $f; chmod +x $f; kvctl exec --env $KEY/ -- $f");
+        (result.ExitCode, result.Out).ShouldBe((126, ""));
+        result.Error.ShouldContain("no key begins with");
+    }
+
+    [Test]
+    public void Only_a_valid_change_restarts_the_command()
+    {
+        Put("A", "1");
+        using var service = Start("exec", "--env", Prefix, "--restart-on-change", "--", "sh", "-c", Service).Prints("start 1\n");
+        Put("A", "1");
+        Put("LD_PRELOAD", "/nonexistent");
+        service.Prints("keeps its old variables");
+        Put("A", "2");
+        Run("delete", $"{Prefix}LD_PRELOAD").ExitCode.ShouldBe(0);
+        service.Prints("start 2\n").Prints("restarting 'sh'; changed: A\n").Signal(BackgroundProcess.SigTerm);
+        (service.End().ExitCode, service.Out).ShouldBe((0, "start 1\nstop 1\nstart 2\nstop 2\n"));
+    }
+
+    [Test]
+    public void A_command_that_ignores_SIGTERM_is_killed_and_its_own_end_ends_kvctl()
+    {
+        Put("A", "1");
+        using var service = Start(
+            "exec", "--env", Prefix, "--restart-on-change", "--stop-timeout", "100ms", "--",
+            "sh", "-c", "trap '' TERM; echo start $A; [ $A = 1 ] || exit 3; sleep 600").Prints("start 1\n");
+        Put("A", "2");
+        (service.End().ExitCode, service.Out).ShouldBe((3, "start 1\nstart 2\n"));
+        service.Error.ShouldContain("was killed");
+    }
+
+    [Test]
+    public void The_advice_fits_a_missing_key_and_an_overflow()
+    {
+        Run("put", Key, "1", "--if-present").Error.ShouldContain("the condition needs a key that exists");
+        Put("n", $"{long.MaxValue}");
+        var overflow = Run("add", $"{Prefix}n", "-q");
+        overflow.Error.ShouldContain("reset the counter");
+        overflow.ExitCode.ShouldBe(4);
+    }
+
+    private void Put(string name, string value) => Run("put", Prefix + name, value).ExitCode.ShouldBe(0);
+}
