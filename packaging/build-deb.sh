@@ -48,6 +48,15 @@ kvctl completion fish > "$share/fish/vendor_completions.d/kvctl.fish"
 mkdir -p "$doc/docs"
 cp -R "$here"/{README.md,CHANGELOG.md} "$doc"
 cp -R "$here"/docs/. "$doc/docs"
+# The examples are the blocks of the how-tos that begin with their file's name, which the tests run under systemd.
+mkdir "$doc/examples"
+awk -v examples="$doc/examples" '
+  /^```/ { file = ""; head = ""; opened = /^```(ini|sh)$/; next }
+  opened && /^#!/ { head = $0 "\n"; next }
+  opened && /^# ([a-z-]+\.(service|timer)|\/usr\/local\/bin\/[a-z-]+)$/ { name = $2; sub(/.*\//, "", name); file = examples "/" name; printf "%s", head > file }
+  { opened = 0 }
+  file { print > file }' "$here"/docs/how-to/*.md
+grep -l '^#!' "$doc"/examples/* | xargs chmod +x
 "$here"/packaging/components.sh --notices > "$doc/components"
 released=${SOURCE_DATE_EPOCH:-$(stat -c %Y "$here/CHANGELOG.md")}
 gzip -9n > "$doc/changelog.gz" << EOF

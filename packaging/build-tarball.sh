@@ -13,7 +13,7 @@ trap 'rm -rf "$work"' EXIT
 dpkg-deb --extract "$package" "$work/root"
 mkdir "$work/$folder"
 cd "$work/root"
-mv usr/bin/kvd usr/bin/kvctl usr/lib/systemd/system/* etc/kvd/kvd.conf usr/share/doc/kvd/{README.md,CHANGELOG.md,docs,components} usr/share/man "$work/$folder"
+mv usr/bin/kvd usr/bin/kvctl usr/lib/systemd/system/* etc/kvd/kvd.conf usr/share/doc/kvd/{README.md,CHANGELOG.md,docs,examples,components} usr/share/man "$work/$folder"
 mv usr/share/kvd "$work/$folder/monitoring"
 mv etc/needrestart/conf.d/kvd.conf "$work/$folder/needrestart.conf"
 mkdir "$work/$folder/completions"

@@ -1,4 +1,6 @@
 using System.Globalization;
+using System.Text;
+using KvStore.Tests.Daemon.Config;
 using NUnit.Framework;
 using NUnit.Framework.Interfaces;
 using Shouldly;
@@ -20,7 +22,7 @@ internal sealed class SystemdTests
     /// <summary>The hosts share the kernel's clock, so their times can be compared.</summary>
     private const string Billing = """
         #!/bin/sh
-        note() { echo "$1 $(date +%s%3N) $KVCTL_FENCE" >> /var/tmp/billing; }
+        note() { echo "$1 $(date +%s%3N) $KVCTL_FENCE" >> /var/log/billing; }
         trap 'note stop; exit 0' TERM
         note start
         until kvctl put {billing}/state "$(uname -n)" --if-held; do sleep 1; done
@@ -71,8 +73,14 @@ internal sealed class SystemdTests
     public void A_service_under_a_lock_moves_after_a_stop_and_after_a_power_cut()
     {
         Install("billing", Billing, _ => new HowTo("run-one-copy.md")["billing.service"]);
-        DropPrivileges("billing", "{billing}/");
-        foreach (var host in Hosts) host.Run("touch /var/tmp/billing; chown daemon /var/tmp/billing; systemctl start billing");
+        SaveToken("billing", "--prefix {billing}/");
+        foreach (var host in Hosts)
+        {
+            host.Install("/var/log/billing", "", "666");
+            host.Install($"{Units}/billing.service.d/notes.conf", "[Service]\nReadWritePaths=/var/log/billing");
+            host.Run("systemctl start billing");
+        }
+
         var first = AwaitCopy(after: null);
 
         var stoppedMs = Number(first.Host.Run("date +%s%3N; systemctl stop billing"));
@@ -94,7 +102,7 @@ internal sealed class SystemdTests
     public void The_upstreams_of_nginx_follow_the_registered_services()
     {
         Install("web", Web, host => new HowTo("register-services.md")["web.service"].Replace("10.0.0.7", host.Address));
-        DropPrivileges("web", "web/");
+        SaveToken("web", "--prefix web/");
         var (balancer, page) = (Hosts[0], new HowTo("reload-configuration.md"));
         balancer.Install($"{Units}/upstreams.service", page["upstreams.service"]);
         balancer.Install("/usr/local/bin/upstreams", page["/usr/local/bin/upstreams"], "755");
@@ -147,6 +155,40 @@ internal sealed class SystemdTests
         Lines("/var/tmp/runs").ShouldBe([(runner, runner.Name)]);
     }
 
+    [Test]
+    public void A_service_gets_the_variables_that_systemd_reads_from_their_file_and_restarts_after_a_change()
+    {
+        const string Values = "env -0 | grep -z ^V_ | sort -z | base64 -w 0";
+        var host = Hosts[0];
+        var forms = EnvironmentSyntaxTests.Forms.Select((form, i) => (Name: $"V_{i:d2}", form.Text, form.Value)).ToList();
+        var expected = Convert.ToBase64String(Encoding.UTF8.GetBytes(string.Concat(forms.Select(form => $"{form.Name}={form.Value}\0"))));
+        host.Install("/root/typed.env", string.Concat(forms.Select(form => $"{form.Name}={form.Text}\n")));
+        host.Run("kvctl import /root/typed.env --format env --prefix shop/env/; kvctl export shop/env/ --format env > /root/exported.env");
+        host.Run($"set -a; . /root/exported.env; {Values}").ShouldBe(expected);
+        foreach (var file in (string[])["typed", "exported"])
+        {
+            host.Install(
+                $"{Units}/{file}.service", $"[Service]\nType=oneshot\nEnvironmentFile=/root/{file}.env\nExecStart=sh -c '{Values} > /root/{file}'");
+            host.Run($"systemctl start {file}; cat /root/{file}").ShouldBe(expected, file);
+        }
+
+        var script = $"#!/bin/sh\necho \"$(id -u) ${{PORT:-none}} $({Values})\" >> /var/log/shop\nexec sleep infinity";
+        Install("shop", script, _ => new HowTo("configure-a-service.md")["shop.service"]);
+        SaveToken("shop", "--role read --prefix shop/env/");
+        host.Install("/var/log/shop", "", "666");
+        host.Install($"{Units}/shop.service.d/notes.conf", "[Service]\nReadWritePaths=/var/log/shop");
+        host.Run("systemctl start shop");
+        Await("the service starts", () => host.Run("wc -l < /var/log/shop") == "1");
+        host.Run("kvctl put shop/env/PORT 8081");
+        Await("the service restarts", () => host.Run("wc -l < /var/log/shop") == "2");
+        host.Run("systemctl stop shop; systemctl show --property Result --property NRestarts shop | sort").ShouldBe("NRestarts=0\nResult=success");
+
+        host.Run("sed -i 's/ --restart-on-change//' /etc/systemd/system/shop.service; systemctl daemon-reload; systemctl start shop");
+        Await("the program is the main process", () => host.Try("cat /proc/$(systemctl show --property MainPID --value shop)/comm").Out == "sleep\n");
+        host.Run("cut -d ' ' -f 2- /var/log/shop").Split('\n').ShouldBe([$"none {expected}", $"8081 {expected}", $"8081 {expected}"]);
+        host.Run("cut -d ' ' -f 1 /var/log/shop").Split('\n').ShouldNotContain("0");
+    }
+
     private static long Number(string text) => long.Parse(text, CultureInfo.InvariantCulture);
 
     private static void Report(string what, long ms, string remark) => TestContext.Progress.WriteLine($"systemd: {what} in {ms} ms ({remark})");
@@ -175,15 +217,11 @@ internal sealed class SystemdTests
         }
     }
 
-    /// <summary>The service runs as a user who cannot reach the local socket, with a token for its prefix.</summary>
-    private void DropPrivileges(string service, string prefix)
+    /// <summary>A dynamic user cannot reach the local socket, nor read the token file other than as a credential.</summary>
+    private void SaveToken(string service, string rights)
     {
-        var connection = Hosts[0].Run($"kvctl token create {service} --prefix '{prefix}'");
-        foreach (var host in Hosts)
-        {
-            host.Install($"/etc/default/{service}", $"KVCTL_ENDPOINTS={connection}", "600");
-            host.Install($"{Units}/{service}.service.d/user.conf", $"[Service]\nUser=daemon\nEnvironmentFile=/etc/default/{service}");
-        }
+        var connection = Hosts[0].Run($"kvctl token create {service} {rights}");
+        foreach (var host in Hosts) host.Install($"/etc/kvd/tokens/{service}", $"{connection}\n", "600");
     }
 
     /// <summary>Waits for a copy with a higher fencing token, until its fenced write is stored and the other hosts wait for it.</summary>
@@ -206,7 +244,7 @@ internal sealed class SystemdTests
     /// <summary>The starts and stops of billing on the hosts that are on, in the order of time.</summary>
     private List<Note> Notes() =>
     [
-        .. from line in Lines("/var/tmp/billing")
+        .. from line in Lines("/var/log/billing")
            let words = line.Text.Split(' ')
            let note = new Note(line.Host, words[0], Number(words[1]), ulong.Parse(words[2], CultureInfo.InvariantCulture))
            orderby note.AtMs, note.Fence
