@@ -55,6 +55,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     private ConnectionLimits? _limits;
     private Listener? _listener;
     private HttpEndpoint? _http;
+    private ApiHost? _api;
     private long _accessRefusals;
     private long _framesReceived;
     private long _framesSent;
@@ -132,26 +133,24 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     public void Start()
     {
         var connections = DescriptorLimit.Connections(_config.MaxConnections, _log);
+        var pages = HttpRoutes.Of(this, _metrics);
         _http = Binding.Listen(_config.Http, _config.HttpOn, Settings.Http, address =>
-            HttpEndpoint.Start(address, HttpRoutes.Of(this, _metrics), _log, hosts: HttpRoutes.HostsOf(this, _config)));
+            HttpEndpoint.Start(address, pages, _log, hosts: HttpRoutes.HostsOf(this, _config)));
         _metrics.ReadSamplesFrom(() =>
             MetricsSource.Of(this, _clock) with { NewestSnapshot = SnapshotDirectory.Newest(_config.SnapshotDirectory, DateTime.UtcNow) });
 
         // A bootstrap or join may make this node a member as soon as the data port is open. That code then opens the store itself.
         var isMember = Lifecycle.TryFindSelf();
-        if (isMember && !Lifecycle.Cluster!.Topology.IsSecured && !_config.MayBeOpen)
-        {
-            throw new KvdStartException(
-                $"this cluster is open: at {_config.Listen}, any client that reaches this host may read and write. "
-                + $"To admit only this host, set network.listen = 127.0.0.1:{_config.Listen.Port}. Otherwise accept the risk with network.insecure = true");
-        }
-
+        var isOpen = isMember && !Lifecycle.Cluster!.Topology.IsSecured;
+        if (isOpen && !_config.MayBeOpen) throw Exposed(Settings.Listen, _config.Listen);
+        if (isOpen && !_config.ApiMayBeOpen) throw Exposed(Settings.Api, _config.Api!.Value);
         _membershipHandler.Start();
         lock (_opening)
         {
             _limits = new ConnectionLimits(this, connections, _clock, _log);
             _listener = Binding.Listen(_config.Listen, _config.ListenOn, Settings.Listen, address =>
                 new Listener(address, _config.LocalSocket, this, _limits, _clock, new ThreadPoolScheduler(_fatal), _loops, _log));
+            if (_config.Api is not null) _api = new ApiHost(this, _config, pages, _limits, _clock, new ThreadPoolScheduler(_fatal), _loops, _log);
         }
 
         if (isMember)
@@ -174,6 +173,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         }
 
         _log.LogInformation("node {Name} listens on {Listen} and {Socket}, HTTP on {Http}", Name, _config.Listen, _config.LocalSocket, _config.Http);
+        if (_config.Api is { } api) _log.LogInformation("the HTTP API listens on {Api}", api);
     }
 
     /// <summary>
@@ -261,6 +261,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         }
 
         _listener!.StopAccepting();
+        _api?.StopAccepting();
         var answered = _limits!.DrainAsync();
         if (!answered.Wait(AnswerTimeout))
             _log.LogInformation("some requests did not finish within {Timeout} s of the shutdown; their outcome is unknown", AnswerTimeout.TotalSeconds);
@@ -279,7 +280,9 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _addressMonitor.Dispose();
         _keyCheck.Dispose();
         _listener?.StopAccepting();
+        _api?.StopAccepting();
         _limits?.Dispose();
+        _api?.Dispose();
         _listener?.Dispose();
         Lifecycle.Dispose();
         _loops.Dispose();
@@ -288,6 +291,10 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _metrics.Dispose();
         _lock.Dispose();
     }
+
+    private static KvdStartException Exposed(Setting setting, HostPort address) => new(
+        $"this cluster is open: at {address}, any client that reaches this host may read and write. "
+        + $"To admit only this host, set {setting.Key} = 127.0.0.1:{address.Port}. Otherwise accept the risk with network.insecure = true");
 
     /// <summary>Logs which host asks for a token change. The nodes log the change itself when they apply it, but do not know its origin.</summary>
     private void LogTokenChange(string remote, ReadOnlySpan<byte> body)

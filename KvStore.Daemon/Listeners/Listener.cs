@@ -34,8 +34,6 @@ internal sealed class Listener : IDisposable
     /// <summary>The most bytes that may wait for a client. A session stops reading much earlier, but requests in flight still get their replies.</summary>
     private const long MaxClientPendingBytes = 1L << 30;
 
-    private const int MaxHandshakeThreads = 8;
-
     private readonly Socket[] _sockets;
     private readonly IListenerHost _host;
     private readonly HandshakeLimits _handshakes;
@@ -66,7 +64,7 @@ internal sealed class Listener : IDisposable
         }
 
         _large = new LargeFrames(scheduler);
-        _tlsPool = new TlsHandshakePool(scheduler, Math.Clamp(Environment.ProcessorCount / 2, 1, MaxHandshakeThreads));
+        _tlsPool = new TlsHandshakePool(scheduler, TlsHandshakePool.DefaultThreads);
         _hellos = new HelloHandler(host, limits, _large, clock, log);
         foreach (var socket in _sockets) _ = AcceptLoop.RunAsync(socket, OnAccepted, log, _stop.Token);
     }

@@ -47,8 +47,10 @@ internal sealed class Login
 
     /// <summary>Authenticates a caller from the network. A failure is logged, and returns null.</summary>
     /// <param name="secret">Empty if the caller has sent none.</param>
-    /// <param name="key">The cluster key that encrypts the connection. Null for plain text.</param>
-    public static Login? Authenticate(IListenerHost host, string origin, ReadOnlyMemory<byte> secret, KeyPin? key, ILogger log, out LoginFailure failure)
+    /// <param name="key">The cluster key that encrypts the connection. Null if there is none.</param>
+    /// <param name="isPrivate">Whether no third party can read the connection, although no cluster key encrypts it.</param>
+    public static Login? Authenticate(
+        IListenerHost host, string origin, ReadOnlyMemory<byte> secret, KeyPin? key, ILogger log, out LoginFailure failure, bool isPrivate = false)
     {
         failure = secret.IsEmpty ? LoginFailure.NoToken : LoginFailure.InvalidToken;
         if (PrincipalOf(host.Cluster, secret.Span, host.TimeMs, origin) is not { } principal)
@@ -57,7 +59,7 @@ internal sealed class Login
             return null;
         }
 
-        if (key is not null || secret.IsEmpty || principal.Identity == Identity.Anonymous) return new Login(host, principal, secret, key);
+        if (key is not null || isPrivate || secret.IsEmpty || principal.Identity == Identity.Anonymous) return new Login(host, principal, secret, key);
         var owner = principal.Token is { } token ? $"the token {token.Name}" : "a member";
         log.LogWarning("{Remote} has sent the secret of {Owner} without encryption: treat it as leaked, and rotate it", origin, owner);
         failure = LoginFailure.PlainText;

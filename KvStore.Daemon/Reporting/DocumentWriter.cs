@@ -73,7 +73,21 @@ internal sealed class DocumentWriter : IDisposable
     /// <summary>Bytes of the user: a key or a value.</summary>
     public DocumentWriter Bytes(string name, ReadOnlySpan<byte> bytes)
     {
-        Json.WriteStartObject(name);
+        Json.WritePropertyName(name);
+        return BytesValue(bytes);
+    }
+
+    public DocumentWriter BytesList(string name, IEnumerable<ReadOnlyMemory<byte>> values)
+    {
+        Json.WriteStartArray(name);
+        foreach (var value in values) BytesValue(value.Span);
+        Json.WriteEndArray();
+        return this;
+    }
+
+    private DocumentWriter BytesValue(ReadOnlySpan<byte> bytes)
+    {
+        Json.WriteStartObject();
         if (Utf8.IsValid(bytes)) Json.WriteString("utf8", bytes);
         else Json.WriteBase64String("base64", bytes);
         Json.WriteEndObject();

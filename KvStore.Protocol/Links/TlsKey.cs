@@ -41,9 +41,11 @@ public sealed class TlsKey : IDisposable
     public byte[] Secret() => _key.ExportParameters(includePrivateParameters: true).D!;
 
     /// <summary>Returns the options for the server side.</summary>
-    public SslServerAuthenticationOptions ForAnswers() => new()
+    public SslServerAuthenticationOptions ForAnswers() => ForAnswers(_context);
+
+    internal static SslServerAuthenticationOptions ForAnswers(SslStreamCertificateContext certificate) => new()
     {
-        ServerCertificateContext = _context,
+        ServerCertificateContext = certificate,
         EnabledSslProtocols = SslProtocols.Tls13,
         AllowRenegotiation = false,
         AllowTlsResume = false,

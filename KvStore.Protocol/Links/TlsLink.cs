@@ -71,11 +71,18 @@ public sealed class TlsLink : ILink
             takeTurn);
     }
 
+    /// <summary>Performs the server side of the handshake, for a caller that verifies a certificate instead of a key. <see cref="Key"/> is not set.</summary>
+    /// <remarks>The certificate is chosen on the thread of the handshake, because issuing a new one takes milliseconds.</remarks>
+    internal static Task<TlsLink> AnswerAsync(
+        ILink below, Func<SslStreamCertificateContext> certificate, Func<Task> takeTurn, CancellationToken cancellation) => HandshakeAsync(
+            below, tls => tls.AuthenticateAsServerAsync((_, _, _, _) => new(TlsKey.ForAnswers(certificate())), state: null, cancellation), _ => default,
+            takeTurn);
+
     /// <summary>Performs the client side of the handshake.</summary>
     /// <param name="below">The underlying link, which the result owns unless this fails.</param>
     /// <param name="credentials">Name the keys that the other side may have.</param>
     /// <param name="cancellation">Ends the waiting.</param>
-    /// <inheritdoc cref="AnswerAsync"/>
+    /// <inheritdoc cref="AnswerAsync(ILink, IReadOnlyList{TlsKey}, CancellationToken, Func{Task})"/>
     public static async Task<TlsLink> CallAsync(ILink below, Credentials credentials, CancellationToken cancellation)
     {
         var options = TlsKey.ForCalls(credentials);

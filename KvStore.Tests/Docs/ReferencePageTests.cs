@@ -1,5 +1,9 @@
+using System.Text;
+using KvStore.Daemon.Api.Routes;
 using KvStore.Daemon.Commands;
 using KvStore.Daemon.Ctl;
+using KvStore.Tests.Daemon.Ctl;
+using KvStore.Tests.Processes.Api;
 using KvStore.Tests.Tidy;
 using NUnit.Framework;
 using Shouldly;
@@ -28,6 +32,13 @@ public sealed class ReferencePageTests
 
     [Test]
     public void The_page_of_JSON_documents_is_current() => Check("json.md", JsonPage.Text());
+
+    [Test]
+    public void The_page_of_the_HTTP_API_is_current() => Check("http-api.md", HttpApiPage.Text());
+
+    [Test]
+    public void The_OpenAPI_description_is_current() =>
+        GoldenFile.CheckAt(OpenApiCheck.FilePath, Encoding.UTF8.GetString(OpenApiDocument.Of(RouteTable.All)));
 
     [TestCase("* = every name, <b>", @"\* = every name, \<b>")]
     [TestCase("run `a *` and add [Unit]", @"run `a *` and add \[Unit]")]

@@ -42,6 +42,7 @@ public sealed partial class EntryPointTests
         ["ReturnedValues.Decode"] = "reads a record that the state machine has written, and whose checksum was verified, with a WireReader",
         ["NotifySocket.Open"] = "names a socket, and decodes nothing",
         ["LockContention.TakeTurn"] = "compares two keys, and decodes nothing",
+        ["LeaseListing"] = "passes a prefix on, and decodes nothing",
         ["WireReader"] = "through every message",
         ["SubmissionQueue.TryRead"] = "reads back what this process has encoded and holds in memory, by EntryReader.Copy",
         ["DataDirectoryInspection"] = "asks identity, cluster file, store and log, each a target",

@@ -30,8 +30,8 @@ public sealed class LoopLink : ILink, IWorkItem
     private readonly Pipe _pipe = new(s_options);
     private readonly ulong _number;
 
-    // Only the loop uses these.
-    private bool _isEnding;
+    // Only the loop changes these.
+    private volatile bool _isEnding;
     private bool _isDone;
 
     /// <summary>
@@ -61,6 +61,11 @@ public sealed class LoopLink : ILink, IWorkItem
     public long BytesSent => _sender.BytesSent;
 
     public bool TakesTurns => true;
+
+    public EventLoop Loop => _loop;
+
+    /// <summary>Whether the other side sends nothing more, or the link is closed. Received bytes may still be unread.</summary>
+    public bool HasEnded => _isEnding || Volatile.Read(ref _isDisposed) != 0;
 
     /// <exception cref="IOException">The connection failed.</exception>
     public static async Task<LoopLink> ConnectAsync(EventLoop loop, IPEndPoint remote, CancellationToken cancellation)
@@ -108,7 +113,7 @@ public sealed class LoopLink : ILink, IWorkItem
     /// <param name="isEnding">The other side sends nothing more, or the connection is broken.</param>
     internal void OnReady(bool isEnding)
     {
-        _isEnding |= isEnding;
+        if (isEnding) _isEnding = true;
         if (!_isDue) Receive();
         _sender.OnWritable();
     }

@@ -5,7 +5,7 @@ namespace KvStore.Daemon.Ctl.Documents;
 /// <summary>Maps node IDs to the names in the topology, including those of removed nodes. An unknown ID becomes n1, n2 and so on.</summary>
 internal sealed class NodeNames
 {
-    public static readonly NodeNames Numbers = new();
+    public static readonly NodeNames Numbers = new([]);
 
     private readonly Dictionary<ushort, string> _names = [];
 
@@ -19,9 +19,7 @@ internal sealed class NodeNames
         }
     }
 
-    private NodeNames()
-    {
-    }
+    public NodeNames(IEnumerable<(ushort Node, string Name)> members) => _names = members.Where(member => member.Name.Length > 0).ToDictionary();
 
     /// <summary>The node's name; null for no node (0).</summary>
     public string? this[ushort node] => node == 0 ? null : _names.GetValueOrDefault(node) ?? Numbered(node);

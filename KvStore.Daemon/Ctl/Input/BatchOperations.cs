@@ -14,7 +14,10 @@ internal static class BatchOperations
 
     /// <summary>Reads them all. Null as soon as the input is longer than any batch.</summary>
     /// <exception cref="UsageException">One of them is invalid. The message names its line.</exception>
-    public static async Task<List<WriteOperation>?> ReadAsync(Stream input, CancellationToken cancellation)
+    public static Task<List<WriteOperation>?> ReadAsync(Stream input, CancellationToken cancellation) => ReadAsync(new TextWindow(input), cancellation);
+
+    /// <inheritdoc cref="ReadAsync(Stream, CancellationToken)"/>
+    public static async Task<List<WriteOperation>?> ReadAsync(TextWindow input, CancellationToken cancellation)
     {
         var reader = new JsonRecordReader(input, MaxBytes, "{\"op\":\"put\",\"key\":\"k\",\"value\":\"v\"}");
         var operations = new List<WriteOperation>();

@@ -9,19 +9,24 @@ namespace KvStore.Daemon.Ctl.Input;
 /// <param name="maxBytes">The maximum size of one object, and of the whitespace between two.</param>
 /// <param name="example">An object, for messages.</param>
 /// <param name="opensEtcdResponses">Otherwise such a response is an object like any other.</param>
-internal sealed class JsonRecordReader(Stream input, int maxBytes, string example, bool opensEtcdResponses = false)
+internal sealed class JsonRecordReader(TextWindow input, int maxBytes, string example, bool opensEtcdResponses = false)
 {
     private const int End = -1;
 
     /// <summary>The number of bytes in which the first field of an etcd response is looked for.</summary>
     private const int LookaheadBytes = 256;
 
-    private readonly TextWindow _text = new(input);
+    private readonly TextWindow _text = input;
     private Place _place;
     private bool _isInResponse;
 
     /// <summary>The length of the record that was returned last. It stays in the window until the next call.</summary>
     private int _recordBytes;
+
+    public JsonRecordReader(Stream input, int maxBytes, string example, bool opensEtcdResponses = false)
+        : this(new TextWindow(input), maxBytes, example, opensEtcdResponses)
+    {
+    }
 
     private enum Place
     {

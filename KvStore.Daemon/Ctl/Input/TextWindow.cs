@@ -1,16 +1,28 @@
+using System.Runtime.InteropServices;
 using System.Text;
 
 namespace KvStore.Daemon.Ctl.Input;
 
 /// <summary>The part of an input that has been read and not used yet, as UTF-8, and where in the input that is.</summary>
-internal sealed class TextWindow(Stream input)
+internal sealed class TextWindow
 {
     public const int InitialBytes = 128 << 10;
 
-    private byte[] _buffer = new byte[InitialBytes];
+    private readonly Stream? _input;
+    private byte[] _buffer;
     private Stream? _text;
     private int _start;
     private int _end;
+
+    /// <param name="input">In any form that <see cref="TextInput"/> knows.</param>
+    public TextWindow(Stream input) => (_input, _buffer) = (input, new byte[InitialBytes]);
+
+    /// <summary>A window on a whole input in UTF-8. It is not copied, and never decompressed, so its size is all the memory that it takes.</summary>
+    public TextWindow(ReadOnlyMemory<byte> text)
+    {
+        var bytes = MemoryMarshal.TryGetArray(text, out var segment) ? segment : text.ToArray();
+        (_buffer, _start, _end) = (bytes.Array!, bytes.Offset, bytes.Offset + bytes.Count);
+    }
 
     /// <summary>Valid until the next <see cref="FillAsync"/>.</summary>
     public ReadOnlyMemory<byte> Bytes => _buffer.AsMemory(_start.._end);
@@ -41,14 +53,14 @@ internal sealed class TextWindow(Stream input)
     public async ValueTask<bool> FillAsync(int bytes, CancellationToken cancellation)
     {
         var held = _end - _start;
-        if (held >= bytes) return false;
+        if (held >= bytes || _input is null) return false;
         var buffer = bytes > _buffer.Length ? new byte[bytes] : _buffer;
         Bytes.CopyTo(buffer);
         (_buffer, _start, _end) = (buffer, 0, held);
         try
         {
             // A read of a terminal or a pipe does not notice the token: it is left behind, and the process ends.
-            _text ??= await TextInput.AsUtf8Async(input, cancellation).WaitAsync(cancellation);
+            _text ??= await TextInput.AsUtf8Async(_input, cancellation).WaitAsync(cancellation);
             while (_end < bytes && await _text.ReadAsync(_buffer.AsMemory(_end), cancellation).AsTask().WaitAsync(cancellation) is > 0 and var read)
                 _end += read;
             return _end > held;

@@ -2,13 +2,16 @@ using System.Text;
 
 namespace KvStore.Daemon.Listeners.Http;
 
-/// <summary>A response of the HTTP endpoint.</summary>
+/// <summary>A whole response.</summary>
 public sealed record HttpResponse(int Status, string ContentType, ReadOnlyMemory<byte> Body)
 {
     public const string PlainText = "text/plain; charset=utf-8";
 
     /// <summary>The text exposition format of Prometheus.</summary>
     public const string PrometheusText = "text/plain; version=0.0.4; charset=utf-8";
+
+    /// <summary>Further header fields. One without a value is left out.</summary>
+    internal (string Name, string? Value)[] Headers { get; init; } = [];
 
     public static HttpResponse Json(ReadOnlyMemory<byte> json) => new(200, "application/json", json);
 

@@ -67,6 +67,7 @@ public sealed class HttpEndpointTests
     [TestCase("OPTIONS /livez HTTP/1.0\r\n\r\n", "HTTP/1.1 200 ")]
     [TestCase("OPTIONS /readyz HTTP/1.0\r\n\r\n", "HTTP/1.1 503 ")]
     [TestCase("GET http://n1:7401/livez?x=/y HTTP/1.1\r\nHost: n1:7401\r\n\r\n", "HTTP/1.1 200 ")]
+    [TestCase("GET /livez HTTP/1.1\r\n\r\n", "HTTP/1.1 200 ")]
     [TestCase("GET HTTP://n1 HTTP/1.1\r\n\r\n", "HTTP/1.1 404 ")]
     public async Task Probes_of_HAProxy_and_requests_through_a_proxy_are_answered(string request, string answer) =>
         (await ExchangeAsync(request)).ShouldStartWith(answer);
@@ -78,14 +79,14 @@ public sealed class HttpEndpointTests
     [TestCase("GET /large HTTP/1.1\r\nAccept: */*\r\nhOsT:other.example:7401\r\n\r\n", "HTTP/1.1 421 ")]
     [TestCase("GET http://other.example/large HTTP/1.1\r\nHost: localhost\r\n\r\n", "HTTP/1.1 421 ")]
     [TestCase("GET /large HTTP/1.1\r\nHost: localhost\r\nHost: other.example\r\n\r\n", "HTTP/1.1 400 ")]
-    [TestCase("POST /livez HTTP/1.1\r\n\r\nbody", "HTTP/1.1 405 ")]
+    [TestCase("POST /livez HTTP/1.1\r\nContent-Length: 4\r\n\r\nbody", "HTTP/1.1 405 ")]
     [TestCase("garbage\r\n\r\n", "HTTP/1.1 400 ")]
-    [TestCase("\r\n\r\n", "HTTP/1.1 400 ")]
+    [TestCase("\r\n\r\ngarbage\r\n\r\n", "HTTP/1.1 400 ")]
     [TestCase("GET  HTTP/1.1\r\n\r\n", "HTTP/1.1 400 ")]
-    [TestCase("GET livez HTTP/1.1\r\n\r\n", "HTTP/1.1 400 ")]
-    [TestCase("GET /livez HTTP/2.0\r\n\r\n", "HTTP/1.1 400 ")]
+    [TestCase("GET livez HTTP/1.1\r\n\r\n", "HTTP/1.1 405 ")]
+    [TestCase("GET /livez HTTP/2.0\r\n\r\n", "HTTP/1.1 505 ")]
     [TestCase("GET /li vez HTTP/1.1\r\n\r\n", "HTTP/1.1 400 ")]
-    [TestCase("get /livez HTTP/1.1\r\n\r\n", "HTTP/1.1 400 ")]
+    [TestCase("get /livez HTTP/1.1\r\n\r\n", "HTTP/1.1 405 ")]
     public async Task Anything_else_is_answered_with_an_error(string request, string answer) =>
         (await ExchangeAsync(request)).ShouldStartWith(answer);
 
@@ -102,6 +103,15 @@ public sealed class HttpEndpointTests
     }
 
     [Test]
+    public async Task A_client_that_has_closed_its_sending_half_gets_the_answer()
+    {
+        using var socket = await ConnectAsync();
+        await socket.SendAsync(Encoding.ASCII.GetBytes(ValidRequest));
+        socket.Shutdown(SocketShutdown.Send);
+        (await ReadToEndAsync(socket)).ShouldEndWith("alive\n");
+    }
+
+    [Test]
     public async Task Random_bytes_end_in_an_error_or_a_close_and_others_are_served()
     {
         var seed = (ulong)Environment.TickCount64;
@@ -110,6 +120,7 @@ public sealed class HttpEndpointTests
         {
             using var socket = await ConnectAsync();
             var noise = Enumerable.Range(0, 1 + random.Next(3000)).Select(_ => (byte)random.Next(256)).Concat("\r\n\r\n"u8.ToArray()).ToArray();
+            noise[0] = (byte)'x'; // A server skips empty lines before a request.
             await socket.SendAsync(noise);
             (await ReadToEndAsync(socket)).ShouldStartWith("HTTP/1.1 400 ", customMessage: $"seed {seed}, round {i}");
         }

@@ -1,13 +1,14 @@
 using System.Net;
 using System.Text;
 using KvStore.Core.Primitives;
+using KvStore.Daemon.Api;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Input;
 using KvStore.Daemon.Ctl.Load;
-using KvStore.Daemon.Listeners.Http;
+using KvStore.Daemon.Listeners.Http.Legacy;
 using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Daemon.Notation;
 using KvStore.Daemon.Peers;
@@ -114,10 +115,17 @@ internal static class DaemonTargets
         new DecoderTarget
         {
             Name = "http-head",
-            Covers = ["HttpRequestHead.TryParse", "HttpRequestHead.LengthOf"],
+            Covers = ["LenientRequests.TryCorrect"],
             Valid = random => Encoding.ASCII.GetBytes($"GET /{(random.Next(2) == 0 ? "metrics" : "readyz?x=1")} HTTP/1.1\r\nHost: x\r\n\r\n"),
             Read = ReadHead,
         },
+        Text(
+            "http-query", ["RequestTarget.ParseQuery", "RequestTarget.Decode"], ["prefix=a%2Fb+c&limit=10", "keys_only&start=%ff%00"],
+            text => string.Join('&', RequestTarget.ParseQuery(text).Select(parameter => $"{parameter.Name}={Convert.ToHexString(parameter.Value)}")),
+            typeof(KvException)),
+        Text(
+            "http-authorization", ["ApiAccess.ParseSecret"], ["Bearer 00112233445566778899aabbccddeeff", "Basic c2hvcDowMGZm", "Bearer kvd://a:00@b/c"],
+            text => Convert.ToHexString(ApiAccess.ParseSecret(text))),
     ];
 
     private static DecoderTarget Text(string name, string[] covers, string[] valid, Func<string, string?> read, params Type[] refuses) => new()
@@ -200,8 +208,7 @@ internal static class DaemonTargets
 
     private static Decoded ReadHead(ReadOnlyMemory<byte> input)
     {
-        var length = HttpRequestHead.LengthOf(input.Span);
-        if (length < 0 || !HttpRequestHead.TryParse(input.Span[..length], out var head)) return Decoded.Refused;
-        return Decoded.Of(Encoding.ASCII.GetBytes($"{head.Method} {head.Path}"));
+        var head = input.ToArray();
+        return LenientRequests.TryCorrect(head) ? Decoded.Of(head) : Decoded.Refused;
     }
 }

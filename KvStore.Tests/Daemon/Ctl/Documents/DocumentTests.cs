@@ -111,6 +111,9 @@ public sealed class DocumentTests
             new AccessToken("shop", AccessRole.Write) { Hash = new byte[32], Prefixes = ["shop/"u8.ToArray()], EndsMs = Samples.WallMs },
             new TokenUse("shop", 3, 1), "kvd://shop:00@a:7400/key"),
         ["ca"] = () => AuthorityDocument.Json([[1, 2, 3], [4, 5, 6]]),
+        ["whoami"] = () => CallerDocument.Json(
+            "n1", isSecured: true, new AccessToken("shop", AccessRole.Read) { Hash = new byte[32], Prefixes = ["shop/"u8.ToArray()] }),
+        ["prefix"] = () => PrefixDocument.Json("shop/orders/"u8),
         ["key"] = () => KeyDocument.Json(isChanging: true),
         ["gc"] = () => GcDocument.Json(s_collection, s_names, Samples.WallMs),
         ["stop"] = () => StopDocument.Json(StopSafety.Of(HealthSamples.Healthy, [3])),

@@ -1,0 +1,80 @@
+using KvStore.Daemon.Ctl;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Input;
+using KvStore.Daemon.Listeners.Http;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Api;
+
+/// <summary>Turns failures into responses. The body is always kvctl's error document.</summary>
+internal static class ApiErrors
+{
+    /// <summary>Every status of a failure, with its meaning.</summary>
+    public static readonly (int Status, string Meaning)[] Statuses =
+    [
+        (400, "the request is malformed, or has a parameter, header or body that the route does not take"),
+        (401, "the token is missing, invalid, or was sent without TLS from another host"),
+        (403, "the token does not allow the request, or a web page of another origin has sent it"),
+        (404, "the key or the route does not exist"),
+        (405, "the route has no such method"),
+        (409, "the lease is gone, the value is not a number, or the idempotency key was used for another request or has expired"),
+        (412, "the condition does not hold, or the lock is held by another client"),
+        (413, "the request exceeds a limit"),
+        (421, "the node does not know the name in the Host header, and the request has no token"),
+        (429, "the node is overloaded; nothing was applied"),
+        (500, "a defect in kvd"),
+        (503, "there is no primary or no quorum, or the node is starting or stopping; nothing was applied"),
+        (504, "the outcome of the write is unknown: it may have been applied, or may still be"),
+        (507, "the disk is full; nothing was applied"),
+    ];
+
+    public static KvException Invalid(string message, string advice = "") => new(KvError.InvalidRequest, message) { Advice = advice };
+
+    public static KvException NoMemory() => new(KvError.Overloaded, "requests and responses of the client's host take too much of this node's memory");
+
+    public static KvException Leaving() => new(KvError.ShuttingDown, "the connection ends, so the request waits no longer");
+
+    /// <summary>Text of the request, as a message repeats it.</summary>
+    public static string Shown(string text) => JsonFields.Shown(text);
+
+    /// <summary>A failure that the node has not reported with an outcome has happened before anything was sent.</summary>
+    /// <param name="status">0 means the one that belongs to the error.</param>
+    public static HttpResponse Response(KvException failure, bool isWrite, NodeNames names, byte[]? key = null, int status = 0)
+    {
+        var error = ForHttp(CtlError.Of(failure));
+        error = error with { Outcome = !isWrite ? Outcome.None : error.Outcome == Outcome.None ? Outcome.NotApplied : error.Outcome };
+        if (status == 0) status = StatusOf(error);
+        using var document = ErrorDocument.Json(key, error, requested: null, names);
+        return HttpResponse.Json(document.Finish()) with
+        {
+            Status = status,
+            Headers = [("WWW-Authenticate", status == 401 ? "Bearer realm=\"kvd\"" : null), ("Retry-After", status is 429 or 503 ? "1" : null)],
+        };
+    }
+
+    /// <summary>Replaces advice that names kvctl's flags.</summary>
+    public static CtlError ForHttp(CtlError error) => error switch
+    {
+        { Code: KvError.IdExpired } => error with { Advice = "read the key to learn whether an earlier attempt was applied, and use a later TIME" },
+        { Outcome: Outcome.Unknown } => error with { Advice = "repeat the request with the same Idempotency-Key, or read the key with read=quorum first" },
+        { Code: KvError.DeadlineExceeded } => error with { Advice = "try again, or with a longer timeout parameter" },
+        _ => error,
+    };
+
+    private static int StatusOf(CtlError error) => error.Code switch
+    {
+        KvError.IdExpired => 409,
+        _ when error.Outcome == Outcome.Unknown => 504,
+        KvError.InvalidRequest => 400,
+        KvError.Unauthorized => 403,
+        KvError.NotFound => 404,
+        KvError.LeaseGone or KvError.NotANumber or KvError.IdReused => 409,
+        KvError.ConditionFailed => 412,
+        KvError.TooLarge => 413,
+        KvError.Overloaded => 429,
+        KvError.Internal => 500,
+        KvError.DiskFull => 507,
+        _ => 503,
+    };
+}

@@ -1,0 +1,90 @@
+using KvStore.Core.Node.Requests;
+using KvStore.Daemon.Api.Routes;
+using KvStore.Daemon.Listeners.Http;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using Microsoft.Extensions.Logging;
+
+namespace KvStore.Daemon.Api;
+
+/// <summary>Answers each request of the API listener: by a route under <c>/v1</c>, or by one of the pages.</summary>
+/// <param name="publicPages">The pages that need no token, because they say nothing about the cluster or its data.</param>
+internal sealed class ApiHandler(ApiNode node, ApiAccess access, HttpPages pages, IReadOnlySet<string> publicPages, ILogger log)
+{
+    public async Task RespondAsync(HttpExchange exchange)
+    {
+        var connection = exchange.Feature<ApiConnection>();
+        connection.OnRequest();
+        try
+        {
+            var response = await AnswerAsync(exchange, connection);
+            connection.Release();
+
+            // The response to a write is sent in any case, because it must not become a refusal.
+            if (!connection.TryReserve(response.Body.Length) && !IsWrite(exchange)) response = Failure(exchange, ApiErrors.NoMemory());
+            connection.OnSending();
+
+            // A connection without a slot would be closed at its handshake timeout, perhaps under a later request.
+            await exchange.SendAsync(response, isLast: !connection.HasSlot || connection.Leaving.IsCancellationRequested, connection.YieldAsync);
+        }
+        finally
+        {
+            connection.OnAnswered();
+        }
+
+        // Otherwise a client that pipelines would keep the loop.
+        await connection.YieldAsync();
+    }
+
+    private static bool IsWrite(HttpExchange exchange) => exchange.Method is "PUT" or "POST" or "DELETE";
+
+    private async ValueTask<HttpResponse> AnswerAsync(HttpExchange exchange, ApiConnection connection)
+    {
+        var path = exchange.Path.ToString();
+        var route = RouteTable.Find(exchange.Method, path);
+        Principal? principal = null;
+        ApiRequest? request = null;
+        try
+        {
+            if (!(route?.IsPublic ?? publicPages.Contains(path))) principal = access.Authenticate(exchange, connection);
+            if (await access.RefusalOfAsync(exchange, connection, principal, path) is var (status, message))
+                return Failure(exchange, new KvException(KvError.Unauthorized, message), status: status);
+            if (route is null) return path.StartsWith(RouteTable.Root, StringComparison.Ordinal) ? NoRoute(exchange, path) : await PageAsync(exchange, path);
+            request = new ApiRequest(route, exchange, node, principal);
+            await request.ReadBodyAsync();
+            return await route.Serve(request);
+        }
+        catch (KvException failure)
+        {
+            if (failure.Code == KvError.Overloaded) node.Host.NoteOverload("the HTTP API has answered with 429");
+            var needsToken = failure.Code == KvError.Unauthorized && (principal is null || ApiAccess.IsAnonymous(principal));
+            return Failure(exchange, failure, request?.Subject, needsToken ? 401 : 0);
+        }
+        catch (Exception bug)
+        {
+            log.LogError(bug, "{Method} {Route} failed", route?.Method, route?.Path);
+            return Failure(exchange, new KvException(KvError.Internal, "the request failed by a bug: see the node's log", Outcome.Unknown));
+        }
+        finally
+        {
+            request?.Dispose();
+        }
+    }
+
+    private async ValueTask<HttpResponse> PageAsync(HttpExchange exchange, string path)
+    {
+        await node.Worker.SwitchTo(exchange.Feature<ApiConnection>().Host);
+        return pages.Respond(exchange.Method, path);
+    }
+
+    private HttpResponse NoRoute(HttpExchange exchange, string path)
+    {
+        var allowed = string.Join(", ", RouteTable.MethodsOf(path));
+        var advice = $"GET {RouteTable.DescriptionPath} lists the routes";
+        if (allowed.Length == 0) return Failure(exchange, new KvException(KvError.InvalidRequest, "there is no such route") { Advice = advice }, status: 404);
+        return Failure(exchange, ApiErrors.Invalid($"this route takes {allowed}", advice), status: 405) with { Headers = [("Allow", allowed)] };
+    }
+
+    private HttpResponse Failure(HttpExchange exchange, KvException failure, byte[]? key = null, int status = 0) =>
+        ApiErrors.Response(failure, IsWrite(exchange), node.Names, key, status);
+}

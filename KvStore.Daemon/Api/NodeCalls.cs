@@ -1,0 +1,63 @@
+using KvStore.Core.Node.Requests;
+using KvStore.Core.Ring;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Watching;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Api;
+
+/// <summary>Sends the node requests of the binary protocol, on behalf of one HTTP request. Each fails only with a <see cref="KvException"/>.</summary>
+/// <param name="timeout">The time limit of each request.</param>
+internal sealed class NodeCalls(ApiNode node, ApiConnection connection, Principal principal, TimeSpan timeout) : IPollTransport
+{
+    /// <exception cref="KvException">The node has no cluster.</exception>
+    public Topology Topology => node.Host.Cluster?.Topology ?? throw new KvException(node.Host.WhyNot.Code, node.Host.WhyNot.Message);
+
+    bool IPollTransport.IsClosed => false;
+
+    public Task<ReadResult> GetAsync(ReadOnlyMemory<byte> key, ReadConsistency consistency) =>
+        Send(new SingleGet(key, consistency, default), FrameType.GetReply, GetReply.DecodeSingle);
+
+    public Task<ScanPage> ScanAsync(ScanRequest scan) => Send(new OtherRequest(FrameType.Scan, scan.Encode), FrameType.ScanReply, ScanReply.Decode);
+
+    public Task<LeasesReply> LeasesAsync(LeasesRequest request) =>
+        Send(new OtherRequest(FrameType.Leases, request.Encode), FrameType.LeasesReply, LeasesReply.Decode);
+
+    /// <param name="id">A strong write without one gets one of the node's.</param>
+    public Task<WriteResult[]> WriteAsync(WriteOperation[] operations, WriteMode mode = WriteMode.Strong, IdempotencyId id = default, bool perPartition = false)
+    {
+        foreach (var operation in operations) Require.Operation(operation);
+        if (id.IsNone && mode == WriteMode.Strong) id = node.NextId(timeout);
+        var size = operations.Sum(operation => operation.Key.Length + operation.Value.Length);
+        return Send(new BatchWrite(operations, mode, perPartition, id, size), FrameType.WriteReply, WriteReply.Decode);
+    }
+
+    /// <summary>The first update comes when the watch has begun.</summary>
+    public IAsyncEnumerable<WatchUpdate> WatchAsync(byte[] prefix, WatchOptions options, CancellationToken cancellation) =>
+        Watcher.RunAsync(this, prefix, options with { KeysOnly = true, Timeout = timeout }, cancellation);
+
+    /// <summary>The first poll goes to this node, whose reply names the primaries.</summary>
+    ValueTask<IReadOnlyList<ushort>> IPollTransport.PrimariesAsync(TimeSpan timeout, CancellationToken cancellation) =>
+        Topology is { Level.Trial: >= FeatureLevel.Coordination } topology ? new(new ushort[topology.PartitionCount]) : throw IPollTransport.NeedsUpgrade();
+
+    ValueTask<ChangesReply> IPollTransport.PollAsync(ChangesRequest poll) =>
+        new(Send(new OtherRequest(FrameType.Changes, poll.Encode), FrameType.ChangesReply, ChangesReply.Decode, poll.WaitMs));
+
+    private Task<T> Send<TBody, T>(TBody request, FrameType due, Func<ReadOnlySpan<byte>, T> decode, uint waitMs = 0)
+        where TBody : struct, IRequestBody
+    {
+        var call = new NodeCall<T>(connection, due, decode);
+        var context = new RequestContext
+        {
+            Sink = call,
+            Id = 1,
+            DeadlineNs = node.Clock.BootTimeNs + (((long)timeout.TotalMilliseconds + waitMs) * 1_000_000),
+            Principal = principal,
+            Client = connection.Address,
+        };
+        using var body = new FrameBuffer();
+        request.Encode(body);
+        return call.Submit(node.Host, new RequestFrame { Type = request.Type, Body = body.Written, Context = context });
+    }
+}

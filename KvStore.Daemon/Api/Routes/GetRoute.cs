@@ -1,0 +1,62 @@
+using System.Globalization;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Listeners.Http;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Api.Routes;
+
+/// <summary>Reads one key.</summary>
+internal static class GetRoute
+{
+    private static readonly Parameter<bool> s_isJson =
+        Parameters.OneOf("format", "raw (the default) returns the value alone; json returns a document with its metadata", ("raw", false), ("json", true));
+
+    public static Route Route { get; } = new("GET", "/v1/keys/{key}", "get", "Reads a key, or waits until it changes.", ServeAsync)
+    {
+        Parameters = [Parameters.Read, s_isJson, Parameters.Wait, Parameters.IfNoneMatch, Parameters.Key, Parameters.Timeout],
+        Successes =
+        [
+            new(200, "the record", (Success.Bytes, []), (Success.Json, [ReadDocument.Schema]))
+            {
+                Headers =
+                [
+                    ("ETag", "the record's revision; \"absent\" in a 404"), ("Kvd-Achieved", "the consistency of the read"),
+                    ("Kvd-Staleness-Ms", "an upper bound on its staleness, if there is one"), ("Kvd-Expires-At", "when the record expires, if it does"),
+                    ("Kvd-Lease", "the record's lease, if it has one"),
+                ],
+            },
+            new(304, "the ETag is that of If-None-Match"),
+        ],
+    };
+
+    private static ValueTask<HttpResponse> ServeAsync(ApiRequest request)
+    {
+        var isJson = request.Get(s_isJson) ?? false;
+        return new ConditionalRead(request, request.Key, isKey: true, async consistency =>
+        {
+            var result = await request.Calls.GetAsync(request.Key, consistency);
+            if (result.Error != KvError.None) throw new KvException(result.Error, result.ErrorMessage) { Retryable = result.Retryable };
+            var tag = result.Found ? result.Revision.ToString() : EntityTag.Absent;
+            return new Reading(
+                tag, result.Found ? result.ExpiresAtMs : null, isJson ? result.Value.Length : 0,
+                () => BodyOf(request, result, consistency, isJson) with { Headers = HeadersOf(result, tag) });
+        }).RespondAsync();
+    }
+
+    private static HttpResponse BodyOf(ApiRequest request, in ReadResult result, ReadConsistency consistency, bool isJson)
+    {
+        if (!result.Found) return ApiErrors.Response(new KvException(KvError.NotFound, "the key does not exist"), false, request.Node.Names, request.Key);
+        if (!isJson) return new HttpResponse(200, Success.Bytes, result.Value);
+        using var document = ReadDocument.Json(request.Key, result, consistency, request.Node.Names, request.ElapsedUs);
+        return HttpResponse.Json(document.Finish());
+    }
+
+    private static (string, string?)[] HeadersOf(in ReadResult result, string tag) =>
+    [
+        EntityTag.Header(tag), ("Kvd-Achieved", result.Achieved.Name()), ("Kvd-Staleness-Ms", result.StalenessMs?.ToString(CultureInfo.InvariantCulture)),
+        ("Kvd-Expires-At", result is { Found: true, ExpiresAtMs: { } atMs } ? DocumentWriter.MomentText((long)atMs) : null),
+        ("Kvd-Lease", result is { Found: true, Lease: not 0 } ? $"{result.Lease:x16}" : null),
+    ];
+}

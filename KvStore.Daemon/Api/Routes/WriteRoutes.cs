@@ -1,0 +1,93 @@
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Listeners.Http;
+using KvStore.Daemon.Notation;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Api.Routes;
+
+/// <summary>The writes of one key: put, delete and add.</summary>
+internal static class WriteRoutes
+{
+    private static readonly Parameter<WriteCondition> s_ifMatch = new(
+        "If-Match", "write only if the key has this ETag; * means any record", "one ETag of the key, or *",
+        text => EntityTag.Unquoted(text) switch
+        {
+            "*" => WriteCondition.IfPresent,
+            EntityTag.Absent => WriteCondition.IfAbsent,
+            var tag => Conditions.TryParse(tag, out var condition) ? condition : null,
+        })
+    {
+        IsHeader = true,
+    };
+
+    private static readonly Parameter<WriteCondition> s_ifNoneMatch =
+        Parameters.OneOf("If-None-Match", "write only if the key does not exist", ("*", WriteCondition.IfAbsent)) with { IsHeader = true };
+
+    private static readonly Parameter<ulong> s_expiresAt = new(
+        "expires_at", "when the record expires, instead of ttl", "a time such as 2031-12-24T18:00:00Z",
+        text => MomentText.TryParse(text, out var unixMs) && unixMs > 0 ? (ulong)unixMs : null);
+
+    private static readonly Parameter<long> s_by =
+        new("by", "the amount; default 1", Amounts.Expected, text => Amounts.TryParse(text, out var amount) ? amount : null) { Type = "integer" };
+
+    private static readonly Parameter[] s_common = [s_ifMatch, s_ifNoneMatch, Parameters.IdempotencyKey, Parameters.Key, Parameters.Timeout];
+
+    public static Success[] Applied { get; } = [new(200, "the write was applied", (Success.Json, [WriteDocument.Schema]))];
+
+    private static Success[] Stored => [Applied[0] with { Headers = [("ETag", "the record's new revision")] }];
+
+    public static Route Put { get; } = new("PUT", "/v1/keys/{key}", "put", "Stores a value. It replaces the record's expiry and lease.", PutAsync)
+    {
+        Parameters =
+        [
+            Parameters.Ttl, s_expiresAt, Parameters.Lease with { Meaning = "attach the key to this lease; the key needs the {hash tag} of its name" },
+            Parameters.Write, .. s_common,
+        ],
+        Body = (Success.Bytes, "the value, at most 16 MiB"),
+        MaxBodyBytes = Limits.ValueBytes,
+        Successes = Stored,
+    };
+
+    public static Route Delete { get; } = new(
+        "DELETE", "/v1/keys/{key}", "delete", "Deletes a key. An absent key is no error.",
+        request => WriteAsync(request, new WriteOperation(WriteKind.Delete, request.Key)))
+    {
+        Parameters = [Parameters.Write, .. s_common],
+        Successes = Applied,
+    };
+
+    public static Route Add { get; } = new(
+        "POST", "/v1/add/{key}", "add", "Adds to a counter, and returns the sum. An absent key counts as 0.",
+        request => WriteAsync(request, WriteOperation.Add(request.Key, request.Get(s_by) ?? 1) with { TtlMs = TtlMsOf(request) }))
+    {
+        Parameters = [s_by, Parameters.Ttl with { Meaning = "the time until the counter expires, if this request creates it" }, .. s_common],
+        Successes = Stored,
+    };
+
+    /// <summary>Sends operations that take effect together, and responds with the result of the first.</summary>
+    public static async ValueTask<HttpResponse> ApplyAsync(ApiRequest request, params WriteOperation[] operations)
+    {
+        var (kind, id) = (operations[0].Kind, request.Get(Parameters.IdempotencyKey) ?? default);
+        var result = (await request.Calls.WriteAsync(operations, request.Get(Parameters.Write) ?? WriteMode.Strong, id))[0];
+        using var document = WriteDocument.Json(request.Key, kind, result, request.Node.Names, request.ElapsedUs, id);
+        return HttpResponse.Json(document.Finish()) with { Headers = kind is WriteKind.Put or WriteKind.Add ? [EntityTag.Header(result.Revision)] : [] };
+    }
+
+    private static ValueTask<HttpResponse> PutAsync(ApiRequest request)
+    {
+        var (ttlMs, expiresAtMs, lease) = (TtlMsOf(request), request.Get(s_expiresAt) ?? 0, request.Get(Parameters.Lease) ?? 0);
+        if ((ttlMs, expiresAtMs, lease) is not ((0, 0, _) or (0, _, 0) or (_, 0, 0))) throw ApiErrors.Invalid("a put takes only one of ttl, expires_at and lease");
+        return WriteAsync(request, new WriteOperation(WriteKind.Put, request.Key, request.Body, ttlMs) { ExpiresAtMs = expiresAtMs, Lease = lease });
+    }
+
+    private static ulong TtlMsOf(ApiRequest request) => (ulong)(request.Get(Parameters.Ttl)?.TotalMilliseconds ?? 0);
+
+    private static ValueTask<HttpResponse> WriteAsync(ApiRequest request, WriteOperation operation)
+    {
+        var (ifMatch, ifNoneMatch) = (request.Get(s_ifMatch), request.Get(s_ifNoneMatch));
+        if (ifMatch is not null && ifNoneMatch is not null) throw ApiErrors.Invalid("a write takes only one of If-Match and If-None-Match");
+        return ApplyAsync(request, operation with { Condition = ifMatch ?? ifNoneMatch ?? default });
+    }
+}

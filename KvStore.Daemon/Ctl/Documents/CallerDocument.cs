@@ -1,0 +1,28 @@
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Documents;
+
+/// <summary>What a caller of the HTTP API may do.</summary>
+internal static class CallerDocument
+{
+    public const string Schema = "kvd.whoami/1";
+
+    /// <param name="token">Null for a caller that needs none.</param>
+    public static DocumentWriter Json(string node, bool isSecured, AccessToken? token) => new DocumentWriter(Schema, ok: true)
+        .Text("node", node)
+        .Flag("secured", isSecured)
+        .Text("token", token?.Name)
+        .Text("role", TokenDocument.WordOf(token?.Role ?? AccessRole.Write))
+        .BytesList("prefixes", token?.Prefixes ?? []);
+
+    public static string JsonSchema() => Shape.Document(
+        Schema, ok: true, "What a caller of the HTTP API may do.",
+        [
+            new("node", Shape.Text, "the node that answered"),
+            new("secured", Shape.Flag, "whether the cluster needs tokens"),
+            new("token", Shape.Text.OrNull(), "the name of the caller's token; null on an open cluster"),
+            new("role", Shape.OneOf([.. Enum.GetValues<AccessRole>().Select(TokenDocument.WordOf)]), "its role; each role includes those before it"),
+            new("prefixes", Shape.List(Shape.Bytes), "the prefixes of the keys that it allows; empty: all keys"),
+        ]);
+}

@@ -1,0 +1,15 @@
+using KvStore.Daemon.Reporting;
+
+namespace KvStore.Daemon.Ctl.Documents;
+
+/// <summary>The common prefix of several keys in a listing of the HTTP API.</summary>
+internal static class PrefixDocument
+{
+    public const string Schema = "kvd.prefix/1";
+
+    public static DocumentWriter Json(ReadOnlySpan<byte> prefix) => new DocumentWriter(Schema, ok: true).Bytes("prefix", prefix);
+
+    public static string JsonSchema() => Shape.Document(
+        Schema, ok: true, "In a listing of the HTTP API with a delimiter: stands for all keys that begin with a prefix.",
+        [new("prefix", Shape.Bytes, "the keys' common prefix, up to and including the delimiter")]);
+}

@@ -1,0 +1,147 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
+using KvStore.Core.Io;
+using KvStore.Core.Io.Loops;
+using KvStore.Daemon.Api;
+using KvStore.Daemon.Listeners;
+using KvStore.Daemon.Listeners.Http;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+using KvStore.Tests.Daemon.Listeners;
+using KvStore.Tests.Processes;
+using KvStore.Tests.Processes.Api;
+using Microsoft.Extensions.Logging.Abstractions;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Daemon.Api;
+
+/// <summary>The limits of the API listener, in front of a node that the test plays.</summary>
+[TestFixture]
+internal sealed class ApiListenerTests
+{
+    private const int Slots = 30;
+
+    private static readonly byte[] s_secret = [.. Enumerable.Repeat((byte)7, AccessToken.SecretBytes)];
+    private static readonly string s_head = $"HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {Convert.ToHexString(s_secret)}\r\n";
+
+    private readonly Stack<IDisposable> _owned = [];
+    private StubHost _host = null!;
+    private ConnectionLimits _limits = null!;
+    private ApiAccess _access = null!;
+    private ApiClient _api = null!;
+    private EventLoops _loops = null!;
+
+    [SetUp]
+    public void Start()
+    {
+        var (clock, log, scheduler, port) = (new SystemClock(), NullLogger.Instance, new ThreadPoolScheduler(Fail), KvdBinary.FreePort());
+        _host = new StubHost().Secure(new AccessToken("shop", AccessRole.Write) { Hash = AccessToken.HashOf(s_secret) });
+        (_loops, _limits) = (Own(new EventLoops(1, Fail)), Own(new ConnectionLimits(_host, Slots, clock, log)));
+        _access = new ApiAccess(_host, HostCheck.Default, mayBeOpen: false, log);
+        var pages = new HttpPages(new Dictionary<string, Func<HttpResponse>>(), log);
+        var handler = new ApiHandler(Own(new ApiNode("n1", _host, clock, scheduler)), _access, pages, new HashSet<string>(), log);
+        Own(new ApiListener(new IPEndPoint(IPAddress.Loopback, port), handler, () => throw new NotSupportedException(), _limits, scheduler, _loops, log));
+        _api = Own(new ApiClient($"http://127.0.0.1:{port}", Convert.ToHexString(s_secret)));
+
+        static void Fail(Exception cause) => Environment.FailFast(cause.ToString());
+    }
+
+    [TearDown]
+    public void Stop()
+    {
+        while (_owned.TryPop(out var owned)) owned.Dispose();
+    }
+
+    [Test]
+    public async Task A_client_beyond_the_connection_limit_gets_429_until_a_slot_is_free()
+    {
+        var others = new List<Socket>();
+        for (var i = 0; i < Slots; i++)
+        {
+            others.Add(Own(await _api.BeginAsync($"GET /v1/whoami {s_head}\r\n")));
+            (await StatusLineAsync(others[i])).ShouldBe("HTTP/1.1 200");
+        }
+
+        (await _api.SendAsync("GET /v1/whoami")).Expect(429)["message"].ShouldContain("network.max_connections");
+        others[0].Dispose();
+        await Eventually.HoldsAsync(async () => (await _api.SendAsync("GET /v1/whoami")).Status == 200);
+    }
+
+    [Test]
+    public async Task Large_bodies_beyond_the_memory_get_429_small_ones_pass_and_a_close_frees_it()
+    {
+        var (uploads, statuses) = (new List<Socket>(), new List<string>());
+        for (var i = 0; i < 20; i++)
+        {
+            uploads.Add(Own(await BeginUploadAsync()));
+            statuses.Add(await StatusLineAsync(uploads[i]));
+        }
+
+        statuses.ShouldBe([.. Enumerable.Repeat("HTTP/1.1 100", 16), .. Enumerable.Repeat("HTTP/1.1 429", 4)]);
+        var small = _api.SendAsync("PUT /v1/keys/k", "v");
+        await Eventually.HoldsAsync(() => !_host.Requests.IsEmpty);
+        _host.Requests.Single().Context.Reply(ErrorReply.Refusal(KvError.DiskFull, "full", isWrite: true));
+        (await small).Expect(507);
+        uploads.ForEach(upload => upload.Dispose());
+        await Eventually.HoldsAsync(() => _limits.Count == 1);
+        (await StatusLineAsync(Own(await BeginUploadAsync()))).ShouldBe("HTTP/1.1 100");
+
+        Task<Socket> BeginUploadAsync() => _api.BeginAsync($"PUT /v1/keys/k {s_head}Expect: 100-continue\r\nContent-Length: {Limits.ValueBytes}\r\n\r\n");
+    }
+
+    [Test]
+    public async Task A_write_whose_answer_cannot_be_read_has_an_unknown_outcome()
+    {
+        var put = _api.SendAsync("PUT /v1/keys/k", "v");
+        await Eventually.HoldsAsync(() => !_host.Requests.IsEmpty);
+        _host.Requests.Single().Context.Reply(FrameType.WriteReply, []);
+        (await put).Expect(504);
+    }
+
+    [Test]
+    [Slow]
+    public async Task A_connection_that_completes_no_request_is_closed()
+    {
+        using var slow = await _api.BeginAsync("GET /v1/keys/k HTTP/1.1\r\nHos");
+        await ApiClient.ReadToEndAsync(slow);
+        await Eventually.HoldsAsync(() => _limits.Count == 0);
+    }
+
+    [TestCase("127.0.0.1", false, true)]
+    [TestCase("192.0.2.1", true, true)]
+    [TestCase("192.0.2.1", false, false)]
+    public async Task A_secret_in_plain_text_counts_only_from_loopback(string remote, bool isEncrypted, bool isAdmitted)
+    {
+        // The connection is real, and claims another address.
+        using var listener = Binding.Open(new IPEndPoint(IPAddress.Loopback, 0), backlog: 1);
+        using var client = await new ApiClient($"http://{listener.LocalEndPoint}").BeginAsync($"GET /v1/whoami {s_head}\r\n");
+        LoopLink link = _loops.Serve(await listener.AcceptAsync());
+        var http = new HttpConnection(link, (IPEndPoint)listener.LocalEndPoint!);
+        using var connection = new ApiConnection(link, http, new IPEndPoint(IPAddress.Parse(remote), 1), isEncrypted, _limits);
+        var verdict = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
+        await using var server = new HttpServer(_ => { }, async exchange =>
+        {
+            var attempt = Task.Run(() => _access.Authenticate(exchange, connection).Token!.Name);
+            await ((Task)attempt).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            verdict.SetResult(attempt.Exception?.InnerException!.Message ?? await attempt);
+        });
+        _ = server.ServeAsync(http);
+        (await verdict.Task).ShouldBe(isAdmitted ? "shop" : "the token was sent without TLS");
+    }
+
+    private static async Task<string> StatusLineAsync(Socket socket)
+    {
+        var buffer = new byte[4096];
+        await socket.ReceiveAsync(buffer).WaitAsync(TimeSpan.FromSeconds(20));
+        return Encoding.ASCII.GetString(buffer, 0, "HTTP/1.1 200".Length);
+    }
+
+    private T Own<T>(T disposable)
+        where T : IDisposable
+    {
+        _owned.Push(disposable);
+        return disposable;
+    }
+}

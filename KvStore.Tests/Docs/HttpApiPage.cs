@@ -1,0 +1,44 @@
+using KvStore.Daemon.Api;
+using KvStore.Daemon.Api.Routes;
+
+namespace KvStore.Tests.Docs;
+
+/// <summary>Every route of the HTTP API, and every status of a failure.</summary>
+internal static class HttpApiPage
+{
+    /// <summary>The introduction of the page explains these once.</summary>
+    private static readonly Parameter[] s_common = [Parameters.Key, Parameters.Timeout];
+
+    public static string Text()
+    {
+        var page = new Markdown().Paragraph("## Failures")
+            .Table(["Status", "Meaning"], ApiErrors.Statuses.Select(status => new[] { $"{status.Status}", Markdown.Sentence(status.Meaning) }))
+            .Paragraph("## Routes");
+        foreach (var route in RouteTable.All)
+        {
+            page.Paragraph($"### {route.Method} {route.Path.Replace("{key}", "KEY", StringComparison.Ordinal)}").Paragraph(Markdown.Plain(route.Summary));
+            page.Table(["Part", "Name", "Meaning"], RowsOf(route));
+        }
+
+        return page.ToString();
+    }
+
+    private static IEnumerable<string[]> RowsOf(Route route)
+    {
+        foreach (var parameter in route.Parameters.Except(s_common))
+        {
+            var words = parameter.Words.Length == 0 ? "" : $"={string.Join('|', parameter.Words)}";
+            yield return parameter.IsHeader
+                ? ["header", Markdown.Code(parameter.Name + words.Replace("=", ": ", StringComparison.Ordinal)), Markdown.Plain(parameter.Meaning)]
+                : ["query", Markdown.Code(parameter.Name + words), Markdown.Plain(parameter.Meaning + (parameter.IsRequired ? "; required" : ""))];
+        }
+
+        if (route.Body is { } body) yield return ["body", "", Markdown.Plain(body.Meaning)];
+        foreach (var success in route.Successes)
+        {
+            var schemas = success.Contents.SelectMany(content => content.Schemas).Select(Markdown.Code);
+            yield return [$"{success.Status}", string.Join(", ", schemas), Markdown.Plain(success.Meaning)];
+            foreach (var (name, meaning) in success.Headers) yield return [$"{success.Status} header", Markdown.Code(name), Markdown.Plain(meaning)];
+        }
+    }
+}

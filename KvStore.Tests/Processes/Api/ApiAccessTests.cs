@@ -1,0 +1,93 @@
+using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Processes.Api;
+
+/// <summary>Tokens and TLS of the HTTP API, on a secured cluster.</summary>
+[TestFixture]
+[Parallelizable]
+internal sealed class ApiAccessTests
+{
+    private ApiCluster _cluster = null!;
+    private string _shop = null!;
+
+    [OneTimeSetUp]
+    public void Start() => _shop = (_cluster = new ApiCluster(isSecured: true)).Secret("shop", "--prefix", "shop/");
+
+    [OneTimeTearDown]
+    public void Stop() => _cluster.Dispose();
+
+    [Test]
+    public async Task No_route_serves_a_caller_without_a_valid_token(
+        [Values(null, "Bearer", "Bearer 00112233445566778899aabbccddeeff", "Bearer zz", "Basic Og==", "Negotiate x")] string? field)
+    {
+        using var api = _cluster.Client();
+        string[] headers = field is null ? [] : [$"Authorization: {field}"];
+        foreach (var request in OpenApiCheck.Requests.Except(["GET /v1/openapi.json"]).Concat(["GET /metrics", "GET /status.json", "GET /clusterz"]))
+            (await api.SendAsync(request, null, headers)).Expect(401).Headers["WWW-Authenticate"].ShouldStartWith("Bearer");
+        foreach (var request in (string[])["GET /", "GET /livez", "GET /v1/openapi.json"]) (await api.SendAsync(request, null, headers)).Expect(200);
+    }
+
+    [Test]
+    public async Task No_route_serves_keys_outside_a_token([Values] bool isMonitor)
+    {
+        using var api = _cluster.Client(secret: isMonitor ? _cluster.Secret("prometheus", "--role", "monitor") : _shop);
+        foreach (var request in OpenApiCheck.Requests.Except(["GET /v1/openapi.json", "GET /v1/whoami"]))
+        {
+            var needsLease = request.Contains("/v1/l") && request.Split(' ')[0] is "PUT" or "DELETE";
+            var body = request.EndsWith("batch", StringComparison.Ordinal) ? """{"op":"delete","key":"k"}""" : null;
+            (await api.SendAsync(needsLease ? $"{request}?lease=0123456789abcdef" : request, body)).Expect(403);
+        }
+
+        (await api.SendAsync("GET /metrics")).Expect(200).Text.ShouldContain("kvd_watchers");
+        (await api.SendAsync("GET /v1/whoami")).Expect(200)["role"].ShouldBe(isMonitor ? "monitor" : "write");
+    }
+
+    [Test]
+    public async Task Each_request_of_a_connection_has_its_own_token()
+    {
+        using var api = new ApiClient($"http://127.0.0.1:{_cluster.Ports[0]}", handler: new SocketsHttpHandler { MaxConnectionsPerServer = 1 });
+        var basic = $"Authorization: Basic {Convert.ToBase64String(Encoding.ASCII.GetBytes($"shop:{_shop}"))}";
+        var reader = $"Authorization: Bearer {_cluster.Operate("token", "create", "reader", "--role", "read")}";
+        (await api.SendAsync("PUT /v1/keys/shop/1", "book", basic)).Expect(200);
+        (await api.SendAsync("GET /v1/keys/shop/1")).Expect(401);
+        (await api.SendAsync("PUT /v1/keys/shop/1", "pen", reader)).Expect(403);
+        (await api.SendAsync("GET /v1/keys/shop/1", null, reader)).Expect(200).Text.ShouldBe("book");
+    }
+
+    [Test]
+    public async Task A_revoked_token_ends_its_wait()
+    {
+        var secret = _cluster.Secret("brief");
+        using var api = _cluster.Client(secret: secret);
+        using var waiting = await api.BeginAsync(
+            $"GET /v1/keys/never?wait=5m HTTP/1.1\r\nHost: x\r\nIf-None-Match: \"absent\"\r\nAuthorization: Bearer {secret}\r\n\r\n");
+        await _cluster.AwaitWatchersAsync(any: true);
+        _cluster.Operate("token", "revoke", "brief");
+        (await ApiClient.ReadToEndAsync(waiting)).ShouldNotContain("never");
+        (await api.SendAsync("GET /v1/keys/never")).Expect(401);
+    }
+
+    [Test]
+    public async Task Every_node_verifies_by_the_CA_of_the_cluster_and_by_no_other([Values(0, 1, 2)] int node)
+    {
+        using var authority = X509Certificate2.CreateFromPem(_cluster.Operate("cluster", "ca"));
+        var handler = new SocketsHttpHandler();
+        handler.SslOptions.CertificateChainPolicy = new X509ChainPolicy
+        {
+            TrustMode = X509ChainTrustMode.CustomRootTrust,
+            RevocationMode = X509RevocationMode.NoCheck,
+            CustomTrustStore = { authority },
+        };
+        using var api = new ApiClient($"https://localhost:{_cluster.Ports[node]}", _shop, handler);
+        await Eventually.HoldsAsync(async () => (await api.SendAsync("GET /v1/whoami")).Status == 200);
+        var value = new string('x', 1 << 20);
+        (await api.SendAsync("PUT /v1/keys/shop/tls", value)).Expect(200);
+        (await api.SendAsync("GET /v1/keys/shop/tls")).Expect(200).Text.ShouldBe(value);
+        using var untrusting = new ApiClient($"https://localhost:{_cluster.Ports[node]}", _shop);
+        (await Should.ThrowAsync<HttpRequestException>(() => untrusting.SendAsync("GET /livez"))).InnerException.ShouldBeOfType<AuthenticationException>();
+    }
+}

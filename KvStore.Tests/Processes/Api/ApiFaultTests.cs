@@ -1,0 +1,76 @@
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Processes.Api;
+
+/// <summary>What HTTP clients see while nodes stop and fail.</summary>
+[TestFixture]
+[Slow]
+internal sealed class ApiFaultTests
+{
+    private const string Absent = "If-None-Match: \"absent\"";
+
+    [Test]
+    public async Task Adds_and_a_wait_go_through_the_death_of_another_node()
+    {
+        using var cluster = new ApiCluster(isSecured: false, new Dictionary<string, string>());
+        using var api = cluster.Client();
+        var waiting = api.SendAsync("GET /v1/keys?prefix=late/&wait=2m&timeout=1m", null, $"If-None-Match: {(await api.SendAsync("GET /v1/keys")).ETag}");
+        var done = 0;
+        var adders = Enumerable.Range(0, 16).Select(async counter =>
+        {
+            for (var sum = 1; sum <= 100; sum++, Interlocked.Increment(ref done))
+                (await api.SendAsync($"POST /v1/add/counter{counter}?timeout=1m")).Expect(200)["sum"].ShouldBe($"{sum}");
+        }).ToList();
+        await Eventually.HoldsAsync(() => Volatile.Read(ref done) > 100);
+        cluster.Nodes[2].Kill();
+        await Task.WhenAll(adders);
+        (await api.SendAsync("PUT /v1/keys/late/1", "v")).Expect(200);
+
+        // On a busy machine, the failover may take so long that the wait reports it.
+        var waited = await waiting;
+        if (waited.Status == 503) waited["message"].ShouldContain("changes cannot be followed");
+        else waited.Expect(200).Keys.ShouldBe(["late/1"]);
+    }
+
+    [Test]
+    public async Task Without_a_quorum_writes_and_waits_fail_and_local_reads_answer()
+    {
+        using var cluster = new ApiCluster(isSecured: false, new Dictionary<string, string>());
+        using var api = cluster.Client();
+        (await api.SendAsync("PUT /v1/keys/kept", "v")).Expect(200);
+        await Eventually.HoldsAsync(async () => (await api.SendAsync("GET /v1/keys/kept?read=nearest")).Status == 200);
+        var waiting = api.SendAsync("GET /v1/keys/never?wait=5m", null, Absent);
+        await cluster.AwaitWatchersAsync(any: true);
+        cluster.Nodes[1].Kill();
+        cluster.Nodes[2].Kill();
+        (await waiting).Expect(503);
+        (await api.SendAsync("PUT /v1/keys/kept", "w")).Expect(503)["outcome"].ShouldBe("not_applied");
+        (await api.SendAsync("GET /v1/keys/kept")).Expect(200).Text.ShouldBe("v");
+    }
+
+    [Test]
+    public async Task A_write_whose_replicas_hang_has_an_unknown_outcome_and_its_repeat_tells_it()
+    {
+        using var cluster = new ApiCluster(isSecured: false);
+        using var api = cluster.Client();
+        var id = $"Idempotency-Key: {DateTimeOffset.UtcNow.AddMinutes(10).ToUnixTimeMilliseconds()}:once";
+        foreach (var node in cluster.Nodes[1..]) node.Signal(19);
+        (await api.SendAsync("POST /v1/add/counter?timeout=300ms", null, id)).Expect(504)["outcome"].ShouldBe("unknown");
+        foreach (var node in cluster.Nodes[1..]) node.Signal(18);
+        (await api.SendAsync("POST /v1/add/counter?timeout=1m", null, id)).Expect(200)["sum"].ShouldBe("1");
+    }
+
+    [Test]
+    public async Task A_node_that_stops_answers_its_waiting_requests_and_exits_cleanly()
+    {
+        using var cluster = new ApiCluster(isSecured: false);
+        using var api = cluster.Client(node: 1);
+        using var idle = await api.BeginAsync("GET /v1/whoami HTTP/1.1\r\nHost: x\r\n\r\n");
+        var waiting = api.SendAsync("GET /v1/keys/never?wait=5m", null, Absent);
+        await cluster.AwaitWatchersAsync(any: true);
+        cluster.Nodes[1].Stop().ShouldBe(0, cluster.Nodes[1].Log);
+        (await waiting).Expect(503);
+        cluster.Nodes[1].Log.ShouldNotContain("did not finish");
+    }
+}
