@@ -28,7 +28,7 @@ usage: ./build.sh VERB [arguments]
                       WHAT is micro, engine, peers, coordination, cluster, hostile, 'moves rate' or 'moves latency'; [--quick] [--json FILE]
   format [--verify]   put the sources into the house style, or only check them
   lint                check the shell scripts with shellcheck, and build the benchmarks with analyzers
-  package             out/kvd_VERSION_ARCHITECTURE.deb
+  package [--client]  out/kvd_VERSION_ARCHITECTURE.deb, and the client's NuGet packages in out/nuget; with --client, only those
   release             out/release: packages, archives and a list of components for x86-64 and arm64, built twice and compared
   clean               remove everything that was built
 EOF
@@ -309,6 +309,11 @@ lint() {
 }
 
 package() {
+  if [[ $* != '' && $* != --client ]]; then usage >&2; exit 2; fi
+  need_sdk
+  packaging/build-nuget.sh out/nuget
+  say "built KvStore.Client and KvStore.Client.Hosting in out/nuget"
+  if [[ $* == --client ]]; then return; fi
   need_package_tools
   build_if_older
   local file
@@ -352,7 +357,7 @@ release() {
 }
 
 clean() {
-  rm -rf out KvStore.*/bin KvStore.*/obj
+  rm -rf out KvStore.*/{bin,obj} KvStore.Protocol/Hosting/{bin,obj}
 }
 
 verb=${1:-}
@@ -368,7 +373,7 @@ case $verb in
   bench) bench "$@" ;;
   format) format "$@" ;;
   lint) lint ;;
-  package) package ;;
+  package) package "$@" ;;
   release) release ;;
   clean) clean ;;
   help | -h | --help) usage ;;

@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using System.Text;
 using KvStore.Protocol.Leasing;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
@@ -11,18 +10,41 @@ namespace KvStore.Protocol.Client;
 /// <summary>
 /// A client of a kvd cluster. It is thread-safe: create one and share it. The requests of all callers are multiplexed over a few connections. Requests fail
 /// only with <see cref="KvException"/>, whose outcome says whether a write may have taken effect. A strong write that gets no reply is retried until its
-/// deadline, and takes effect at most once.
+/// deadline, and takes effect at most once. <see cref="KvClientExtensions"/> has the methods for strings and JSON.
 /// </summary>
-public sealed partial class KvClient : IAsyncDisposable
+public sealed partial class KvClient : IAsyncDisposable, IDisposable
 {
+    /// <summary>The name of the <see cref="System.Diagnostics.ActivitySource"/> that has a span for each get, write and page of a scan.</summary>
+    public const string ActivitySourceName = "KvStore.Client";
+
     private readonly KvClientOptions _options;
     private readonly ChannelPool _channels;
     private readonly Router _router;
     private readonly RequestRunner _runner;
     private Session? _session;
 
-    private KvClient(KvClientOptions options)
+    /// <summary>Whether a node has answered once. Until then, a write could get no idempotency id, and a read no session.</summary>
+    private volatile bool _hasConnected;
+
+    /// <summary>Creates a client of the cluster that the environment names: see <see cref="KvClientOptions.FromEnvironment"/>. It connects lazily.</summary>
+    public KvClient()
+        : this(KvClientOptions.FromEnvironment())
     {
+    }
+
+    /// <summary>Creates a client that connects lazily.</summary>
+    /// <inheritdoc cref="KvClientOptions.Parse"/>
+    public KvClient(string connection)
+        : this(KvClientOptions.Parse(connection))
+    {
+    }
+
+    /// <summary>Creates a client that connects with its first request, so a program can start while the cluster is down.</summary>
+    /// <exception cref="KvException">There is no endpoint, or one is malformed.</exception>
+    public KvClient(KvClientOptions options)
+    {
+        if (options.Endpoints.Count == 0) throw new KvException(KvError.InvalidRequest, "no endpoint is given");
+        foreach (var endpoint in options.Endpoints) Require.Endpoint(endpoint);
         _options = options;
         _channels = new ChannelPool(options);
         _router = new Router(options, _channels);
@@ -52,26 +74,27 @@ public sealed partial class KvClient : IAsyncDisposable
 
     internal bool IsDisposed { get; private set; }
 
-    /// <summary>Connects to a secured cluster.</summary>
-    /// <param name="connection">The connection string that `kvctl token create` prints.</param>
-    /// <exception cref="FormatException">The text is no connection string.</exception>
+    /// <summary>Connects to the cluster that the environment names: see <see cref="KvClientOptions.FromEnvironment"/>.</summary>
     /// <exception cref="KvException">No endpoint answers (<see cref="KvError.Unreachable"/>), or a node refuses the handshake.</exception>
-    public static Task<KvClient> ConnectAsync(string connection, CancellationToken cancellation = default)
-    {
-        var cluster = ConnectionString.Parse(connection);
-        return ConnectAsync(new KvClientOptions { Endpoints = cluster.Endpoints, Credentials = cluster.Credentials }, cancellation);
-    }
+    public static Task<KvClient> ConnectAsync(CancellationToken cancellation = default) => ConnectAsync(KvClientOptions.FromEnvironment(), cancellation);
+
+    /// <summary>Connects to a cluster.</summary>
+    /// <param name="connection">"host:port[,host:port...]", or the kvd:// connection string that `kvctl token create` prints.</param>
+    /// <exception cref="FormatException">The text is neither.</exception>
+    /// <exception cref="KvException">No endpoint answers (<see cref="KvError.Unreachable"/>), or a node refuses the handshake.</exception>
+    public static Task<KvClient> ConnectAsync(string connection, CancellationToken cancellation = default) =>
+        ConnectAsync(KvClientOptions.Parse(connection), cancellation);
 
     /// <summary>Connects to the first endpoint that answers and learns the topology from it.</summary>
     /// <exception cref="KvException">No endpoint answers (<see cref="KvError.Unreachable"/>), or a node refuses the handshake.</exception>
+    [OverloadResolutionPriority(1)]
     public static async Task<KvClient> ConnectAsync(KvClientOptions options, CancellationToken cancellation = default)
     {
-        if (options.Endpoints.Count == 0) throw new KvException(KvError.InvalidRequest, "no endpoint is given");
-        foreach (var endpoint in options.Endpoints) Require.Endpoint(endpoint);
         var client = new KvClient(options);
         try
         {
-            await client.ReachAnyAsync(cancellation).ConfigureAwait(false);
+            await Seeds.ReachAnyAsync(client._router.Seeds, options.Timeout, cancellation).ConfigureAwait(false);
+            client._hasConnected = true;
             if (!options.CoordinatorOnly) await client.LearnTopologyAsync(cancellation).ConfigureAwait(false);
             return client;
         }
@@ -91,7 +114,7 @@ public sealed partial class KvClient : IAsyncDisposable
     public ValueTask<WriteResult> DeleteAsync(ReadOnlyMemory<byte> key, WriteOptions options = default, CancellationToken cancellation = default) =>
         WriteAsync(new WriteOperation(WriteKind.Delete, key), options, cancellation);
 
-    /// <summary>Adds to a counter, and returns the sum. See <see cref="WriteOperation.Add"/>.</summary>
+    /// <summary>Adds to a counter, and returns the sum. See <see cref="WriteOperation.Add(KvBytes, long)"/>.</summary>
     /// <exception cref="KvException"><see cref="KvError.NotANumber"/> if the key has another value, or the sum overflows.</exception>
     public async ValueTask<long> AddAsync(ReadOnlyMemory<byte> key, long amount, WriteOptions options = default, CancellationToken cancellation = default) =>
         (await WriteAsync(WriteOperation.Add(key, amount), options, cancellation).ConfigureAwait(false)).Sum
@@ -148,22 +171,11 @@ public sealed partial class KvClient : IAsyncDisposable
     public async ValueTask<WriteResult[]> BatchAsync(
         ReadOnlyMemory<WriteOperation> operations, WriteOptions options = default, bool perPartition = false, CancellationToken cancellation = default)
     {
-        if (operations.Length is 0 or > Limits.BatchOperations)
-            throw new KvException(
-                operations.Length == 0 ? KvError.InvalidRequest : KvError.TooLarge, $"a batch has 1 to {Limits.BatchOperations} operations",
-                Outcome.NotApplied);
-        var size = 0L;
-        foreach (ref readonly var operation in operations.Span)
-        {
-            Require.Operation(operation);
-            size += operation.Key.Length + operation.Value.Length;
-        }
-
-        if (operations.Length > 1 && size > Limits.BatchBytes)
-            throw new KvException(KvError.TooLarge, $"a batch of {size} bytes is above {Limits.BatchBytes}", Outcome.NotApplied);
+        var size = Require.Batch(operations.Span);
         operations = BatchDefaults.Apply(operations, options);
         var deadline = DeadlineOf(options.Timeout);
-        var results = await SendBatchAsync(operations, (int)size, options, perPartition, deadline, cancellation).ConfigureAwait(false);
+        await EnsureConnectedAsync(deadline, Outcome.NotApplied, cancellation).ConfigureAwait(false);
+        var results = await SendBatchAsync(operations, size, options, perPartition, deadline, cancellation).ConfigureAwait(false);
         if (perPartition) await AskOthersAsync(operations, results, options, deadline, cancellation).ConfigureAwait(false);
         foreach (ref readonly var result in results.AsSpan()) Learn(result);
         return results;
@@ -179,6 +191,7 @@ public sealed partial class KvClient : IAsyncDisposable
         if (!operations.MoveNext()) throw new KvException(KvError.InvalidRequest, "a batch has at least one operation", Outcome.NotApplied);
         var target = PrimaryOf(operations.Current.Key);
         var deadline = DeadlineOf(default);
+        await EnsureConnectedAsync(deadline, Outcome.NotApplied, cancellation).ConfigureAwait(false);
         var result = await _runner.RunAsync<EncodedWrite, WriteResult>(
             new EncodedWrite(batch, mode, IdFor(new WriteOptions(mode), deadline)), WriteReply.DecodeAtomic, target, deadline, default, cancellation)
             .ConfigureAwait(false);
@@ -242,11 +255,12 @@ public sealed partial class KvClient : IAsyncDisposable
     public async ValueTask<ReadResult> GetAsync(ReadOnlyMemory<byte> key, ReadOptions options = default, CancellationToken cancellation = default)
     {
         Require.Key(key, Outcome.None);
+        var deadline = DeadlineOf(options.Timeout);
+        await EnsureConnectedAsync(deadline, Outcome.None, cancellation).ConfigureAwait(false);
         var partition = _router.PartitionOf(key.Span);
         var body = new SingleGet(key, options.Consistency, AtLeastOf(options, partition));
         var target = new Target(partition, options.Consistency != ReadConsistency.Nearest);
-        var result = await _runner.RunAsync(
-            body, GetReply.DecodeSingle, target, DeadlineOf(options.Timeout), options.Trace, cancellation).ConfigureAwait(false);
+        var result = await _runner.RunAsync(body, GetReply.DecodeSingle, target, deadline, options.Trace, cancellation).ConfigureAwait(false);
         Learn(result);
         return result;
     }
@@ -260,12 +274,13 @@ public sealed partial class KvClient : IAsyncDisposable
         IReadOnlyList<ReadOnlyMemory<byte>> keys, ReadOptions options = default, CancellationToken cancellation = default)
     {
         var results = new ReadResult[keys.Count];
-        var valid = CheckEach(keys, results);
+        var valid = Require.EachKey(keys, results);
+        var deadline = DeadlineOf(options.Timeout);
+        await EnsureConnectedAsync(deadline, Outcome.None, cancellation).ConfigureAwait(false);
         if (!options.AtLeast.IsNone && valid.Select(place => _router.PartitionOf(keys[place].Span)).Distinct().Count() > 1)
             throw new KvException(
                 KvError.InvalidRequest,
                 "AtLeast names a revision of one partition, and these keys lie in several: read them one by one, or give them one {tag}");
-        var deadline = DeadlineOf(options.Timeout);
         await Task.WhenAll(GroupByNode(keys, valid, options.Consistency).Select(GetGroupAsync)).ConfigureAwait(false);
         foreach (var place in valid)
         {
@@ -295,7 +310,7 @@ public sealed partial class KvClient : IAsyncDisposable
             }
             catch (KvException exception)
             {
-                foreach (var place in places) results[place] = Failed(exception);
+                foreach (var place in places) results[place] = ReadResult.Failed(exception);
             }
         }
     }
@@ -314,14 +329,24 @@ public sealed partial class KvClient : IAsyncDisposable
 
     /// <summary>Reads one page of a scan.</summary>
     /// <param name="timeout">Zero means <see cref="KvClientOptions.Timeout"/>.</param>
-    public ValueTask<ScanPage> ScanPageAsync(ScanRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
-        AskAsync(Target.AnyNode, new OtherRequest(FrameType.Scan, request.Encode, isRepeatable: true), ScanReply.Decode, timeout, cancellation);
+    public async ValueTask<ScanPage> ScanPageAsync(ScanRequest request, TimeSpan timeout = default, CancellationToken cancellation = default)
+    {
+        var (scan, deadline) = (new OtherRequest(FrameType.Scan, request.Encode, isRepeatable: true), DeadlineOf(timeout));
+        await EnsureConnectedAsync(deadline, Outcome.None, cancellation).ConfigureAwait(false);
+        return await _runner.RunAsync(scan, ScanReply.Decode, Target.AnyNode, deadline, default, cancellation).ConfigureAwait(false);
+    }
 
     /// <summary>Closes all connections. Requests in flight fail with <see cref="KvError.ConnectionLost"/>.</summary>
-    public ValueTask DisposeAsync()
+    public void Dispose()
     {
         IsDisposed = true;
         _channels.Dispose();
+    }
+
+    /// <inheritdoc cref="Dispose"/>
+    public ValueTask DisposeAsync()
+    {
+        Dispose();
         return default;
     }
 
@@ -331,6 +356,7 @@ public sealed partial class KvClient : IAsyncDisposable
         operation = operation with { TtlMs = options.TtlMs, Condition = options.Condition, Lease = options.Lease, ReturnsPrevious = options.ReturnsPrevious };
         Require.Operation(operation);
         var deadline = DeadlineOf(options.Timeout);
+        await EnsureConnectedAsync(deadline, Outcome.NotApplied, cancellation).ConfigureAwait(false);
         var body = new SingleWrite(operation, options.Mode, IdFor(options, deadline));
         var result = await _runner.RunAsync(body, WriteReply.DecodeSingle, PrimaryOf(operation.Key.Span), deadline, options.Trace, cancellation)
             .ConfigureAwait(false);
@@ -360,40 +386,36 @@ public sealed partial class KvClient : IAsyncDisposable
         return _runner.RunAtAsync(_channels.Get(endpoint), request, decode, DeadlineOf(timeout), cancellation);
     }
 
-    internal async ValueTask<TopologyReply> FetchTopologyAsync(TimeSpan timeout, CancellationToken cancellation)
+    /// <param name="outcome">What a failure means for the caller's request.</param>
+    internal async ValueTask<TopologyReply> FetchTopologyAsync(TimeSpan timeout, CancellationToken cancellation, Outcome outcome = Outcome.None)
     {
-        var topology = WithHintEpoch(
-            await AskAsync(Target.AnyNode, new OtherRequest(FrameType.Topology), TopologyReply.Decode, timeout, cancellation).ConfigureAwait(false));
+        TopologyReply topology;
+        try
+        {
+            topology = WithHintEpoch(
+                await AskAsync(Target.AnyNode, new OtherRequest(FrameType.Topology), TopologyReply.Decode, timeout, cancellation).ConfigureAwait(false));
+        }
+        catch (KvException failure) when (!_hasConnected || outcome != Outcome.None)
+        {
+            throw (failure.Code == KvError.Unreachable ? Seeds.LastFailureOf(_router.Seeds) ?? failure : failure).As(outcome);
+        }
+
         _channels.PreferLocalSockets(topology);
         if (!_options.CoordinatorOnly) Install(topology);
+        _router.Fetch ??= FetchInBackgroundAsync;
+        _hasConnected = true;
         return topology;
     }
 
-    private async Task ReachAnyAsync(CancellationToken cancellation)
-    {
-        var failures = new List<KvException>();
-        foreach (var seed in _router.Seeds)
-        {
-            var (connection, failure) = await seed.ConnectAsync(DeadlineOf(default), cancellation).ConfigureAwait(false);
+    private Task<TopologyReply> FetchInBackgroundAsync() => FetchTopologyAsync(default, default).AsTask();
 
-            // An earlier endpoint may have connected meanwhile, after a slow DNS lookup.
-            if (connection is not null || HasOpenConnection) return;
-            failures.Add(failure ?? new KvException(KvError.Unreachable, $"{seed.Address}: the connection closed at once"));
-        }
-
-        // A refusal says more than a timeout.
-        var main = failures.Find(failure => failure.Code != KvError.Unreachable) ?? failures[0];
-        throw failures.Count == 1 ? main
-            : new KvException(main.Code, string.Join("; ", failures.Select(failure => failure.Message).Distinct()))
-            {
-                Advice = main.Advice,
-                Retryable = main.Retryable,
-            };
-    }
+    private Task EnsureConnectedAsync(Deadline deadline, Outcome outcome, CancellationToken cancellation) => _hasConnected
+        ? Task.CompletedTask
+        : FetchTopologyAsync(TimeSpan.FromMilliseconds(Math.Max(1, deadline.RemainingMs)), cancellation, outcome).AsTask();
 
     private async Task LearnTopologyAsync(CancellationToken cancellation)
     {
-        _router.Fetch = async () => await FetchTopologyAsync(default, default).ConfigureAwait(false);
+        _router.Fetch = FetchInBackgroundAsync;
         try
         {
             await FetchTopologyAsync(default, cancellation).ConfigureAwait(false);
@@ -407,7 +429,8 @@ public sealed partial class KvClient : IAsyncDisposable
     private void Install(TopologyReply topology)
     {
         _router.Install(topology);
-        if (_options.SessionConsistency && _session?.Fits(topology) != true) _session = new Session(topology.ClusterId, topology.PartitionCount);
+        if (_options.SessionConsistency && _session is var session && session?.Fits(topology) != true)
+            Interlocked.CompareExchange(ref _session, new Session(topology.ClusterId, topology.PartitionCount), session);
     }
 
     /// <summary>Returns the keys' positions, in groups that one node can answer.</summary>
@@ -443,28 +466,5 @@ public sealed partial class KvClient : IAsyncDisposable
     /// <summary>The node that answered is cut off from the others. This client may reach a primary that the node does not reach.</summary>
     private void LookForPrimary() => _router.Refresh();
 
-    private Deadline DeadlineOf(TimeSpan timeout) => Deadline.After(timeout == TimeSpan.Zero ? _options.Timeout : timeout);
-
-    /// <summary>Returns the positions of the valid keys. The others get their error as their result.</summary>
-    private static List<int> CheckEach(IReadOnlyList<ReadOnlyMemory<byte>> keys, ReadResult[] results)
-    {
-        var valid = new List<int>(keys.Count);
-        for (var place = 0; place < keys.Count; place++)
-        {
-            try
-            {
-                Require.Key(keys[place], Outcome.None);
-                valid.Add(place);
-            }
-            catch (KvException exception)
-            {
-                results[place] = Failed(exception);
-            }
-        }
-
-        return valid;
-    }
-
-    private static ReadResult Failed(KvException exception) =>
-        new() { Found = false, Error = exception.Code, Retryable = exception.Retryable, Value = Encoding.UTF8.GetBytes(exception.Message) };
+    internal Deadline DeadlineOf(TimeSpan timeout) => Deadline.After(timeout == TimeSpan.Zero ? _options.Timeout : timeout);
 }

@@ -58,6 +58,24 @@ public sealed record KvClientOptions
 
     /// <summary>The client's name in the servers' logs.</summary>
     public string Name { get; init; } = "kvclient";
+
+    /// <summary>
+    /// Is called with a node's address when a connection to it opens, and with the failure as well when connecting begins to fail. It must not block or throw.
+    /// </summary>
+    public Action<string, KvException?>? ConnectionChanged { get; init; }
+
+    /// <summary>Returns the default options for a cluster.</summary>
+    /// <param name="connection">"host:port[,host:port...]", or the kvd:// connection string that `kvctl token create` prints.</param>
+    /// <exception cref="FormatException">The text is neither.</exception>
+    public static KvClientOptions Parse(string connection) => ConnectionSource.Parse(connection.Trim());
+
+    /// <summary>
+    /// Returns the default options for the cluster that KVCTL_ENDPOINTS, KVCTL_TOKEN_FILE or the systemd credential kvd names, as for kvctl. Without any of
+    /// them, it is the development cluster at 127.0.0.1:7400.
+    /// </summary>
+    /// <exception cref="FormatException">A variable is malformed, or the token file cannot be read.</exception>
+    public static KvClientOptions FromEnvironment() =>
+        ConnectionSource.Find(Environment.GetEnvironmentVariable) ?? new KvClientOptions { Endpoints = [$"127.0.0.1:{ConnectionString.UsualPort}"] };
 }
 
 /// <summary>The options of one write.</summary>
@@ -73,6 +91,14 @@ public readonly record struct WriteOptions(
     public static WriteOptions Strong => new(WriteMode.Strong);
 
     public static WriteOptions Fast => new(WriteMode.Fast);
+
+    /// <summary>The time to live of a put, as <see cref="TtlMs"/> has it. Null = it never expires.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">It is zero or negative.</exception>
+    public TimeSpan? Ttl
+    {
+        get => TtlMs == 0 ? null : TimeSpan.FromMilliseconds((long)Math.Min(TtlMs, long.MaxValue / TimeSpan.TicksPerMillisecond));
+        init => TtlMs = Require.TtlMs(value);
+    }
 
     /// <summary>The lease to which a put attaches its key: see <see cref="KvLease.Id"/>. 0 = none. Strong writes only.</summary>
     public ulong Lease { get; init; }

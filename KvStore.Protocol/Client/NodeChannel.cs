@@ -37,6 +37,9 @@ internal sealed class NodeChannel : IDisposable
     /// <summary>The node's handshake reply on the newest connection. Null before the first.</summary>
     public HelloAck? Ack { get; private set; }
 
+    /// <summary>Why the last attempt to connect has failed. Null if it has not.</summary>
+    public KvException? LastFailure { get; private set; }
+
     /// <inheritdoc cref="RoundTrip.Class"/>
     public int LatencyClass { get; private set; }
 
@@ -169,14 +172,22 @@ internal sealed class NodeChannel : IDisposable
 
             // This may be the receiving thread, which a caller that waits for the connection could block.
             await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-            return null;
+            return Report(null);
         }
         catch (Exception exception) when (exception is KvException or FormatException)
         {
             var backOffMs = Math.Min(LongestBackOffMs, FirstBackOffMs << Math.Min(_failures++, 10));
             // Jitter: clients that lost a node together do not come back together.
             Volatile.Write(ref _notBeforeMs, Deadline.NowMs + Random.Shared.Next(backOffMs / 2, backOffMs + 1));
-            return exception as KvException ?? new KvException(KvError.Unreachable, exception.Message);
+            return Report(exception as KvException ?? new KvException(KvError.Unreachable, exception.Message));
         }
+    }
+
+    private KvException? Report(KvException? failure)
+    {
+        var isRepeated = failure is not null && failure.Code == LastFailure?.Code;
+        LastFailure = failure;
+        if (!isRepeated && !_closing.IsCancellationRequested) _options.ConnectionChanged?.Invoke(Address, failure);
+        return failure;
     }
 }

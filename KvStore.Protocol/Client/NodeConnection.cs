@@ -61,7 +61,7 @@ internal sealed class NodeConnection : IDisposable
     public RoundTrip RoundTrip { get; }
 
     /// <summary>Connects and performs the handshake.</summary>
-    /// <inheritdoc cref="Dialler.DialAsync"/>
+    /// <exception cref="KvException">The node does not answer, or refuses the handshake.</exception>
     public static async Task<NodeConnection> OpenAsync(string address, KvClientOptions options, Credentials? credentials, CancellationToken cancellation)
     {
         var hello = new Hello { Name = options.Name, ClusterId = options.ClusterId };

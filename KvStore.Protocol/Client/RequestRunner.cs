@@ -11,8 +11,31 @@ internal sealed class RequestRunner(Router router, WriteIds ids)
     private const int ShortestAttemptMs = 50;
 
     /// <exception cref="KvException">The request failed; for a write with its outcome.</exception>
+    public ValueTask<T> RunAsync<TBody, T>(
+        TBody body, Func<ReadOnlySpan<byte>, T> decode, Target target, Deadline deadline, TraceContext trace, CancellationToken cancellation)
+        where TBody : struct, IRequestBody => RequestActivity.HasListeners
+        ? RunInActivityAsync(body, decode, target, deadline, trace, cancellation)
+        : RunAttemptsAsync(body, decode, target, deadline, trace, cancellation);
+
+    private async ValueTask<T> RunInActivityAsync<TBody, T>(
+        TBody body, Func<ReadOnlySpan<byte>, T> decode, Target target, Deadline deadline, TraceContext trace, CancellationToken cancellation)
+        where TBody : struct, IRequestBody
+    {
+        using var activity = RequestActivity.Start(body);
+        if (activity is not null && trace.IsNone) trace = RequestActivity.ContextOf(activity);
+        try
+        {
+            return await RunAttemptsAsync(body, decode, target, deadline, trace, cancellation).ConfigureAwait(false);
+        }
+        catch (KvException failure) when (activity is not null)
+        {
+            RequestActivity.Fail(activity, failure);
+            throw;
+        }
+    }
+
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public async ValueTask<T> RunAsync<TBody, T>(
+    private async ValueTask<T> RunAttemptsAsync<TBody, T>(
         TBody body, Func<ReadOnlySpan<byte>, T> decode, Target target, Deadline deadline, TraceContext trace, CancellationToken cancellation)
         where TBody : struct, IRequestBody
     {

@@ -23,6 +23,37 @@ internal static class Require
             throw new KvException(KvError.InvalidRequest, "a record has a lease or an expiry, not both: set only one of them", Outcome.NotApplied);
     }
 
+    /// <returns>The size of the keys and values together.</returns>
+    public static int Batch(ReadOnlySpan<WriteOperation> operations)
+    {
+        if (operations.Length is 0 or > Limits.BatchOperations)
+            throw new KvException(
+                operations.Length == 0 ? KvError.InvalidRequest : KvError.TooLarge, $"a batch has 1 to {Limits.BatchOperations} operations",
+                Outcome.NotApplied);
+        var size = 0L;
+        foreach (ref readonly var operation in operations)
+        {
+            Operation(operation);
+            size += operation.Key.Length + operation.Value.Length;
+        }
+
+        if (operations.Length > 1 && size > Limits.BatchBytes)
+            throw new KvException(KvError.TooLarge, $"a batch of {size} bytes is above {Limits.BatchBytes}", Outcome.NotApplied);
+        return (int)size;
+    }
+
+    /// <summary>For a method that sets the condition itself.</summary>
+    public static void NoCondition(in WriteOptions options)
+    {
+        if (options.Mode == WriteMode.Fast || options.Condition.Kind != ConditionKind.None)
+            throw new KvException(KvError.InvalidRequest, "this is a strong write with its own condition: leave Mode and Condition out", Outcome.NotApplied);
+    }
+
+    /// <summary>Returns a time to live in milliseconds, rounded up, because 0 means that the record never expires.</summary>
+    public static ulong TtlMs(TimeSpan? ttl) => ttl is not { } time ? 0
+        : time > TimeSpan.Zero ? (ulong)Math.Ceiling(time.TotalMilliseconds)
+        : throw new ArgumentOutOfRangeException(nameof(ttl), time, "a time to live must be positive. For a record that never expires, leave it out");
+
     public static void LeaseTtl(TimeSpan ttl)
     {
         if (ttl.TotalMilliseconds is < Limits.ShortestLeaseMs or > Limits.LongestLeaseMs)
@@ -38,6 +69,26 @@ internal static class Require
     public static void Key(ReadOnlyMemory<byte> key, Outcome outcome)
     {
         if (RequestFault.OfKey(key.Span) is { } fault) throw new KvException(fault.Code, fault.Message, outcome);
+    }
+
+    /// <summary>Returns the positions of the valid keys. The others get their error as their result.</summary>
+    public static List<int> EachKey(IReadOnlyList<ReadOnlyMemory<byte>> keys, ReadResult[] results)
+    {
+        var valid = new List<int>(keys.Count);
+        for (var place = 0; place < keys.Count; place++)
+        {
+            try
+            {
+                Key(keys[place], Outcome.None);
+                valid.Add(place);
+            }
+            catch (KvException exception)
+            {
+                results[place] = ReadResult.Failed(exception);
+            }
+        }
+
+        return valid;
     }
 
     public static void Endpoint(string endpoint)

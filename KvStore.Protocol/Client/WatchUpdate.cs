@@ -1,3 +1,4 @@
+using System.Text.Json.Serialization;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Client;
@@ -33,6 +34,16 @@ public sealed record WatchEvent
 {
     public required ReadOnlyMemory<byte> Key { get; init; }
 
+    /// <summary>The key as text.</summary>
+    /// <exception cref="FormatException">It is not UTF-8.</exception>
+    [JsonIgnore]
+    public string KeyText => Utf8Text.OfKey(Key.Span);
+
+    /// <summary>The new value as text. Null for a deletion.</summary>
+    /// <exception cref="FormatException">It is not UTF-8.</exception>
+    [JsonIgnore]
+    public string? ValueText => Record?.ValueText;
+
     public WatchEventKind Kind => Record is null ? WatchEventKind.Delete : WatchEventKind.Put;
 
     /// <summary>The new record. Null for a deletion.</summary>
@@ -51,6 +62,9 @@ public sealed record WatchEvent
     /// between <see cref="Previous"/> and this one.
     /// </summary>
     public bool IsGap { get; init; }
+
+    /// <summary>Returns "put key = value" or "delete key" for people, on one line.</summary>
+    public override string ToString() => Record is { } record ? $"put {record}" : $"delete {Utf8Text.Display(Key.Span)}";
 }
 
 /// <summary>
@@ -70,4 +84,7 @@ public sealed class WatchUpdate
 
     /// <summary>Why the watch is stale. Null if it is not.</summary>
     public string? StaleReason { get; init; }
+
+    /// <summary>Returns one of the <see cref="Records"/>, or null if the key has none.</summary>
+    public ScanRecord? Find(KvBytes key) => Records.TryGetValue(key.Encode(nameof(key)), out var record) ? record : null;
 }

@@ -44,7 +44,7 @@ public readonly ref partial struct GetRequestView
         }
     }
 
-    /// <exception cref="WireException">Truncated or malformed. <see cref="Check"/> checks the limits.</exception>
+    /// <exception cref="WireException">Truncated or malformed. <see cref="Check()"/> checks the limits.</exception>
     public static GetRequestView Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);

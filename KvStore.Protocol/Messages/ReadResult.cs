@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Json.Serialization;
 using KvStore.Protocol.Client;
 
 namespace KvStore.Protocol.Messages;
@@ -22,6 +23,11 @@ public readonly record struct ReadResult
     /// <summary>The value, if the record was found. Otherwise empty. In a frame, it carries the message of an error.</summary>
     /// <exception cref="KvException">As for <see cref="Found"/>.</exception>
     public ReadOnlyMemory<byte> Value { get => ThrowsError ? throw Failure : _bytes; init => _bytes = value; }
+
+    /// <summary>The value as text. Null if the key has no record.</summary>
+    /// <exception cref="FormatException">It is not UTF-8.</exception>
+    [JsonIgnore]
+    public string? ValueText => Found ? Utf8Text.OfValue(Value.Span) : null;
 
     /// <summary>The revision of the record. For an absent key, that of its tombstone, or none.</summary>
     public WireRevision Revision { get; init; }
@@ -57,10 +63,9 @@ public readonly record struct ReadResult
 
     private KvException Failure => new(Error, ErrorMessage) { Retryable = Retryable };
 
-    public override string ToString()
-    {
-        var text = new StringBuilder($"{nameof(ReadResult)} {{ ");
-        (this with { ThrowsError = false }).PrintMembers(text);
-        return text.Append(" }").ToString();
-    }
+    /// <summary>Returns the value for people, on one line. Programs use <see cref="ValueText"/>.</summary>
+    public override string ToString() => Error != KvError.None ? $"({Error.Name()}: {ErrorMessage})" : Found ? Utf8Text.Display(_bytes.Span) : "(not found)";
+
+    internal static ReadResult Failed(KvException failure) =>
+        new() { Found = false, Error = failure.Code, Retryable = failure.Retryable, Value = Encoding.UTF8.GetBytes(failure.Message) };
 }

@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization;
+
 namespace KvStore.Protocol.Messages;
 
 /// <summary>One record of a page.</summary>
@@ -7,6 +9,19 @@ public readonly record struct ScanRecord(ReadOnlyMemory<byte> Key, ReadOnlyMemor
 {
     /// <summary>The id of the lease to which the record is attached. 0 = none.</summary>
     public ulong Lease { get; init; }
+
+    /// <summary>The key as text.</summary>
+    /// <exception cref="FormatException">It is not UTF-8.</exception>
+    [JsonIgnore]
+    public string KeyText => Utf8Text.OfKey(Key.Span);
+
+    /// <summary>The value as text.</summary>
+    /// <exception cref="FormatException">It is not UTF-8.</exception>
+    [JsonIgnore]
+    public string ValueText => Utf8Text.OfValue(Value.Span, Key.Span);
+
+    /// <summary>Returns "key = value" for people, on one line.</summary>
+    public override string ToString() => $"{Utf8Text.Display(Key.Span)} = {Utf8Text.Display(Value.Span)}";
 }
 
 /// <summary>A node, and for how many partitions it answered.</summary>

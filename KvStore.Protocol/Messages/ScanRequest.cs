@@ -51,7 +51,7 @@ public sealed partial record ScanRequest
         writer.Complete();
     }
 
-    /// <exception cref="WireException">Truncated or malformed. <see cref="Check"/> checks the limits.</exception>
+    /// <exception cref="WireException">Truncated or malformed. <see cref="Check()"/> checks the limits.</exception>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public static ScanRequest Decode(ReadOnlySpan<byte> body)
     {

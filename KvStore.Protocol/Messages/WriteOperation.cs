@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using KvStore.Protocol.Client;
 
 namespace KvStore.Protocol.Messages;
 
@@ -14,7 +15,7 @@ public enum WriteKind : byte
     /// </summary>
     Check = 3,
 
-    /// <summary>See <see cref="WriteOperation.Add"/>.</summary>
+    /// <summary>See <see cref="WriteOperation.Add(ReadOnlyMemory{byte}, long)"/>.</summary>
     Add = 5,
 
     /// <summary>See <see cref="WriteOperation.Grant"/>.</summary>
@@ -43,6 +44,21 @@ public readonly record struct WriteOperation(
 
     /// <summary>Whether the result has <see cref="WriteResult.Previous"/>.</summary>
     public bool ReturnsPrevious { get; init; }
+
+    /// <summary>Stores a value.</summary>
+    /// <param name="ttl">Null = it never expires.</param>
+    public static WriteOperation Put(KvBytes key, KvBytes value, WriteCondition condition = default, TimeSpan? ttl = null) =>
+        new(WriteKind.Put, key.Encode(nameof(key)), value.Encode(nameof(value)), Require.TtlMs(ttl), condition);
+
+    /// <summary>Deletes a key.</summary>
+    public static WriteOperation Delete(KvBytes key, WriteCondition condition = default) =>
+        new(WriteKind.Delete, key.Encode(nameof(key)), Condition: condition);
+
+    /// <summary>Changes nothing, but fails its batch unless the condition holds.</summary>
+    public static WriteOperation Check(KvBytes key, WriteCondition condition) => new(WriteKind.Check, key.Encode(nameof(key)), Condition: condition);
+
+    /// <inheritdoc cref="Add(ReadOnlyMemory{byte}, long)"/>
+    public static WriteOperation Add(KvBytes key, long amount) => Add(key.Encode(nameof(key)), amount);
 
     /// <summary>
     /// Adds to a value that is a decimal 64-bit integer. An absent key counts as 0. A record keeps its expiry and its lease, so a time to live applies only to

@@ -47,7 +47,7 @@ public readonly ref partial struct WriteRequestView
         }
     }
 
-    /// <exception cref="WireException">Truncated or malformed, or an operation is unknown. <see cref="Check"/> checks the limits.</exception>
+    /// <exception cref="WireException">Truncated or malformed, or an operation is unknown. <see cref="Check()"/> checks the limits.</exception>
     public static WriteRequestView Decode(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);

@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization;
+
 namespace KvStore.Protocol.Messages;
 
 /// <summary>
@@ -52,4 +54,13 @@ public readonly record struct WriteResult
 
     /// <summary>The value before the operation. Null if there was no record, or if <see cref="WriteOperation.ReturnsPrevious"/> was not set.</summary>
     public ReadOnlyMemory<byte>? Previous { get; init; }
+
+    /// <summary><see cref="Previous"/> as text.</summary>
+    /// <exception cref="FormatException">It is not UTF-8.</exception>
+    [JsonIgnore]
+    public string? PreviousText => Previous is { } previous ? Utf8Text.OfValue(previous.Span) : null;
+
+    /// <summary>Returns the outcome for people, with the revision or the error.</summary>
+    public override string ToString() =>
+        Error == KvError.None ? $"{Outcome.Name()} at {Revision} ({Achieved.Name()})" : $"{Outcome.Name()} ({Error.Name()}: {Message})";
 }

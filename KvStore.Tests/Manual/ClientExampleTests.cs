@@ -6,6 +6,27 @@ namespace KvStore.Tests.Manual;
 
 public sealed class ClientExampleTests
 {
+    internal const string GuideOutput = """
+        hello
+        put shop/greeting = hello
+        delete shop/greeting
+        Only one process is here at a time.
+        User { Name = Ada, Visits = 1 }
+        True
+        1
+        shop/user/42
+
+        """;
+
+    [Test]
+    public async Task The_first_program_runs_against_the_fixture_of_the_guide()
+    {
+        using var fixture = new KvdFixture(KvdBinary.Path);
+        using var output = new StringWriter();
+        await new ClientExamples(output).FirstProgram([fixture.Connection]);
+        output.ToString().ShouldBe("hello\n");
+    }
+
     [Test]
     public async Task The_examples_do_what_the_manual_says()
     {
@@ -13,16 +34,11 @@ public sealed class ClientExampleTests
         using var output = new StringWriter();
         var examples = new ClientExamples(output);
 
-        // The first program has no token, as on a development cluster.
-        cluster.LineOf("token", "create", "anybody");
-        var shop = cluster.LineOf("token", "create", "shop", "--prefix", "shop/");
-        foreach (var node in cluster.Nodes)
-            KvdCluster.Within(60, () => Kvctl.Run(node.LocalSocket, "token", "list"), list => list.Out.Contains("shop/", StringComparison.Ordinal));
+        var shop = cluster.TokenFor("shop");
 
-        await examples.GettingStarted([cluster.Nodes[0].Endpoint]);
-        await examples.UseTheClient(shop);
+        await examples.UseTheClient([shop]);
 
-        output.ToString().ShouldBe("Ada\nshop/1\nshop/session\nshop/stock\nshop/{cart7}/book\nPut shop/web/a\n");
-        cluster.Operate("get", "shop/stock", "shop/order/7", "shop/visits", "shop/{report}/runs").Out.ShouldBe("9\npaid\n1\n1\n");
+        output.ToString().ShouldBe(GuideOutput);
+        cluster.Operate("get", "shop/{book}/stock", "shop/order/7", "shop/log", "shop/{report}/runs").Out.ShouldBe("9\npaid\nopened;\n1\n");
     }
 }

@@ -1,74 +1,85 @@
-using System.Text;
+using System.Text.Json.Serialization;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Tests.Manual;
 
-/// <summary>The C# examples of the manual, one method for each page. <see cref="ManualTests"/> keeps them equal to the pages.</summary>
+/// <summary>The C# examples of the manual. <see cref="ManualTests"/> keeps them equal to the pages.</summary>
 internal sealed class ClientExamples(TextWriter output)
 {
     /// <summary>Hides <see cref="System.Console"/>, so that a test can read what an example prints.</summary>
     private TextWriter Console => output;
 
-    public async Task GettingStarted(string[] args)
+    public async Task FirstProgram(string[] args)
     {
-        await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = args });
-        await client.PutAsync("user/42"u8.ToArray(), "Ada"u8.ToArray());
-        var user = await client.GetAsync("user/42"u8.ToArray());
-        Console.WriteLine(user.Found ? Encoding.UTF8.GetString(user.Value.Span) : "not found");
+        await using var kv = await KvClient.ConnectAsync(args[0]);
+        await kv.PutAsync("greeting", "hello", new() { Ttl = TimeSpan.FromMinutes(5) });
+        Console.WriteLine(await kv.GetStringAsync("greeting"));
     }
 
-    public async Task UseTheClient(string connectionString)
+    public async Task UseTheClient(string[] args)
     {
-        await using var client = await KvClient.ConnectAsync(connectionString);
+        await using var kv = await KvClient.ConnectAsync(args[0]);
 
-        var key = "shop/stock"u8.ToArray();
-        await client.PutAsync(key, "10"u8.ToArray());
-        await client.PutAsync("shop/session"u8.ToArray(), "ada"u8.ToArray(), new WriteOptions(WriteMode.Fast, TtlMs: 30_000));
-        var stock = await client.GetAsync(key, ReadOptions.Quorum);
+        await kv.PutAsync("shop/greeting", "hello", new() { Ttl = TimeSpan.FromMinutes(5) });
+        Console.WriteLine(await kv.GetStringAsync("shop/greeting"));    // hello; null if the key is absent
 
+        await foreach (var update in kv.WatchAsync("shop/greeting"))
+        {
+            foreach (var change in update.Events) Console.WriteLine(change);    // put shop/greeting = hello
+            if (update.Find("shop/greeting") is null) break;
+            await kv.DeleteAsync("shop/greeting");    // The next update prints: delete shop/greeting
+        }
+
+        await using (var job = await kv.LockAsync("shop/job"))
+        {
+            Console.WriteLine("Only one process is here at a time.");
+        }
+
+        await kv.PutJsonAsync("shop/user/42", new User("Ada", 0), AppJson.Default.User);
+        await kv.UpdateJsonAsync("shop/user/42", AppJson.Default.User, user => user with { Visits = user.Visits + 1 });
+        Console.WriteLine(await kv.GetJsonAsync("shop/user/42", AppJson.Default.User));    // User { Name = Ada, Visits = 1 }
+
+        await kv.UpdateAsync("shop/log", log => (log ?? "") + "opened;");
+        Console.WriteLine(await kv.TryAddAsync("shop/jobs/7", "mine"));    // True for one caller only
+        Console.WriteLine(await kv.AddAsync("shop/visits", 1));            // the sum
+
+        await foreach (var record in kv.ScanRecordsAsync("shop/user/")) Console.WriteLine(record.KeyText);
+
+        var id = IdempotencyId.Of((ulong)DateTimeOffset.UtcNow.AddMinutes(10).ToUnixTimeMilliseconds(), Guid.NewGuid().ToByteArray());
         try
         {
-            await client.PutAsync(key, "9"u8.ToArray(), new WriteOptions(Condition: WriteCondition.IfRevision(stock.Revision)));
+            await kv.PutAsync("shop/order/7", "paid", new() { RequestId = id });
+        }
+        catch (KvException failure) when (failure.Outcome == Outcome.Unknown)
+        {
+            await kv.OutcomeAsync(id, "shop/order/7");
+        }
+
+        await kv.PutAsync("shop/{book}/stock", "10");
+        var stock = await kv.GetAsync("shop/{book}/stock", ReadOptions.Quorum);
+        try
+        {
+            await kv.BatchAsync(
+            [
+                WriteOperation.Put("shop/{book}/stock", "9", WriteCondition.IfRevision(stock.Revision)),
+                WriteOperation.Put("shop/{book}/sold/7", "Ada"),
+            ]);
         }
         catch (KvException failure) when (failure.Code == KvError.ConditionFailed)
         {
             Console.WriteLine("The stock has changed. Read it again.");
         }
 
-        await client.BatchAsync(new WriteOperation[]
-        {
-            new(WriteKind.Put, "shop/{cart7}/book"u8.ToArray(), "2"u8.ToArray(), Condition: WriteCondition.IfAbsent),
-            new(WriteKind.Delete, "shop/{cart7}/pen"u8.ToArray()),
-        });
-        await foreach (var page in client.ScanAsync(new ScanRequest { Prefix = "shop/"u8.ToArray() }))
-        {
-            foreach (var record in page.Records) Console.WriteLine(Encoding.UTF8.GetString(record.Key.Span));
-        }
+        await using var lease = await kv.GrantAsync("shop/web/a", TimeSpan.FromSeconds(15));
+        await kv.PutAsync("shop/web/a", "10.0.0.7:8080", new() { Lease = lease.Id });
 
-        var visits = await client.AddAsync("shop/visits"u8.ToArray(), 1);
-
-        await using var held = await client.LockAsync("shop/{report}/lock"u8.ToArray());
-        await client.BatchAsync(new[] { held.Check, WriteOperation.Add("shop/{report}/runs"u8.ToArray(), 1) }, cancellation: held.Lost);
-
-        await using var lease = await client.GrantAsync("shop/web/a"u8.ToArray(), TimeSpan.FromSeconds(15));
-        await client.PutAsync(lease.Name, "10.0.0.7:8080"u8.ToArray(), new WriteOptions { Lease = lease.Id });
-
-        await foreach (var update in client.WatchAsync("shop/web/"u8.ToArray()))
-        {
-            foreach (var change in update.Events) Console.WriteLine($"{change.Kind} {Encoding.UTF8.GetString(change.Key.Span)}");
-            if (update.Records.Count > 0) break;
-        }
-
-        var order = "shop/order/7"u8.ToArray();
-        var id = IdempotencyId.Of((ulong)DateTimeOffset.UtcNow.AddMinutes(10).ToUnixTimeMilliseconds(), Guid.NewGuid().ToByteArray());
-        try
-        {
-            await client.PutAsync(order, "paid"u8.ToArray(), new WriteOptions(RequestId: id));
-        }
-        catch (KvException failure) when (failure.Outcome == Outcome.Unknown)
-        {
-            await client.OutcomeAsync(id, order);
-        }
+        await using var held = await kv.LockAsync("shop/{report}/lock", new() { Wait = TimeSpan.FromSeconds(30) });
+        await kv.BatchAsync([held.Check, WriteOperation.Add("shop/{report}/runs", 1)], cancellation: held.Lost);
     }
 }
+
+internal sealed record User(string Name, int Visits);
+
+[JsonSerializable(typeof(User))]
+internal sealed partial class AppJson : JsonSerializerContext;

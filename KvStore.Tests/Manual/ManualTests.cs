@@ -2,6 +2,7 @@ using System.Text.RegularExpressions;
 using KvStore.Tests.Tidy;
 using NUnit.Framework;
 using Shouldly;
+using static KvStore.Tests.Manual.Examples;
 
 namespace KvStore.Tests.Manual;
 
@@ -13,19 +14,23 @@ public sealed partial class ManualTests
         SourceFiles.With(".cs").Where(file => file.Project != "KvStore.Tests").Select(file => file.Text)
             .Concat(FilesIn("packaging").Concat(FilesIn("systemd")).Select(File.ReadAllText));
 
-    [TestCase("docs/getting-started.md", nameof(ClientExamples.GettingStarted))]
-    [TestCase("docs/how-to/use-the-client.md", nameof(ClientExamples.UseTheClient))]
+    [TestCase("README.md", nameof(ClientExamples.FirstProgram))]
+    [TestCase("packaging/nuget/README.md", nameof(ClientExamples.FirstProgram))]
+    [TestCase("docs/getting-started.md", nameof(ClientExamples.FirstProgram))]
+    [TestCase(Guide, nameof(ClientExamples.UseTheClient))]
     public void The_examples_of_a_page_are_the_body_of_a_compiled_method(string page, string method)
     {
         var source = Read("KvStore.Tests/Manual/ClientExamples.cs");
         var body = source.Split($" Task {method}(")[1].Split("\n    {\n")[1].Split("\n    }\n")[0];
-        var shown = Example().Matches(Read(page)).SelectMany(example => Lines(example.Groups[1].Value)).ToLookup(IsUsing);
+        var (usings, statements, types) = ProgramOf(page);
 
-        shown[false].ShouldBe(Lines(body));
-        shown[true].ShouldBeSubsetOf(Lines(source));
-
-        static bool IsUsing(string line) => line.StartsWith("using ", StringComparison.Ordinal);
+        statements.ShouldBe(Lines(body));
+        usings.Concat(types).ShouldBeSubsetOf(Lines(source));
     }
+
+    [Test]
+    public void The_fixture_of_the_guide_is_a_compiled_file() =>
+        Lines(Fixture).ShouldBe(Lines(Read("KvStore.Tests/Manual/KvdFixture.cs")).Where(line => !line.StartsWith("namespace ", StringComparison.Ordinal)));
 
     [Test]
     public void Cited_pages_exist()
@@ -54,13 +59,6 @@ public sealed partial class ManualTests
         [.. Shipped.SelectMany(text => citation.Matches(text)).Select(match => match.Groups["name"].Value).Distinct()];
 
     private static string[] FilesIn(string folder) => Directory.GetFiles(Path.Combine(SourceFiles.Root, folder), "*", SearchOption.AllDirectories);
-
-    private static string Read(string path) => File.ReadAllText(Path.Combine(SourceFiles.Root, path));
-
-    private static string[] Lines(string text) => text.Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
-
-    [GeneratedRegex("```csharp\n(.*?)```", RegexOptions.Singleline)]
-    private static partial Regex Example();
 
     [GeneratedRegex(@"(?<name>docs/[\w/-]+\.md)")]
     private static partial Regex CitedPage();

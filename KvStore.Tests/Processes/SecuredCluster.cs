@@ -30,6 +30,15 @@ internal sealed class SecuredCluster : IDisposable
         return created.Out.Trim();
     }
 
+    /// <summary>Creates a token for the prefix NAME/, and returns its connection string when every node knows it.</summary>
+    public string TokenFor(string name)
+    {
+        var connection = LineOf("token", "create", name, "--prefix", $"{name}/");
+        foreach (var node in Nodes)
+            KvdCluster.Within(60, () => Kvctl.Run(node.LocalSocket, "token", "list"), list => list.Out.Contains($"{name}/", StringComparison.Ordinal));
+        return connection;
+    }
+
     public void Dispose()
     {
         foreach (var node in Nodes) node.Dispose();

@@ -11,6 +11,7 @@ public sealed partial class LayeringTests
     private static readonly Dictionary<string, string[]> ProjectsSeen = new()
     {
         ["KvStore.Protocol"] = [],
+        ["KvStore.Client.Hosting"] = ["KvStore.Protocol"],
         ["KvStore.Core"] = ["KvStore.Protocol"],
         ["KvStore.Daemon"] = ["KvStore.Core", "KvStore.Protocol"],
     };
@@ -23,6 +24,7 @@ public sealed partial class LayeringTests
     [
         ("Protocol.Checksums", []),
         ("Protocol", ["Protocol.Checksums"]),
+        ("Protocol.Hosting", ["Protocol"]),
         ("Core.Primitives", []),
         ("Core.Io", ["Protocol"]),
         ("Core.Storage", ["Core.Primitives", "Core.Io", "Protocol.Checksums"]),
@@ -78,9 +80,10 @@ public sealed partial class LayeringTests
     {
         foreach (var file in SourceFiles.With(".csproj").Where(f => ProjectsSeen.ContainsKey(f.Project)))
         {
+            var project = Path.GetFileNameWithoutExtension(file.Path);
             var references = XDocument.Parse(file.Text).Descendants("ProjectReference")
                 .Select(r => Path.GetFileNameWithoutExtension(((string)r.Attribute("Include")!).Replace('\\', '/')));
-            references.Except(ProjectsSeen[file.Project]).ShouldBeEmpty(file.Path);
+            references.Except(ProjectsSeen[project]).ShouldBeEmpty(file.Path);
         }
     }
 

@@ -1,0 +1,23 @@
+using KvStore.Protocol.Client;
+using Microsoft.Extensions.Logging;
+
+namespace KvStore.Protocol.Hosting;
+
+/// <summary>The events that no exception tells the application.</summary>
+internal static partial class ClientLog
+{
+    public static void ConnectionChanged(this ILogger logger, string address, KvException? failure)
+    {
+        if (failure is null) Connected(logger, address);
+        else CannotConnect(logger, address, failure.Message);
+    }
+
+    [LoggerMessage(3, LogLevel.Warning, "A cache entry was read, but its sliding expiry was not extended: {Reason}")]
+    public static partial void NotExtended(this ILogger logger, string reason);
+
+    [LoggerMessage(1, LogLevel.Information, "Connected to kvd at {Address}")]
+    private static partial void Connected(ILogger logger, string address);
+
+    [LoggerMessage(2, LogLevel.Warning, "Cannot connect to kvd at {Address}: {Reason}")]
+    private static partial void CannotConnect(ILogger logger, string address, string reason);
+}

@@ -1,0 +1,119 @@
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using Microsoft.Extensions.Configuration;
+
+namespace KvStore.Protocol.Hosting;
+
+/// <summary>The arguments of <c>configuration.AddKvd</c>.</summary>
+internal sealed record KvdConfigurationSource(KvClientOptions Options, string Prefix, bool IsOptional, Action<string> OnProblem) : IConfigurationSource
+{
+    public IConfigurationProvider Build(IConfigurationBuilder builder) => new KvdConfigurationProvider(this);
+}
+
+/// <summary>Keeps settings equal to a watch's copy of a prefix. It has a client of its own, because configuration is loaded before services exist.</summary>
+internal sealed class KvdConfigurationProvider(KvdConfigurationSource source) : ConfigurationProvider, IDisposable
+{
+    private static readonly TimeSpan s_retryPause = TimeSpan.FromSeconds(1);
+
+    private readonly KvClient _client = new(source.Options);
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly TaskCompletionSource _firstAttempt = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private Task? _following;
+
+    /// <summary>Why the records are not valid settings, or why the application has refused them.</summary>
+    private Exception? _refusal;
+
+    /// <summary>Why the settings may not be current. Null if they are.</summary>
+    public string? Problem { get; private set; }
+
+    /// <summary>Waits for the first attempt to load. Later calls have nothing to do, because the watch keeps the settings current.</summary>
+    public override void Load()
+    {
+        _following ??= Task.Run(FollowAsync);
+        _firstAttempt.Task.GetAwaiter().GetResult();
+    }
+
+    public void Dispose()
+    {
+        _stopping.Cancel();
+        _firstAttempt.TrySetCanceled();
+        _client.Dispose();
+    }
+
+    public override string ToString() => $"kvd {source.Prefix}";
+
+    private async Task FollowAsync()
+    {
+        while (!_stopping.IsCancellationRequested)
+        {
+            try
+            {
+                await WatchAsync().ConfigureAwait(false);
+            }
+            catch (Exception failure)
+            {
+                // A watch survives outages. It ends if it cannot begin, or if its token is refused.
+                if (!_stopping.IsCancellationRequested) Report(failure, failure.Message);
+            }
+
+            await Task.Delay(s_retryPause, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private async Task WatchAsync()
+    {
+        var isFirst = true;
+        await foreach (var update in _client.WatchAsync(source.Prefix, cancellation: _stopping.Token).ConfigureAwait(false))
+        {
+            if (isFirst || update.Events.Count > 0) _refusal = Apply(update.Records.Values);
+            isFirst = false;
+            Report(_refusal, _refusal?.Message ?? update.StaleReason);
+        }
+    }
+
+    /// <summary>Replaces all settings at once. Returns the failure, if there is one.</summary>
+    private Exception? Apply(IEnumerable<ScanRecord> records)
+    {
+        try
+        {
+            Data = SettingsOf(records);
+
+            // This runs the application's callbacks, such as the validation of options. Their exceptions must not end the watch.
+            OnReload();
+            return null;
+        }
+        catch (Exception failure) when (failure is FormatException or AggregateException)
+        {
+            return failure;
+        }
+    }
+
+    private Dictionary<string, string?> SettingsOf(IEnumerable<ScanRecord> records)
+    {
+        var settings = new Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
+        foreach (var record in records)
+        {
+            var name = record.KeyText[source.Prefix.Length..].Replace('/', ':');
+            if (!settings.TryAdd(name, record.ValueText))
+                throw new FormatException($"'{(KvBytes)record.Key}' and another key name the same setting, since case and / or : do not count: delete one");
+        }
+
+        return settings;
+    }
+
+    private void Report(Exception? failure, string? reason)
+    {
+        var problem = reason is null ? null : $"the settings in '{source.Prefix}' of kvd are not current: {reason}";
+        var isNew = problem is not null && problem != Problem;
+        Problem = problem;
+        if (failure is not null && !source.IsOptional && _firstAttempt.TrySetException(failure))
+        {
+            // The caller of Load gets no configuration that it could dispose.
+            Dispose();
+            return;
+        }
+
+        if (isNew) source.OnProblem(problem!);
+        _firstAttempt.TrySetResult();
+    }
+}

@@ -1,0 +1,77 @@
+using KvStore.Protocol.Client;
+using Microsoft.Extensions.Caching.Distributed;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace KvStore.Protocol.Hosting;
+
+/// <summary>
+/// Adds kvd to a host. Unless a method is given a connection, it uses the setting ConnectionStrings:kvd, or else
+/// <see cref="KvClientOptions.FromEnvironment"/>.
+/// </summary>
+public static class KvdHostingExtensions
+{
+    private const string Name = "kvd";
+
+    /// <summary>Registers one <see cref="KvClient"/>, which connects lazily and logs its connections. A later call replaces an earlier one.</summary>
+    /// <param name="connection">As for <see cref="KvClientOptions.Parse"/>.</param>
+    /// <param name="configure">Returns changed options.</param>
+    public static IServiceCollection AddKvd(
+        this IServiceCollection services, string? connection = null, Func<KvClientOptions, KvClientOptions>? configure = null) =>
+        services.Replace(ServiceDescriptor.Singleton(provider => CreateClient(provider, connection, configure)));
+
+    /// <summary>Registers an <see cref="IDistributedCache"/> with absolute and sliding expiry, and a client if there is none.</summary>
+    /// <param name="prefix">Begins the key of each entry. Keep other records out of it.</param>
+    public static IServiceCollection AddKvdCache(this IServiceCollection services, string prefix = "cache/") => WithClient(services)
+        .AddSingleton<IDistributedCache>(provider => new KvdCache(provider.GetRequiredService<KvClient>(), prefix, LoggerOf(provider)));
+
+    /// <summary>
+    /// Adds a check that is unhealthy if no node answers or a partition has no majority. It is degraded if a member is down, or if configuration from kvd is
+    /// not current.
+    /// </summary>
+    public static IHealthChecksBuilder AddKvd(this IHealthChecksBuilder checks, string name = Name, IEnumerable<string>? tags = null)
+    {
+        WithClient(checks.Services);
+        return checks.Add(new HealthCheckRegistration(
+            name, provider => new KvdHealthCheck(provider.GetRequiredService<KvClient>(), provider.GetService<IConfiguration>()), null, tags));
+    }
+
+    /// <summary>
+    /// Adds the records with a prefix as settings, and reloads them when they change. With the prefix "app/", the key "app/Mail/Host" is the setting
+    /// "Mail:Host". While the cluster cannot be followed, or a record is not a valid setting, the last settings stay in effect.
+    /// </summary>
+    /// <param name="prefix">Ends with a slash.</param>
+    /// <param name="connection">As for <see cref="KvClientOptions.Parse"/>.</param>
+    /// <param name="optional">Whether the program starts without these settings if they cannot be loaded. They then arrive with a reload.</param>
+    /// <param name="onProblem">Is told why the settings are not current. By default, that is written to standard error. It must not throw.</param>
+    public static IConfigurationBuilder AddKvd(
+        this IConfigurationBuilder configuration, string prefix, string? connection = null, bool optional = false, Action<string>? onProblem = null)
+    {
+        if (!prefix.EndsWith('/')) throw new ArgumentException("the prefix of settings must end with a slash, as in \"app/\"", nameof(prefix));
+        var options = OptionsOf(connection, configuration as IConfiguration);
+        return configuration.Add(new KvdConfigurationSource(options, prefix, optional, onProblem ?? Console.Error.WriteLine));
+    }
+
+    private static IServiceCollection WithClient(IServiceCollection services)
+    {
+        services.TryAddSingleton(provider => CreateClient(provider, null, null));
+        return services;
+    }
+
+    private static KvClient CreateClient(IServiceProvider provider, string? connection, Func<KvClientOptions, KvClientOptions>? configure)
+    {
+        var options = OptionsOf(connection, provider.GetService<IConfiguration>());
+        options = configure?.Invoke(options) ?? options;
+        return new KvClient(options with { ConnectionChanged = LoggerOf(provider).ConnectionChanged + options.ConnectionChanged });
+    }
+
+    private static KvClientOptions OptionsOf(string? connection, IConfiguration? configuration) =>
+        (connection ?? configuration?.GetConnectionString(Name)) is { } text ? KvClientOptions.Parse(text) : KvClientOptions.FromEnvironment();
+
+    private static ILogger LoggerOf(IServiceProvider provider) =>
+        (provider.GetService<ILoggerFactory>() ?? NullLoggerFactory.Instance).CreateLogger(KvClient.ActivitySourceName);
+}

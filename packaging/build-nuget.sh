@@ -1,0 +1,11 @@
+#!/usr/bin/env bash
+# Builds the NuGet packages KvStore.Client and KvStore.Client.Hosting, and their symbols. The folder can serve as a package source.
+# usage: packaging/build-nuget.sh OUTPUT_DIRECTORY
+set -euo pipefail
+
+output=$(realpath -m "$1")
+cd "$(dirname "$0")/.."
+
+# The second project builds the first one.
+dotnet pack KvStore.Protocol/Hosting -c Release -o "$output" -nologo -v quiet
+dotnet pack KvStore.Protocol -c Release -o "$output" -nologo -v quiet --no-build
