@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using KvStore.Protocol.Links;
 
 namespace KvStore.Protocol.Client;
@@ -8,6 +9,7 @@ namespace KvStore.Protocol.Client;
 /// <param name="Name">The name of the token, for display only.</param>
 /// <param name="Endpoints">As in <see cref="KvClientOptions.Endpoints"/>.</param>
 /// <param name="Credentials">As in <see cref="KvClientOptions.Credentials"/>.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ConnectionString(string Name, IReadOnlyList<string> Endpoints, Credentials Credentials)
 {
     public const string Scheme = "kvd://";

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Text;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -9,6 +10,7 @@ namespace KvStore.Protocol.Client;
 /// A timeout of zero means <see cref="KvClientOptions.Timeout"/>. For requests to the local node, the client's first endpoint must be the path of that
 /// node's local socket.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class KvAdmin
 {
     private readonly KvClient _client;

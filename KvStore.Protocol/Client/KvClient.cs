@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Runtime.CompilerServices;
 using KvStore.Protocol.Leasing;
 using KvStore.Protocol.Links;
@@ -59,12 +60,14 @@ public sealed partial class KvClient : IAsyncDisposable, IDisposable
     public KvAdmin Admin { get; }
 
     /// <summary>The topology that the client routes by. Null in coordinator-only mode, and until the cluster is bootstrapped.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public TopologyReply? KnownTopology => _router.Table?.Topology;
 
     /// <summary>The cluster time as the nodes reported it, in milliseconds since the Unix epoch. 0 = unknown.</summary>
     public ulong ClusterTimeMs => _channels.Ids.NowMs;
 
     /// <summary>The credentials that the client authenticates with. Null if it has none, as on an open cluster.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public Credentials? Credentials => _channels.Credentials;
 
     /// <summary>Whether at least one connection is open.</summary>
@@ -185,6 +188,7 @@ public sealed partial class KvClient : IAsyncDisposable, IDisposable
     /// <param name="batch">1 to 1,000 operations on keys of one partition. It must not change until the task has completed.</param>
     /// <param name="mode">When the batch is acknowledged. The default value means strong.</param>
     /// <returns>The result that all operations share.</returns>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public async ValueTask<WriteResult> BatchAsync(WriteBatch batch, WriteMode mode, CancellationToken cancellation = default)
     {
         var operations = batch.GetEnumerator();

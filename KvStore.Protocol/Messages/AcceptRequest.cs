@@ -5,6 +5,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Messages;
 
 /// <summary>What an operator takes responsibility for.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum AcceptedRisk : byte
 {
     /// <summary>The receiver runs on a cloned directory, and takes part although not all members have admitted it.</summary>
@@ -20,6 +21,7 @@ public enum AcceptedRisk : byte
 /// u8 risk
 /// </code>
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record AcceptRequest(AcceptedRisk Risk)
 {
     [EditorBrowsable(EditorBrowsableState.Never)]
@@ -43,6 +45,7 @@ public sealed record AcceptRequest(AcceptedRisk Risk)
 
 /// <summary>The answer to an <see cref="AcceptRequest"/>.</summary>
 /// <param name="Nodes">The names of the members concerned. Empty if there was nothing to accept.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record AcceptReply(IReadOnlyList<string> Nodes)
 {
     [EditorBrowsable(EditorBrowsableState.Never)]

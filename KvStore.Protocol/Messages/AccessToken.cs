@@ -5,6 +5,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Messages;
 
 /// <summary>What a client may do.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum AccessRole : byte
 {
     /// <summary>The client may read the cluster's status.</summary>
@@ -25,6 +26,7 @@ public enum AccessRole : byte
 /// </summary>
 /// <param name="Name">Unique in the cluster.</param>
 /// <param name="Role">What it allows.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record AccessToken(string Name, AccessRole Role)
 {
     /// <summary>The name of the token for anonymous callers, including those that do not encrypt.</summary>

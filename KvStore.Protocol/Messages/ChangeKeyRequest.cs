@@ -10,6 +10,7 @@ namespace KvStore.Protocol.Messages;
 /// u8 flags (1 retire the previous key)
 /// </code>
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ChangeKeyRequest(bool EndsOlder)
 {
     [EditorBrowsable(EditorBrowsableState.Never)]

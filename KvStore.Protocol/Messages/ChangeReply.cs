@@ -10,6 +10,7 @@ namespace KvStore.Protocol.Messages;
 /// u64 version, list of the operation (none or one), list of ended operations, u32 replicas, u32 of, u64 bytes, string given up, u32 seconds
 /// </code>
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ChangeReply
 {
     /// <summary>The topology version with the change. A member that has this one, or a newer one, acts on the change.</summary>

@@ -15,6 +15,7 @@ namespace KvStore.Protocol.Messages;
 /// node: string name, string address, string zone, u32 weight, u64 incarnation
 /// </code>
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public abstract record ChangeRequest
 {
     private const byte ChangeSecretsKind = 14;
@@ -188,6 +189,7 @@ public abstract record ChangeRequest
 /// <param name="Name">Unique in the cluster.</param>
 /// <param name="Address">"host:port", at which members and clients reach it.</param>
 /// <param name="Incarnation">A random number, drawn with its data directory.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record NewMember(string Name, string Address, ulong Incarnation)
 {
     public string Zone { get; init; } = "";

@@ -4,6 +4,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Messages;
 
 /// <summary>What an operation does.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum OperationKind : byte
 {
     Join = 1,
@@ -16,6 +17,7 @@ public enum OperationKind : byte
 }
 
 /// <summary>How an operation ended.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum OperationResult : byte
 {
     /// <summary>It has not ended.</summary>
@@ -33,6 +35,7 @@ public enum OperationResult : byte
 /// only if weights have changed: list of members, each: u16 node, u32 weight before
 /// </code>
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ClusterOperation
 {
     /// <summary>The version of the topology that began it.</summary>
@@ -134,6 +137,7 @@ public sealed record ClusterOperation
 }
 
 /// <summary>The weight of a member.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct NodeWeight(ushort Node, uint Weight)
 {
     internal void Encode(ref WireWriter writer)

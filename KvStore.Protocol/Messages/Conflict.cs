@@ -5,6 +5,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Messages;
 
 /// <summary>Why a merged fast write lost. Such a write was detached, or was truncated from a primary's log.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum ConflictReason : byte
 {
     /// <summary>The write did not lose.</summary>
@@ -28,6 +29,7 @@ public enum ConflictReason : byte
 /// On the wire and in the journal: u8 reason, u8 1 = a deletion, u64 ticks and u16 node of the loser, u64 its expiry in ms since the Unix epoch (0 =
 /// never), the winner's revision (none if the key is absent), key (u16 length), value (u32 length).
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record Conflict
 {
     public required ConflictReason Reason { get; init; }

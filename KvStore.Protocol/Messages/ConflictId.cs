@@ -11,6 +11,7 @@ namespace KvStore.Protocol.Messages;
 /// </summary>
 /// <param name="Index">The index of the log entry that found the conflict.</param>
 /// <param name="Operation">The operation of this entry, from 0.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct ConflictId(ushort Partition, ulong Index, ushort Operation)
 {
     /// <summary>The first position after this one.</summary>

@@ -5,6 +5,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Messages;
 
 /// <summary>A conflict with its position in the journal.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record KeptConflict(ConflictId Id, Conflict Conflict);
 
 /// <summary>
@@ -12,6 +13,7 @@ public sealed record KeptConflict(ConflictId Id, Conflict Conflict);
 /// <code>u8 flags (1 more), list, each: <see cref="ConflictId"/>, <see cref="Conflict"/></code>
 /// </summary>
 /// <param name="More">Whether more conflicts follow.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ConflictsReply(bool More, IReadOnlyList<KeptConflict> Conflicts)
 {
     public const int MostConflicts = 1_000;

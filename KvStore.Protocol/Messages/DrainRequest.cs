@@ -11,6 +11,7 @@ namespace KvStore.Protocol.Messages;
 /// </code>
 /// </summary>
 /// <param name="IsUndo">Ends the drain, so that the node may lead again.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct DrainRequest(bool IsUndo)
 {
     [EditorBrowsable(EditorBrowsableState.Never)]
@@ -35,6 +36,7 @@ public readonly record struct DrainRequest(bool IsUndo)
 /// <summary>What is left to drain from the node.</summary>
 /// <param name="Led">u32: the partitions that it leads.</param>
 /// <param name="AtRiskWrites">u64: the fast writes that it has acknowledged, and that no majority has, as far as it knows. Only its disk may have them.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct DrainReply(uint Led, ulong AtRiskWrites)
 {
     [EditorBrowsable(EditorBrowsableState.Never)]

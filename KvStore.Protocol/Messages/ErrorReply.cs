@@ -7,6 +7,7 @@ namespace KvStore.Protocol.Messages;
 /// <summary>
 /// A replica that was needed and did not take part. The reason is one lower-case word: <c>down</c>, <c>no_answer</c>, <c>disk_full</c>, <c>fenced</c> ...
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct MissingNode(ushort Node, string Reason)
 {
     private const int Most = 1000;

@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Messages;
 
 /// <summary>The role of a replica in its group.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum ReplicaRole : byte
 {
     Unknown = 0,
@@ -20,6 +22,7 @@ public enum ReplicaRole : byte
 /// string name, string zone, string what is wrong with it
 /// </code>
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ExplainReplica
 {
     public required ushort Node { get; init; }

@@ -5,6 +5,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Messages;
 
 /// <summary>Whether an operation on the key would succeed now, and why.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct ExplainVerdict(bool Possible, string Why);
 
 /// <summary>
@@ -14,6 +15,7 @@ public readonly record struct ExplainVerdict(bool Possible, string Why);
 /// four verdicts (local read, quorum read, strong write, fast write), each: u8 possible, string why
 /// </code>
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ExplainReply
 {
     /// <summary>XXH3-64 of the key's hash tag.</summary>

@@ -5,6 +5,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Messages;
 
 /// <summary>Asks where a key lives, and what every replica knows about it: u16 n + n bytes key.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ExplainRequest(ReadOnlyMemory<byte> Key)
 {
     [EditorBrowsable(EditorBrowsableState.Never)]

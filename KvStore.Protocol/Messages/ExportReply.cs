@@ -14,6 +14,7 @@ namespace KvStore.Protocol.Messages;
 /// <param name="Term">The term of the last entry that the export reflects.</param>
 /// <param name="Index">The index of that entry.</param>
 /// <param name="Records">The user records that are neither deleted nor expired.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ExportReply(ushort Node, ulong Copy, bool More, ulong Term, ulong Index, ReadOnlyMemory<byte> Records)
 {
     [EditorBrowsable(EditorBrowsableState.Never)]

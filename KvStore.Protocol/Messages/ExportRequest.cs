@@ -11,6 +11,7 @@ namespace KvStore.Protocol.Messages;
 /// <param name="Node">The node that serves the export. 0 begins one.</param>
 /// <param name="Copy">The id of the export on that node. 0 begins one.</param>
 /// <param name="Number">The number of the part, from 0. A part cannot be requested twice.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct ExportRequest(ushort Partition, ushort Node = 0, ulong Copy = 0, uint Number = 0)
 {
     [EditorBrowsable(EditorBrowsableState.Never)]

@@ -12,6 +12,7 @@ namespace KvStore.Protocol.Messages;
 /// </summary>
 /// <param name="Number">From 1.</param>
 /// <param name="Release">The first release with this level. Older ones cannot run in the cluster.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record FeatureLevel(byte Number, string Release)
 {
     /// <summary>The level that brings leases, the operation add, the condition "if present" and previous values.</summary>

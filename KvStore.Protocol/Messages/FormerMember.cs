@@ -9,6 +9,7 @@ namespace KvStore.Protocol.Messages;
 /// <param name="Node">Its id, which no other node gets.</param>
 /// <param name="Name">Its name, which another node may have now.</param>
 /// <param name="SinceMs">The time of its last heartbeat, in cluster time: milliseconds since the Unix epoch.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record FormerMember(ushort Node, string Name, ulong SinceMs)
 {
     [EditorBrowsable(EditorBrowsableState.Never)]

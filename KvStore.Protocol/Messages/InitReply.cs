@@ -11,6 +11,7 @@ namespace KvStore.Protocol.Messages;
 /// list of the operation (none or one)
 /// </code>
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial record InitReply
 {
     /// <summary>Whether the node is a member. <see cref="Nodes"/> are then those of the cluster.</summary>
@@ -67,4 +68,5 @@ public sealed partial record InitReply
 }
 
 /// <summary>A node with its id in the cluster.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct InitMember(ushort Node, string Name, string Address);

@@ -11,6 +11,7 @@ namespace KvStore.Protocol.Messages;
 /// u16 size, u32 partitions, string address, u8 flags (1 secured)
 /// </code>
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial record InitRequest
 {
     /// <summary>The cluster forms when so many nodes have joined. 0 means three.</summary>

@@ -10,6 +10,7 @@ namespace KvStore.Protocol.Messages;
 /// string replaced
 /// </code>
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record InviteRequest
 {
     /// <summary>The name of the member that the new node replaces. Empty = it is an additional node.</summary>

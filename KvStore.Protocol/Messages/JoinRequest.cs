@@ -10,6 +10,7 @@ namespace KvStore.Protocol.Messages;
 /// string invitation, string address
 /// </code>
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record JoinRequest
 {
     /// <summary>Every invitation begins with this.</summary>

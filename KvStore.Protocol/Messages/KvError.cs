@@ -108,6 +108,7 @@ public enum KvError : ushort
     NotEmpty = 0x1005,
 }
 
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class KvErrorNames
 {
     /// <summary>Whether the same request may succeed later, unchanged. The flag in a node's reply takes precedence.</summary>

@@ -5,6 +5,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Messages;
 
 /// <summary>A lease, as the primary of its partition knows it.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record LeaseInfo
 {
     /// <summary>The length at which <see cref="Value"/> is truncated.</summary>
@@ -34,6 +35,7 @@ public sealed record LeaseInfo
 /// <code>u64 next id, list, each: u64 id, bytes16 name, u64 ttl ms, u64 remaining ms, u16 keys, u64 fencing token, bytes16 value</code>
 /// </summary>
 /// <param name="Next">The id at which the next page begins. 0 = this is the last page.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record LeasesReply(ulong Next, IReadOnlyList<LeaseInfo> Leases)
 {
     public const int MostLeases = 1_000;

@@ -10,6 +10,7 @@ namespace KvStore.Protocol.Messages;
 /// </summary>
 /// <param name="Prefix">Only leases whose name begins with it are listed.</param>
 /// <param name="From">0, or <see cref="LeasesReply.Next"/> of the page before.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record LeasesRequest(ushort Partition, ReadOnlyMemory<byte> Prefix = default, ulong From = 0)
 {
     [EditorBrowsable(EditorBrowsableState.Never)]

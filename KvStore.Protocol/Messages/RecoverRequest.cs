@@ -10,6 +10,7 @@ namespace KvStore.Protocol.Messages;
 /// u8 flags (1 plan), list of string lost
 /// </code>
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record RecoverRequest
 {
     /// <summary>Whether this is a dry run, which changes nothing.</summary>
@@ -47,6 +48,7 @@ public sealed record RecoverRequest
 /// u32 partitions of the cluster, list of recovered ones, each: u16 partition, string node, u64 ms since 1970; list of vacant slots, each: string name
 /// </code>
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record RecoverReply
 {
     public uint PartitionCount { get; init; }
@@ -91,4 +93,5 @@ public sealed record RecoverReply
 /// <summary>A partition that is recovered from the replica on one node.</summary>
 /// <param name="Node">The name of that node.</param>
 /// <param name="TimeMs">When its newest entry was written. 0 = nothing is left of it.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct RecoveredPartition(ushort Partition, string Node, ulong TimeMs);

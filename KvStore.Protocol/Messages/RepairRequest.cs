@@ -5,6 +5,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Messages;
 
 /// <summary>The progress of the scrub of one partition, which reads and compares its replicas.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum RepairState : byte
 {
     /// <summary>The replicas are equal, and none has corruption.</summary>
@@ -32,6 +33,7 @@ public enum RepairState : byte
 /// u64 ms: what was compared within this time need not be compared again, u16 node: only partitions with a replica there (0 all)
 /// </code>
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct RepairRequest(ulong WithinMs, ushort Node)
 {
     [EditorBrowsable(EditorBrowsableState.Never)]
@@ -58,6 +60,7 @@ public readonly record struct RepairRequest(ulong WithinMs, ushort Node)
 /// The answer: a list of partitions that the node leads, each: u16 partition, u8 <see cref="RepairState"/>. Then a list of events on the node itself, each:
 /// u8 <see cref="RepairEventKind"/>, u16 partition, string file, u64 age in ms.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record RepairReply(IReadOnlyList<PartitionRepair> Partitions)
 {
     /// <summary>What the answering node has found or replaced on its own disk within the requested time. Empty from a node of an older release.</summary>
@@ -98,9 +101,11 @@ public sealed record RepairReply(IReadOnlyList<PartitionRepair> Partitions)
 }
 
 /// <summary>The progress of one partition.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct PartitionRepair(ushort Partition, RepairState State);
 
 /// <summary>What a node has found or replaced on its own disk.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum RepairEventKind : byte
 {
     /// <summary>It has found corruption in a table. It rewrites the file as soon as no replica lacks a record because of it.</summary>
@@ -118,4 +123,5 @@ public enum RepairEventKind : byte
 /// <param name="Partition">The partition of a replaced replica, else 0.</param>
 /// <param name="File">The path of a corrupt file, else empty.</param>
 /// <param name="AgeMs">How many milliseconds ago it happened last.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct RepairEvent(RepairEventKind Kind, ushort Partition, string File, ulong AgeMs);

@@ -5,6 +5,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Messages;
 
 /// <summary>The state of a node, according to itself.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum NodeState : byte
 {
     Up = 1,
@@ -57,6 +58,7 @@ public enum NodeState : byte
 /// list of strings: the members that ran on an old copy of their data, u32 largest staleness bound in ms, u32 watchers, u32 leases
 /// </code>
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial record StatusReply
 {
     public ushort Node { get; init; }

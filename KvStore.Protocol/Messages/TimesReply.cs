@@ -5,6 +5,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Messages;
 
 /// <summary>When one node did its part of a request: each time in microseconds before the reply, 0 = it did not do this.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct NodeTimes
 {
     public required ushort Node { get; init; }
@@ -78,6 +79,7 @@ public readonly record struct NodeTimes
 ///       u16 node, u16 passed to, then u32 each: arrived, routed, begun, confirmed, answered, gathered, synced, records
 /// </code>
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record TimesReply(uint WorkedUs, IReadOnlyList<NodeTimes> Nodes)
 {
     [EditorBrowsable(EditorBrowsableState.Never)]

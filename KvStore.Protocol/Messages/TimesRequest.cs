@@ -11,6 +11,7 @@ namespace KvStore.Protocol.Messages;
 /// u8 flags (1 a write), u16 partition, u64 index of the write's revision, or XXH3-64 of the key of a get: the latest one counts
 /// </code>
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct TimesRequest(bool IsWrite, ushort Partition, ulong Number)
 {
     public static TimesRequest OfWrite(ushort partition, ulong index) => new(true, partition, index);

@@ -11,6 +11,7 @@ namespace KvStore.Protocol.Messages;
 /// list of the tokens with which clients are connected, each: string name, u32 connections, u32 those that use the older secret or key
 /// </code>
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record TokensReply(bool IsSecured, IReadOnlyList<AccessToken> Tokens)
 {
     private const byte SecuredFlag = 1;
@@ -55,4 +56,5 @@ public sealed record TokensReply(bool IsSecured, IReadOnlyList<AccessToken> Toke
 /// <param name="Name">The name of the token.</param>
 /// <param name="Connections">The number of all its connections.</param>
 /// <param name="Outdated">The number of those that use a secret or a key that is being rotated out.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record TokenUse(string Name, uint Connections, uint Outdated);

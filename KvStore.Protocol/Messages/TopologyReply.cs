@@ -6,6 +6,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Messages;
 
 /// <summary>The state of a member in the topology, which does not say whether it is alive.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum MemberState : byte
 {
     /// <summary>The member holds replicas.</summary>
@@ -19,6 +20,7 @@ public enum MemberState : byte
 }
 
 /// <summary>Whether a node is alive, as another one sees it.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum Liveness : byte
 {
     Unknown = 0,
@@ -28,6 +30,7 @@ public enum Liveness : byte
 
 /// <summary>One member of the cluster.</summary>
 /// <param name="Liveness">According to the answering node.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record TopologyMember(
     ushort Node, string Name, string Address, string Zone, uint Weight, MemberState State, Liveness Liveness);
 
@@ -41,6 +44,7 @@ public sealed record TopologyMember(
 /// u8 1 = paused, list of <see cref="ClusterOperation"/>, list of <see cref="FormerMember"/>, <see cref="FeatureLevel"/>
 /// </code>
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial record TopologyReply
 {
     /// <summary>Each forced recovery skips so many versions. All other changes together never make so many.</summary>

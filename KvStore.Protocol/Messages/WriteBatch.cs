@@ -7,6 +7,7 @@ namespace KvStore.Protocol.Messages;
 /// <summary>
 /// An atomic batch that encodes each operation as it is added, so that callers that write millions of records keep no object for each. It is not thread-safe.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class WriteBatch : IDisposable
 {
     private readonly FrameBuffer _operations = new();

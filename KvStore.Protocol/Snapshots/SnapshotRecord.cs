@@ -10,6 +10,7 @@ namespace KvStore.Protocol.Snapshots;
 /// </code>
 /// Times are milliseconds since the Unix epoch. An extension consists of fields: u8 tag, u16 length, bytes. Fields with a tag from 128 on can be passed over.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly ref struct SnapshotRecord
 {
     /// <summary>The most bytes beside key, value and extension.</summary>

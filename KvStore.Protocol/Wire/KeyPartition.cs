@@ -1,9 +1,11 @@
+using System.ComponentModel;
 using System.IO.Hashing;
 using System.Numerics;
 
 namespace KvStore.Protocol.Wire;
 
 /// <summary>Says which partition a key belongs to. This is part of the protocol, so that clients can ask the right node first.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class KeyPartition
 {
     /// <summary>
