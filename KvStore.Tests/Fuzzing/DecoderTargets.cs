@@ -19,6 +19,7 @@ internal static class DecoderTargets
         .. SnapshotFileTargets.All,
         .. NodeTargets.All,
         .. DaemonTargets.All,
+        .. ClientTargets.All,
         .. LegacyTargets.All,
         .. LegacyProtocolTargets.All,
     ];

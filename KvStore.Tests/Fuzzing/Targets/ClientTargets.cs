@@ -1,0 +1,41 @@
+using System.Text;
+using System.Text.Json;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Hosting;
+using KvStore.Tests.Manual;
+
+namespace KvStore.Tests.Fuzzing.Targets;
+
+/// <summary>What the client packages decode for an application: its connection, and values that other programs may have written.</summary>
+internal static class ClientTargets
+{
+    public static IEnumerable<IDecoderTarget> All =>
+    [
+        new DecoderTarget
+        {
+            Name = "client-connection",
+            Covers = ["KvClientOptions.Parse"],
+            Valid = random => Encoding.UTF8.GetBytes(random.Next(2) == 0 ? "a:1, [::1]:7400" : $"kvd://shop:c07d1be2@a,b:7400/{new string('A', 43)}"),
+            Read = bytes => Decoded.Of(Encoding.UTF8.GetBytes(string.Join(',', KvClientOptions.Parse(Encoding.UTF8.GetString(bytes.Span)).Endpoints))),
+            Refuses = [typeof(FormatException)],
+            BytesPerByte = 4000,
+        },
+        new DecoderTarget
+        {
+            Name = "client-json",
+            Covers = ["JsonValues.Decode"],
+            Valid = random => JsonValues.Encode(new User("Ada é😀", random.Next()), AppJson.Default.User).ToArray(),
+            Read = bytes => Decoded.Of(Encoding.UTF8.GetBytes($"{JsonValues.Decode(bytes.Span, AppJson.Default.User, "k")}")),
+            Refuses = [typeof(JsonException)],
+            StatedBytes = 1 << 20,
+        },
+        new DecoderTarget
+        {
+            Name = "client-cache-entry",
+            Covers = [],
+            Valid = random => new CacheEntry((ulong)random.Next(), (ulong)random.NextInt64(), "value"u8.ToArray()).Encode(),
+            Read = bytes => CacheEntry.Decode(bytes) is { } entry ? Decoded.Of(entry.Encode()) : Decoded.Refused,
+            RoundTrips = true,
+        },
+    ];
+}
