@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Lists what is linked into kvd as a CycloneDX document (SBOM): the packages, and the runtime of .NET.
+# Lists what is linked into kvd as a CycloneDX document (SBOM): the packages, and the runtimes of .NET and ASP.NET Core.
 # usage: packaging/components.sh [--notices]    (--notices: their copyrights and licences as text, which must go with every copy)
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -9,9 +9,10 @@ assets=KvStore.Daemon/obj/project.assets.json
 packages=$(jq -r '.packageFolders | keys[0]' "$assets")
 version=$(packaging/version.sh)
 
-# The native compiler comes with the runtime, and has its version.
+# The native compiler comes with the runtimes, and has their version.
 compiler=Microsoft.DotNet.ILCompiler
 runtime=Microsoft.NETCore.App.Runtime
+kestrel=Microsoft.AspNetCore.App.Runtime
 
 # NAME VERSION of each package that has code, and of the compiler.
 linked() {
@@ -32,7 +33,7 @@ bill() {
   while read -r name release; do
     nuspec=$(echo "$(folder_of "$name" "$release")"/*.nuspec)
     names=("$name")
-    if [[ $name == "$compiler" ]]; then names=("$runtime".linux-{x64,arm64}); fi
+    if [[ $name == "$compiler" ]]; then names=({"$runtime","$kestrel"}.linux-{x64,arm64}); fi
     for name in "${names[@]}"; do
       jq -n --arg name "$name" --arg version "$release" --arg licence "$(field license "$nuspec")" --arg url "$(field licenseUrl "$nuspec")" --arg copyright "$(field copyright "$nuspec")" '{
         type: "library", name: $name, version: $version, purl: "pkg:nuget/\($name)@\($version)", copyright: $copyright,
@@ -52,10 +53,12 @@ bill() {
 notices() {
   echo "kvd contains these components. Those under the MIT licence have the terms of kvd's own LICENSE, with these copyrights."
   echo
-  bill | jq -r --arg runtime "$runtime" '.components[] | .name |= if startswith($runtime) then $runtime else . end | "\(.name) \(.version): \(.copyright) (\(.licenses[0] | .expression // .license.url))"' | uniq
+  bill | jq -r '.components[] | .name |= sub("[.]linux-[^.]*$"; "") | "\(.name) \(.version): \(.copyright) (\(.licenses[0] | .expression // .license.url))"' | uniq
   echo
-  # shellcheck disable=SC2046
-  sed 's/\r$//' "$(folder_of $(linked | grep "^$compiler "))/THIRD-PARTY-NOTICES.TXT"
+  local release pack
+  release=$(linked | sed -n "s/^$compiler //p")
+  pack=$(jq -r --arg name "$kestrel" 'first(.project.frameworks[].downloadDependencies[].name | select(startswith($name)))' "$assets")
+  sed 's/\r$//' {"$(folder_of "$compiler" "$release")","$(folder_of "$pack" "$release")"}/THIRD-PARTY-NOTICES.TXT
 }
 
 case ${1:-} in
