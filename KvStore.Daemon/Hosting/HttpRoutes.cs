@@ -3,7 +3,6 @@ using System.Text;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Daemon.Listeners.Http;
-using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Links;
 
@@ -65,8 +64,7 @@ internal static class HttpRoutes
     private static HttpResponse Overview(NodeHost host)
     {
         var (health, blockedReason) = View(host);
-        var (samples, _, untilMs) = host.LastHour.Read();
-        using var document = new OverviewDocument(host.Name, blockedReason, health, samples, untilMs).Json();
+        using var document = host.Overview.Read(health, blockedReason).Json();
         return HttpResponse.Json(document.Finish());
     }
 

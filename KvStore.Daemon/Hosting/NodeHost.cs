@@ -48,7 +48,6 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     private readonly AddressMonitor _addressMonitor;
     private readonly KeyCheck _keyCheck;
     private readonly Lazy<TlsKey> _keyWithoutCluster = new(TlsKey.Draw);
-    private readonly Timer _healthSampler;
 
     /// <summary>This lock is held while the ports are opened, and from the moment when the process exits before it is ready.</summary>
     private readonly Lock _opening = new();
@@ -86,15 +85,14 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _membershipHandler = new MembershipHandler(Lifecycle, platform, config, _log);
         _addressMonitor = new AddressMonitor(Lifecycle, files, config, _log);
         _keyCheck = new KeyCheck(Lifecycle, _log);
-        LastHour = new LastHour(_clock);
-        _healthSampler = new Timer(_ => LastHour.Note(Node?.Health), null, LatencyWindow.SliceTime, LatencyWindow.SliceTime);
+        Overview = new OverviewSource(config, () => Node, _metrics, _clock);
     }
 
     public NodeLifecycle Lifecycle { get; }
 
     public string Name => _config.NodeName;
 
-    public LastHour LastHour { get; }
+    public OverviewSource Overview { get; }
 
     /// <summary>
     /// A node of an open cluster answers TLS, too, because the caller may know that the cluster is secured by now. An empty node answers with a random key, so
@@ -287,7 +285,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         Lifecycle.Dispose();
         _loops.Dispose();
         _http?.DisposeAsync().AsTask().GetAwaiter().GetResult();
-        _healthSampler.Dispose();
+        Overview.Dispose();
         _metrics.Dispose();
         _lock.Dispose();
     }

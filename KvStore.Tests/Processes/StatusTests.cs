@@ -87,6 +87,7 @@ internal sealed class StatusTests
         cluster["n3"].Kill();
         KvdCluster.Within(60, Read, said => said.Page == said.Kvctl
             && said.Page.StartsWith("critical: n2 cannot be reached, n3 cannot be reached; 64 of 64", StringComparison.Ordinal));
+        await tab.MentionsAsync("#events", "n3 ");
 
         (string Page, string Kvctl) Read()
         {

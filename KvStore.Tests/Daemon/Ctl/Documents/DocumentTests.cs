@@ -132,7 +132,12 @@ public sealed class DocumentTests
         ["status-healthy"] = () => StatusDocument.Json(HealthSamples.Healthy),
         ["status-degraded"] = () => StatusDocument.Json(HealthSamples.Degraded),
         ["status-critical"] = () => StatusDocument.Json(HealthSamples.Critical),
-        ["overview"] = () => new OverviewDocument("n1", "", HealthSamples.Moving, [null, Glance.At(HealthSamples.Moving)], Samples.WallMs).Json(),
+        ["overview"] = () => new OverviewDocument("n1", "", HealthSamples.Moving, [null, Glance.At(HealthSamples.Moving)], Samples.WallMs)
+        {
+            Latencies = [default, new(90, 400, 1_200, 5_000)],
+            Events = [new(Samples.WallMs, ClusterEventKind.Election, "n1 became the primary of 5 partitions")],
+            SnapshotMs = Samples.WallMs - 3_600_000,
+        }.Json(),
         ["overview-unknown"] = () => new OverviewDocument("n1", "this node is not a member of a cluster yet", null, [null], Samples.WallMs).Json(),
         ["top"] = () => TopDocument.Json(HealthSamples.Busy(10), HealthSamples.Busy(12)),
         ["doctor"] = () => DoctorDocument.Json([.. Diagnosis.Of(s_neglected).Take(1)]),

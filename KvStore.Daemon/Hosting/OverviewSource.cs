@@ -1,0 +1,58 @@
+using KvStore.Core.Io;
+using KvStore.Core.Node;
+using KvStore.Daemon.Backup;
+using KvStore.Daemon.Config;
+using KvStore.Daemon.Diagnostics;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Health;
+
+namespace KvStore.Daemon.Hosting;
+
+/// <summary>Samples a node for the graphs and the events of its status page.</summary>
+internal sealed class OverviewSource : IDisposable
+{
+    /// <summary>A node evaluates the cluster's health this often.</summary>
+    private static readonly TimeSpan s_eventInterval = TimeSpan.FromSeconds(1);
+
+    private readonly KvdConfig _config;
+    private readonly LastHour _lastHour;
+    private readonly RecentEvents _events = new();
+    private readonly Timer _graphTimer;
+    private readonly Timer _eventTimer;
+
+    /// <param name="node">Returns null while the store is closed.</param>
+    public OverviewSource(KvdConfig config, Func<KvNode?> node, NodeMetrics metrics, IClock clock)
+    {
+        _config = config;
+        _lastHour = new LastHour(clock);
+        _graphTimer = new Timer(_ => _lastHour.Note(node()?.Health, metrics.Latency), null, LatencyWindow.SliceTime, LatencyWindow.SliceTime);
+        _eventTimer = new Timer(_ => NoteEvents(node(), clock.WallMs), null, s_eventInterval, s_eventInterval);
+    }
+
+    public OverviewDocument Read(ClusterHealth? health, string blockedReason)
+    {
+        var (samples, latencies, untilMs) = _lastHour.Read();
+        return new OverviewDocument(_config.NodeName, blockedReason, health, samples, untilMs)
+        {
+            Latencies = latencies,
+            Events = _events.Read(),
+            SnapshotMs = SnapshotDirectory.Newest(_config.SnapshotDirectory, DateTime.UtcNow) is { } begun
+                ? new DateTimeOffset(begun).ToUnixTimeMilliseconds()
+                : null,
+        };
+    }
+
+    public void Dispose()
+    {
+        _graphTimer.Dispose();
+        _eventTimer.Dispose();
+    }
+
+    private void NoteEvents(KvNode? node, long nowMs)
+    {
+        // A node that has just started has not heard its peers yet, and would report them as down.
+        if (node is not { HasCaughtUp: true, Health: { } health }) return;
+        _events.Note(health, nowMs);
+        _events.NoteRebuilds(_config.NodeName, Volatile.Read(ref node.Counters.SnapshotsInstalled), nowMs);
+    }
+}
