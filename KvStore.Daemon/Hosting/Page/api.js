@@ -99,14 +99,11 @@ export const get = async (key, options = {}) => {
 
 export const leases = async (prefix, signal) => documentsOf(await request('v1/leases', { prefix }, { signal }));
 
-/** Applies only if the record is still `base`. A browser repeats a request when a connection breaks, so each write has an idempotency key. */
+/** Applies only if the record is still `base`. That also makes it safe to repeat. */
 const write = (method, base, parameters, body) => request('v1/keys/', { key: base.key, ...parameters }, {
   method,
   body,
-  headers: {
-    ...base.value === null ? { 'If-None-Match': '*' } : { 'If-Match': base.tag },
-    'Idempotency-Key': crypto.getRandomValues(new Uint32Array(4)).join('-'),
-  },
+  headers: base.value === null ? { 'If-None-Match': '*' } : { 'If-Match': base.tag },
 });
 
 export const put = (base, value, parameters) => write('PUT', base, parameters, toArray(value));

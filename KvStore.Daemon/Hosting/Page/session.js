@@ -52,7 +52,7 @@ const signIn = async event => {
     $('secret').value = '';
     begin(identity);
   } catch (error) {
-    askForToken(error.message);
+    askForToken(error.status === 401 ? 'This token is unknown, revoked or expired.' : error.message);
   }
 };
 

@@ -1,0 +1,266 @@
+using System.Text;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Tests.Processes.Api;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Processes;
+
+/// <summary>The keys tab in a browser, on the API port of a secured cluster.</summary>
+[Slow]
+public sealed class KeyBrowserTests
+{
+    /// <summary>The browser resolves this name to loopback, but the page cannot know that.</summary>
+    private const string RemoteHost = "node.internal";
+
+    private const string Names = "#entries .data";
+
+    private Chromium _browser = null!;
+    private ApiCluster _cluster = null!;
+    private KvClient _client = null!;
+    private string _writer = "";
+
+    private int Port => _cluster.Ports[1];
+
+    [OneTimeSetUp]
+    public async Task Start()
+    {
+        _browser = new Chromium($"--host-resolver-rules=MAP {RemoteHost} 127.0.0.1");
+        _cluster = new ApiCluster(isSecured: true);
+        _writer = CreateToken("writer");
+        _client = await KvClient.ConnectAsync(_writer);
+        await PutAsync("shop/1", "book");
+    }
+
+    [OneTimeTearDown]
+    public async Task Stop()
+    {
+        _browser?.Dispose();
+        if (_client is not null) await _client.DisposeAsync();
+        _cluster?.Dispose();
+    }
+
+    [Test]
+    public async Task Both_tabs_need_a_token_which_is_stored_nowhere()
+    {
+        await using var tab = await OpenAsync("");
+        await tab.FillAsync("#secret", "kvd://guess:00112233445566778899aabbccddeeff@host/key");
+        await tab.PressAsync("Enter");
+        await tab.ShowsAsync("#sign-in-problem", "This token is unknown, revoked or expired.");
+        await tab.ShowsAsync("#status, #keys");
+        await tab.FillAsync("#secret", _writer.Split(':', '@')[2]);
+        await tab.PressAsync("Enter");
+        await tab.ShowsAsync("#identity", "writer (write) on n2");
+        await tab.MentionsAsync("#nodes", "n3");
+        await tab.ClickAsync("#keys-tab");
+        await tab.MentionsAsync(Names, "shop/");
+        (await tab.EvaluateAsync<string>("`${document.cookie}|${localStorage.length}|${sessionStorage.length}|${location.hash}|${secret.value}`"))
+            .ShouldBe("|0|0|#keys|");
+    }
+
+    [Test]
+    public async Task It_asks_for_no_token_over_plain_http_to_another_host()
+    {
+        await using var tab = await _browser.OpenAsync($"http://{RemoteHost}:{Port}/#keys");
+        await tab.ShowsAsync("#tls-address", $"https://{RemoteHost}:{Port}/");
+        await tab.ShowsAsync("#secret");
+    }
+
+    [Test]
+    public async Task A_reader_of_some_prefixes_starts_there_cannot_edit_and_is_signed_out_by_a_revocation()
+    {
+        await using var tab = await SignInAsync("#keys", CreateToken("reader", "--role", "read", "--prefix", "shop/", "--prefix", "other/app"));
+        await tab.ShowsAsync(Names, "other/app", "shop/");
+        await tab.ClickAsync(Names, "shop/");
+        await tab.ClickAsync(Names, "1");
+        await tab.ShowsAsync("#value", "book");
+        await tab.ShowsAsync("#create, #edit, #delete");
+        _cluster.Operate("token", "revoke", "reader");
+        await tab.ShowsAsync("#sign-in-problem", "The token was revoked, or has expired.");
+        (await tab.EvaluateAsync<string>("document.body.textContent")).ShouldNotContain("book");
+    }
+
+    [Test]
+    public async Task It_browses_100_000_keys_a_page_at_a_time()
+    {
+        var file = Path.Combine(_cluster.Nodes[0].DataDirectory, "..", "many.jsonl");
+        var lines = Enumerable.Range(0, 100_000).Select(i => $$$"""{"key":{"utf8":"many/all/{{{i:00000}}}"},"value":{"utf8":"v{{{i}}}"}}""");
+        await File.WriteAllLinesAsync(file, lines);
+        _cluster.Operate("import", file);
+        await PutAsync("many/last", "x");
+        await using var tab = await SignInAsync("#keys?prefix=many/");
+        await tab.ShowsAsync(Names, "all/", "last");
+        await tab.ClickAsync(Names, "all/");
+        await tab.ShowsAsync(Names, Page(0));
+        await tab.ClickAsync("#next");
+        await tab.ShowsAsync(Names, Page(100));
+        await tab.ClickAsync("#previous");
+        await tab.ShowsAsync(Names, Page(0));
+
+        // The rest needs no mouse.
+        await tab.PressAsync("/");
+        await tab.EvaluateAsync<object>("document.activeElement.setSelectionRange(99, 99)");
+        await tab.TypeAsync("999");
+        await tab.ShowsAsync(Names, Page(99_900));
+        foreach (var key in (string[])["ArrowDown", "End", "Enter"]) await tab.PressAsync(key);
+        await tab.ShowsAsync("#value", "v99999");
+        await tab.PressAsync("ArrowLeft");
+        await tab.ShowsAsync(Names, Page(0));
+
+        static string[] Page(int first) => [.. Enumerable.Range(first, 100).Select(i => $"{i:00000}")];
+    }
+
+    [Test]
+    public async Task It_creates_edits_and_deletes_a_key()
+    {
+        await using var tab = await SignInAsync("#keys?prefix=cycle/");
+        await tab.ClickAsync("#create");
+        await tab.FillAsync("#editor-key", "cycle/a b+ä&?#%");
+        await tab.FillAsync("#editor-value", "one");
+        await tab.FillAsync("#ttl", "12h");
+        await tab.ClickAsync("#save");
+        await tab.ShowsAsync("#value", "one");
+        var created = await GetAsync("cycle/a b+ä&?#%");
+        created.ExpiresAtMs.ShouldNotBe(default);
+        await tab.ClickAsync("#edit");
+        await tab.FillAsync("#editor-value", "two");
+        await tab.PressAsync("Enter", withControl: true);
+        await tab.ShowsAsync("#value", "two");
+        (await GetAsync("cycle/a b+ä&?#%")).ExpiresAtMs.ShouldBe(created.ExpiresAtMs);
+        await tab.ClickAsync("#delete");
+        await tab.ClickAsync("#confirm-deletion");
+        await tab.ShowsAsync("#absent, #empty", "No key has this prefix.", "This key does not exist.");
+    }
+
+    [Test]
+    public async Task A_concurrent_change_is_shown_and_not_overwritten()
+    {
+        await PutAsync("race/a", "first");
+        await using var tab = await SignInAsync("#keys?key=race/a");
+        await tab.ClickAsync("#edit");
+        await tab.FillAsync("#editor-value", "mine");
+        await PutAsync("race/a", "theirs");
+        await tab.ShowsAsync("#value", "theirs");
+        await tab.ClickAsync("#save");
+        await tab.ShowsAsync("#conflict-value", "theirs");
+        await PutAsync("race/a", "theirs again");
+        await tab.ClickAsync("#overwrite");
+        await tab.ShowsAsync("#conflict-value", "theirs again");
+        await tab.ClickAsync("#overwrite");
+        await tab.ShowsAsync("#value, #editor", "mine");
+
+        await tab.ClickAsync("#delete");
+        await PutAsync("race/a", "newer");
+        await tab.ClickAsync("#confirm-deletion");
+        await tab.MentionsAsync("#deletion-problem", "nothing was deleted");
+        await tab.ClickAsync("#keep");
+        await tab.ClickAsync("#create");
+        await tab.FillAsync("#editor-key", "race/a");
+        await tab.ClickAsync("#save");
+        await tab.ShowsAsync("#conflict-value", "newer");
+        (await GetAsync("race/a")).Value.ToArray().ShouldBe("newer"u8.ToArray());
+    }
+
+    [Test]
+    public async Task The_listing_and_the_open_key_follow_changes()
+    {
+        await PutAsync("live/b", "old");
+        await using var tab = await SignInAsync("#keys?prefix=live/");
+        await tab.ClickAsync(Names, "b");
+        await tab.ShowsAsync("#value", "old");
+        await PutAsync("live/a/deep", "x");
+        await PutAsync("live/b", "new");
+        await tab.ShowsAsync($"{Names}, #value", "a/", "b", "new");
+        (await tab.EvaluateAsync<string>("document.activeElement.hash")).ShouldEndWith("key=live/b");
+        await _client.DeleteAsync("live/b"u8.ToArray());
+        await tab.ShowsAsync($"{Names}, #absent", "a/", "This key does not exist.");
+    }
+
+    [Test]
+    public async Task Html_and_hidden_characters_are_shown_as_text()
+    {
+        const string html = "<img src=x onerror=\"document.title='taken'\">";
+        await PutAsync($"odd/{html}", $"</pre><script>document.title='taken'</script>{html}\0\e[2J\u202egnp.exe");
+        await PutAsync("odd/..", "dots");
+        await _client.PutAsync(Encoding.Latin1.GetBytes("odd/\n\xff\u00e2\u0080\u00ae"), new byte[] { 0xff, 0, 0x41 });
+        await using var tab = await SignInAsync("#keys?prefix=odd/");
+        await tab.ShowsAsync(Names, @"\x0a\xff\xe2\x80\xae", "..", html);
+        await tab.ClickAsync(Names, "xff");
+        await tab.MentionsAsync("#value", "0000  ff 00 41 ");
+        await tab.ClickAsync(Names, "..");
+        await tab.ShowsAsync("#value", "dots");
+        await tab.ClickAsync(Names, "img");
+        await tab.ShowsAsync("#value", $@"</pre><script>document.title='taken'</script>{html}\x00\x1b[2J\xe2\x80\xaegnp.exe");
+        (await tab.EvaluateAsync<string>("`${document.images.length} ${document.scripts.length} ${document.title}`")).ShouldBe("0 1 keys: kvd");
+        await tab.FitsPhonesAsync();
+    }
+
+    /// <param name="value">Each character stands for one byte.</param>
+    [TestCase("crlf", "a\r\nb\r\n")]
+    [TestCase("mixed", "\na\r\nb\nc\rd")]
+    [TestCase("bom", "\u00ef\u00bb\u00bf{\"id\": 12345678901234567890,\t\"x\":1.0}")]
+    [TestCase("invalid", "\u00ff\u00c3(\u00ed\u00a0\u0080\0 \\x41 \\\u00ff \u00c3\u00a4")]
+    [TestCase("backslashes", @"C:\new\x41")]
+    public async Task An_edit_alters_no_other_byte(string name, string value)
+    {
+        await _client.PutAsync(Encoding.UTF8.GetBytes($"bytes/{name}"), Encoding.Latin1.GetBytes(value));
+        await using var tab = await SignInAsync($"#keys?key=bytes/{name}");
+        await tab.ClickAsync("#edit");
+        await tab.TypeAsync("!");
+        await tab.ClickAsync("#save");
+        await tab.ShowsAsync("#editor");
+        Encoding.Latin1.GetString((await GetAsync($"bytes/{name}")).Value.Span).ShouldBe($"!{value}");
+    }
+
+    [Test]
+    public async Task The_json_view_keeps_numbers_and_repeated_names()
+    {
+        await PutAsync("json", """{"a":12345678901234567890,"a":[1.0,{ },"\"]"]}""");
+        await using var tab = await SignInAsync("#keys?key=json");
+        await tab.ShowsAsync("#value", "{\n  \"a\": 12345678901234567890,\n  \"a\": [\n    1.0,\n    {},\n    \"\\\"]\"\n  ]\n}");
+    }
+
+    [Test]
+    public async Task Only_the_beginning_of_a_large_value_is_laid_out()
+    {
+        await PutAsync("large", string.Concat(Enumerable.Repeat("a\0", 4 << 20)));
+        await using var tab = await SignInAsync("#keys?key=large");
+        await tab.ShowsAsync("#value p", "These are the first 128 KiB of 8 MiB.");
+        (await tab.EvaluateAsync<int>("document.querySelectorAll('*').length")).ShouldBeLessThan(5_000);
+        await tab.ClickAsync("#edit");
+        await tab.MentionsAsync("#editor-file", "too large to edit here");
+    }
+
+    [Test]
+    public async Task It_shows_the_holder_of_a_lock_and_an_edit_keeps_the_lease()
+    {
+        var options = new LockOptions { Ttl = TimeSpan.FromMinutes(10), Value = "host7"u8.ToArray() };
+        await using var held = await _client.LockAsync("locks/report"u8.ToArray(), options);
+        var lease = (await GetAsync("locks/report")).Lease;
+        await using var tab = await SignInAsync("#keys?key=locks/report");
+        await tab.MentionsAsync("#facts", $"Lease{lease:x16} (time to live 10 min)Holderhost7Fencing token");
+        await tab.ClickAsync("#edit");
+        await tab.FillAsync("#editor-value", "host8");
+        await tab.ClickAsync("#save");
+        await tab.ShowsAsync("#value", "host8");
+        (await GetAsync("locks/report")).Lease.ShouldBe(lease);
+    }
+
+    private string CreateToken(string name, params string[] options) =>
+        KvdCluster.Order(() => _cluster.Nodes[0].LocalSocket, ["token", "create", name, .. options]).Out.Trim();
+
+    private async Task PutAsync(string key, string value) => await _client.PutAsync(Encoding.UTF8.GetBytes(key), Encoding.UTF8.GetBytes(value));
+
+    private async Task<ReadResult> GetAsync(string key) => await _client.GetAsync(Encoding.UTF8.GetBytes(key));
+
+    private Task<BrowserTab> OpenAsync(string fragment) => _browser.OpenAsync($"http://127.0.0.1:{Port}/{fragment}");
+
+    private async Task<BrowserTab> SignInAsync(string fragment, string? token = null)
+    {
+        var tab = await OpenAsync(fragment);
+        await tab.FillAsync("#secret", token ?? _writer);
+        await tab.PressAsync("Enter");
+        return tab;
+    }
+}
