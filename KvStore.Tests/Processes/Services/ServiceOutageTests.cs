@@ -15,6 +15,7 @@ internal sealed class ServiceOutageTests
             .Prints("running");
         using var old = Start("register", "web/old", "1", "--", "sh", "-c", "echo running; read line").Prints("running");
         foreach (var node in cluster.Nodes.Skip(1)) node.Kill();
+        Kvctl.Run(cluster.Endpoints, "watch", "k").Error.ShouldContain("a watch needs the primary");
         using (var withoutMajority = Start("lock", "other", "--", "true")) withoutMajority.Prints("waiting for the cluster");
         Start("exec", "--env", "env/", "--", "echo", "started").Prints("started").Dispose();
         cluster.Nodes[0].Kill();

@@ -1,5 +1,6 @@
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Watching;
 
@@ -23,6 +24,14 @@ internal sealed class EventPrinter(bool withValues, CtlContext context)
         catch (OperationCanceledException) when (!context.Interrupted.IsCancellationRequested)
         {
             // The reader has what it wanted, as in `kvctl watch a/ | grep -m 1 ready`.
+        }
+        catch (KvException e) when (e.Code is KvError.Unreachable or KvError.ConnectionLost or KvError.Unavailable or KvError.DeadlineExceeded)
+        {
+            // This is the failure of the last poll, perhaps to a dead primary. Its advice would blame --endpoints, although a node has answered.
+            throw new KvException(KvError.Unavailable, e.Message)
+            {
+                Advice = "a watch needs the primary of each of its partitions, and so a majority. 'kvctl cluster status' says what is missing",
+            };
         }
     }
 

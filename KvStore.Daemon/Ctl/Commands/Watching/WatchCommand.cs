@@ -38,16 +38,9 @@ internal sealed class WatchCommand : CtlCommand
 
     public override bool IsService => true;
 
-    public override CtlError ErrorOf(KvException failure) => failure switch
-    {
-        { Code: KvError.TooLarge, Advice.Length: > 0 } =>
-            CtlError.Of(failure) with { Advice = $"watch a longer prefix, use {_keysOnly.Name}, or raise {_maxMemory.Name}" },
-        { Code: KvError.NoQuorum } => CtlError.Of(failure) with
-        {
-            Advice = "a watch needs a majority for each of its partitions. 'kvctl cluster status' says what is missing; 'kvctl scan' may still answer",
-        },
-        _ => CtlError.Of(failure),
-    };
+    public override CtlError ErrorOf(KvException failure) => failure is { Code: KvError.TooLarge, Advice.Length: > 0 }
+        ? CtlError.Of(failure) with { Advice = $"watch a longer prefix, use {_keysOnly.Name}, or raise {_maxMemory.Name}" }
+        : CtlError.Of(failure);
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {

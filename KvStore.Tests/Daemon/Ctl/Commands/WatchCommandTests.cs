@@ -1,8 +1,6 @@
 using System.Text;
 using KvStore.Daemon.Ctl;
-using KvStore.Daemon.Ctl.Commands.Watching;
 using KvStore.Daemon.Ctl.Output;
-using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Daemon.Ctl.Documents;
@@ -47,13 +45,6 @@ internal sealed class WatchCommandTests
         var run = await CtlRun.AtAsync(node, "watch", "{a}", "--max-memory", "1KiB");
         (run.Code, run.Out).ShouldBe((ExitCode.Refused, ""));
         run.Error.ShouldContain("raise --max-memory");
-    }
-
-    [Test]
-    public void Without_a_majority_it_does_not_promise_that_reads_answer()
-    {
-        var error = new WatchCommand().ErrorOf(new KvException(KvError.NoQuorum, "no majority"));
-        error.Advice.ShouldStartWith("a watch needs a majority");
     }
 
     [Test]
