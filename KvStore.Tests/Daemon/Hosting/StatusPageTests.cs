@@ -27,12 +27,15 @@ public sealed class StatusPageTests
         ["lagging"] = HealthSamples.CatchingUp,
     };
 
-    private static Chromium? s_browser;
+    private static readonly Lazy<Chromium> s_browser = new(() => new Chromium());
 
     private static IEnumerable<string> Clusters => s_clusters.Keys;
 
     [OneTimeTearDown]
-    public static void CloseBrowser() => s_browser?.Dispose();
+    public static void CloseBrowser()
+    {
+        if (s_browser.IsValueCreated) s_browser.Value.Dispose();
+    }
 
     [TestCaseSource(nameof(Clusters))]
     [Slow]
@@ -154,13 +157,12 @@ public sealed class StatusPageTests
 
     private static async Task VisitAsync(Func<OverviewDocument> overview, Func<BrowserTab, Task> check)
     {
-        s_browser ??= new Chromium();
         var routes = new Dictionary<string, Func<HttpResponse>>(StatusPage.Files)
         {
             [StatusPage.DataPath] = () => HttpResponse.Json(overview().Json().Finish()),
         };
         await using var endpoint = HttpEndpoint.Start(new IPEndPoint(IPAddress.Loopback, 0), routes, NullLogger.Instance);
-        await using var tab = await s_browser.OpenAsync($"http://{endpoint.Address}/");
+        await using var tab = await s_browser.Value.OpenAsync($"http://{endpoint.Address}/");
         await check(tab);
     }
 }

@@ -7,7 +7,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Ctl.Commands.Cluster;
 
 /// <summary>`cluster ca`: prints the certificate with which HTTP clients verify the nodes.</summary>
-internal sealed class ClusterCaCommand() : CtlCommand("ca", "print the CA certificate that verifies the HTTP API", "sudo kvctl cluster ca")
+internal sealed class ClusterCaCommand() : CtlCommand("ca", "print the CA certificate that verifies the HTTP API", "kvctl cluster ca")
 {
     public override string Details =>
         "The certificate is the same on all nodes, and never expires. Any token may ask for it. "
