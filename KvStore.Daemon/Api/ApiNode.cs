@@ -42,7 +42,7 @@ internal sealed class ApiNode(string name, IListenerHost host, IClock clock, ISc
         }
     }
 
-    /// <summary>The cluster time in milliseconds since the Unix epoch, or 0 if it is unknown. Reading it anew visits every partition.</summary>
+    /// <summary>The cluster time in milliseconds since the Unix epoch, or 0 if it is unknown. It is cached, because a reading visits every partition.</summary>
     public ulong TimeMs
     {
         get

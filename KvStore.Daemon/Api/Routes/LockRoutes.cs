@@ -42,7 +42,7 @@ internal static class LockRoutes
         var wait = request.Get(s_wait) ?? TimeSpan.Zero;
         if (await TryAcquireAsync(request) is { } held) return held;
         if (wait > TimeSpan.Zero && await WaitAsync(request, wait) is { } later) return later;
-        throw new KvException(KvError.ConditionFailed, "the lock is held") { Advice = "wait longer, with the parameter wait. A GET of the key shows its holder" };
+        throw new KvException(KvError.ConditionFailed, "the lock is held") { Advice = "use a longer wait. A GET of the key shows its holder" };
     }
 
     /// <summary>Tries again whenever the key has no record. Returns null when the wait is over.</summary>

@@ -78,7 +78,8 @@ internal static class WriteRoutes
     private static ValueTask<HttpResponse> PutAsync(ApiRequest request)
     {
         var (ttlMs, expiresAtMs, lease) = (TtlMsOf(request), request.Get(s_expiresAt) ?? 0, request.Get(Parameters.Lease) ?? 0);
-        if ((ttlMs, expiresAtMs, lease) is not ((0, 0, _) or (0, _, 0) or (_, 0, 0))) throw ApiErrors.Invalid("a put takes only one of ttl, expires_at and lease");
+        if ((ttlMs, expiresAtMs, lease) is not ((0, 0, _) or (0, _, 0) or (_, 0, 0)))
+            throw ApiErrors.Invalid("a put takes only one of ttl, expires_at and lease");
         return WriteAsync(request, new WriteOperation(WriteKind.Put, request.Key, request.Body, ttlMs) { ExpiresAtMs = expiresAtMs, Lease = lease });
     }
 

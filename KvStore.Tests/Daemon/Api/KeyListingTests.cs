@@ -40,7 +40,8 @@ internal sealed class KeyListingTests
     [Test]
     public void A_large_folder_costs_one_scan()
     {
-        (byte[], bool)[] store = [.. Enumerable.Range(0, 3 * 1_000).Select(i => (new[] { (byte)(i / 1_000), (byte)'/', (byte)(i % 1_000 >> 8), (byte)i }, true))];
+        (byte[], bool)[] store =
+            [.. Enumerable.Range(0, 3 * 1_000).Select(i => (new[] { (byte)(i / 1_000), (byte)'/', (byte)(i % 1_000 >> 8), (byte)i }, true))];
         var (listing, scans) = (new KeyListing(new ScanRequest(), [(byte)'/']), 0);
         for (; listing.NextScan is { } scan; scans++) listing.Add(scan, Scan(store, scan, looks: 1_000));
         (listing.Lines.Count, scans).ShouldBe((3, 4));
