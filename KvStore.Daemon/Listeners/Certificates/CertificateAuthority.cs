@@ -1,3 +1,4 @@
+using System.Formats.Asn1;
 using System.Net;
 using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
@@ -5,6 +6,7 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Requests;
+using KvStore.Daemon.Config;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -62,13 +64,6 @@ internal sealed class CertificateAuthority : IDisposable
     /// <param name="names">Host names and IP addresses.</param>
     public X509Certificate2 Issue(string nodeName, IEnumerable<string> names)
     {
-        var alternatives = new SubjectAlternativeNameBuilder();
-        foreach (var name in names)
-        {
-            if (IPAddress.TryParse(name, out var address)) alternatives.AddIpAddress(address);
-            else alternatives.AddDnsName(name);
-        }
-
         var subject = new X500DistinguishedNameBuilder();
         subject.AddCommonName(nodeName);
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
@@ -79,10 +74,28 @@ internal sealed class CertificateAuthority : IDisposable
         request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, critical: false));
         request.CertificateExtensions.Add(
             X509AuthorityKeyIdentifierExtension.CreateFromCertificate(_certificate, includeKeyIdentifier: true, includeIssuerAndSerial: false));
-        request.CertificateExtensions.Add(alternatives.Build());
+        request.CertificateExtensions.Add(AlternativeNames(names));
         using var issued = request.Create(_certificate.SubjectName, _signer, s_begin, s_end, RandomNumberGenerator.GetBytes(SerialBytes));
         return issued.CopyWithPrivateKey(key);
     }
 
     public void Dispose() => _certificate.Dispose();
+
+    /// <summary>The runtime's builder refuses some valid node names, such as "a-". One such member would leave all nodes without a certificate.</summary>
+    private static X509SubjectAlternativeNameExtension AlternativeNames(IEnumerable<string> names)
+    {
+        // These are the tags of GeneralName (RFC 5280, section 4.2.1.6).
+        var (dnsName, ipAddress) = (new Asn1Tag(TagClass.ContextSpecific, 2), new Asn1Tag(TagClass.ContextSpecific, 7));
+        var writer = new AsnWriter(AsnEncodingRules.DER);
+        using (writer.PushSequence())
+        {
+            foreach (var name in names)
+            {
+                if (ConfigValues.IsAddress(name)) writer.WriteOctetString(IPAddress.Parse(name).GetAddressBytes(), ipAddress);
+                else writer.WriteCharacterString(UniversalTagNumber.IA5String, name, dnsName);
+            }
+        }
+
+        return new X509SubjectAlternativeNameExtension(writer.Encode());
+    }
 }
