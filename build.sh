@@ -105,7 +105,7 @@ need_slow_test_tools() {
   need git git
   if [[ $(id -u) != 0 ]]; then return; fi
   (need chromium chromium) || say "going on without"
-  (need curl curl) || say "going on without"
+  (need curl curl && need node nodejs && need python3 python3) || say "going on without"
   [[ -x /usr/lib/systemd/systemd && -x /usr/sbin/nginx ]] || apt_install_idle systemd nginx || say "going on without"
 }
 

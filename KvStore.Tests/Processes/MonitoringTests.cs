@@ -11,14 +11,12 @@ namespace KvStore.Tests.Processes;
 [Slow]
 internal sealed class MonitoringTests
 {
-    private const string Prometheus = "/usr/bin/prometheus";
-
     private static readonly string s_files = Path.Combine(SourceFiles.Root, "packaging/monitoring");
 
     [SetUp]
     public void FindPrometheus()
     {
-        if (!File.Exists(Prometheus)) Assert.Ignore("prometheus is not installed");
+        if (!File.Exists("/usr/bin/prometheus")) Assert.Ignore("prometheus is not installed");
     }
 
     [Test]
@@ -48,23 +46,17 @@ internal sealed class MonitoringTests
             rule_files: ['{{s_files}}/alerts.yml']
             scrape_configs: [{ job_name: kvd, static_configs: [{ targets: [{{targets}}] }] }]
             """);
-        var port = KvdBinary.FreePort();
-        using var prometheus = Process.Start(new ProcessStartInfo(
-            Prometheus,
-            [$"--config.file={directory}/prometheus.yml", $"--storage.tsdb.path={directory}/data", $"--web.listen-address=127.0.0.1:{port}",
-                "--log.level=error"]))!;
+        using var prometheus = new PrometheusServer(Path.Combine(directory, "prometheus.yml"));
         try
         {
             Kvctl.Run(cluster.Endpoints, "scan", "--cursor", "AAEC_w").ExitCode.ShouldBe(5, "a request has to fail, or the board has nothing to show of such");
             Queries().Count().ShouldBeGreaterThan(20);
             KvdCluster.Within(60, () => string.Join('\n', Unanswered()), unanswered => unanswered.Length == 0);
-            var rules = Ask(port, "rules").GetProperty("groups")[0].GetProperty("rules").EnumerateArray().ToList();
+            var rules = prometheus.Ask("rules").GetProperty("groups")[0].GetProperty("rules").EnumerateArray().ToList();
             rules.ShouldAllBe(rule => rule.GetProperty("health").GetString() == "ok" && rule.GetProperty("state").GetString() != "firing");
         }
         finally
         {
-            prometheus.Kill();
-            prometheus.WaitForExit();
             Directory.Delete(directory, recursive: true);
         }
 
@@ -72,7 +64,7 @@ internal sealed class MonitoringTests
         IEnumerable<string> Unanswered()
         {
             Kvctl.Run(cluster.Endpoints, "bench", "--duration", "1s", "--keys", "100", "--mix", "get=50,put=50").ExitCode.ShouldBe(0);
-            return Queries().Where(query => !Ask(port, $"query?query={Uri.EscapeDataString(query)}").GetProperty("result").EnumerateArray()
+            return Queries().Where(query => !prometheus.Ask($"query?query={Uri.EscapeDataString(query)}").GetProperty("result").EnumerateArray()
                 .Any(series => series.GetProperty("value")[1].GetString() != "NaN"));
         }
     }
@@ -85,22 +77,6 @@ internal sealed class MonitoringTests
         {
             foreach (var target in panel.GetProperty("targets").EnumerateArray())
                 yield return target.GetProperty("expr").GetString()!.Replace("$cluster", "kvd").Replace("$__rate_interval", "30s").Replace(" or vector(0)", "");
-        }
-    }
-
-    private static JsonElement Ask(int port, string question)
-    {
-        using var http = new HttpClient();
-        try
-        {
-            using var response = http.Send(new HttpRequestMessage(HttpMethod.Get, new Uri($"http://127.0.0.1:{port}/api/v1/{question}")));
-            using var answer = JsonDocument.Parse(response.Content.ReadAsStream());
-            return answer.RootElement.GetProperty("data").Clone();
-        }
-        catch (HttpRequestException)
-        {
-            // Prometheus is still starting.
-            return JsonDocument.Parse("""{"result":[]}""").RootElement;
         }
     }
 }

@@ -12,6 +12,6 @@ internal sealed partial class HowTo(string page)
     public string this[string name] => Block().Matches(_text).SingleOrDefault(block => block.Groups["name"].Value == name)?.Groups["file"].Value
         ?? throw new InvalidOperationException($"{page} has no block that begins with '# {name}'");
 
-    [GeneratedRegex(@"^```\w+\n(?<file>(#![^\n]*\n)?# (?<name>\S+)\n.*?)^```$", RegexOptions.Multiline | RegexOptions.Singleline)]
+    [GeneratedRegex(@"^```\w+\n(?<file>(#![^\n]*\n)?(#|//) (?<name>\S+)\n.*?)^```$", RegexOptions.Multiline | RegexOptions.Singleline)]
     private static partial Regex Block();
 }

@@ -99,6 +99,38 @@ internal sealed class SystemdTests
     }
 
     [Test]
+    public void The_API_has_valid_certificates_under_the_restrictions_of_the_unit()
+    {
+        var (server, client) = (Hosts[0], Hosts[1]);
+        server.Run("echo KVD_API__LISTEN=0.0.0.0:7402 | install -D /dev/stdin /etc/default/kvd; systemctl restart kvd");
+        client.Run("kvctl cluster ca > /tmp/old.pem");
+        Verifies("old.pem", server.Name).ShouldBeTrue();
+
+        Await("the key rotation has begun", () => client.Try("kvctl cluster rotate-key").ExitCode == 0);
+        client.Run("kvctl cluster ca > /tmp/both.pem");
+        (Verifies("old.pem", server.Address), Verifies("both.pem", server.Address)).ShouldBe((true, true));
+        Await("the old key has ended", () => client.Try("kvctl cluster rotate-key --finish").ExitCode == 0);
+        Await("the old CA no longer verifies", () => !Verifies("old.pem", server.Address));
+        Verifies("both.pem", server.Address).ShouldBeTrue();
+
+        using PemFiles first = new(), second = new();
+        Deploy(first);
+        server.Run("printf 'KVD_TLS__%s_FILE=/etc/kvd/own.pem\\n' CERT KEY >> /etc/default/kvd; systemctl restart kvd");
+        Verifies("root.pem", "kv.example").ShouldBeTrue();
+        Deploy(second);
+        Await("the new certificate is in use", () => Verifies("root.pem", "kv.example"));
+
+        bool Verifies(string authority, string name) =>
+            client.Try($"curl -fsS --cacert /tmp/{authority} --connect-to ::{server.Address}: https://{name}:7402/livez").ExitCode == 0;
+
+        void Deploy(PemFiles pem)
+        {
+            server.Install("/etc/kvd/own.pem", pem.Key + pem.Leaf + pem.Intermediate);
+            client.Install("/tmp/root.pem", pem.Root);
+        }
+    }
+
+    [Test]
     public void The_upstreams_of_nginx_follow_the_registered_services()
     {
         Install("web", Web, host => new HowTo("register-services.md")["web.service"].Replace("10.0.0.7", host.Address));

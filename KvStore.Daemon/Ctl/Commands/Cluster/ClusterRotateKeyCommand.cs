@@ -55,6 +55,8 @@ internal sealed class ClusterRotateKeyCommand : OrderCommand
     {
         var clients = known.Tokens.Where(token => token.Name != AccessToken.Anybody).Select(token => $"  sudo kvctl token rotate {token.Name}\n").ToList();
         var rotation = clients.Count > 0 ? $"Give each client a new connection string:\n{string.Concat(clients)}" : "";
-        return $"The cluster has a new key, and the old one is still valid.\n{rotation}Then retire the old key:\n  sudo kvctl cluster rotate-key --finish\n";
+        return $"The cluster has a new key, and the old one is still valid.\n{rotation}"
+            + "If clients of the HTTP API verify by the cluster's CA, give them the new file:\n  sudo kvctl cluster ca\n"
+            + "Then retire the old key:\n  sudo kvctl cluster rotate-key --finish\n";
     }
 }
