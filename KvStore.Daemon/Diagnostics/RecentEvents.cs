@@ -67,10 +67,9 @@ internal sealed class RecentEvents
     {
         var (node, name) = (member.Member.Node, member.Member.Name);
         var state = member.IsWell ? HealthState.Up : member.State;
-        var isKnown = _members.TryGetValue(node, out var before);
+        var before = _members.GetValueOrDefault(node, (State: HealthState.Up, BootId: 0UL));
         var bootId = member.Status?.BootId ?? before.BootId;
         _members[node] = (state, bootId);
-        if (!isKnown) return;
         if (before.BootId != 0 && bootId != before.BootId) Add(new(nowMs, ClusterEventKind.Node, $"{name} has restarted"));
         if (state == before.State || state == HealthState.Starting) return;
         if (before.State == HealthState.Damaged && state < HealthState.Damaged)

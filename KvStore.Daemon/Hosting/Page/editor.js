@@ -51,7 +51,7 @@ const showProblem = (problem, current = null) => {
 const open = (record, key, saved) => {
   [original, onSaved, isDirty] = [record, saved, false];
   const value = record?.value ?? '';
-  const isLarge = value.length > (toText(value.slice(0, editLimit)) === null ? editLimit / 4 : editLimit);
+  const isLarge = value.length > (toText(value.slice(0, editLimit)) === null ? editLimit / 16 : editLimit);
   show($('editor-title'), record ? 'Edit key' : 'New key');
   $('editor-key').value = toEscaped(key);
   $('editor-key').readOnly = Boolean(record);

@@ -7,7 +7,7 @@ import { follow } from './follow.js';
 import { count, duration, moment, size } from './format.js';
 import { folderOf } from './route.js';
 import { allows, mayWrite, session } from './session.js';
-import { render, viewNames, viewsOf, visible } from './viewer.js';
+import { narrowScreen, render, viewNames, viewsOf, visible } from './viewer.js';
 
 let key = null;
 let record = null;
@@ -106,6 +106,8 @@ for (const [view, name] of Object.entries(viewNames)) {
     drawValue();
   });
 }
+
+narrowScreen.addEventListener('change', () => record?.value && drawValue());
 
 $('download').addEventListener('click', () => {
   const href = URL.createObjectURL(new Blob([toArray(record.value)], { type: 'application/octet-stream' }));

@@ -1,6 +1,6 @@
 // Signs in and out, and knows what the token allows.
 import { events, useSecret, whoami } from './api.js';
-import { $, make, show } from './dom.js';
+import { $, make, prose, show } from './dom.js';
 import { pause } from './follow.js';
 
 /** `identity` is the answer of /v1/whoami, or null on a port without the API. */
@@ -72,7 +72,7 @@ export const startSession = async changed => {
       if (error.status === 401) {
         askForToken('');
       } else {
-        show($('unreachable'), `${error.message} This page keeps trying.`);
+        show($('unreachable'), ...prose(`${error.message} This page keeps trying.`));
         $('unreachable').hidden = false;
         await pause(2000);
       }

@@ -46,8 +46,11 @@ const indented = bytes => {
   return tokens.length > 2 * elementLimit ? visible(fromText(parts.join('')), '\n') : parts;
 };
 
+/** While this matches, a hex dump has half as many columns. */
+export const narrowScreen = matchMedia('(max-width: 1100px)');
+
 const dumpOf = bytes => {
-  const width = matchMedia('(max-width: 1100px)').matches ? 8 : 16;
+  const width = narrowScreen.matches ? 8 : 16;
   return bytes.match(new RegExp(`[^]{1,${width}}`, 'g')).map((row, index) =>
     `${(index * width).toString(16).padStart(4, '0')}  ${[...row].map(hexOf).join(' ').padEnd(width * 3)} ${row.replace(/[^ -~]/g, '.')}`).join('\n');
 };

@@ -11,7 +11,7 @@ namespace KvStore.Tests.Daemon.Diagnostics;
 public sealed class RecentEventsTests
 {
     [Test]
-    public void A_steady_cluster_has_no_events() => TextsOf(HealthSamples.Degraded, HealthSamples.Degraded).ShouldBeEmpty();
+    public void A_state_that_lasts_is_one_event() => TextsOf(HealthSamples.Degraded, HealthSamples.Degraded).ShouldBe(["n3 is down"]);
 
     [Test]
     public void A_failover_is_a_dead_node_and_an_election()
