@@ -58,16 +58,15 @@ internal sealed class HttpHowToTests
     }
 
     [Test]
-    public void All_nodes_have_one_CA_that_passes_strict_checks()
+    public void The_CA_of_each_node_verifies_the_next_under_strict_checks()
     {
         Require("python3");
-        foreach (var (node, port) in _cluster.Nodes.Zip(_cluster.Ports))
+        foreach (var (node, port) in _cluster.Nodes.Zip([.. _cluster.Ports[1..], _cluster.Ports[0]]))
         {
-            Kvctl.Run(node.LocalSocket, "cluster", "ca", "--json").Json.GetProperty("pem").GetString()
-                .ShouldBe(File.ReadAllText(Path.Combine(_directory, "ca.pem")));
+            File.WriteAllText(Path.Combine(_directory, "own.pem"), Kvctl.Run(node.LocalSocket, "cluster", "ca", "--json").Json.GetProperty("pem").GetString());
             Run($"""
                 python3 -c 'import socket, ssl
-                tls = ssl.create_default_context(cafile="ca.pem")
+                tls = ssl.create_default_context(cafile="own.pem")
                 tls.verify_flags |= ssl.VERIFY_X509_STRICT
                 print(tls.wrap_socket(socket.create_connection(("127.0.0.1", {port})), server_hostname="n2").version())'
                 """).ShouldBe("TLSv1.3\n");

@@ -52,7 +52,7 @@ public sealed partial class LayeringTests
         ("Daemon.Peers", ServerLayers("Framing")),
         ("Daemon.Listeners", ServerLayers("Reporting", "Framing", "Peers")),
         ("Daemon.Membership", ServerLayers("Reporting", "Diagnostics", "Peers")),
-        ("Daemon.Api", ServerLayers("Reporting", "Ctl", "Listeners")),
+        ("Daemon.Api", [.. ServerLayers("Reporting", "Ctl", "Listeners"), "Protocol.Checksums"]),
         ("Daemon.Hosting", ServerLayers("Reporting", "Backup", "Diagnostics", "Framing", "Peers", "Listeners", "Api", "Membership")),
         ("Daemon.Commands", ServerLayers("Reporting", "Backup", "Ctl", "Diagnostics", "Membership", "Hosting")),
         ("Daemon", ["Daemon.Ctl", "Daemon.Commands"]),

@@ -8,17 +8,12 @@ internal static class AuthorityDocument
 {
     public const string Schema = "kvd.ca/1";
 
-    public static DocumentWriter Json(IReadOnlyList<byte[]> certificates) => new DocumentWriter(Schema, ok: true)
-        .Text("pem", Text(certificates))
-        .Texts("fingerprints", certificates.Select(certificate => Convert.ToHexStringLower(SHA256.HashData(certificate))));
+    public static DocumentWriter Json(IReadOnlyList<byte[]> certificates) => new DocumentWriter(Schema, ok: true).Text("pem", Text(certificates));
 
     public static string Text(IReadOnlyList<byte[]> certificates) =>
         string.Concat(certificates.Select(certificate => PemEncoding.WriteString("CERTIFICATE", certificate) + "\n"));
 
     public static string JsonSchema() => Shape.Document(
         Schema, ok: true, "The CA certificates that verify the HTTP API of all nodes.",
-        [
-            new("pem", Shape.Text, "the content of a CA file: one certificate, or the old and the new one during a key rotation"),
-            new("fingerprints", Shape.List(Shape.Pattern("^[0-9a-f]{64}$")), "the SHA-256 of each certificate, in the same order"),
-        ]);
+        [new("pem", Shape.Text, "the content of a CA file: one certificate, or the old and the new one during a key rotation")]);
 }

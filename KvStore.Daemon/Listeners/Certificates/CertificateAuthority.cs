@@ -13,8 +13,9 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Daemon.Listeners.Certificates;
 
 /// <summary>
-/// The CA of a cluster. It is a function of one of the cluster's secrets, so every member makes the same certificate, byte for byte, and stores nothing.
-/// Operators keep that certificate in files: a release that changes the key or the subject locks their clients out.
+/// The CA of a cluster. Its key and subject are a function of one of the cluster's secrets, so every member has the same CA, and stores nothing. Only the
+/// signature of its certificate is random. Operators keep that certificate in files: a release that changes the key or the subject locks their
+/// clients out.
 /// </summary>
 internal sealed class CertificateAuthority : IDisposable
 {
@@ -29,12 +30,19 @@ internal sealed class CertificateAuthority : IDisposable
     /// <summary>Any token may ask for the certificates, and making them takes milliseconds.</summary>
     private static readonly ConditionalWeakTable<ClusterFile, string> s_pem = [];
 
-    private readonly DerivedSigner _signer;
+    private readonly ECDsa _key;
+    private readonly X509SignatureGenerator _signer;
     private readonly X509Certificate2 _certificate;
 
     public CertificateAuthority(ReadOnlySpan<byte> secret)
     {
-        _signer = new DerivedSigner(secret);
+        var scalar = new byte[32];
+        HKDF.DeriveKey(HashAlgorithmName.SHA256, secret, scalar, salt: [], "kvd ca key"u8);
+
+        // A key must be below the order of the curve, which is above 2^255.
+        scalar[0] &= 0x7f;
+        _key = ECDsa.Create(new ECParameters { Curve = ECCurve.NamedCurves.nistP256, D = scalar });
+        _signer = X509SignatureGenerator.CreateForECDsa(_key);
         var keyId = new X509SubjectKeyIdentifierExtension(_signer.PublicKey, critical: false);
 
         // Some clients find an issuer by its name alone, and they trust two CAs during a key rotation.
@@ -79,7 +87,11 @@ internal sealed class CertificateAuthority : IDisposable
         return issued.CopyWithPrivateKey(key);
     }
 
-    public void Dispose() => _certificate.Dispose();
+    public void Dispose()
+    {
+        _certificate.Dispose();
+        _key.Dispose();
+    }
 
     /// <summary>The runtime's builder refuses some valid node names, such as "a-". One such member would leave all nodes without a certificate.</summary>
     private static X509SubjectAlternativeNameExtension AlternativeNames(IEnumerable<string> names)

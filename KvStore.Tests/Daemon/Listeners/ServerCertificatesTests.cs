@@ -1,12 +1,9 @@
-using System.Formats.Asn1;
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
-using System.Numerics;
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using System.Text;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Config;
@@ -22,29 +19,14 @@ public sealed class ServerCertificatesTests
 {
     private static readonly KvdConfig s_config = KvdConfig.Load(new ConfigSources { File = "/dev/null", Flags = [new("--name", "n1")] });
 
-    /// <summary>Operators keep the certificate in files, so no release may change it.</summary>
+    /// <summary>Operators keep the certificate in files, so no release may change its key or its subject.</summary>
     [Test]
     public void The_CA_is_a_fixed_function_of_the_secret()
     {
-        var pem = CertificateAuthority.PemOf(ClusterOf(1, "a.example"));
-        Convert.ToHexStringLower(SHA256.HashData(Encoding.ASCII.GetBytes(pem))).ShouldBe("ec0bd8e557768df80f48808ed21578223a7333bd7ce561641dc879a6798905b1");
-        CertificateAuthority.PemOf(ClusterOf(1, "b.example")).ShouldBe(pem);
-        CertificateAuthority.PemOf(ClusterOf(2, "a.example")).ShouldNotBe(pem);
-    }
-
-    /// <summary>One in 256 keys and nonces begins with a zero byte.</summary>
-    [Test]
-    public void Derived_signatures_verify_and_never_share_a_nonce()
-    {
-        var nonces = new HashSet<BigInteger>();
-        for (var i = 0; i < 300; i++)
-        {
-            var (signer, data) = (new DerivedSigner(BitConverter.GetBytes(i / 2)), BitConverter.GetBytes(i % 2));
-            var signature = signer.SignData(data, HashAlgorithmName.SHA256);
-            using var key = signer.PublicKey.GetECDsaPublicKey()!;
-            key.VerifyData(data, signature, HashAlgorithmName.SHA256, DSASignatureFormat.Rfc3279DerSequence).ShouldBeTrue();
-            nonces.Add(new AsnReader(signature, AsnEncodingRules.DER).ReadSequence().ReadInteger()).ShouldBeTrue();
-        }
+        const string keyId = "87927E117A77193A549B9D770C353CEA3B2B0AE3";
+        AuthoritiesOf(ClusterOf(1, "a.example")).ShouldBe([($"CN=kvd CA {keyId[..16]}", keyId)]);
+        AuthoritiesOf(ClusterOf(1, "b.example")).ShouldBe(AuthoritiesOf(ClusterOf(1, "a.example")));
+        AuthoritiesOf(ClusterOf(2, "a.example")).Single().KeyId.ShouldNotBe(keyId);
     }
 
     [Test]
@@ -74,7 +56,7 @@ public sealed class ServerCertificatesTests
         (await VerifiesAsync(before, older, "a.example")).ShouldBeFalse();
 
         cluster = cluster with { Topology = cluster.Topology.Next(cluster.Topology.Members, secrets: [SecretOf(1), SecretOf(2)]) };
-        CertificateAuthority.PemOf(cluster).ShouldBe(older + newer);
+        AuthoritiesOf(cluster).ShouldBe([.. AuthoritiesOf(ClusterOf(1, "a.example")), .. AuthoritiesOf(ClusterOf(2, "a.example"))]);
         source.Current().ShouldBeSameAs(before);
         cluster = cluster with { Topology = cluster.Topology.Next(cluster.Topology.Members, secrets: [SecretOf(2)]) };
         (await VerifiesAsync(source.Current(), older + newer, "b.example")).ShouldBeTrue();
@@ -126,6 +108,13 @@ public sealed class ServerCertificatesTests
         for (var i = 0; i < 3; i++) await source.RefreshAsync();
         source.Current().ShouldNotBeSameAs(good);
         log.Messages.Count(message => message.Contains("expired at", StringComparison.Ordinal)).ShouldBe(1);
+    }
+
+    private static (string Subject, string? KeyId)[] AuthoritiesOf(ClusterFile cluster)
+    {
+        var authorities = new X509Certificate2Collection();
+        authorities.ImportFromPem(CertificateAuthority.PemOf(cluster));
+        return [.. authorities.Select(ca => (ca.Subject, new X509SubjectKeyIdentifierExtension(ca.PublicKey, critical: false).SubjectKeyIdentifier))];
     }
 
     private static byte[] SecretOf(byte number) => [.. Enumerable.Repeat(number, ClusterFile.SecretBytes)];

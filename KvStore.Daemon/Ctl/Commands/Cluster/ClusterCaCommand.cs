@@ -10,7 +10,7 @@ namespace KvStore.Daemon.Ctl.Commands.Cluster;
 internal sealed class ClusterCaCommand() : CtlCommand("ca", "print the CA certificate that verifies the HTTP API", "kvctl cluster ca")
 {
     public override string Details =>
-        "The certificate is the same on all nodes, and never expires. Any token may ask for it. "
+        "The certificate verifies all nodes, and never expires. Its signature differs between two calls; its key does not. Any token may ask for it. "
         + "During 'kvctl cluster rotate-key' there are two: the nodes use the old one until --finish. "
         + "Give the file to each client program. Never add it to a system's trust store, because every node can sign any name with it.";
 
