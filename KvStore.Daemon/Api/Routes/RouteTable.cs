@@ -39,7 +39,7 @@ internal static class RouteTable
 
     private static ValueTask<HttpResponse> WhoAmI(ApiRequest request)
     {
-        using var document = CallerDocument.Json(request.Node.Name, request.Calls.Topology.IsSecured, request.Principal.Token);
+        using var document = CallerDocument.Json(request.Node.Name, request.Node.Host.Cluster is { Topology.IsSecured: true }, request.Principal.Token);
         return new(HttpResponse.Json(document.Finish()));
     }
 }

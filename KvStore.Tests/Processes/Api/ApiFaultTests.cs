@@ -62,6 +62,23 @@ internal sealed class ApiFaultTests
     }
 
     [Test]
+    public async Task A_node_without_a_cluster_says_so_on_every_route_that_needs_one()
+    {
+        var (directory, port) = (Directory.CreateTempSubdirectory("kvd-test-"), KvdBinary.FreePort());
+        using (var node = new KvdProcess("n1", directory.FullName, new Dictionary<string, string>()))
+        {
+            node.Start("--api", $"127.0.0.1:{port}");
+            await Eventually.HoldsAsync(() => node.Log.Contains("the HTTP API listens"));
+            using var api = new ApiClient($"http://127.0.0.1:{port}");
+            (await api.SendAsync("GET /v1/whoami")).Expect(200);
+            foreach (var request in (string[])["GET /v1/keys/k", "PUT /v1/keys/k", "GET /v1/keys", "GET /v1/leases", "POST /v1/locks/k"])
+                (await api.SendAsync(request)).Expect(503)["error"].ShouldBe("not_initialized");
+        }
+
+        directory.Delete(recursive: true);
+    }
+
+    [Test]
     public async Task A_node_that_stops_answers_its_waiting_requests_and_exits_cleanly()
     {
         using var cluster = new ApiCluster(isSecured: false);
