@@ -1,5 +1,6 @@
 using System.CommandLine;
 using KvStore.Bench.Processes;
+using KvStore.Bench.Reports;
 using KvStore.Core.Ring;
 
 namespace KvStore.Bench;
@@ -24,6 +25,18 @@ internal sealed class CommonOptions
 
     private Option<string?> Kvd { get; } = new("--kvd") { Description = "the kvd binary, with kvctl beside it (default: $KVD_BINARY, else out/kvd)" };
 
+    /// <summary>An option that is at least 1 if it is given.</summary>
+    public static Option<int?> Count(string name, string description)
+    {
+        var option = new Option<int?>(name) { Description = description };
+        option.Validators.Add(result =>
+        {
+            if (result.Tokens is [var token] && int.TryParse(token.Value, out int count) && count < 1)
+                result.AddError($"{name} must be at least 1");
+        });
+        return option;
+    }
+
     public void AddTo(Command command, IReadOnlyList<string> defaultStores)
     {
         Stores.DefaultValueFactory = _ => [.. defaultStores];
@@ -35,6 +48,15 @@ internal sealed class CommonOptions
         });
         foreach (Option option in (Option[])[Quick, Json, Stores, DataParent, FirstPort, Partitions, Kvd])
             command.Options.Add(option);
+    }
+
+    /// <summary>Prints the rows, and writes them as JSON if that was asked for. Returns the exit code: 1 if a goal is missed.</summary>
+    public int Report(ParseResult arguments, IReadOnlyList<ReportRow> rows)
+    {
+        Console.WriteLine(GoalTable.Format(rows));
+        if (arguments.GetValue(Json) is { } path)
+            JsonReport.Write(path, rows);
+        return rows.Any(static row => row.Ok == false) ? 1 : 0;
     }
 
     public StoreCatalog Catalog(ParseResult arguments) => new(

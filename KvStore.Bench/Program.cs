@@ -5,6 +5,7 @@ using KvStore.Bench.Cluster;
 using KvStore.Bench.Coordination;
 using KvStore.Bench.Engine;
 using KvStore.Bench.Hostile;
+using KvStore.Bench.Http;
 using KvStore.Bench.Load;
 using KvStore.Bench.Micro;
 using KvStore.Bench.Moves;
@@ -28,6 +29,7 @@ internal static class Program
             PeersCommand.Create(),
             ClusterCommand.Create(),
             CoordinationCommand.Create(),
+            HttpCommand.Create(),
             HostileCommand.Create(),
             MovesCommand.Create(),
         };

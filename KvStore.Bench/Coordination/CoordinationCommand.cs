@@ -10,12 +10,7 @@ internal static class CoordinationCommand
     public static Command Create()
     {
         var common = new CommonOptions();
-        var rounds = new Option<int?>("--rounds") { Description = "alternations of the stores in 'watch' and 'locks' (default 2, with --quick 1)" };
-        rounds.Validators.Add(static result =>
-        {
-            if (result.GetValueOrDefault<int?>() < 1)
-                result.AddError("--rounds must be at least 1");
-        });
+        Option<int?> rounds = CommonOptions.Count("--rounds", "alternations of the stores in 'watch' and 'locks' (default 2, with --quick 1)");
         var parts = new Option<string[]>("--parts")
         {
             Description = "what to measure; only the first three have figures of etcd",

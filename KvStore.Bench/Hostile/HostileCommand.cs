@@ -1,7 +1,6 @@
 using System.CommandLine;
 using KvStore.Bench.Load;
 using KvStore.Bench.Peers.Kvd;
-using KvStore.Bench.Reports;
 
 namespace KvStore.Bench.Hostile;
 
@@ -16,31 +15,27 @@ internal static class HostileCommand
         var common = new CommonOptions();
         var clients = new Option<string[]>("--clients")
         {
-            Description = "which hostile clients, each alone",
+            Description = "which hostile clients, each alone; http stands for all that begin with it",
             AllowMultipleArgumentsPerToken = true,
             DefaultValueFactory = static _ => [.. HostileCatalog.Names],
         };
         clients.AcceptOnlyFromAmong([.. HostileCatalog.Names]);
-        var rounds = new Option<int?>("--rounds") { Description = "measurements of each; the median counts (default 3, with --quick 1)" };
-        var seconds = new Option<int?>("--seconds") { Description = "length of each (default 30, with --quick 5)" };
+        Option<int?> rounds = CommonOptions.Count("--rounds", "measurements of each; the median counts (default 3, with --quick 1)");
+        Option<int?> seconds = CommonOptions.Count("--seconds", "length of each (default 30, with --quick 5)");
         var command = new Command("hostile", "measure what ordinary clients notice of hostile ones") { clients, rounds, seconds };
         common.AddTo(command, ["kvd"]);
         command.SetAction(async (arguments, cancellation) =>
         {
             bool quick = arguments.GetValue(common.Quick);
-            await using var cluster = (KvdCluster)common.Catalog(arguments).Create("kvd");
+            IReadOnlyList<IHostileClient> wanted = HostileCatalog.Named(arguments.GetValue(clients)!);
+            await using var cluster = (KvdCluster)common.Catalog(arguments).Create("kvd", hasApi: wanted.Any(static client => client.IsHttp));
             await cluster.StartAsync(cancellation);
             var run = new HostileRun(cluster, new KeySpace(Keys, ValueBytes), Console.Error)
             {
                 Rounds = arguments.GetValue(rounds) ?? (quick ? 1 : 3),
                 Timing = new LoadTiming(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(arguments.GetValue(seconds) ?? (quick ? 5 : 30))),
             };
-            string[] wanted = arguments.GetValue(clients)!;
-            IReadOnlyList<ReportRow> rows = await run.RunAsync(HostileCatalog.All.Where(client => wanted.Contains(client.Name)), cancellation);
-            Console.WriteLine(GoalTable.Format(rows));
-            if (arguments.GetValue(common.Json) is { } path)
-                JsonReport.Write(path, rows);
-            return rows.Any(static row => row.Ok == false) ? 1 : 0;
+            return common.Report(arguments, await run.RunAsync(wanted, cancellation));
         });
         return command;
     }

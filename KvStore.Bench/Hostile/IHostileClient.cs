@@ -8,6 +8,12 @@ internal interface IHostileClient
     /// <summary>The name on the command line, such as `17mb-frames`.</summary>
     string Name { get; }
 
+    /// <summary>Whether it uses the HTTP API. Ordinary clients are then measured there too.</summary>
+    bool IsHttp => false;
+
+    /// <summary>What the node has answered first on the connections of the last run, which shows that they have reached what they aim at.</summary>
+    string Seen => "";
+
     /// <summary>For how many writes of 16 MiB others may rightly wait, in addition to what is allowed them anyway: a disk does one thing at a time.</summary>
     int LargeWritesAhead => 0;
 

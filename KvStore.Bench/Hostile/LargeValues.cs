@@ -10,9 +10,10 @@ namespace KvStore.Bench.Hostile;
 /// <param name="holdsDisk">Others may wait for the disk as long as it needs for three such values.</param>
 internal sealed class LargeValues(string name, int clients, Func<KvClient, byte[], CancellationToken, Task> work, bool holdsDisk) : IHostileClient
 {
-    private const int Values = 4;
+    public const int Values = 4;
+
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
-    private readonly byte[] _value = NewValue();
+    private static readonly byte[] Value = NewValue();
 
     public string Name => name;
 
@@ -25,12 +26,14 @@ internal sealed class LargeValues(string name, int clients, Func<KvClient, byte[
     public static Task PutAsync(KvClient client, byte[] value, CancellationToken stop) =>
         client.PutAsync("large/0"u8.ToArray(), value, WriteOptions.Strong with { Timeout = Timeout }, stop).AsTask();
 
-    public async Task PrepareAsync(KvdCluster cluster, CancellationToken cancellation)
+    public static async Task WriteAsync(KvdCluster cluster, CancellationToken cancellation)
     {
         await using KvClient client = await ConnectAsync(cluster, cancellation);
         for (int i = 0; i < Values; i++)
-            await client.PutAsync(System.Text.Encoding.UTF8.GetBytes($"large/{i}"), _value, WriteOptions.Strong with { Timeout = Timeout }, cancellation);
+            await client.PutAsync(System.Text.Encoding.UTF8.GetBytes($"large/{i}"), Value, WriteOptions.Strong with { Timeout = Timeout }, cancellation);
     }
+
+    public Task PrepareAsync(KvdCluster cluster, CancellationToken cancellation) => WriteAsync(cluster, cancellation);
 
     public Task RunAsync(KvdCluster cluster, CancellationToken stop) =>
         Task.WhenAll(Enumerable.Range(0, clients).Select(_ => Task.Run(() => WorkForeverAsync(cluster, stop), CancellationToken.None)));
@@ -42,7 +45,7 @@ internal sealed class LargeValues(string name, int clients, Func<KvClient, byte[
         {
             try
             {
-                await work(client, _value, stop);
+                await work(client, Value, stop);
             }
             catch (Exception error) when (error is KvException or OperationCanceledException)
             {

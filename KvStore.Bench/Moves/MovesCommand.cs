@@ -43,10 +43,7 @@ internal static class MovesCommand
                     Quiet = TimeSpan.FromSeconds(quick ? 3 : 10),
                     Moves = quick ? 2 : 3,
                 }.RunAsync(cancellation);
-            Console.WriteLine(GoalTable.Format(rows));
-            if (arguments.GetValue(common.Json) is { } path)
-                JsonReport.Write(path, rows);
-            return rows.Any(static row => row.Ok == false) ? 1 : 0;
+            return common.Report(arguments, rows);
         });
         return command;
     }

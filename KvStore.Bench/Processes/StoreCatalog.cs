@@ -15,9 +15,10 @@ internal sealed class StoreCatalog(string dataParent, int firstPort, int partiti
     /// A cluster with an empty data directory, not started. Throws <see cref="ArgumentException"/>
     /// for a name that is not in <see cref="Names"/> and <see cref="FileNotFoundException"/> if kvd is not built.
     /// </summary>
-    public ServerCluster Create(string name) => name switch
+    /// <param name="hasApi">Whether kvd serves its HTTP API.</param>
+    public ServerCluster Create(string name, bool hasApi = false) => name switch
     {
-        "kvd" => new KvdCluster(KvdBinary.Find(kvdPath), dataParent, firstPort, partitions),
+        "kvd" => new KvdCluster(KvdBinary.Find(kvdPath), dataParent, firstPort, partitions) { HasApi = hasApi },
         "etcd" => new EtcdCluster(dataParent, firstPort + PortsPerStore),
         "redis" => new RedisCluster(dataParent, firstPort + (2 * PortsPerStore)),
         _ => throw new ArgumentException($"unknown store '{name}': {string.Join(", ", Names)}"),

@@ -22,6 +22,9 @@ internal sealed class EtcdCluster(string dataParent, int firstPort) : ServerClus
 
     public string LeaderUrl => ClientUrl(_leader);
 
+    /// <summary>Addresses of gRPC and of the JSON gateway of the three members, `host:port`.</summary>
+    public IReadOnlyList<string> ClientAddresses => [.. Enumerable.Range(0, Servers).Select(member => Address(2 * member))];
+
     public override ILoadTarget CreateTarget(ConnectionDesign design) =>
         new EtcdTarget([.. Enumerable.Range(0, Servers).Select(ClientUrl)], _leader, design);
 

@@ -28,6 +28,12 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     /// <summary>Client addresses of the three nodes, `host:port`.</summary>
     public IReadOnlyList<string> Endpoints => [.. Enumerable.Range(0, Servers).Select(Endpoint)];
 
+    /// <summary>Whether the nodes serve the HTTP API.</summary>
+    public bool HasApi { get; init; }
+
+    /// <summary>Addresses of the HTTP API of the three nodes, `host:port`.</summary>
+    public IReadOnlyList<string> ApiAddresses => [.. Enumerable.Range(0, Servers).Select(ApiAddress)];
+
     public override ILoadTarget CreateTarget(ConnectionDesign design) => new KvdTarget(Endpoints, design);
 
     public override (string Program, string[] Arguments) CommandLineGet(string key) =>
@@ -69,7 +75,7 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
         string name = NameOf(server);
         string[] arguments =
             ["run", "--data-dir", Data.Sub(name), "--listen", Endpoint(server), "--http", HttpAddress(server), "--name", name];
-        return ServerProcess.Start(name, binary.ServerPath, arguments, Data.Sub(name + ".log"));
+        return ServerProcess.Start(name, binary.ServerPath, HasApi ? [.. arguments, "--api", ApiAddress(server)] : arguments, Data.Sub(name + ".log"));
     }
 
     protected override async Task<bool> IsReadyAsync(CancellationToken cancellation)
@@ -147,4 +153,7 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     private string Endpoint(int server) => Address(2 * server);
 
     private string HttpAddress(int server) => Address((2 * server) + 1);
+
+    /// <summary>Four nodes leave only two of the cluster's ports, so the API has one port, and a loopback address for each node.</summary>
+    private string ApiAddress(int server) => FormattableString.Invariant($"127.0.0.{server + 1}:{FirstPort + (2 * (FourthNode + 1))}");
 }
