@@ -25,7 +25,7 @@ usage: ./build.sh VERB [arguments]
   fuzz [--seconds N] [--seed S] [--target NAME[,NAME]]
                       attack the decoders with changed inputs, all of them for N seconds together (60)
   bench WHAT [arguments]
-                      WHAT is micro, engine, peers, coordination, cluster, hostile, 'moves rate' or 'moves latency'; [--quick] [--json FILE]
+                      WHAT is micro, engine, peers, coordination, http, cluster, hostile, 'moves rate' or 'moves latency'; [--quick] [--json FILE]
   format [--verify]   put the sources into the house style, or only check them
   lint                check the shell scripts with shellcheck, and build the benchmarks with analyzers
   package [--client]  out/kvd_VERSION_ARCHITECTURE.deb, and the client's NuGet packages in out/nuget; with --client, only those
@@ -277,6 +277,11 @@ bench() {
     micro | engine) ;;
     peers | coordination)
       need_peers
+      build_if_older
+      ;;
+    http)
+      need_peers
+      need wrk wrk
       build_if_older
       ;;
     cluster | hostile | moves) build_if_older ;;

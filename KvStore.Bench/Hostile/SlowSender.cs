@@ -9,7 +9,7 @@ namespace KvStore.Bench.Hostile;
 /// Holds many connections to the HTTP API of the first node, and visits a thousand of them a second. A visit sends the next part of a script, or replaces a
 /// connection that the node has closed.
 /// </summary>
-/// <remarks>It has its own thread and avoids exceptions, because the ordinary clients share this process, and would otherwise measure its thread pool.</remarks>
+/// <remarks>It has its own thread and avoids exceptions, because it would otherwise delay the ordinary clients in the thread pool of this process.</remarks>
 /// <param name="scripts">The connections take them in turn.</param>
 internal sealed class SlowSender(string name, int connections, params Script[] scripts) : IHostileClient
 {
