@@ -31,6 +31,8 @@ internal sealed class ApiNode(string name, IListenerHost host, IClock clock, ISc
     /// <summary>The thread for work that would delay an event loop. Hosts are queued fairly.</summary>
     public WorkerPool Worker { get; } = new(scheduler, "http", threads: 1);
 
+    public AbandonedLocks AbandonedLocks { get; } = new();
+
     public NodeNames Names
     {
         get
@@ -63,7 +65,11 @@ internal sealed class ApiNode(string name, IListenerHost host, IClock clock, ISc
         return IdempotencyId.Of(nowMs + (ulong)timeout.TotalMilliseconds + SpareMs, unique);
     }
 
-    public void Dispose() => Worker.Dispose();
+    public void Dispose()
+    {
+        AbandonedLocks.Close();
+        Worker.Dispose();
+    }
 
     private sealed record KnownTime(long BootMs, ulong ClusterMs);
 

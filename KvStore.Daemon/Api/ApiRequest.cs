@@ -4,6 +4,7 @@ using System.Text;
 using KvStore.Core.Node.Requests;
 using KvStore.Daemon.Api.Routes;
 using KvStore.Daemon.Listeners.Http;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -16,9 +17,7 @@ internal sealed class ApiRequest : IDisposable
     /// <summary>An event loop copies or renders so many bytes itself.</summary>
     private const int SmallBytes = 64 << 10;
 
-    private static readonly TimeSpan s_defaultTimeout = TimeSpan.FromSeconds(5);
-
-    /// <summary>A write that ignored one of these would do something else than the client has asked for.</summary>
+    /// <summary>A write that ignored one of these would do something else than the client has asked for. Only the first binds a read.</summary>
     private static readonly string[] s_bindingHeaders =
         ["If-Match", "If-None-Match", "If-Unmodified-Since", "Idempotency-Key", "Content-Encoding", "Content-Range"];
 
@@ -37,7 +36,7 @@ internal sealed class ApiRequest : IDisposable
         RefuseUndeclared();
         Subject = route.HasKey ? KeyOf(exchange.Path[route.Stem.Length..]) : null;
         Principal = principal ?? new Principal(Identity.Probe, Connection.Origin);
-        Calls = new NodeCalls(node, Connection, Principal, Get(Parameters.Timeout) ?? s_defaultTimeout);
+        Calls = new NodeCalls(node, Connection, Principal, Get(Parameters.Timeout) ?? NodeCalls.DefaultTimeout);
     }
 
     public ApiNode Node { get; }
@@ -81,6 +80,41 @@ internal sealed class ApiRequest : IDisposable
     public async ValueTask LeaveLoopForAsync(long bytes)
     {
         if (bytes > SmallBytes) await Node.Worker.SwitchTo(Connection.Host);
+    }
+
+    /// <summary>Passes the updates of a watch without values to a function, until that returns false or the token is cancelled.</summary>
+    /// <param name="stop">Must be linked to <see cref="ApiConnection.Leaving"/>.</param>
+    /// <exception cref="KvException">The watch is stale, or the connection ends.</exception>
+    public async Task FollowAsync(byte[] prefix, WatchOptions options, Func<WatchUpdate, Task<bool>> take, CancellationToken stop)
+    {
+        try
+        {
+            await foreach (var update in Calls.WatchAsync(prefix, options, stop))
+            {
+                // Tick notices this only once a second. Meanwhile a client that has left could get a lock.
+                if (Connection.HasEnded) throw ApiErrors.Leaving();
+                if (update.StaleReason is { } reason) throw new KvException(KvError.Unavailable, $"changes cannot be followed: {reason}");
+                if (!await take(update)) return;
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            if (Connection.Leaving.IsCancellationRequested) throw ApiErrors.Leaving();
+        }
+    }
+
+    /// <summary>Reserves the memory for rendering keys and values as JSON, which may take six times their size.</summary>
+    /// <param name="copies">How many copies of the JSON the caller makes.</param>
+    /// <exception cref="KvException">There is no memory for it now, or there never will be.</exception>
+    public async ValueTask ReserveJsonAsync(IEnumerable<ReadOnlyMemory<byte>> fields, long otherBytes, int copies)
+    {
+        var bytes = fields.Sum(field => (long)field.Length);
+        if (bytes + otherBytes <= SmallBytes) return;
+        await LeaveLoopForAsync(bytes + otherBytes);
+        var needed = copies * (otherBytes + fields.Sum(field => DocumentWriter.EstimateSize(field.Span)));
+        if (bytes + needed > Limits.ConnectionBytes - Limits.LargeFrameBytes)
+            throw new KvException(KvError.TooLarge, "a value is too large for JSON") { Advice = "list with keys_only=true, and read the value as it is" };
+        if (!Connection.TryReserve(needed)) throw ApiErrors.NoMemory();
     }
 
     /// <summary>A body of known length is refused, or gets its memory, before the client is asked to send it.</summary>
@@ -137,8 +171,9 @@ internal sealed class ApiRequest : IDisposable
             if (_query.FindIndex(parameter => parameter.Name == name) < i) throw ApiErrors.Invalid($"the parameter {name} appears twice");
         }
 
-        if (_route.Method == "GET") return;
-        foreach (var name in s_bindingHeaders)
+        if (_exchange.Header("Transfer-Encoding") is { } coding && !coding.Equals("chunked", StringComparison.OrdinalIgnoreCase))
+            throw ApiErrors.Invalid("the only Transfer-Encoding is chunked");
+        foreach (var name in s_bindingHeaders.AsSpan(_route.Method == "GET" ? ..1 : ..))
             if (_exchange.Header(name) is not null && !Declares(name, isHeader: true)) throw ApiErrors.Invalid($"this route takes no {name} header");
     }
 

@@ -11,10 +11,14 @@ namespace KvStore.Daemon.Api;
 /// <param name="timeout">The time limit of each request.</param>
 internal sealed class NodeCalls(ApiNode node, ApiConnection connection, Principal principal, TimeSpan timeout) : IPollTransport
 {
+    public static TimeSpan DefaultTimeout { get; } = TimeSpan.FromSeconds(5);
+
     /// <exception cref="KvException">The node has no cluster.</exception>
     public Topology Topology => node.Host.Cluster?.Topology ?? throw new KvException(node.Host.WhyNot.Code, node.Host.WhyNot.Message);
 
     bool IPollTransport.IsClosed => false;
+
+    public NodeCalls WithDefaultTimeout() => new(node, connection, principal, DefaultTimeout);
 
     public Task<ReadResult> GetAsync(ReadOnlyMemory<byte> key, ReadConsistency consistency) =>
         Send(new SingleGet(key, consistency, default), FrameType.GetReply, GetReply.DecodeSingle);

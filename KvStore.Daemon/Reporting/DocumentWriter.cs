@@ -12,6 +12,9 @@ namespace KvStore.Daemon.Reporting;
 /// </summary>
 internal sealed class DocumentWriter : IDisposable
 {
+    /// <summary>A long value is written in segments. Otherwise the writer would take twelve times its size, in case every byte needs an escape.</summary>
+    private const int SegmentBytes = 16 << 10;
+
     // Everything JSON itself allows stays as it is: the output is for files and pipes, not for HTML pages.
     private static readonly JsonWriterOptions s_options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
@@ -87,11 +90,36 @@ internal sealed class DocumentWriter : IDisposable
 
     private DocumentWriter BytesValue(ReadOnlySpan<byte> bytes)
     {
+        if (bytes.Length > SegmentBytes)
+        {
+            Json.Flush();
+            _ = _bytes.GetSpan((int)EstimateSize(bytes) + (8 * SegmentBytes));
+        }
+
+        var isText = Utf8.IsValid(bytes);
         Json.WriteStartObject();
-        if (Utf8.IsValid(bytes)) Json.WriteString("utf8", bytes);
-        else Json.WriteBase64String("base64", bytes);
+        Json.WritePropertyName(isText ? "utf8"u8 : "base64"u8);
+        do
+        {
+            var segment = bytes[..Math.Min(bytes.Length, SegmentBytes)];
+            bytes = bytes[segment.Length..];
+            if (isText) Json.WriteStringValueSegment(segment, isFinalSegment: bytes.IsEmpty);
+            else Json.WriteBase64StringSegment(segment, isFinalSegment: bytes.IsEmpty);
+        }
+        while (!bytes.IsEmpty);
         Json.WriteEndObject();
         return this;
+    }
+
+    /// <summary>About how many bytes a key or a value takes in a document.</summary>
+    public static long EstimateSize(ReadOnlySpan<byte> bytes)
+    {
+        if (!Utf8.IsValid(bytes)) return (bytes.Length + 2L) / 3 * 4;
+        long size = bytes.Length;
+
+        // A character of four bytes becomes two escapes.
+        foreach (var next in bytes) size += (char)next switch { '"' or '\\' or '\n' or '\r' or '\t' => 1, < ' ' or '\x7f' => 5, >= '\xf0' => 8, _ => 0 };
+        return size;
     }
 
     /// <summary>A moment in milliseconds since the Unix epoch, as ISO 8601 in UTC; null if there is none.</summary>

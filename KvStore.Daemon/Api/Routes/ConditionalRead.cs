@@ -6,13 +6,14 @@ namespace KvStore.Daemon.Api.Routes;
 
 /// <summary>The result of one read of a key or of a page.</summary>
 /// <param name="ExpiresAtMs">When it changes by itself. Null = never.</param>
-/// <param name="RenderedBytes">About how many bytes <paramref name="Render"/> produces.</param>
-internal readonly record struct Reading(string Tag, ulong? ExpiresAtMs, long RenderedBytes, Func<HttpResponse> Render);
+/// <param name="Render">Null if the client has this reading already.</param>
+internal readonly record struct Reading(string Tag, ulong? ExpiresAtMs = null, Func<ValueTask<HttpResponse>>? Render = null);
 
 /// <summary>A read that honours If-None-Match, and can wait until its ETag changes.</summary>
 /// <remarks>
-/// It begins a watch without a copy, and reads again after each of its updates. The first update comes when all primaries report changes, so a change after
-/// any read causes another read. These are quorum reads, because a lagging replica could hide the change, and no further update would come.
+/// A key is watched without its value, and read only when its revision differs. A page has a watch without a copy, and is read again after each update. The
+/// first update comes when all primaries report changes, so a change after any read causes another read. These are quorum reads, because a lagging replica
+/// could hide the change, and no further update would come.
 /// </remarks>
 internal sealed class ConditionalRead(ApiRequest request, byte[] prefix, bool isKey, Func<ReadConsistency, ValueTask<Reading>> read)
 {
@@ -29,46 +30,54 @@ internal sealed class ConditionalRead(ApiRequest request, byte[] prefix, bool is
         var (consistency, wait) = (request.Get(Parameters.Read), request.Get(Parameters.Wait));
         if (wait is not null && consistency is not (null or ReadConsistency.Quorum))
             throw ApiErrors.Invalid("a request that waits reads with a quorum", "leave out the parameter read");
-        var reading = await read(consistency ?? (wait is null ? ReadConsistency.Local : ReadConsistency.Quorum));
-        if (IsKnown(reading) && wait > TimeSpan.Zero)
-        {
-            reading = Dropped(reading);
-            var untilMs = Environment.TickCount64 + (long)wait.Value.TotalMilliseconds;
-            while (IsKnown(reading) && Environment.TickCount64 < untilMs) reading = await WatchAsync(reading, untilMs);
-        }
-
-        if (IsKnown(reading)) return new HttpResponse(304, "", default) { Headers = [EntityTag.Header(reading.Tag)] };
-        await request.LeaveLoopForAsync(reading.RenderedBytes);
-        return reading.Render();
+        var untilMs = Environment.TickCount64 + (long)(wait?.TotalMilliseconds ?? 0);
+        var waits = _known is not null && wait > TimeSpan.Zero;
+        var reading = waits && isKey ? await WatchKeyAsync(untilMs) : await ReadAsync(wait is null ? consistency : ReadConsistency.Quorum);
+        while (waits && !isKey && reading.Render is null && Environment.TickCount64 < untilMs) reading = await WatchPageAsync(reading, untilMs);
+        return reading.Render is { } render ? await render() : new HttpResponse(304, "", default) { Headers = [EntityTag.Header(reading.Tag)] };
     }
 
-    private bool IsKnown(in Reading reading) => _known is not null && EntityTag.IsIn(reading.Tag, _known);
+    private bool IsKnown(string tag) => _known is not null && EntityTag.IsIn(tag, _known);
 
-    /// <summary>Returns the last reading: when it has changed, when one of its records expires, or when the wait is over.</summary>
-    private async Task<Reading> WatchAsync(Reading reading, long untilMs)
+    /// <summary>Drops the records if the client has them, so that a request holds no memory while it waits.</summary>
+    private async ValueTask<Reading> ReadAsync(ReadConsistency? consistency)
+    {
+        var reading = await read(consistency ?? ReadConsistency.Local);
+        if (!IsKnown(reading.Tag)) return reading;
+        request.Connection.Release();
+        return reading with { Render = null };
+    }
+
+    private async Task<Reading> WatchKeyAsync(long untilMs)
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(request.Connection.Leaving);
-        stop.CancelAfter(TimeSpan.FromMilliseconds(Math.Max(0, untilMs - Environment.TickCount64)));
-        try
+        Reading reading = default;
+        await request.FollowAsync(prefix, new WatchOptions { IsKey = true }, async update =>
         {
-            var isFirst = true;
-            await foreach (var update in request.Calls.WatchAsync(prefix, new WatchOptions { IsKey = isKey, IsSignal = true }, stop.Token))
-            {
-                if (update.StaleReason is { } reason) throw new KvException(KvError.Unavailable, $"changes cannot be followed: {reason}");
-                var startedMs = Environment.TickCount64;
-                reading = await read(ReadConsistency.Quorum);
-                if (!IsKnown(reading)) break;
-                reading = Dropped(reading);
-                stop.CancelAfter(SleepOf(reading, untilMs));
-                if (!isFirst) await Task.Delay(TimeSpan.FromMilliseconds(PauseFactor * (Environment.TickCount64 - startedMs + 1)), stop.Token);
-                isFirst = false;
-            }
-        }
-        catch (OperationCanceledException)
-        {
-            if (request.Connection.Leaving.IsCancellationRequested) throw ApiErrors.Leaving();
-        }
+            var tag = update.Records.TryGetValue(prefix, out var record) ? record.Revision.ToString() : EntityTag.Absent;
+            reading = IsKnown(tag) ? new Reading(tag) : await ReadAsync(ReadConsistency.Quorum);
+            stop.CancelAfter(SleepOf(default, untilMs));
+            return reading.Render is null;
+        }, stop.Token);
+        return reading;
+    }
 
+    /// <summary>Returns the last reading: when it has changed, when one of its records expires, or when the wait is over.</summary>
+    private async Task<Reading> WatchPageAsync(Reading reading, long untilMs)
+    {
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(request.Connection.Leaving);
+        stop.CancelAfter(SleepOf(default, untilMs));
+        var isFirst = true;
+        await request.FollowAsync(prefix, new WatchOptions { IsSignal = true }, async _ =>
+        {
+            var startedMs = Environment.TickCount64;
+            reading = await ReadAsync(ReadConsistency.Quorum);
+            if (reading.Render is not null) return false;
+            stop.CancelAfter(SleepOf(reading, untilMs));
+            if (!isFirst) await Task.Delay(TimeSpan.FromMilliseconds(PauseFactor * (Environment.TickCount64 - startedMs + 1)), stop.Token);
+            isFirst = false;
+            return true;
+        }, stop.Token);
         return reading;
     }
 
@@ -76,12 +85,5 @@ internal sealed class ConditionalRead(ApiRequest request, byte[] prefix, bool is
     {
         var expiresInMs = reading.ExpiresAtMs is { } atMs ? Math.Max(ShortestSleepMs, (long)atMs - (long)request.Node.TimeMs) : long.MaxValue;
         return TimeSpan.FromMilliseconds(Math.Max(0, Math.Min(expiresInMs, untilMs - Environment.TickCount64)));
-    }
-
-    /// <summary>Returns a reading without its records, so that a request holds no memory while it waits.</summary>
-    private Reading Dropped(in Reading reading)
-    {
-        request.Connection.Release();
-        return reading with { Render = static () => throw new InvalidOperationException("the client has this reading") };
     }
 }

@@ -39,9 +39,11 @@ internal static class GetRoute
             var result = await request.Calls.GetAsync(request.Key, consistency);
             if (result.Error != KvError.None) throw new KvException(result.Error, result.ErrorMessage) { Retryable = result.Retryable };
             var tag = result.Found ? result.Revision.ToString() : EntityTag.Absent;
-            return new Reading(
-                tag, result.Found ? result.ExpiresAtMs : null, isJson ? result.Value.Length : 0,
-                () => BodyOf(request, result, consistency, isJson) with { Headers = HeadersOf(result, tag) });
+            return new Reading(tag, Render: async () =>
+            {
+                if (isJson) await request.ReserveJsonAsync([result.Value], otherBytes: 0, copies: 1);
+                return BodyOf(request, result, consistency, isJson) with { Headers = HeadersOf(result, tag) };
+            });
         }).RespondAsync();
     }
 

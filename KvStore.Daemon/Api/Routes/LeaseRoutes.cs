@@ -12,7 +12,7 @@ namespace KvStore.Daemon.Api.Routes;
 internal static class LeaseRoutes
 {
     public static readonly Parameter<TimeSpan> Ttl =
-        Parameters.Duration("ttl", "how long the lease lasts without a renewal; default 15s", Limits.ShortestLeaseMs, Limits.LongestLeaseMs);
+        Parameters.Duration("ttl", "how long the lease lasts without a renewal, 2s to 30d; default 15s", Limits.ShortestLeaseMs, Limits.LongestLeaseMs);
 
     public static readonly Parameter[] OfExisting = [Parameters.Lease with { IsRequired = true }, Parameters.Key, Parameters.Timeout];
 

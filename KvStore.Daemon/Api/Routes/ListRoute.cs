@@ -23,7 +23,7 @@ internal static class ListRoute
     private static readonly Parameter<bool> s_keysOnly = Parameters.Flag("keys_only", "leave the values out");
 
     private static readonly Parameter<uint> s_limit = new(
-        "limit", "the most lines of the page; default 1000. A page also ends at about 4 MiB", $"a number from 1 to {Limits.ScanRecords}",
+        "limit", "the most lines of the page, up to 10000; default 1000. A page also ends at about 4 MiB", $"a number from 1 to {Limits.ScanRecords}",
         text => uint.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var limit) && limit is > 0 and <= Limits.ScanRecords ? limit : null)
     {
         Type = "integer",
@@ -64,14 +64,18 @@ internal static class ListRoute
     {
         var listing = new KeyListing(first, request.Bytes(s_delimiter) ?? []);
         while (listing.NextScan is { } scan) listing.Add(scan, await request.Calls.ScanAsync(scan));
-        var bytes = listing.Lines.Sum(line => (long)LineBytes + line.Record.Key.Length + line.Record.Value.Length);
         var tag = listing.Hash();
-        return new Reading(tag, listing.Lines.Min(line => line.Record.ExpiresAtMs), bytes, () => Render(listing, first, tag, bytes));
+        return new Reading(tag, listing.Lines.Min(line => line.Record.ExpiresAtMs), async () =>
+        {
+            var fields = listing.Lines.SelectMany(line => line.IsFolded ? [line.CommonPrefix] : new[] { line.Record.Key, line.Record.Value });
+            await request.ReserveJsonAsync(fields, LineBytes * listing.Lines.Count, copies: 2);
+            return Render(listing, first, tag);
+        });
     }
 
-    private static HttpResponse Render(KeyListing listing, ScanRequest first, string tag, long bytes)
+    private static HttpResponse Render(KeyListing listing, ScanRequest first, string tag)
     {
-        var body = new ArrayBufferWriter<byte>((int)bytes + 1);
+        var body = new ArrayBufferWriter<byte>(1 + (LineBytes * listing.Lines.Count));
         var cursor = listing.Next is { } next ? CursorOf(first.Prefix.Span, next) : null;
         for (var i = 0; i < listing.Lines.Count; i++)
         {

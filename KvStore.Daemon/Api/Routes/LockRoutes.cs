@@ -50,22 +50,11 @@ internal static class LockRoutes
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(request.Connection.Leaving);
         stop.CancelAfter(wait);
-        try
-        {
-            await foreach (var update in request.Calls.WatchAsync(request.Key, new WatchOptions { IsKey = true, IsQueued = true }, stop.Token))
-            {
-                // A client that has left would keep the lock until its lease expires.
-                if (request.Connection.HasEnded) break;
-                if (update.StaleReason is { } reason) throw new KvException(KvError.Unavailable, $"the lock cannot be followed: {reason}");
-                if (update.Records.Count == 0 && await TryAcquireAsync(request) is { } held) return held;
-            }
-        }
-        catch (OperationCanceledException)
-        {
-            if (!request.Connection.Leaving.IsCancellationRequested) return null;
-        }
-
-        throw ApiErrors.Leaving();
+        HttpResponse? held = null;
+        await request.FollowAsync(
+            request.Key, new WatchOptions { IsKey = true, IsQueued = true },
+            async update => update.Records.Count > 0 || (held = await TryAcquireAsync(request)) is null, stop.Token);
+        return held;
     }
 
     private static async Task<HttpResponse?> TryAcquireAsync(ApiRequest request)
@@ -84,8 +73,7 @@ internal static class LockRoutes
         }
         catch (KvException failure) when (failure.Outcome == Outcome.Unknown)
         {
-            // The client never learns this lease, so it could not release the lock. If the revocation fails too, the lease expires.
-            _ = request.Calls.WriteAsync([WriteOperation.Revoke(request.Key, lease.Id)]);
+            _ = request.Node.AbandonedLocks.ReleaseAsync(request.Calls, lease);
             throw;
         }
     }

@@ -10,6 +10,7 @@ namespace KvStore.Daemon.Api.Routes;
 internal sealed class OpenApiDocument(Utf8JsonWriter json)
 {
     private const string Introduction = "Keys are percent-encoded bytes; a slash may be written as / or %2F. "
+        + "An empty {key} takes the key from the query parameter key. Every GET also works as HEAD. "
         + "In application/x-ndjson, the schema is that of each line. Documents may gain fields.";
 
     private static readonly JsonWriterOptions s_options = new() { Indented = true, NewLine = "\n", Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };

@@ -23,7 +23,7 @@ internal static class Parameters
         OneOf("write", "the consistency; default strong", ("strong", WriteMode.Strong), ("fast", WriteMode.Fast));
 
     public static readonly Parameter<TimeSpan> Wait =
-        Duration("wait", "with If-None-Match: how long to wait until the ETag changes, at most 5m", 0, 300_000);
+        Duration("wait", "how long to wait for another ETag than that of If-None-Match, at most 5m; without that header, any is new", 0, 300_000);
 
     public static readonly Parameter<TimeSpan> Ttl = Duration("ttl", "the time until the record expires, such as 30s or 7d", 1, 36_500 * 86_400_000L);
 
@@ -35,14 +35,14 @@ internal static class Parameters
 
     public static readonly Parameter<IdempotencyId> IdempotencyKey = new(
         "Idempotency-Key",
-        "TIME:NAME. Until TIME (Unix time in ms, at most 1h ahead), a repeat of the request returns the first outcome instead of writing again",
+        "TIME:NAME, with a unique NAME of up to 56 bytes. Until TIME (Unix time in ms; choose at most 1h ahead), a repeat returns the first outcome",
         RequestIds.Expected, text => RequestIds.TryParse(text.Trim('"'), out var id) ? id : default(IdempotencyId?))
     {
         IsHeader = true,
     };
 
     public static Parameter<TimeSpan> Duration(string name, string meaning, long minMs, long maxMs) => new(
-        name, meaning, $"a number with a unit (ms, s, m, h, d), from {DurationText.Format(minMs)} to {DurationText.Format(maxMs)}",
+        name, meaning, $"a whole number with one unit (ms, s, m, h, d), from {DurationText.Format(minMs)} to {DurationText.Format(maxMs)}",
         text => DurationText.TryParse(text, out var ms) && ms >= minMs && ms <= maxMs ? TimeSpan.FromMilliseconds(ms) : null);
 
     /// <summary>The name alone means true.</summary>

@@ -43,7 +43,7 @@ internal sealed class ApiListenerTests
         var pages = new HttpPages(new Dictionary<string, Func<HttpResponse>>(), log);
         var handler = new ApiHandler(Own(new ApiNode("n1", _host, clock, scheduler)), _access, pages, new HashSet<string>(), log);
         Own(new ApiListener(new IPEndPoint(IPAddress.Loopback, port), handler, () => throw new NotSupportedException(), _limits, scheduler, _loops, log));
-        _api = Own(new ApiClient($"http://127.0.0.1:{port}", Convert.ToHexString(s_secret)));
+        _api = new ApiClient($"http://127.0.0.1:{port}", Convert.ToHexString(s_secret));
 
         static void Fail(Exception cause) => Environment.FailFast(cause.ToString());
     }
@@ -51,6 +51,7 @@ internal sealed class ApiListenerTests
     [TearDown]
     public void Stop()
     {
+        _api.Dispose();
         while (_owned.TryPop(out var owned)) owned.Dispose();
     }
 
@@ -98,6 +99,45 @@ internal sealed class ApiListenerTests
         await Eventually.HoldsAsync(() => !_host.Requests.IsEmpty);
         _host.Requests.Single().Context.Reply(FrameType.WriteReply, []);
         (await put).Expect(504);
+    }
+
+    [Test]
+    public async Task A_lock_with_an_unknown_outcome_is_revoked_until_the_log_has_decided()
+    {
+        var acquiring = _api.SendAsync("POST /v1/locks/k?ttl=5m");
+        var granted = await RefuseNextAsync(ErrorReply.Refusal(KvError.DeadlineExceeded, "late", isWrite: true) with { Outcome = Outcome.Unknown });
+        (await acquiring).Expect(504);
+        (await RefuseNextAsync(ErrorReply.Refusal(KvError.NoQuorum, "outage", isWrite: true))).ShouldBe((WriteKind.Revoke, granted.Lease));
+        (await RefuseNextAsync(ErrorReply.Refusal(KvError.LeaseGone, "gone", isWrite: true))).ShouldBe((WriteKind.Revoke, granted.Lease));
+
+        async Task<(WriteKind Kind, ulong Lease)> RefuseNextAsync(ErrorReply error)
+        {
+            await Eventually.HoldsAsync(() => !_host.Requests.IsEmpty);
+            _host.Requests.TryDequeue(out var request);
+            request.Context.Reply(error);
+            return (WriteRequestView.Decode(request.Body).First.Kind, WriteRequestView.Decode(request.Body).First.Lease);
+        }
+    }
+
+    [Test]
+    public async Task A_wait_for_a_key_asks_for_no_value()
+    {
+        using var waiting = await _api.BeginAsync($"GET /v1/keys/k?wait=1m {s_head}If-None-Match: \"absent\"\r\n\r\n");
+        await Eventually.HoldsAsync(() => !_host.Requests.IsEmpty);
+        _host.Requests.Single().Type.ShouldBe(FrameType.Changes);
+        ChangesRequest.Decode(_host.Requests.Single().Body).KeysOnly.ShouldBeTrue();
+    }
+
+    [TestCase('a', Limits.ValueBytes, 200)]
+    [TestCase('\0', Limits.ValueBytes / 4, 200)]
+    [TestCase('\0', Limits.ValueBytes, 413)]
+    public async Task JSON_is_rendered_only_within_the_memory_of_a_connection(char letter, int bytes, int status)
+    {
+        var get = _api.SendAsync("GET /v1/keys/k?format=json");
+        await Eventually.HoldsAsync(() => !_host.Requests.IsEmpty);
+        var found = new ReadResult { Found = true, Value = Encoding.ASCII.GetBytes(new string(letter, bytes)), Achieved = ReadConsistency.Local };
+        _host.Requests.Single().Context.Reply(FrameType.GetReply, output => GetReply.Encode(output, [found]));
+        (await get).Expect(status);
     }
 
     [Test]

@@ -69,6 +69,7 @@ internal sealed class ApiDataTests
         var first = (await _api.SendAsync("PUT /v1/keys/cas", "1", "If-Match: \"absent\"")).Expect(200);
         (await _api.SendAsync("PUT /v1/keys/cas", "x", "If-None-Match: *")).Expect(412)["current_revision"].ShouldBe(first["revision"]);
         var second = (await _api.SendAsync("PUT /v1/keys/cas", "2", $"If-Match: {first.ETag}")).Expect(200);
+        (await _api.SendAsync("GET /v1/keys/cas", null, $"If-Match: {first.ETag}")).Expect(400);
         (await _api.SendAsync("DELETE /v1/keys/cas", null, $"If-Match: {first.ETag}")).Expect(412)["outcome"].ShouldBe("not_applied");
         (await _api.SendAsync("DELETE /v1/keys/cas", null, $"If-Match: {second["revision"]}")).Expect(200);
     }
@@ -87,7 +88,7 @@ internal sealed class ApiDataTests
     }
 
     [TestCase("PUT /v1/keys/bad?tll=5s", "", 400, "no parameter 'tll'")]
-    [TestCase("PUT /v1/keys/bad?ttl=5", "", 400, "ttl must be a number with a unit")]
+    [TestCase("PUT /v1/keys/bad?ttl=5", "", 400, "ttl must be a whole number with one unit")]
     [TestCase("PUT /v1/keys/bad?ttl=", "", 400, "ttl must be")]
     [TestCase("PUT /v1/keys/bad?ttl=5s&ttl=6s", "", 400, "appears twice")]
     [TestCase("PUT /v1/keys/bad?ttl=5s&lease=0123456789abcdef", "", 400, "only one of")]
@@ -97,6 +98,7 @@ internal sealed class ApiDataTests
     [TestCase("PUT /v1/keys/bad", "If-None-Match: \"1.2\"", 400, "If-None-Match must be *")]
     [TestCase("PUT /v1/keys/bad", "Idempotency-Key: 6f9619ff", 400, "TIME:NAME")]
     [TestCase("PUT /v1/keys/bad", "Content-Encoding: gzip", 400, "no Content-Encoding header")]
+    [TestCase("PUT /v1/keys/bad", "Transfer-Encoding: gzip, chunked", 400, "only Transfer-Encoding")]
     [TestCase("PUT /v1/keys/bad%zz", "", 400, "two hexadecimal digits")]
     [TestCase("PUT /v1/keys/bad?key=other", "", 400, "another in its query")]
     [TestCase("PUT /v1/keys/", "", 400, "no key")]
