@@ -6,6 +6,7 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Protocol.Hosting;
 
 /// <summary>Keeps each cache entry as a record with an expiry. The client never resumes on its caller's context, so blocking cannot deadlock.</summary>
+/// <remarks>It reads with a quorum, because a node that is cut off would still serve a session that has been removed.</remarks>
 internal sealed class KvdCache(KvClient client, string prefix, ILogger logger) : IDistributedCache
 {
     /// <summary>Records expire by the cluster time. The host's clock stands in for it only until the client has connected.</summary>
@@ -21,7 +22,7 @@ internal sealed class KvdCache(KvClient client, string prefix, ILogger logger) :
 
     public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
     {
-        var read = await client.GetAsync(KeyOf(key), cancellation: token).ConfigureAwait(false);
+        var read = await client.GetAsync(KeyOf(key), ReadOptions.Quorum, token).ConfigureAwait(false);
         if (!read.Found) return null;
         try
         {
@@ -29,7 +30,7 @@ internal sealed class KvdCache(KvClient client, string prefix, ILogger logger) :
         }
         catch (KvException failure)
         {
-            // Reads still work where writes do not: without a majority, on a full disk, and with a read-only token.
+            // Reads still work where writes do not: on a full disk, and with a read-only token.
             logger.NotExtended(failure.Message);
         }
 
@@ -50,7 +51,7 @@ internal sealed class KvdCache(KvClient client, string prefix, ILogger logger) :
 
     public async Task RefreshAsync(string key, CancellationToken token = default)
     {
-        var read = await client.GetAsync(KeyOf(key), cancellation: token).ConfigureAwait(false);
+        var read = await client.GetAsync(KeyOf(key), ReadOptions.Quorum, token).ConfigureAwait(false);
         if (read.Found) await ExtendAsync(key, read, token).ConfigureAwait(false);
     }
 

@@ -53,10 +53,26 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source) : 
             catch (Exception failure)
             {
                 // A watch survives outages. It ends if it cannot begin, or if its token is refused.
-                if (!_stopping.IsCancellationRequested) Report(failure, failure.Message);
+                var isLoaded = !_firstAttempt.Task.IsCompleted && failure is KvException { Retryable: true, Code: not KvError.Unreachable }
+                    && await TryLoadFromAnyReplicaAsync().ConfigureAwait(false);
+                if (!_stopping.IsCancellationRequested) Report(isLoaded ? null : failure, failure.Message);
             }
 
             await Task.Delay(s_retryPause, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>A watch needs a majority. A service should still start without one, as it would keep running.</summary>
+    private async Task<bool> TryLoadFromAnyReplicaAsync()
+    {
+        try
+        {
+            var records = await _client.ScanRecordsAsync(source.Prefix, cancellation: _stopping.Token).ToListAsync().ConfigureAwait(false);
+            return Apply(records) is null;
+        }
+        catch (Exception failure) when (failure is KvException or OperationCanceledException)
+        {
+            return false;
         }
     }
 
@@ -66,6 +82,8 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source) : 
         await foreach (var update in _client.WatchAsync(source.Prefix, cancellation: _stopping.Token).ConfigureAwait(false))
         {
             if (isFirst || update.Events.Count > 0) _refusal = Apply(update.Records.Values);
+            if (!_firstAttempt.Task.IsCompleted && update.Records.Count == 0 && !source.IsOptional)
+                source.OnProblem($"no key of kvd begins with '{source.Prefix}', so it provides no settings yet");
             isFirst = false;
             Report(_refusal, _refusal?.Message ?? update.StaleReason);
         }

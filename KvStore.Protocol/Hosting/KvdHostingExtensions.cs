@@ -42,7 +42,8 @@ public static class KvdHostingExtensions
 
     /// <summary>
     /// Adds the records with a prefix as settings, and reloads them when they change. With the prefix "app/", the key "app/Mail/Host" is the setting
-    /// "Mail:Host". While the cluster cannot be followed, or a record is not a valid setting, the last settings stay in effect.
+    /// "Mail:Host". While the cluster cannot be followed, or a record is not a valid setting, the last settings stay in effect. Without a majority, the
+    /// program starts with the settings of the replicas that answer.
     /// </summary>
     /// <param name="prefix">Ends with a slash.</param>
     /// <param name="connection">As for <see cref="KvClientOptions.Parse"/>.</param>

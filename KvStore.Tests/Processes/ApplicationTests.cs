@@ -155,6 +155,15 @@ internal sealed class ApplicationTests
     }
 
     [Test]
+    public void A_prefix_without_settings_is_reported()
+    {
+        var problems = new ConcurrentQueue<string>();
+        using var settings = new ConfigurationManager();
+        settings.AddKvd("mistyped/", _cluster.Endpoints, onProblem: problems.Enqueue);
+        problems.First().ShouldContain("no key of kvd begins with 'mistyped/'");
+    }
+
+    [Test]
     [Slow]
     public async Task Health_and_settings_follow_an_outage()
     {
@@ -164,10 +173,22 @@ internal sealed class ApplicationTests
         await using var services = HealthOf(settings);
         await services.GetRequiredService<KvClient>().PutAsync("app/Name", "a", new() { Timeout = s_patience });
         await Becomes(services, HealthStatus.Healthy, "");
+        await using var caching = new ServiceCollection().AddKvdCache().AddKvd(cluster.Endpoints).BuildServiceProvider();
+        await caching.GetRequiredService<IDistributedCache>().SetAsync("session", [1]);
         cluster.Nodes[0].Kill();
+        await services.GetRequiredService<KvClient>().PutAsync("app/Name", "a", new() { Timeout = s_patience });
         await Becomes(services, HealthStatus.Degraded, cluster.Nodes[0].Name);
         cluster.Nodes[1].Kill();
         await Becomes(services, HealthStatus.Unhealthy, "16 of 16 partitions have no majority");
+        await Should.ThrowAsync<KvException>(() => caching.GetRequiredService<IDistributedCache>().GetAsync("session"));
+        using (var degraded = new ConfigurationManager())
+        {
+            var problems = new ConcurrentQueue<string>();
+            degraded.AddKvd("app/", cluster.Endpoints, onProblem: problems.Enqueue);
+            degraded["Name"].ShouldBe("a");
+            problems.First().ShouldContain("not current");
+        }
+
         cluster.Nodes[2].Kill();
 
         Should.Throw<KvException>(() => new ConfigurationBuilder().AddKvd("app/", cluster.Endpoints).Build()).Code.ShouldBe(KvError.Unreachable);
