@@ -288,8 +288,10 @@ public sealed partial class KvClient : IAsyncDisposable, IDisposable
         await Task.WhenAll(GroupByNode(keys, valid, options.Consistency).Select(GetGroupAsync)).ConfigureAwait(false);
         foreach (var place in valid)
         {
-            // The value did not fit into the reply, or into the node's memory. A get of one key waits for memory.
-            if (results[place].Error is KvError.TooLarge or KvError.Overloaded && !deadline.IsOver) await GetGroupAsync([place]).ConfigureAwait(false);
+            // The value did not fit into the reply, or into the node's memory. A get of one key waits for memory. And a node refuses a whole
+            // group if the token does not allow one of its keys.
+            if (results[place].Error is KvError.TooLarge or KvError.Overloaded or KvError.Unauthorized && !deadline.IsOver)
+                await GetGroupAsync([place]).ConfigureAwait(false);
         }
 
         foreach (ref var result in results.AsSpan())

@@ -1,6 +1,8 @@
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
 using NUnit.Framework;
 using Shouldly;
 
@@ -56,6 +58,14 @@ internal sealed class ApiAccessTests
         (await api.SendAsync("GET /v1/keys/shop/1")).Expect(401);
         (await api.SendAsync("PUT /v1/keys/shop/1", "pen", reader)).Expect(403);
         (await api.SendAsync("GET /v1/keys/shop/1", null, reader)).Expect(200).Text.ShouldBe("book");
+    }
+
+    [Test]
+    public async Task A_client_that_reads_many_keys_is_refused_only_those_outside_its_token()
+    {
+        await using var client = await KvClient.ConnectAsync(_cluster.Operate("token", "create", "many", "--prefix", "shop/"));
+        await Eventually.HoldsAsync(async () =>
+            (await client.GetManyAsync(["other/{a}", "shop/{a}"])).Select(read => read.Error).SequenceEqual([KvError.Unauthorized, KvError.None]));
     }
 
     [Test]
