@@ -43,6 +43,7 @@ public sealed partial class EntryPointTests
         ["NotifySocket.Open"] = "names a socket, and decodes nothing",
         ["LockContention.TakeTurn"] = "compares two keys, and decodes nothing",
         ["LeaseListing"] = "passes a prefix on, and decodes nothing",
+        ["OverviewSource.Read"] = "gets a message for people, and decodes nothing",
         ["WireReader"] = "through every message",
         ["SubmissionQueue.TryRead"] = "reads back what this process has encoded and holds in memory, by EntryReader.Copy",
         ["DataDirectoryInspection"] = "asks identity, cluster file, store and log, each a target",

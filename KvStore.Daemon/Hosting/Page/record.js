@@ -123,7 +123,7 @@ let toDelete = null;
 $('delete').addEventListener('click', () => {
   toDelete = record;
   show($('deletion-key'), ...visible(key));
-  show($('deletion-problem'));
+  show($('deletion-problem'), record.lease ? 'The record has a lease. If it is a lock, its holder loses it.' : '');
   $('confirm-deletion').disabled = false;
   $('deletion').showModal();
 });

@@ -54,6 +54,7 @@ internal sealed class ExportCommand : CtlCommand
                 throw RecordVariable.Refusal(record, $"with it, the file has more than {Limits.ValueBytes >> 20} MiB", "export these records as JSON");
         });
         if (file?.ToString() is { } text) context.Print(context.Streams.OutIsTerminal ? KeyText.DisplayLines(Encoding.UTF8.GetBytes(text)) : text);
+        if (file is { Length: 0 } && leased == 0) context.Say($"kvctl: no key begins with '{KeyText.Display(prefix)}', so the output is empty");
         if (leased > 0) context.Say($"kvctl: left out {(leased == 1 ? "1 record" : $"{HumanText.Count(leased)} records")} with a lease");
         if (ReadModeOptions.Warning(consistency, achieved, stalenessMs: null) is { } warning) context.Say($"kvctl: {warning}");
         return ExitCode.Done;

@@ -78,6 +78,8 @@ internal sealed class ImportCommand : CtlCommand
         }
 
         await writer.CompleteAsync();
+        if (prefix is [.., var last] && char.IsAsciiLetterOrDigit((char)last))
+            context.Say($"kvctl: the prefix does not end with a separator such as /, so the keys look like '{KeyText.Display(prefix)}NAME'");
         var result = new ImportDocument(writer.Written, writer.Kept);
         context.Print(result.Json(), result.Text());
         return ExitCode.Done;

@@ -60,6 +60,15 @@ internal sealed class EnvFormatTests
         run.Error.ShouldContain(message);
     }
 
+    [Test]
+    public async Task A_prefix_that_looks_mistyped_gets_a_warning()
+    {
+        await using var node = ScriptedNode.Whole();
+        var run = await CtlRun.OfAsync(["import", "-", "--format", "env", "--prefix", "env", "--endpoints", node.Address], [], "A=1"u8.ToArray());
+        run.Error.ShouldContain("the keys look like 'envNAME'");
+        (await CtlRun.AtAsync(node, "export", "evn/", "--format", "env", "--local")).Error.ShouldContain("no key begins with 'evn/'");
+    }
+
     private static Task<CtlRun> ImportAsync(ScriptedNode node, byte[] input) =>
         CtlRun.OfAsync(["import", "-", "--format", "env", "--prefix", "env/", "--endpoints", node.Address, "--timeout", "30s"], [], input);
 }
