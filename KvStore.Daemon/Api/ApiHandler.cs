@@ -25,7 +25,7 @@ internal sealed class ApiHandler(ApiNode node, ApiAccess access, HttpPages pages
             connection.OnSending();
 
             // A connection without a slot would be closed at its handshake timeout, perhaps under a later request.
-            await exchange.SendAsync(response, isLast: !connection.HasSlot || connection.Leaving.IsCancellationRequested, connection.YieldAsync);
+            await exchange.SendAsync(response, isLast: !connection.HasSlot, connection.YieldAsync);
         }
         finally
         {

@@ -18,7 +18,7 @@ internal sealed class HttpConnection : ConnectionContext, IDuplexPipe
     /// <param name="link">The connection owns it.</param>
     public HttpConnection(ILink link, IPEndPoint local)
     {
-        (_link, Output, Transport, LocalAddress) = (link, new LinkWriter(link), this, local.Address);
+        (_link, Input, Output, Transport, LocalAddress) = (link, new LinkReader(link.Input), new LinkWriter(link), this, local.Address);
         Features.Set(this);
     }
 
@@ -30,7 +30,7 @@ internal sealed class HttpConnection : ConnectionContext, IDuplexPipe
 
     public override IDuplexPipe Transport { get; set; }
 
-    public PipeReader Input => _link.Input;
+    public PipeReader Input { get; }
 
     public PipeWriter Output { get; }
 

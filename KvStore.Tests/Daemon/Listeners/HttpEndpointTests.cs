@@ -112,6 +112,16 @@ public sealed class HttpEndpointTests
     }
 
     [Test]
+    public async Task A_head_that_ends_too_early_ends_the_connection([Values("", "\r\n", "GET /li", "GET /livez HTTP/1.1\r\nHos")] string part)
+    {
+        await using var endpoint = Start(TimeSpan.FromMinutes(1));
+        using var socket = await ConnectAsync(endpoint);
+        await socket.SendAsync(Encoding.ASCII.GetBytes(part));
+        socket.Shutdown(SocketShutdown.Send);
+        (await ReadToEndAsync(socket)).ShouldNotContain("alive");
+    }
+
+    [Test]
     public async Task Random_bytes_end_in_an_error_or_a_close_and_others_are_served()
     {
         var seed = (ulong)Environment.TickCount64;

@@ -129,13 +129,15 @@ internal sealed class ApiDataTests
         (await _api.SendAsync("GET /v1/keys/cut?read=quorum")).Expect(404);
     }
 
-    [Test]
-    public async Task Pipelined_requests_are_answered_in_order_also_after_a_half_close()
+    /// <summary>The first put takes so long that the node has seen the end of the input before it reads the second.</summary>
+    [TestCase("Content-Length: 3\r\n\r\none")]
+    [TestCase("Transfer-Encoding: chunked\r\n\r\n3\r\none\r\n0\r\n\r\n")]
+    public async Task Pipelined_requests_are_answered_in_order_also_after_a_half_close(string body)
     {
-        using var socket = await _api.BeginAsync(
-            "PUT /v1/keys/piped HTTP/1.1\r\nHost: x\r\nContent-Length: 3\r\n\r\none" + "GET /v1/keys/piped HTTP/1.1\r\nHost: x\r\n\r\n");
+        const string head = "/v1/keys/piped HTTP/1.1\r\nHost: x\r\n";
+        using var socket = await _api.BeginAsync($"PUT {head}Content-Length: 0\r\n\r\nPUT {head}{body}GET {head}\r\n");
         socket.Shutdown(System.Net.Sockets.SocketShutdown.Send);
-        (await ApiClient.ReadToEndAsync(socket)).ShouldMatch("(?s)^HTTP/1.1 200 .*applied.*HTTP/1.1 200 .*\r\n\r\none$");
+        (await ApiClient.ReadToEndAsync(socket)).ShouldMatch("(?s)^(HTTP/1.1 200 .*applied.*){2}HTTP/1.1 200 .*\r\n\r\none$");
     }
 
     [Test]
