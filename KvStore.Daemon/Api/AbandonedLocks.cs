@@ -5,11 +5,12 @@ namespace KvStore.Daemon.Api;
 
 /// <summary>
 /// Releases locks whose acquisition has ended with an unknown outcome. The client never learns the lease, so it cannot do that itself. The cause is mostly an
-/// outage, so the revocation is repeated until the log has decided it. A lease that this gives up on expires.
+/// outage, so the revocation is repeated until the log has decided it, for up to ten minutes. After that, the lease must expire.
 /// </summary>
 internal sealed class AbandonedLocks
 {
     private const int MaxPending = 1_000;
+    private const long GiveUpAfterMs = 600_000;
 
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(500);
 
@@ -19,7 +20,8 @@ internal sealed class AbandonedLocks
     public async Task ReleaseAsync(NodeCalls calls, LeaseInfo lease)
     {
         var isAdmitted = Interlocked.Increment(ref _pending) <= MaxPending;
-        while (isAdmitted && !_isClosed && !await TryRevokeAsync(calls, lease)) await Task.Delay(s_pause);
+        var untilMs = Environment.TickCount64 + GiveUpAfterMs;
+        while (isAdmitted && !_isClosed && Environment.TickCount64 < untilMs && !await TryRevokeAsync(calls, lease)) await Task.Delay(s_pause);
         Interlocked.Decrement(ref _pending);
     }
 
