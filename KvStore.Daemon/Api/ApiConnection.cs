@@ -18,7 +18,7 @@ internal sealed class ApiConnection : IClientConnection, IDisposable
     private readonly ConnectionLimits _limits;
 
     /// <summary>It has no timer, and so needs no disposal, which would race with <see cref="Tick"/>.</summary>
-    private readonly CancellationTokenSource _leaving = new();
+    private readonly CancellationTokenSource _closing = new();
     private volatile Phase _phase;
     private long _requestBytes;
     private long _lastRequestMs = Environment.TickCount64;
@@ -64,7 +64,7 @@ internal sealed class ApiConnection : IClientConnection, IDisposable
     public bool HasSlot { get; private set; }
 
     /// <summary>Is cancelled when requests must stop waiting: the client has left, or the node ends the connection.</summary>
-    public CancellationToken Leaving => _leaving.Token;
+    public CancellationToken Closing => _closing.Token;
 
     /// <summary>Whether the client has closed its sending half, or the connection is broken.</summary>
     public bool HasEnded => _link.HasEnded;
@@ -120,7 +120,7 @@ internal sealed class ApiConnection : IClientConnection, IDisposable
 
     public void Tick()
     {
-        if (HasEnded) _ = _leaving.CancelAsync();
+        if (HasEnded) _ = _closing.CancelAsync();
         var nowMs = Environment.TickCount64;
         if (_phase != Phase.Sending || _link.BytesSent != _sent.Bytes) _sent = (_link.BytesSent, nowMs);
         else if (nowMs - _sent.SinceMs > Limits.StalledConnectionMs) Close();
@@ -128,7 +128,7 @@ internal sealed class ApiConnection : IClientConnection, IDisposable
 
     public async Task DrainAsync()
     {
-        _ = _leaving.CancelAsync();
+        _ = _closing.CancelAsync();
         Http.CloseWhenIdle();
         await Http.Ended;
     }
@@ -141,7 +141,7 @@ internal sealed class ApiConnection : IClientConnection, IDisposable
 
     public void Close()
     {
-        _ = _leaving.CancelAsync();
+        _ = _closing.CancelAsync();
         _link.Dispose();
     }
 

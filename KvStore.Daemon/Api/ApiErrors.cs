@@ -33,7 +33,7 @@ internal static class ApiErrors
 
     public static KvException NoMemory() => new(KvError.Overloaded, "requests and responses of the client's host take too much of this node's memory");
 
-    public static KvException Leaving() => new(KvError.ShuttingDown, "the connection ends, so the request waits no longer");
+    public static KvException Closing() => new(KvError.ShuttingDown, "the node has cancelled the wait, because the connection is closing");
 
     /// <summary>Text of the request, as a message repeats it.</summary>
     public static string Shown(string text) => JsonFields.Shown(text);

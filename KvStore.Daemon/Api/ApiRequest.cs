@@ -83,7 +83,7 @@ internal sealed class ApiRequest : IDisposable
     }
 
     /// <summary>Passes the updates of a watch without values to a function, until that returns false or the token is cancelled.</summary>
-    /// <param name="stop">Must be linked to <see cref="ApiConnection.Leaving"/>.</param>
+    /// <param name="stop">Must be linked to <see cref="ApiConnection.Closing"/>.</param>
     /// <exception cref="KvException">The watch is stale, or the connection ends.</exception>
     public async Task FollowAsync(byte[] prefix, WatchOptions options, Func<WatchUpdate, Task<bool>> take, CancellationToken stop)
     {
@@ -92,14 +92,14 @@ internal sealed class ApiRequest : IDisposable
             await foreach (var update in Calls.WatchAsync(prefix, options, stop))
             {
                 // Tick notices this only once a second. Meanwhile a client that has left could get a lock.
-                if (Connection.HasEnded) throw ApiErrors.Leaving();
-                if (update.StaleReason is { } reason) throw new KvException(KvError.Unavailable, $"changes cannot be followed: {reason}");
+                if (Connection.HasEnded) throw ApiErrors.Closing();
+                if (update.StaleReason is { } reason) throw new KvException(KvError.Unavailable, $"the watch is stale: {reason}");
                 if (!await take(update)) return;
             }
         }
         catch (OperationCanceledException)
         {
-            if (Connection.Leaving.IsCancellationRequested) throw ApiErrors.Leaving();
+            if (Connection.Closing.IsCancellationRequested) throw ApiErrors.Closing();
         }
     }
 

@@ -20,8 +20,11 @@ internal sealed class NodeCalls(ApiNode node, ApiConnection connection, Principa
 
     public NodeCalls WithDefaultTimeout() => new(node, connection, principal, DefaultTimeout);
 
-    public Task<ReadResult> GetAsync(ReadOnlyMemory<byte> key, ReadConsistency consistency) =>
-        Send(new SingleGet(key, consistency, default), FrameType.GetReply, GetReply.DecodeSingle);
+    public async ValueTask<ReadResult> GetAsync(ReadOnlyMemory<byte> key, ReadConsistency consistency)
+    {
+        var result = await Send(new SingleGet(key, consistency, default), FrameType.GetReply, GetReply.DecodeSingle);
+        return result.Error == KvError.None ? result : throw new KvException(result.Error, result.ErrorMessage) { Retryable = result.Retryable };
+    }
 
     public Task<ScanPage> ScanAsync(ScanRequest scan) => Send(new OtherRequest(FrameType.Scan, scan.Encode), FrameType.ScanReply, ScanReply.Decode);
 

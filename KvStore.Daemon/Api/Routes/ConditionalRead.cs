@@ -50,7 +50,7 @@ internal sealed class ConditionalRead(ApiRequest request, byte[] prefix, bool is
 
     private async Task<Reading> WatchKeyAsync(long untilMs)
     {
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(request.Connection.Leaving);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(request.Connection.Closing);
         Reading reading = default;
         await request.FollowAsync(prefix, new WatchOptions { IsKey = true }, async update =>
         {
@@ -65,7 +65,7 @@ internal sealed class ConditionalRead(ApiRequest request, byte[] prefix, bool is
     /// <summary>Returns the last reading: when it has changed, when one of its records expires, or when the wait is over.</summary>
     private async Task<Reading> WatchPageAsync(Reading reading, long untilMs)
     {
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(request.Connection.Leaving);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(request.Connection.Closing);
         stop.CancelAfter(SleepOf(default, untilMs));
         var isFirst = true;
         await request.FollowAsync(prefix, new WatchOptions { IsSignal = true }, async _ =>

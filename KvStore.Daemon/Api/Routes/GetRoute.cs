@@ -37,7 +37,6 @@ internal static class GetRoute
         return new ConditionalRead(request, request.Key, isKey: true, async consistency =>
         {
             var result = await request.Calls.GetAsync(request.Key, consistency);
-            if (result.Error != KvError.None) throw new KvException(result.Error, result.ErrorMessage) { Retryable = result.Retryable };
             var tag = result.Found ? result.Revision.ToString() : EntityTag.Absent;
             return new Reading(tag, Render: async () =>
             {

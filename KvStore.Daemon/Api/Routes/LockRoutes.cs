@@ -48,7 +48,7 @@ internal static class LockRoutes
     /// <summary>Tries again whenever the key has no record. Returns null when the wait is over.</summary>
     private static async Task<HttpResponse?> WaitAsync(ApiRequest request, TimeSpan wait)
     {
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(request.Connection.Leaving);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(request.Connection.Closing);
         stop.CancelAfter(wait);
         HttpResponse? held = null;
         await request.FollowAsync(
@@ -83,7 +83,6 @@ internal static class LockRoutes
     {
         var id = LeaseRoutes.IdOf(request);
         var record = await request.Calls.GetAsync(request.Key, ReadConsistency.Quorum);
-        if (record.Error != KvError.None) throw new KvException(record.Error, record.ErrorMessage);
         if (!record.Found || record.Lease != id)
             throw new KvException(KvError.ConditionFailed, "this lease does not hold the lock") { Advice = "stop the work that the lock protects" };
         var check = new WriteOperation(WriteKind.Check, request.Key, Condition: WriteCondition.IfRevision(record.Revision));

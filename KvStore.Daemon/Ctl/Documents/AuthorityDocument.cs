@@ -1,4 +1,3 @@
-using System.Security.Cryptography;
 using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Ctl.Documents;
@@ -8,10 +7,7 @@ internal static class AuthorityDocument
 {
     public const string Schema = "kvd.ca/1";
 
-    public static DocumentWriter Json(IReadOnlyList<byte[]> certificates) => new DocumentWriter(Schema, ok: true).Text("pem", Text(certificates));
-
-    public static string Text(IReadOnlyList<byte[]> certificates) =>
-        string.Concat(certificates.Select(certificate => PemEncoding.WriteString("CERTIFICATE", certificate) + "\n"));
+    public static DocumentWriter Json(string pem) => new DocumentWriter(Schema, ok: true).Text("pem", pem);
 
     public static string JsonSchema() => Shape.Document(
         Schema, ok: true, "The CA certificates that verify the HTTP API of all nodes.",

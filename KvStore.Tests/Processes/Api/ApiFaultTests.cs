@@ -29,7 +29,7 @@ internal sealed class ApiFaultTests
 
         // On a busy machine, the failover may take so long that the wait reports it.
         var waited = await waiting;
-        if (waited.Status == 503) waited["message"].ShouldContain("changes cannot be followed");
+        if (waited.Status == 503) waited["message"].ShouldContain("the watch is stale");
         else waited.Expect(200).Keys.ShouldBe(["late/1"]);
     }
 

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Security.Cryptography;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
@@ -10,27 +9,23 @@ namespace KvStore.Daemon.Ctl.Commands.Cluster;
 internal sealed class ClusterCaCommand() : CtlCommand("ca", "print the CA certificate that verifies the HTTP API", "kvctl cluster ca")
 {
     public override string Details =>
-        "The certificate verifies all nodes, and never expires. Its signature differs between two calls; its key does not. Any token may ask for it. "
+        "The certificate verifies all nodes, and never expires. Its signature may differ between two calls; its key does not. Any token may ask for it. "
         + "During 'kvctl cluster rotate-key' there are two: the nodes use the old one until --finish. "
         + "Give the file to each client program. Never add it to a system's trust store, because every node can sign any name with it.";
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         await using var client = await context.ConnectAsync();
-        var certificates = await AskAsync(client, context.Interrupted);
-        context.Print(AuthorityDocument.Json(certificates), AuthorityDocument.Text(certificates));
+        var pem = await AskAsync(client, context.Interrupted);
+        context.Print(AuthorityDocument.Json(pem), pem);
         return ExitCode.Done;
     }
 
-    private static async Task<List<byte[]>> AskAsync(KvClient client, CancellationToken interrupted)
+    private static async Task<string> AskAsync(KvClient client, CancellationToken interrupted)
     {
         try
         {
-            var certificates = new List<byte[]>();
-            var pem = await client.Admin.CaCertificatesAsync(cancellation: interrupted);
-            for (var rest = pem; PemEncoding.TryFind(rest, out var block); rest = rest[block.Location.End..])
-                certificates.Add(Convert.FromBase64String(rest[block.Base64Data]));
-            return certificates;
+            return await client.Admin.CaCertificatesAsync(cancellation: interrupted);
         }
         catch (KvException e) when (e.Code == KvError.InvalidRequest)
         {

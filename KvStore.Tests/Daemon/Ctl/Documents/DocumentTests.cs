@@ -110,7 +110,8 @@ public sealed class DocumentTests
         ["token"] = () => TokenDocument.Json(
             new AccessToken("shop", AccessRole.Write) { Hash = new byte[32], Prefixes = ["shop/"u8.ToArray()], EndsMs = Samples.WallMs },
             new TokenUse("shop", 3, 1), "kvd://shop:00@a:7400/key"),
-        ["ca"] = () => AuthorityDocument.Json([[1, 2, 3], [4, 5, 6]]),
+        ["ca"] = () => AuthorityDocument.Json(
+            "-----BEGIN CERTIFICATE-----\nAQID\n-----END CERTIFICATE-----\n-----BEGIN CERTIFICATE-----\nBAUG\n-----END CERTIFICATE-----\n"),
         ["whoami"] = () => CallerDocument.Json(
             "n1", isSecured: true, new AccessToken("shop", AccessRole.Read) { Hash = new byte[32], Prefixes = ["shop/"u8.ToArray()] }),
         ["prefix"] = () => PrefixDocument.Json("shop/orders/"u8),
