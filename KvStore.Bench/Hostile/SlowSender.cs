@@ -37,6 +37,7 @@ internal sealed class SlowSender(string name, int connections, params Script[] s
         {
             for (long visit = 0; !stop.IsCancellationRequested; visit++)
             {
+                // The pause limits the load to a thousand visits a second.
                 if (visit > clock.ElapsedMilliseconds)
                     Thread.Sleep(2);
                 all[visit % connections].Visit(buffer);
