@@ -3,7 +3,7 @@ using KvStore.Bench.Reports;
 
 namespace KvStore.Bench.Cluster;
 
-/// <summary>Runs all scenarios on one store after the other, each store alone on the machine.</summary>
+/// <summary>Runs the scenarios of `basics` on one store after the other, each store alone on the machine.</summary>
 internal sealed class ClusterRun(StoreCatalog stores, TextWriter progress)
 {
     public required KeySpace Keys { get; init; }
