@@ -26,6 +26,15 @@ public interface IScheduler
     /// </summary>
     IDisposable PostAfter(long delayNs, IWorkItem item);
 
+    /// <summary>As <see cref="PostAfter"/>, for a shard that is running. The item runs on the shard's event loop, and must not block.</summary>
+    IDisposable PostShardAfter(long delayNs, IWorkItem item) => PostAfter(delayNs, item);
+
+    /// <summary>
+    /// Lets a caller on an event loop run an item that blocks on the disk, on its own thread, as soon as the loop has sent. That saves two wake-ups over a
+    /// lane. False if that is not possible now.
+    /// </summary>
+    bool TryRunBlocking(IWorkItem item) => false;
+
     /// <summary>
     /// Creates a lane: a queue with its own thread (the WAL writer, flush, heartbeats). Its items run one at a time, in order, and may block on the
     /// disk.

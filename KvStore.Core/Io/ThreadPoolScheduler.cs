@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using KvStore.Core.Io.Loops;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Io;
@@ -23,6 +24,10 @@ public sealed class ThreadPoolScheduler(Action<Exception> onFatal, EventLoops? l
 
     public IDisposable PostAfter(long delayNs, IWorkItem item) =>
         new DelayedWork(this, item, delayNs);
+
+    public IDisposable PostShardAfter(long delayNs, IWorkItem item) => EventLoop.TryPostAfter(delayNs, item) ?? PostAfter(delayNs, item);
+
+    public bool TryRunBlocking(IWorkItem item) => EventLoop.TryRunBlocking(item);
 
     public ILane CreateLane(string name, bool inBackground = false) => new ThreadLane(name, inBackground, onFatal);
 

@@ -27,13 +27,15 @@ internal sealed unsafe class Epoll : IDisposable
     /// <param name="number">
     /// Identifies the socket in <see cref="Wait"/>, and is not 0. The descriptor cannot do that, because a closed one may soon be reused.
     /// </param>
-    public void Add(SafeHandle descriptor, ulong number)
-    {
-        var wanted = stackalloc byte[s_eventBytes];
-        *(uint*)wanted = SocketCalls.CanRead | SocketCalls.CanWrite | SocketCalls.OtherSideEnded | SocketCalls.EachOnce;
-        *(ulong*)(wanted + s_numberOffset) = number;
-        if (SocketCalls.ControlEpoll(_epoll, SocketCalls.AddToEpoll, descriptor, wanted) != 0) throw Failed();
-    }
+    public void Add(SafeHandle descriptor, ulong number) =>
+        Control(SocketCalls.AddToEpoll, descriptor, SocketCalls.CanRead | SocketCalls.CanWrite | SocketCalls.OtherSideEnded | SocketCalls.EachOnce, number);
+
+    /// <summary>Registers another epoll set. Its events are ignored until <see cref="ArmNested"/>.</summary>
+    public void AddNested(Epoll inner) => Control(SocketCalls.AddToEpoll, inner._epoll, SocketCalls.OneShot, Bell);
+
+    /// <summary>While armed, a pending event of the inner set ends one <see cref="Wait"/> here. The event stays pending there.</summary>
+    public void ArmNested(Epoll inner, bool isArmed) =>
+        Control(SocketCalls.ModifyInEpoll, inner._epoll, SocketCalls.OneShot | (isArmed ? SocketCalls.CanRead : 0), Bell);
 
     /// <summary>Ends a <see cref="Wait"/>, or the next one. Any thread.</summary>
     public void Wake()
@@ -54,6 +56,14 @@ internal sealed unsafe class Epoll : IDisposable
     {
         _epoll.Dispose();
         _bell.Dispose();
+    }
+
+    private void Control(int operation, SafeHandle descriptor, uint events, ulong number)
+    {
+        var wanted = stackalloc byte[s_eventBytes];
+        *(uint*)wanted = events;
+        *(ulong*)(wanted + s_numberOffset) = number;
+        if (SocketCalls.ControlEpoll(_epoll, operation, descriptor, wanted) != 0) throw Failed();
     }
 
     private static FileDescriptor Opened(int descriptor) => descriptor >= 0 ? new FileDescriptor(descriptor) : throw Failed();

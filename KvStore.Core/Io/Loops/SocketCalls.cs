@@ -14,8 +14,10 @@ internal static unsafe partial class SocketCalls
     public const uint BothSidesEnded = 0x10; // EPOLLHUP
     public const uint OtherSideEnded = 0x2000; // EPOLLRDHUP
     public const uint EachOnce = 1u << 31; // EPOLLET
+    public const uint OneShot = 1u << 30; // EPOLLONESHOT
 
     public const int AddToEpoll = 1; // EPOLL_CTL_ADD
+    public const int ModifyInEpoll = 3; // EPOLL_CTL_MOD
     public const int NonBlocking = 0x800; // EFD_NONBLOCK
     public const int DoNotWait = 0x40; // MSG_DONTWAIT
     public const int NoSignal = 0x4000; // MSG_NOSIGNAL
@@ -37,6 +39,12 @@ internal static unsafe partial class SocketCalls
 
     [LibraryImport(LibC, EntryPoint = "eventfd", SetLastError = true)]
     public static partial int CreateEvent(uint count, int flags);
+
+    [LibraryImport(LibC, EntryPoint = "timerfd_create", SetLastError = true)]
+    public static partial int CreateTimer(int clock, int flags);
+
+    [LibraryImport(LibC, EntryPoint = "timerfd_settime", SetLastError = true)]
+    public static partial int SetTimer(FileDescriptor timer, int flags, Native.TimeSpec* intervalAndDelay, Native.TimeSpec* previous);
 
     [LibraryImport(LibC, EntryPoint = "write")]
     public static partial nint Write(FileDescriptor file, void* bytes, nuint count);
