@@ -85,6 +85,7 @@ internal sealed class LeaderRole(RaftOptions options, RaftState state, ReplicaLo
     public void AdoptConfiguration()
     {
         _replicator.Adopt(state.Configuration);
+        SendDeferred(); // This leader may be about to step down.
         if (!state.Configuration.IsVoter(TransferTarget)) TransferTarget = ReplicaId.None;
         _hasWork = true;
         if (!state.Configuration.IsVoter(state.Self)) return;
@@ -92,28 +93,43 @@ internal sealed class LeaderRole(RaftOptions options, RaftState state, ReplicaLo
         ConfirmReads();
     }
 
-    public ProposeResult Propose(int size, bool isConfiguration, out LogIndex index)
+    public ProposeResult Propose(int size, bool isConfiguration, long sendAtMs, out LogIndex index)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(size);
         index = LogIndex.Zero;
-        if (_noOpPending) return ProposeResult.NotLeader;
+        if (!state.Leads || _noOpPending) return ProposeResult.NotLeader;
         if (!TransferTarget.IsNone || _wasToldToCampaign) return ProposeResult.Transferring;
         if (isConfiguration && log.Applied < _pendingConfiguration) return ProposeResult.ConfigurationPending;
         if (_uncommittedBytes > 0 && _uncommittedBytes + size > options.MaxUncommittedBytes) return ProposeResult.QuotaExceeded;
         index = log.Entries.Append(state.Term, size, isConfiguration);
         if (isConfiguration) _pendingConfiguration = index;
         _uncommittedBytes += size;
+        if (sendAtMs != 0 && _uncommittedBytes < options.MaxAppendBytes)
+        {
+            _replicator.Defer(sendAtMs);
+            return ProposeResult.Accepted;
+        }
+
+        _replicator.Undefer();
         _hasWork = true;
         return ProposeResult.Accepted;
     }
 
-    public ulong? RequestRead() => HasCommittedInTerm ? _reads.Join() : null;
+    public void SendDeferred() => _hasWork |= _replicator.Undefer();
+
+    /// <summary>A read may have to wait until deferred entries are committed.</summary>
+    public ulong? RequestRead()
+    {
+        SendDeferred();
+        return HasCommittedInTerm ? _reads.Join() : null;
+    }
 
     public bool Transfer(ReplicaId target, long nowMs, int graceMs = 0)
     {
         if (_noOpPending || target == state.Self || !state.Configuration.IsVoter(target)) return false;
         if (target == TransferTarget) return true;
         TransferTarget = target;
+        SendDeferred();
         _transferDeadlineMs = nowMs + options.ElectionTimeoutMs + graceMs;
         _transferMatch = _replicator.Find(target)!.Match;
         SendTimeoutNow();

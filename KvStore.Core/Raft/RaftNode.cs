@@ -179,14 +179,21 @@ public sealed class RaftNode
     /// Reserves the next index for an entry of <paramref name="size"/> bytes. The driver at once appends the payload to its log under
     /// (Term, index). Sent with the next <see cref="TakeReady"/>, so that many proposals share a message.
     /// </summary>
-    public ProposeResult Propose(int size, out LogIndex index) => Propose(size, isConfiguration: false, out index);
+    /// <param name="sendAtMs">
+    /// If not 0, the entry is deferred until this time. It leaves earlier with an entry that is not deferred, for a read or a leadership transfer, and when a
+    /// full message is uncommitted.
+    /// </param>
+    public ProposeResult Propose(int size, out LogIndex index, long sendAtMs = 0) => _leadership.Propose(size, isConfiguration: false, sendAtMs, out index);
+
+    /// <summary>Sends deferred entries with the next <see cref="TakeReady"/>.</summary>
+    public void SendDeferred() => _leadership.SendDeferred();
 
     /// <summary>
     /// Proposes an entry whose payload is a configuration (<see cref="EntryMeta.IsConfiguration"/> on every replica), one <see cref="ConfigurationChange"/>
     /// away from <see cref="Configuration"/>.
     /// Refused until every entry that may hold an earlier one is applied here: majorities of configurations two steps apart need not meet.
     /// </summary>
-    public ProposeResult ProposeConfiguration(int size, out LogIndex index) => Propose(size, isConfiguration: true, out index);
+    public ProposeResult ProposeConfiguration(int size, out LogIndex index) => _leadership.Propose(size, isConfiguration: true, sendAtMs: 0, out index);
 
     /// <summary>
     /// Joins the gathering round of read confirmations and returns its number; null if this is not a leader, or one that has not committed
@@ -383,13 +390,6 @@ public sealed class RaftNode
         _takenRole = Role;
         _takenLeader = Leader;
         _readsLost = false;
-    }
-
-    private ProposeResult Propose(int size, bool isConfiguration, out LogIndex index)
-    {
-        if (_state.Leads) return _leadership.Propose(size, isConfiguration, out index);
-        index = LogIndex.Zero;
-        return ProposeResult.NotLeader;
     }
 
     // A pre-vote changes no replica's term, and neither does a vote that a live leader did not ask for: a replica that was cut off must not

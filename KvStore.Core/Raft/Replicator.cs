@@ -8,6 +8,9 @@ namespace KvStore.Core.Raft;
 /// </summary>
 internal sealed class Replicator(RaftOptions options, ReplicaId self, RaftLog log, Outbox outbox)
 {
+    /// <summary>Entries from this index on wait until this time, unless an earlier entry takes them along. The time is long.MaxValue if none waits.</summary>
+    private (LogIndex From, long UntilMs) _deferred = (default, long.MaxValue);
+
     public List<FollowerProgress> Followers { get; } = new(8);
 
     /// <summary>Followers that need a snapshot, and that the driver does not know about yet.</summary>
@@ -24,6 +27,18 @@ internal sealed class Replicator(RaftOptions options, ReplicaId self, RaftLog lo
     {
         Followers.Clear();
         NeedSnapshot.Clear();
+        Undefer();
+    }
+
+    /// <summary>The newest entry may wait until this time. Entries that already wait keep their earlier time, and take this one along.</summary>
+    public void Defer(long untilMs) => _deferred = (_deferred.UntilMs == long.MaxValue ? log.LastIndex : _deferred.From, Math.Min(untilMs, _deferred.UntilMs));
+
+    /// <summary>No entry waits any longer. Returns whether one did.</summary>
+    public bool Undefer()
+    {
+        var waited = _deferred.UntilMs != long.MaxValue;
+        _deferred.UntilMs = long.MaxValue;
+        return waited;
     }
 
     /// <summary>Adopts a new configuration. New members are probed, and removed ones forgotten.</summary>
@@ -55,6 +70,7 @@ internal sealed class Replicator(RaftOptions options, ReplicaId self, RaftLog lo
     /// <summary>Sends every follower what its state and window allow.</summary>
     public void Send(Term term, LogIndex commit, long nowMs)
     {
+        if (nowMs >= _deferred.UntilMs) Undefer();
         foreach (var follower in Followers)
         {
             if (follower.State == ProgressState.Probe) SendProbe(follower, term, commit, nowMs);
@@ -93,7 +109,7 @@ internal sealed class Replicator(RaftOptions options, ReplicaId self, RaftLog lo
     /// <summary>Treats messages without an answer in time as lost. True if there is something to send.</summary>
     public bool Tick(long nowMs)
     {
-        var expired = false;
+        var expired = nowMs >= _deferred.UntilMs;
         foreach (var follower in Followers)
         {
             expired |= nowMs >= follower.NoticeDueMs;
@@ -107,7 +123,7 @@ internal sealed class Replicator(RaftOptions options, ReplicaId self, RaftLog lo
 
     public long NextDeadlineMs()
     {
-        var deadline = long.MaxValue;
+        var deadline = _deferred.UntilMs;
         foreach (var follower in Followers) deadline = Math.Min(deadline, Math.Min(follower.Timer.AtMs, follower.NoticeDueMs));
         return deadline;
     }
@@ -143,7 +159,8 @@ internal sealed class Replicator(RaftOptions options, ReplicaId self, RaftLog lo
     private void SendWindow(FollowerProgress follower, Term term, LogIndex commit, long nowMs)
     {
         if (!CanServe(follower, commit)) return;
-        while (follower.Next <= log.LastIndex && follower.Inflight.Count < options.MaxInflightMessages)
+        var lastDue = _deferred.UntilMs == long.MaxValue ? log.LastIndex : _deferred.From.Previous;
+        while (follower.Next <= lastDue && follower.Inflight.Count < options.MaxInflightMessages)
         {
             var capacity = Math.Min(follower.Window, options.MaxInflightBytes) - follower.Inflight.Bytes;
             var size = log.SizeAt(follower.Next);

@@ -62,9 +62,9 @@ internal sealed class RaftReplica
 
     public TestEntry EntryAt(LogIndex index) => _log[(int)(index - _logStart) - 1];
 
-    public ProposeResult Propose(ulong payload, int size, out LogIndex index)
+    public ProposeResult Propose(ulong payload, int size, out LogIndex index, long sendAtMs = 0)
     {
-        var result = Node.Propose(size, out index);
+        var result = Node.Propose(size, out index, sendAtMs);
         if (result == ProposeResult.Accepted) Append(index, new TestEntry(Node.Term, payload, size));
         return result;
     }

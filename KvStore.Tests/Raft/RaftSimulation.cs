@@ -249,7 +249,8 @@ internal class RaftSimulation
     private void Propose()
     {
         var replica = Any();
-        for (var left = Random.Next(4); left >= 0; left--) replica.Propose(++_payload, Random.Next(40), out _);
+        for (var left = Random.Next(4); left >= 0; left--)
+            replica.Propose(++_payload, Random.Next(40), out _, sendAtMs: _payload % 3 == 0 ? 0 : _nowMs + 10);
     }
 
     private void Read()

@@ -118,6 +118,8 @@ internal sealed class Replica : IDisposable
 
     public long NextDeadlineMs => Math.Min(_flowControl.NextCheckMs, _raft.NextDeadlineMs);
 
+    internal Shard Shard => _shard;
+
     internal NodeContext Context => _shard.Context;
 
     public void OnWrite(PendingWrite write)
@@ -148,7 +150,7 @@ internal sealed class Replica : IDisposable
 
         var header = new EntryHeader(EntryKind.Write, write.Fast, Context.Self, ticks) { IsSystem = write.IsSystem, HasId = EntryHeader.MarksId(payload) };
         header.Write(payload);
-        switch (_raft.Propose(payload.Length, out var index))
+        switch (_raft.Propose(payload.Length, out var index, write.Fast ? _shard.Replication.SendAtMs(_shard.NowMs) : 0))
         {
             case ProposeResult.Accepted:
                 Append(index, payload, write.OwnArray);

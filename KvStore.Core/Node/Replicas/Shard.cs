@@ -87,6 +87,8 @@ public sealed class Shard : IWorkItem
 
     internal ShardLog Log { get; }
 
+    internal ReplicationInterval Replication { get; } = new();
+
     internal RaftReady Ready { get; } = new();
 
     /// <summary>The timings of recent requests for this shard's partitions, wherever they were served. Any thread.</summary>
@@ -490,6 +492,6 @@ public sealed class Shard : IWorkItem
         if (_nextDeadlineMs >= _timerDueMs) return;
         _timer?.Dispose();
         _timerDueMs = _nextDeadlineMs;
-        _timer = Context.Scheduler.PostAfter(Math.Max(1_000_000, (_timerDueMs * 1_000_000) - NowNs), _tick);
+        _timer = Context.Scheduler.PostShardAfter(Math.Max(1_000_000, (_timerDueMs * 1_000_000) - NowNs), _tick);
     }
 }

@@ -122,6 +122,17 @@ public readonly record struct ShardEvent
     internal static ShardEvent LogTimesWanted(PartitionId partition, LogIndex index, Action<BatchTimes?> tell) =>
         ForShard(shard => tell(shard.LogTimesOf(partition, index)), refuse: () => tell(null));
 
+    /// <summary>The node is about to stop, so the shard sends its deferred entries, and defers no more.</summary>
+    public static ShardEvent Leaving { get; } = ForShard(static shard =>
+    {
+        shard.Replication.Disable();
+        foreach (var replica in shard.Partitions)
+        {
+            replica.Raft.SendDeferred();
+            shard.MarkDirty(replica);
+        }
+    });
+
     /// <summary>Stops the shard, which refuses or drops all later events.</summary>
     /// <param name="stopped">Runs when the shard has stopped.</param>
     public static ShardEvent Stop(Action stopped) => ForShard(shard => shard.Stop(stopped));

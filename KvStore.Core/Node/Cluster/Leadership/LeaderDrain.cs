@@ -16,6 +16,7 @@ internal sealed class LeaderDrain(NodeContext context, ReplicaMap replicaMap, He
     /// </summary>
     public bool HandOver()
     {
+        foreach (var shard in replicaMap.Shards) shard.Post(ShardEvent.Leaving);
         var led = false;
         foreach (var held in replicaMap.All)
         {
