@@ -84,6 +84,9 @@ public sealed class PartitionStore
 
     internal DeadRanges DeadRanges { get; }
 
+    /// <summary>A snapshot replaces this after the view. So a view that is pinned after reading this is never older than the bound's state.</summary>
+    internal IdExpiryBound IdBound { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); } = new();
+
     internal Generation Generation => Volatile.Read(ref _view).Generation;
 
     /// <summary>
@@ -365,6 +368,7 @@ public sealed class PartitionStore
             _frozenThrough = state.Index;
             if (view.Active.Bytes == 0) return new FrozenPart(this, view.Generation, null, state, _configuration, view.GcHorizon);
             var part = new FrozenPart(this, view.Generation, view.Active, state, _configuration, view.GcHorizon);
+            IdBound.OnFreezing();
             view.Active.AddReference();
             _engine.MemTables.OnFrozen(view.Active.Bytes);
             var active = NewMemTable(state);
@@ -416,6 +420,7 @@ public sealed class PartitionStore
             if (record.Generation != _view.Generation) Volatile.Write(ref _corruption, []);
             var active = NewMemTable(record.Applied);
             ReplaceView(new View(record.Generation, record.GcHorizon, _view.Overlays, active, [], tables));
+            IdBound = new IdExpiryBound();
             active.Release();
         }
     }

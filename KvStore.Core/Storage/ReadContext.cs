@@ -101,6 +101,9 @@ internal sealed unsafe class ReadContext
         }
     }
 
+    /// <summary>Whether the active memtable has a record of the key.</summary>
+    public bool IsInActiveMemTable(ReadOnlySpan<byte> key) => _view!.Active.Find(key, _state.Index, _space) != null;
+
     /// <summary>
     /// A cursor on the first record from <paramref name="start"/> on, which ends before <paramref name="end"/> (empty: with the space). It ends with this
     /// context.

@@ -64,6 +64,9 @@ public readonly ref struct ReadView : IDisposable
         return lookup == Lookup.ValueTooLarge ? Lookup.Found : lookup;
     }
 
+    /// <inheritdoc cref="ReadContext.IsInActiveMemTable"/>
+    internal bool IsInActiveMemTable(ReadOnlySpan<byte> key) => _context.IsInActiveMemTable(key);
+
     /// <summary>
     /// The newest record of each key from <paramref name="start"/> (inclusive) to <paramref name="end"/> (exclusive; empty: to the last key), tombstones
     /// included.

@@ -1,5 +1,6 @@
 using System.Buffers;
 using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
@@ -124,6 +125,7 @@ public sealed class IdempotencyTableTests
     {
         var first = Apply(at: 1, "a", Put("k", "v"));
         var copy = _sim.Engine.CreatePartition(new PartitionId(4), []);
+        IdempotencyTable.LoadBound(copy);
         var ingest = copy.BeginIngest(_store.Applied, _store.Configuration);
         using (var export = _store.BeginExport())
         {
@@ -138,7 +140,45 @@ public sealed class IdempotencyTableTests
         ingest.Install();
         _store = copy;
         Apply(at: 2, "a", Put("k", "v")).ShouldBe(first);
+        IdempotencyTable.LoadBound(copy);
+        Apply(at: 3, "a", Put("k", "v")).ShouldBe(first);
     }
+
+    [Test]
+    public void An_id_that_expires_after_all_flushed_ones_needs_no_table()
+    {
+        ApplyUntil(10, "a").Applied.ShouldBeTrue();
+        _sim.Engine.FlushAll();
+        NeedsDisk(until: 11).ShouldBeTrue("the bound is not known yet");
+        IdempotencyTable.LoadBound(_store);
+        (_store.IdBound.Covers(10 * MinuteMs), _store.IdBound.Covers((10 * MinuteMs) + 1)).ShouldBe((true, false));
+        NeedsDisk(until: 11).ShouldBeFalse();
+
+        bool NeedsDisk(ulong until)
+        {
+            var id = IdempotencyId.Of(until * MinuteMs, "new"u8).Encoded;
+            var payload = new byte[EntryOperations.Start + EntryId.SizeFor(id.Span)];
+            new EntryId(id.Span, 0).Write(payload);
+            return IdempotencyTable.NeedsDisk(_store, payload);
+        }
+    }
+
+    [Test]
+    public void A_retry_is_recognized_on_either_side_of_the_bound([Values] bool isFlushed)
+    {
+        IdempotencyTable.LoadBound(_store);
+        ulong[] expiries = [20, 40, 30];
+        var firsts = new List<PartitionStateMachine.Outcome>();
+        foreach (var until in expiries)
+        {
+            firsts.Add(ApplyUntil(until, "a"));
+            if (isFlushed) _sim.Engine.FlushAll();
+            expiries.Take(firsts.Count).Select(each => ApplyUntil(each, "a")).ShouldBe(firsts);
+        }
+    }
+
+    private PartitionStateMachine.Outcome ApplyUntil(ulong minute, string id) =>
+        _store.ApplyWrite(Ticks(1), IdempotencyId.Of(minute * MinuteMs, Records.Key(id)), [Put("k", "v")]);
 
     private static ulong Ticks(ulong minute) => (minute * MinuteMs) << 16;
 

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using KvStore.Core.Io;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
@@ -81,9 +82,38 @@ internal static class IdempotencyTable
         return true;
     }
 
-    /// <summary>Whether the idempotency id of a write can be looked up without the disk.</summary>
-    public static bool IsInMemory(PartitionStore store, ReadOnlySpan<byte> payload) =>
-        TryFind(store, KeyOf(EntryId.Read(payload).Id, stackalloc byte[MaxKeyBytes]), mayWait: false, out _);
+    /// <summary>Whether the disk is needed to look up the idempotency id of a write, or for <see cref="LoadBound"/>.</summary>
+    public static bool NeedsDisk(PartitionStore store, ReadOnlySpan<byte> payload)
+    {
+        var id = EntryId.Read(payload).Id;
+        return store.IdBound.Covers(IdempotencyId.EndOf(id))
+            && !(store.IdBound.IsKnown && TryFind(store, KeyOf(id, stackalloc byte[MaxKeyBytes]), mayWait: false, out _));
+    }
+
+    /// <summary>Reads the unexpired ids of the partition, if their <see cref="IdExpiryBound"/> is not known yet. Blocks on the disk.</summary>
+    public static void LoadBound(PartitionStore store)
+    {
+        var bound = store.IdBound;
+        if (bound.IsKnown) return;
+        using var view = store.PinSystem();
+
+        // A write whose id has expired at log time is refused without a lookup.
+        var latestMs = view.LogTime >> 16;
+        var start = new byte[1 + sizeof(ulong)];
+        start[0] = Prefix;
+        BinaryPrimitives.WriteUInt64BigEndian(start.AsSpan(1), latestMs);
+        try
+        {
+            for (var ids = view.Scan(start, [Prefix + 1], includeOverlay: false); ids.MoveNext();) latestMs = ExpiryOf(ids.Key);
+        }
+        catch (CorruptionException)
+        {
+            // The scan has reported the corruption. Lookups that avoid the corrupt block still work, so the replica need not halt.
+            latestMs = ulong.MaxValue;
+        }
+
+        bound.SetInitial(latestMs);
+    }
 
     /// <summary>
     /// Finds the outcome of the first request with an id, if there was one. Returns false if that needs the disk and the caller may not block.
@@ -93,6 +123,7 @@ internal static class IdempotencyTable
     {
         first = null;
         using var view = store.PinSystem();
+        if (!mayWait && !store.IdBound.Covers(ExpiryOf(key)) && !view.IsInActiveMemTable(key)) return true;
         var lookup = mayWait
             ? view.Find(key, includeOverlay: false, int.MaxValue, out var info, out var value)
             : view.FindInMemory(key, includeOverlay: false, out info, out value);
@@ -114,7 +145,10 @@ internal static class IdempotencyTable
         if (outcome.Results is { } results) value = ReturnedValues.Encode(value[..HeadBytes], results);
         else value = value[..(HeadBytes + (isApplied != 0 || isCancelled != 0 ? 0 : WriteFailure(value[HeadBytes..], outcome)))];
         store.PutSystem(entry.Version.Index, key, value, new RecordInfo(entry, (long)IdempotencyId.EndOf(request.Id), false));
+        store.IdBound.OnAdded(IdempotencyId.EndOf(request.Id));
     }
+
+    private static ulong ExpiryOf(ReadOnlySpan<byte> key) => BinaryPrimitives.ReadUInt64BigEndian(key[1..]);
 
     /// <summary>Whether the request only asks for the outcome of the write with its id. Such a request is a single check without a condition.</summary>
     private static bool IsOutcomeQuery(ReadOnlySpan<byte> payload)

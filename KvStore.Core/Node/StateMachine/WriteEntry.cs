@@ -21,8 +21,8 @@ internal sealed class WriteEntry : EntryHandler
     public override bool NeedsDisk(PartitionStore store, ReadOnlySpan<byte> payload, bool isAwaited)
     {
         var hasId = EntryHeader.MarksId(payload);
-        if (!hasId && !DependsOnRecords(payload, isAwaited)) return false;
-        if (hasId && !IdempotencyTable.IsInMemory(store, payload)) return true;
+        if (hasId && IdempotencyTable.NeedsDisk(store, payload)) return true;
+        if (!DependsOnRecords(payload, isAwaited || hasId)) return false;
         using var view = ViewFor(payload, store);
         foreach (var operation in EntryOperations.Of(payload))
             if (DependsOnRecord(operation, isAwaited || hasId) && view.FindInMemory(operation.Key, includeOverlay: false, out _) == Lookup.NeedsDisk)

@@ -47,6 +47,7 @@ internal sealed class WriteRecords : EntryRecords
 
     protected override void ReadTables(PartitionStore store)
     {
+        if (_id is not null) IdempotencyTable.LoadBound(store);
         if (_id is not null && IdempotencyTable.TryFind(store, _id, mayWait: true, out var first)) First = first;
         if (_planned is not null) Plan = WritePlan.Make(store, _planned, mayWait: true);
         using var view = _isSystem ? store.PinSystem() : store.Pin();

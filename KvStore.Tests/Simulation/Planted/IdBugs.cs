@@ -21,5 +21,10 @@ internal static class IdBugs
             new PlantedEdit(IdempotencyTable, "IdempotencyId.EndOf(request.Id) <= (ulong)nowMs", "IdempotencyId.EndOf(request.Id) <= (ulong)Planted.WallMs")),
         new("id-not-remembered", "a write with an id takes effect once",
             new PlantedEdit(IdempotencyTable, "isDecided = first is not null;", "first = null; isDecided = false;")),
+        new("id-bound-too-low", "the bound on the expiry of ids rises before a flush",
+            new PlantedEdit("KvStore.Core/Storage/IdExpiryBound.cs", "Volatile.Write(ref _frozenMs, _addedMs)", "Volatile.Write(ref _frozenMs, 0)"))
+        {
+            Story = "A_retry_is_recognized_on_either_side_of_the_bound",
+        },
     ];
 }
