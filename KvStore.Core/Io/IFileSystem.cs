@@ -10,6 +10,9 @@ public enum FileOpenMode
 
     /// <summary>The file must not exist; read and write.</summary>
     CreateNew,
+
+    /// <summary>The file must exist; only for writes of whole pages. They bypass the page cache where possible, and still need a sync.</summary>
+    WriteDirect,
 }
 
 /// <summary>

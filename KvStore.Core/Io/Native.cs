@@ -20,6 +20,7 @@ internal static unsafe partial class Native
     public const int NotFound = 2; // ENOENT
     public const int Exists = 17; // EEXIST
     public const int NotDirectory = 20; // ENOTDIR
+    public const int InvalidArgument = 22; // EINVAL
     public const int NotSupported = 95; // EOPNOTSUPP
     public const int TooManyFilesOnHost = 23; // ENFILE
     public const int TooManyFiles = 24; // EMFILE
@@ -28,6 +29,9 @@ internal static unsafe partial class Native
     public const int LockNonBlocking = 4;
 
     public const int SeekEnd = 2;
+
+    /// <summary>F_SETFL.</summary>
+    public const int SetStatusFlags = 4;
 
     /// <summary>PRIO_PROCESS. On Linux, with 0, this means only the calling thread.</summary>
     public const int PriorityOfThread = 0;
@@ -55,6 +59,9 @@ internal static unsafe partial class Native
     public const int ClockBootTime = 7;
 
     private const string LibC = "libc.so.6";
+
+    /// <summary>O_DIRECT.</summary>
+    public static int Direct => RuntimeInformation.ProcessArchitecture == Architecture.Arm64 ? 0x10000 : 0x4000;
 
     [LibraryImport(LibC, EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     public static partial int Open(string path, int flags, uint mode);
@@ -88,6 +95,9 @@ internal static unsafe partial class Native
 
     [LibraryImport(LibC, EntryPoint = "ioctl")]
     public static partial int Control(FileDescriptor file, nuint request, int* argument);
+
+    [LibraryImport(LibC, EntryPoint = "fcntl")]
+    public static partial int ControlFile(FileDescriptor file, int command, nint argument);
 
     [LibraryImport(LibC, EntryPoint = "ftruncate", SetLastError = true)]
     public static partial int Truncate(FileDescriptor file, long length);

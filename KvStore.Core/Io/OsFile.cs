@@ -3,7 +3,8 @@ using System.Runtime.InteropServices;
 namespace KvStore.Core.Io;
 
 /// <summary>A file of the operating system. After EINTR, calls are repeated if that is harmless. A sync is never repeated.</summary>
-internal sealed unsafe class OsFile(FileDescriptor descriptor, string path) : IFile
+/// <param name="direct">Set if the descriptor bypasses the page cache.</param>
+internal sealed unsafe class OsFile(FileDescriptor descriptor, string path, DirectIo? direct = null) : IFile
 {
     private const long FirstExtentBytes = 16 << 10;
 
@@ -60,15 +61,15 @@ internal sealed unsafe class OsFile(FileDescriptor descriptor, string path) : IF
     public void Write(long offset, ReadOnlySpan<byte> bytes)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(offset);
-        fixed (byte* start = bytes)
+        for (var done = 0; done < bytes.Length;)
         {
-            for (var done = 0; done < bytes.Length;)
-            {
-                var put = Native.WriteAt(descriptor, start + done, (nuint)(bytes.Length - done), offset + done);
-                if (put > 0) done += (int)put;
-                else if (put == 0) throw new DiskException("pwrite", Path, 5, "nothing was written");
-                else if (!WasInterrupted()) throw OsFileSystem.LastError("pwrite", Path);
-            }
+            var part = direct is null ? bytes[done..] : direct.Align(bytes[done..]);
+            nint put;
+            fixed (byte* start = part) put = Native.WriteAt(descriptor, start, (nuint)part.Length, offset + done);
+            if (put > 0) done += (int)put;
+            else if (put == 0) throw new DiskException("pwrite", Path, 5, "nothing was written");
+            else if (direct is not null && Marshal.GetLastPInvokeError() == Native.InvalidArgument) EndDirectIo(); // The disk needs a larger alignment.
+            else if (!WasInterrupted()) throw OsFileSystem.LastError("pwrite", Path);
         }
     }
 
@@ -99,7 +100,17 @@ internal sealed unsafe class OsFile(FileDescriptor descriptor, string path) : IF
             if (!WasInterrupted()) throw OsFileSystem.LastError("ftruncate", Path);
     }
 
-    public void Dispose() => descriptor.Dispose();
+    public void Dispose()
+    {
+        EndDirectIo();
+        descriptor.Dispose();
+    }
+
+    private void EndDirectIo()
+    {
+        direct?.Dispose();
+        direct = null;
+    }
 
     private void AllocateAtOnce(long length)
     {

@@ -18,6 +18,7 @@ public sealed class OsFileSystem(Func<DiskException, bool>? waitForDescriptor = 
     public IFile Open(string path, FileOpenMode mode)
     {
         var descriptor = OpenDescriptor(path, FlagsOf(mode), isForWriter: mode != FileOpenMode.Read);
+        if (mode == FileOpenMode.WriteDirect) return new OsFile(descriptor, path, DirectIo.TryStart(descriptor));
         if (mode != FileOpenMode.Read || !OpenFileLimit.IsNear(descriptor.DangerousGetHandle())) return new OsFile(descriptor, path);
         descriptor.Dispose();
         throw Error("open", path, Native.TooManyFiles);
@@ -111,7 +112,7 @@ public sealed class OsFileSystem(Func<DiskException, bool>? waitForDescriptor = 
     private static int FlagsOf(FileOpenMode mode) => mode switch
     {
         FileOpenMode.Read => Native.ReadOnly,
-        FileOpenMode.ReadWrite => Native.ReadWrite,
+        FileOpenMode.ReadWrite or FileOpenMode.WriteDirect => Native.ReadWrite,
         FileOpenMode.CreateNew => Native.ReadWrite | Native.Create | Native.Exclusive,
         _ => throw new ArgumentOutOfRangeException(nameof(mode), mode, "not an open mode"),
     };

@@ -36,6 +36,31 @@ public sealed class OsFileSystemTests
         file.Length.ShouldBe(12);
     }
 
+    /// <summary>The reader has the old pages in the cache, and the write is larger than the aligned buffer.</summary>
+    [Test]
+    public void A_reader_sees_direct_writes([Values(4096, (2 << 20) + 8192)] int bytes)
+    {
+        using var reader = _fileSystem.Open(At("a"), FileOpenMode.CreateNew);
+        reader.Write(0, new byte[4096 + bytes + 4096]);
+        reader.DataSync();
+        var written = new byte[1 + bytes];
+        new Random(1).NextBytes(written);
+        using var writer = _fileSystem.Open(At("a"), FileOpenMode.WriteDirect);
+        writer.Write(4096, written.AsSpan(1));
+        var read = new byte[reader.Length];
+        reader.Read(0, read).ShouldBe(4096 + bytes + 4096);
+        read.SequenceEqual([.. new byte[4096], .. written.AsSpan(1), .. new byte[4096]]).ShouldBeTrue();
+    }
+
+    /// <summary>The kernel refuses an unaligned write as it refuses pages on a disk with larger sectors.</summary>
+    [Test]
+    public void A_direct_write_that_the_kernel_refuses_goes_through_the_page_cache()
+    {
+        _fileSystem.Open(At("a"), FileOpenMode.CreateNew).Dispose();
+        using (var writer = _fileSystem.Open(At("a"), FileOpenMode.WriteDirect)) writer.Write(1, "unaligned"u8);
+        File.ReadAllText(At("a")).ShouldBe("\0unaligned");
+    }
+
     [Test]
     public void A_non_blocking_read_returns_the_same_bytes_or_nothing()
     {
