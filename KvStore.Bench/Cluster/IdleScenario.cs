@@ -8,7 +8,7 @@ internal static class IdleScenario
 {
     private static readonly TimeSpan Settling = TimeSpan.FromSeconds(5);
 
-    /// <param name="observed">Length of the measured time; /proc counts CPU in steps of 10 ms.</param>
+    /// <param name="observed">Length of the measured time.</param>
     public static async Task<IReadOnlyList<ReportRow>> RunAsync(ServerCluster cluster, TimeSpan observed, CancellationToken cancellation)
     {
         await Task.Delay(Settling, cancellation);
@@ -17,7 +17,7 @@ internal static class IdleScenario
         double maxCpu = cluster.Processes.Zip(before, static (process, earlier) => process.CpuSeconds - earlier).Max();
         return
         [
-            FigureRow.Of(cluster, "idle CPU of a node", 100 * maxCpu / observed.TotalSeconds, "% of a core", Goal.AtMost(2)),
+            FigureRow.Of(cluster, "idle CPU of a node", 100 * maxCpu / observed.TotalSeconds, "% of a core", Goal.AtMost(0.5)),
             FigureRow.Of(cluster, "idle RSS of a node", Memory.LargestMegabytes(cluster), "MB", Goal.AtMost(80)),
         ];
     }

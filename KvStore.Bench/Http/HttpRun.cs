@@ -1,7 +1,6 @@
 using System.Text;
 using KvStore.Bench.Coordination;
 using KvStore.Bench.Load;
-using KvStore.Bench.Peers;
 using KvStore.Bench.Peers.Etcd;
 using KvStore.Bench.Peers.Kvd;
 using KvStore.Bench.Processes;
@@ -20,7 +19,7 @@ internal sealed class HttpRun(StoreCatalog stores, KeySpace keys, TextWriter pro
         [(LoadOperation.StrongPut, "strong put"), (LoadOperation.QuorumGet, "linearizable get")];
 
     /// <summary>For each load, the rounds of each store.</summary>
-    private readonly Dictionary<string, LoadSeries>[] _series = [.. Loads.Select(static _ => new Dictionary<string, LoadSeries>())];
+    private readonly Dictionary<string, List<LoadResult>>[] _series = [.. Loads.Select(static _ => new Dictionary<string, List<LoadResult>>())];
 
     private delegate HttpCall Dialect(LoadOperation operation, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value);
 
@@ -45,26 +44,32 @@ internal sealed class HttpRun(StoreCatalog stores, KeySpace keys, TextWriter pro
         return [.. Loads.Zip(_series).SelectMany(static load => Rows(load.First.Name, load.Second))];
     }
 
-    private static ReportRow[] Rows(string name, Dictionary<string, LoadSeries> byStore) =>
-    [
-        ComparedRow.Of($"{name}: requests", byStore, static series => series.OperationsPerSecond, "1/s", Goal.AtLeast(MinTimesFaster)),
-        ComparedRow.Of($"{name}: median", byStore, static series => series.P50Us / 1000, "ms", null),
-        ComparedRow.Of($"{name}: p99", byStore, static series => series.P99Us / 1000, "ms", null),
-        ComparedRow.Of($"{name}: servers' CPU", byStore, static series => series.ServerUsPerOperation, "us", null),
-    ];
+    private static ReportRow[] Rows(string name, Dictionary<string, List<LoadResult>> byStore)
+    {
+        return
+        [
+            Row("requests", static round => round.OperationsPerSecond, "1/s", Goal.AtLeast(MinTimesFaster)),
+            Row("median", static round => round.P50Us / 1000, "ms", null),
+            Row("p99", static round => round.P99Us / 1000, "ms", null),
+            Row("servers' CPU", static round => round.ServerUsPerOperation, "us", null),
+        ];
+
+        ReportRow Row(string what, Func<LoadResult, double> figure, string unit, Goal? goal) =>
+            ComparedRow.Of($"{name}: {what}", byStore, rounds => Statistics.Median(rounds.Select(figure)), unit, goal);
+    }
 
     private async Task MeasureAsync(ServerCluster cluster, IReadOnlyList<string> addresses, Dialect dialect, CancellationToken cancellation)
     {
         await FillAsync(cluster, addresses, dialect, cancellation);
         string calls = Path.Combine(Path.GetDirectoryName(cluster.Processes.First().LogPath)!, "calls");
         var wrk = new Wrk(addresses, Connections, calls);
-        foreach (((LoadOperation operation, string name), Dictionary<string, LoadSeries> byStore) in Loads.Zip(_series))
+        foreach (((LoadOperation operation, string name), Dictionary<string, List<LoadResult>> byStore) in Loads.Zip(_series))
         {
             Wrk.WriteCalls(calls, Enumerable.Range(0, keys.Count).Select(number => dialect(operation, keys[number], keys.Value)));
             await wrk.MeasureAsync(WarmUpSeconds, () => cluster.CpuSeconds, cancellation);
             LoadResult result = await wrk.MeasureAsync(Seconds, () => cluster.CpuSeconds, cancellation);
-            byStore.TryAdd(cluster.Name, new LoadSeries());
-            byStore[cluster.Name].Add(result, Connections);
+            byStore.TryAdd(cluster.Name, []);
+            byStore[cluster.Name].Add(result);
             await progress.WriteLineAsync(FormattableString.Invariant($"{cluster.Name}, {name}: {result.OperationsPerSecond:N0} a second"));
         }
     }

@@ -7,15 +7,9 @@ internal sealed class KvdHttpTarget(string address) : ILoadTarget
 {
     private readonly HttpClient _http = new() { Timeout = TimeSpan.FromSeconds(10) };
 
-    public int Connections { get; private set; }
-
     public bool Supports(LoadOperation operation) => true;
 
-    public Task ConnectAsync(int clients, CancellationToken cancellation)
-    {
-        Connections = clients;
-        return Task.CompletedTask;
-    }
+    public Task ConnectAsync(int clients, CancellationToken cancellation) => Task.CompletedTask;
 
     public ValueTask RunOnceAsync(int client, LoadOperation operation, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value) =>
         new(HttpCall.OfKvd(operation, key, value).SendAsync(_http, address));

@@ -6,9 +6,6 @@ namespace KvStore.Bench.Load;
 /// </summary>
 internal interface ILoadTarget : IAsyncDisposable
 {
-    /// <summary>TCP connections that carry the load; valid after <see cref="ConnectAsync"/>.</summary>
-    int Connections { get; }
-
     /// <summary>True if the store has a request that gives the operation's guarantee.</summary>
     bool Supports(LoadOperation operation);
 

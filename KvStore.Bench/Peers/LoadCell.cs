@@ -2,15 +2,14 @@ using KvStore.Bench.Load;
 
 namespace KvStore.Bench.Peers;
 
-/// <summary>One combination that is measured in every round.</summary>
-internal readonly record struct LoadCell(string Store, ConnectionDesign Design, LoadOperation Operation, int Clients)
+/// <summary>An operation of a store. `peers` measures it for each number of clients, with and without TLS.</summary>
+internal readonly record struct LoadCell(string Store, LoadOperation Operation)
 {
     /// <summary>The operation in the store's own words.</summary>
     public string OperationName => (Store, Operation) switch
     {
         ("etcd", LoadOperation.StrongPut) => "put",
         ("etcd", LoadOperation.QuorumGet) => "linearizable get",
-        ("etcd", LoadOperation.LocalGet) => "serializable get",
         ("redis", LoadOperation.StrongPut) => "SET + WAIT 1",
         ("redis", LoadOperation.FastPut) => "SET",
         ("redis", LoadOperation.LocalGet) => "GET",
@@ -19,4 +18,6 @@ internal readonly record struct LoadCell(string Store, ConnectionDesign Design, 
         (_, LoadOperation.QuorumGet) => "quorum get",
         _ => "local get",
     };
+
+    public static LoadCell Of(LoadSeries series) => new(series.Cluster.Name, series.Operation);
 }

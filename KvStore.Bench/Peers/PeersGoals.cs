@@ -1,63 +1,68 @@
 using KvStore.Bench.Load;
+using KvStore.Bench.Peers.Kvd;
+using KvStore.Bench.Peers.Model;
 using KvStore.Bench.Reports;
+using static KvStore.Bench.Load.LoadOperation;
 
 namespace KvStore.Bench.Peers;
 
-/// <summary>
-/// Holds the figures against the goals. They are for one connection per client; shared ones are
-/// shown beside them. WAIT has no shared form, so there one side shares and the other does not.
-/// </summary>
+/// <summary>A figure of an operation of kvd, divided by the same figure of another operation or store.</summary>
+internal sealed record Comparison(string Name, Func<LoadResult, double> Figure, LoadOperation Ours, LoadCell Other, Goal? Goal = null)
+{
+    /// <summary>The number of clients for which the goal is set.</summary>
+    public int GoalClients { get; init; } = 64;
+
+    public bool GoalNeedsTls { get; init; }
+
+    public Goal? GoalFor(bool isSecured) => GoalNeedsTls && !isSecured ? null : Goal;
+
+    /// <summary>Returns null unless both sides were measured.</summary>
+    /// <param name="measured">The series with and without TLS must not be mixed.</param>
+    /// <param name="clients">The number of clients on both sides.</param>
+    /// <param name="store">kvd, or the model in its place.</param>
+    public Spread? RatioOf(IReadOnlyList<LoadSeries> measured, int clients, string store = "kvd")
+    {
+        LoadCell otherCell = Other.Store == "kvd" ? Other with { Store = store } : Other;
+        return FiguresOf(new LoadCell(store, Ours)) is { } ours && FiguresOf(otherCell) is { } other ? Spread.OfRatios(ours, other) : null;
+
+        IEnumerable<double>? FiguresOf(LoadCell cell) =>
+            measured.FirstOrDefault(series => series.Clients == clients && LoadCell.Of(series) == cell)?.Rounds.Select(round => Figure(round.Load));
+    }
+}
+
+/// <summary>What `peers` compares, and the goals. Those beside the baseline were set for release 1092bb26.</summary>
 internal static class PeersGoals
 {
-    private static readonly Crowd[] Crowds = [new(64, WaitGoal: 1.5, FastGoal: 0.9, GetGoal: 0.9), new(256, WaitGoal: 2, FastGoal: 1.3, GetGoal: 1)];
+    private const string Baseline = KvdCluster.BaselineName;
 
-    public static IReadOnlyList<ReportRow> Rows(PeersResult result)
+    public static Goal ToolStart => Goal.AtMost(0.5);
+
+    public static IReadOnlyList<Comparison> Comparisons { get; } =
+    [
+        new("throughput: fast put / Redis SET", Rate, FastPut, new("redis", FastPut), Goal.AtLeast(1)),
+        new("throughput: strong put / Redis SET + WAIT 1", Rate, StrongPut, new("redis", StrongPut), Goal.AtLeast(1.3)),
+        new("throughput: strong put / etcd put", Rate, StrongPut, new("etcd", StrongPut), Goal.AtLeast(5)),
+        new("throughput: local get / Redis GET", Rate, LocalGet, new("redis", LocalGet), Goal.AtLeast(0.85)),
+        new("throughput: quorum get / etcd linearizable get", Rate, QuorumGet, new("etcd", QuorumGet)),
+        new("throughput: fast put / strong put", Rate, FastPut, new("kvd", StrongPut), Goal.AtLeast(1.3)),
+        new("latency: fast put / strong put", Latency, FastPut, new("kvd", StrongPut), Goal.AtMost(0.55)) { GoalClients = 1 },
+        new("latency: strong put / baseline", Latency, StrongPut, new(Baseline, StrongPut), Goal.AtMost(0.85)) { GoalClients = 1 },
+        new("CPU: strong put / baseline", Cpu, StrongPut, new(Baseline, StrongPut)),
+        new("CPU: fast put / baseline", Cpu, FastPut, new(Baseline, FastPut)),
+        new("CPU: local get / baseline", Cpu, LocalGet, new(Baseline, LocalGet), Goal.AtMost(0.75)) { GoalNeedsTls = true },
+    ];
+
+    /// <summary>Whether an operation of a store is measured: kvd's all are, the others' only if a comparison needs them.</summary>
+    public static bool Needs(LoadCell cell) => cell.Store switch
     {
-        var rows = new List<ReportRow>();
-        foreach ((int clients, double waitGoal, double fastGoal, double getGoal) in Crowds)
-        {
-            Compare(result, rows, LoadOperation.StrongPut, "etcd", LoadOperation.StrongPut, clients, Goal.AtLeast(4), [Own, Shared]);
-            Compare(result, rows, LoadOperation.StrongPut, "redis", LoadOperation.StrongPut, clients, Goal.AtLeast(waitGoal), [Own, SharedToOwn]);
-            Compare(result, rows, LoadOperation.FastPut, "redis", LoadOperation.FastPut, clients, Goal.AtLeast(fastGoal), [Own, Shared]);
-            Compare(result, rows, LoadOperation.QuorumGet, "etcd", LoadOperation.QuorumGet, clients, Goal.AtLeast(6), [Own, Shared]);
-            Compare(result, rows, LoadOperation.LocalGet, "redis", LoadOperation.LocalGet, clients, Goal.AtLeast(getGoal), [Own, Shared]);
-        }
-        AddLatencies(result, rows);
-        return rows;
-    }
+        "kvd" => true,
+        ModelCluster.StoreName => cell.Operation != QuorumGet,
+        _ => Comparisons.Any(comparison => comparison.Other == cell),
+    };
 
-    private sealed record Crowd(int Clients, double WaitGoal, double FastGoal, double GetGoal);
+    private static double Rate(LoadResult load) => load.OperationsPerSecond;
 
-    private static Pairing Shared => new(ConnectionDesign.Multiplexed, ConnectionDesign.Multiplexed, "shared connections");
+    private static double Latency(LoadResult load) => load.P50Us;
 
-    private static Pairing Own => new(ConnectionDesign.PerClient, ConnectionDesign.PerClient, "connection per client");
-
-    private static Pairing SharedToOwn => new(ConnectionDesign.Multiplexed, ConnectionDesign.PerClient, "shared against per client");
-
-    private static void Compare(
-        PeersResult result, List<ReportRow> rows, LoadOperation ours, string peer, LoadOperation theirs, int clients, Goal goal, Pairing[] pairings)
-    {
-        foreach (Pairing pairing in pairings)
-        {
-            LoadSeries? kvd = result.Find("kvd", pairing.Ours, ours, clients);
-            LoadSeries? other = result.Find(peer, pairing.Peer, theirs, clients);
-            if (kvd is null || other is null)
-                continue;
-            string ourName = new LoadCell("kvd", pairing.Ours, ours, clients).OperationName;
-            string peerName = new LoadCell(peer, pairing.Peer, theirs, clients).OperationName;
-            rows.Add(new ReportRow(
-                $"{ourName} / {peer} {peerName}, N={clients}, {pairing.Name}", kvd.OperationsPerSecond, other.OperationsPerSecond, null, "ops/s", goal));
-        }
-    }
-
-    private static void AddLatencies(PeersResult result, List<ReportRow> rows)
-    {
-        if (result.Find("kvd", ConnectionDesign.Multiplexed, LoadOperation.StrongPut, 1) is { } alone)
-            rows.Add(new ReportRow("strong put p50, N=1, over fdatasync + 2 round trips", alone.P50Us, null, result.Limits.StrongPutUs, "us",
-                Goal.AtMost(1.5)));
-        if (result.Find("kvd", ConnectionDesign.Multiplexed, LoadOperation.StrongPut, 64) is { } crowd)
-            rows.Add(new ReportRow("strong put p99 / p50, N=64", crowd.P99Us / crowd.P50Us, null, null, "x", Goal.AtMost(3)));
-    }
-
-    private readonly record struct Pairing(ConnectionDesign Ours, ConnectionDesign Peer, string Name);
+    private static double Cpu(LoadResult load) => load.ServerUsPerOperation;
 }

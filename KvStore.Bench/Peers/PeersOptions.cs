@@ -1,4 +1,4 @@
-using KvStore.Bench.Load;
+using KvStore.Bench.Peers.Kvd;
 
 namespace KvStore.Bench.Peers;
 
@@ -7,17 +7,19 @@ internal sealed record PeersOptions
 {
     public required int Rounds { get; init; }
 
-    public required LoadTiming Timing { get; init; }
+    /// <summary>The length of a window with several clients. One client's is half as long, because it has no queues that must fill.</summary>
+    public required TimeSpan Window { get; init; }
 
     public required IReadOnlyList<int> ClientCounts { get; init; }
 
-    /// <summary>Names of <see cref="Processes.StoreCatalog.Names"/>, in the order of measuring.</summary>
+    /// <summary>Names of <see cref="Processes.StoreCatalog.Names"/>.</summary>
     public required IReadOnlyList<string> Stores { get; init; }
 
-    public required int Keys { get; init; }
+    public required KeySpace Keys { get; init; }
 
-    public required int ValueBytes { get; init; }
+    /// <summary>Another build of kvd, to compare with.</summary>
+    public KvdBinary? Baseline { get; init; }
 
-    /// <summary>Where the disk is probed: the parent of the data directories.</summary>
-    public required string DataParent { get; init; }
+    /// <summary>The executable of <see cref="Model.ModelCluster"/>.</summary>
+    public string? ModelPath { get; init; }
 }

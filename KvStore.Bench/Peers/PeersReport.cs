@@ -1,81 +1,106 @@
-using System.Globalization;
 using KvStore.Bench.Load;
+using KvStore.Bench.Peers.Model;
 using KvStore.Bench.Reports;
 
 namespace KvStore.Bench.Peers;
 
-/// <summary>Prints what `peers` measured: settings, limits, every cell, then the goals.</summary>
-internal static class PeersReport
+/// <summary>What `peers` measured with or without TLS: the stores' settings, the figures of each operation, and the comparisons.</summary>
+internal sealed class PeersReport(IReadOnlyList<LoadSeries> measured, bool isSecured)
 {
-    public static void Print(PeersResult result, PeersOptions options, TextWriter output)
+    /// <summary>The figures of an operation beside its rate. CPU time and counts are per operation, for all servers together.</summary>
+    private static readonly (string Heading, string Field, Func<LoadWindow, double> Of)[] Figures =
+    [
+        ("p50 us", "p50_us", static window => window.Load.P50Us),
+        ("p99 us", "p99_us", static window => window.Load.P99Us),
+        ("server us", "server_us_per_op", static window => window.Load.ServerUsPerOperation),
+        ("generator us", "generator_us_per_op", static window => window.Load.GeneratorUsPerOperation),
+        ("generator %", "generator_percent", static window => 100 * window.GeneratorShare),
+        ("syncs", "syncs_per_op", static window => window.Syncs),
+        ("switches", "switches_per_op", static window => window.Switches),
+        ("segments", "segments_per_op", static window => window.Segments),
+    ];
+
+    private readonly int[] _clientCounts = [.. measured.Select(static series => series.Clients).Distinct()];
+
+    public static string TransportOf(bool isSecured) => isSecured ? "TLS" : "plain";
+
+    public static ReportRow RatioRow(string name, Spread ratio, Goal? goal) => new(name, ratio.Median, null, null, "x", goal)
     {
-        output.WriteLine();
-        foreach ((string store, string settings) in result.Settings)
-            output.WriteLine($"{store}: {settings}");
-        output.WriteLine(string.Create(CultureInfo.InvariantCulture,
-            $"{options.Keys} keys of 16 B, values of {options.ValueBytes} B, closed loops, medians of {options.Rounds} round(s) of "
-            + $"{options.Timing.Duration.TotalSeconds:0.#} s; {Environment.ProcessorCount} cores carry servers and generator"));
-        output.WriteLine(string.Create(CultureInfo.InvariantCulture,
-            $"limits: fdatasync of 4 KiB {result.Limits.DataSyncUs:0} us, loopback round trip {result.Limits.RoundTripUs:0} us, "
-            + $"so a strong put at N=1 at best {result.Limits.StrongPutUs:0} us"));
-        output.WriteLine();
-        output.WriteLine(Cells(result));
-        output.WriteLine(GoalTable.Format(PeersGoals.Rows(result)));
+        Details = new Dictionary<string, object> { ["min"] = ratio.Min, ["max"] = ratio.Max },
+    };
+
+    public void Print(TextWriter output)
+    {
+        output.WriteLine($"\n== {TransportOf(isSecured)} ==");
+        foreach (LoadSeries series in measured.DistinctBy(static series => series.Cluster))
+            output.WriteLine($"{series.Cluster.Name}: {series.Cluster.Settings}");
+        output.WriteLine($"\n{Operations()}\n{Comparisons()}");
     }
 
-    /// <summary>Goal rows, limits, then one row per cell: `ours` for kvd, `peer` for the others.</summary>
-    public static IEnumerable<ReportRow> JsonRows(PeersResult result)
-    {
-        foreach (ReportRow row in PeersGoals.Rows(result))
-            yield return row;
-        yield return new ReportRow("limit: fdatasync of 4 KiB, zero-filled file", null, null, result.Limits.DataSyncUs, "us", null);
-        yield return new ReportRow("limit: loopback TCP round trip", null, null, result.Limits.RoundTripUs, "us", null);
-        foreach ((LoadCell cell, LoadSeries series) in result.Series)
-            yield return CellRow(cell, series);
-    }
+    /// <summary>The comparisons, then one row per series: `ours` for kvd, `peer` for the others.</summary>
+    public IEnumerable<ReportRow> JsonRows() => PeersGoals.Comparisons
+        .SelectMany(comparison => _clientCounts.Select(clients => RowOf(comparison, clients))).OfType<ReportRow>()
+        .Concat(measured.Select(RowOf));
 
-    private static string Cells(PeersResult result)
+    private static Spread RateOf(LoadSeries series) => Spread.Of(series.Rounds.Select(static window => window.Load.OperationsPerSecond));
+
+    private static long FailuresOf(LoadSeries series) => series.Rounds.Sum(static window => window.Load.Failures);
+
+    private string Operations()
     {
-        var table = new TextTable(
-            2, "store", "operation", "clients", "connections", "ops/s", "min", "max", "p50 us", "p99 us",
-            "generator cores", "us/op", "server cores", "us/op", "errors");
-        foreach ((LoadCell cell, LoadSeries series) in result.Series)
+        var table = new TextTable(2, ["store", "operation", "clients", "ops/s (min-max)", .. Figures.Select(static figure => figure.Heading), "errors"]);
+        foreach (LoadSeries series in measured)
         {
+            string? error = series.Rounds.SelectMany(static window => window.Load.Errors).OrderByDescending(static each => each.Value).FirstOrDefault().Key;
             table.Add(
-                cell.Store, cell.OperationName, $"{cell.Clients}", $"{series.Connections}",
-                TextTable.Number(series.OperationsPerSecond), TextTable.Number(series.SlowestRound), TextTable.Number(series.FastestRound),
-                TextTable.Number(series.P50Us), TextTable.Number(series.P99Us),
-                TextTable.Number(series.GeneratorCores), TextTable.Number(series.GeneratorUsPerOperation),
-                TextTable.Number(series.ServerCores), TextTable.Number(series.ServerUsPerOperation),
-                series.Failures == 0 ? "0" : $"{series.Failures} ({series.CommonError})");
+            [
+                series.Cluster.Name, LoadCell.Of(series).OperationName, $"{series.Clients}", $"{RateOf(series)}",
+                .. Figures.Select(figure => TextTable.Number(Statistics.Median(series.Rounds.Select(figure.Of)))),
+                error is null ? "0" : $"{FailuresOf(series)} ({error})",
+            ]);
         }
         return table.ToString();
     }
 
-    private static ReportRow CellRow(LoadCell cell, LoadSeries series)
+    private string Comparisons()
     {
-        bool ours = cell.Store == "kvd";
-        string design = cell.Design == ConnectionDesign.Multiplexed ? "shared connections" : "connection per client";
-        return new ReportRow(
-            $"{cell.Store} {cell.OperationName}, N={cell.Clients}, {design}",
-            ours ? series.OperationsPerSecond : null, ours ? null : series.OperationsPerSecond, null, "ops/s", null)
+        var table = new TextTable(1, ["median (min-max)", .. _clientCounts.Select(static clients => $"{clients} client(s)"), "goal", "for", "ok", "model"]);
+        foreach (Comparison comparison in PeersGoals.Comparisons.Where(comparison => comparison.RatioOf(measured, _clientCounts[0]) is not null))
         {
-            Details = new Dictionary<string, object>
-            {
-                ["store"] = cell.Store,
-                ["operation"] = cell.OperationName,
-                ["clients"] = cell.Clients,
-                ["connections"] = series.Connections,
-                ["min"] = series.SlowestRound,
-                ["max"] = series.FastestRound,
-                ["p50_us"] = series.P50Us,
-                ["p99_us"] = series.P99Us,
-                ["generator_cores"] = series.GeneratorCores,
-                ["generator_us_per_op"] = series.GeneratorUsPerOperation,
-                ["server_cores"] = series.ServerCores,
-                ["server_us_per_op"] = series.ServerUsPerOperation,
-                ["errors"] = series.Failures,
-            },
+            table.Add(
+            [
+                comparison.Name,
+                .. _clientCounts.Select(clients => $"{comparison.RatioOf(measured, clients)}"),
+                comparison.GoalFor(isSecured)?.ToString() ?? "-",
+                $"{comparison.GoalClients}",
+                GoalTable.Verdict(RowOf(comparison, comparison.GoalClients)?.Ok),
+                TextTable.Number(comparison.RatioOf(measured, comparison.GoalClients, ModelCluster.StoreName)?.Median),
+            ]);
+        }
+        return table.ToString();
+    }
+
+    private ReportRow? RowOf(Comparison comparison, int clients) => comparison.RatioOf(measured, clients) is { } ratio
+        ? RatioRow($"{comparison.Name}, N={clients}, {TransportOf(isSecured)}", ratio, clients == comparison.GoalClients ? comparison.GoalFor(isSecured) : null)
+        : null;
+
+    private ReportRow RowOf(LoadSeries series)
+    {
+        (LoadCell cell, Spread rate) = (LoadCell.Of(series), RateOf(series));
+        var details = new Dictionary<string, object>
+        {
+            ["store"] = cell.Store,
+            ["operation"] = cell.OperationName,
+            ["clients"] = series.Clients,
+            ["transport"] = TransportOf(isSecured),
+            ["min"] = rate.Min,
+            ["max"] = rate.Max,
+            ["errors"] = FailuresOf(series),
         };
+        foreach ((_, string field, Func<LoadWindow, double> of) in Figures)
+            details[field] = Statistics.Median(series.Rounds.Select(of));
+        bool isOurs = cell.Store == "kvd";
+        string name = $"{cell.Store} {cell.OperationName}, N={series.Clients}, {TransportOf(isSecured)}";
+        return new ReportRow(name, isOurs ? rate.Median : null, isOurs ? null : rate.Median, null, "ops/s", null) { Details = details };
     }
 }

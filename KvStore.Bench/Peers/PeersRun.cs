@@ -1,70 +1,58 @@
 using KvStore.Bench.Load;
-using KvStore.Bench.Probes;
+using KvStore.Bench.Peers.Kvd;
 using KvStore.Bench.Processes;
+using KvStore.Bench.Reports;
 
 namespace KvStore.Bench.Peers;
 
-/// <summary>
-/// The measurement itself: rounds in which every store is started alone, filled, loaded in every
-/// cell and removed (A B C A B C), so that no store's background work weighs on another and slow
-/// drifts of the machine meet all of them.
-/// </summary>
+/// <summary>Runs all stores at once, and measures them in alternation for each number of clients.</summary>
 internal sealed class PeersRun(PeersOptions options, StoreCatalog stores, TextWriter progress)
 {
-    private const int FillClients = 256;
+    private const int ToolPairs = 50;
 
-    private static readonly TimeSpan ProbeTime = TimeSpan.FromSeconds(1);
-
-    private readonly KeySpace _keys = new(options.Keys, options.ValueBytes);
-    private readonly Dictionary<LoadCell, LoadSeries> _series = [];
-    private readonly List<PhysicalLimits> _limits = [];
-
-    /// <summary>Settings of each store that was measured, by name.</summary>
-    public Dictionary<string, string> Settings { get; } = [];
-
-    public async Task<PeersResult> RunAsync(CancellationToken cancellation)
+    /// <summary>The ratio of the times of `kvctl version`, from fork to exit.</summary>
+    public static async Task<Spread> CompareToolStartAsync(KvdBinary ours, KvdBinary baseline, CancellationToken cancellation)
     {
-        for (int round = 1; round <= options.Rounds; round++)
+        var ratios = new List<double>();
+        for (int pair = 0; pair < ToolPairs; pair++)
+            ratios.Add(await TimeAsync(ours) / await TimeAsync(baseline));
+        return Spread.Of(ratios);
+
+        async Task<TimeSpan> TimeAsync(KvdBinary binary) => await CommandRun.RunAsync(binary.ControlPath, ["version"], cancellation) switch
         {
-            foreach (string store in options.Stores)
-            {
-                await progress.WriteLineAsync($"round {round} of {options.Rounds}: {store}");
-                _limits.Add(await PhysicalLimits.MeasureAsync(options.DataParent, ProbeTime));
-                await MeasureStoreAsync(store, cancellation);
-            }
+            { ExitCode: 0 } run => run.Elapsed,
+            var run => throw new LoadFailedException($"{binary.ControlPath} version ended with {run.ExitCode}: {run.Errors}"),
+        };
+    }
+
+    /// <param name="isSecured">Whether all connections use TLS, those between the servers included.</param>
+    /// <param name="cancellation">Ends the servers.</param>
+    public async Task<IReadOnlyList<LoadSeries>> RunAsync(bool isSecured, CancellationToken cancellation)
+    {
+        await using var clusters = new ClusterSet();
+        foreach (string name in options.Stores.Distinct())
+            clusters.Add(stores.Create(name, isSecured: isSecured));
+        if (options.Baseline is { } baseline)
+            clusters.Add(stores.CreateBaseline(baseline, isSecured));
+        if (options.ModelPath is { } model && !isSecured)
+            clusters.Add(stores.CreateModel(model));
+        await Alternation.StartAsync(clusters, options.Keys, cancellation);
+
+        var measured = new List<LoadSeries>();
+        foreach (int clients in options.ClientCounts.Distinct())
+        {
+            // The windows of the same operation follow each other, because most comparisons are between them.
+            LoadSeries[] series =
+            [
+                .. Enum.GetValues<LoadOperation>()
+                    .SelectMany(operation => clusters.Select(cluster => new LoadSeries(cluster, operation, clients)))
+                    .Where(static each => PeersGoals.Needs(LoadCell.Of(each))),
+            ];
+            await progress.WriteAsync($"{PeersReport.TransportOf(isSecured)}, {clients} client(s), round");
+            TimeSpan window = clients == 1 ? options.Window / 2 : options.Window;
+            await new Alternation(options.Keys, options.Rounds, window, progress).MeasureAsync(series, cancellation);
+            measured.AddRange(series);
         }
-        return new PeersResult(_series, _limits, Settings);
-    }
-
-    private async Task MeasureStoreAsync(string store, CancellationToken cancellation)
-    {
-        await using ServerCluster cluster = stores.Create(store);
-        Settings[store] = cluster.Settings;
-        await cluster.StartAsync(cancellation);
-        await FillAsync(cluster, cancellation);
-        foreach (ConnectionDesign design in cluster.Designs)
-            foreach (LoadOperation operation in Enum.GetValues<LoadOperation>())
-                foreach (int clients in options.ClientCounts)
-                    await MeasureCellAsync(cluster, new LoadCell(store, design, operation, clients), cancellation);
-    }
-
-    private async Task FillAsync(ServerCluster cluster, CancellationToken cancellation)
-    {
-        await using ILoadTarget target = cluster.CreateTarget(ConnectionDesign.Multiplexed);
-        await target.ConnectAsync(FillClients, cancellation);
-        await ClosedLoop.FillAsync(target, _keys, cluster.FillOperation, FillClients, cancellation);
-    }
-
-    private async Task MeasureCellAsync(ServerCluster cluster, LoadCell cell, CancellationToken cancellation)
-    {
-        cancellation.ThrowIfCancellationRequested();
-        await using ILoadTarget target = cluster.CreateTarget(cell.Design);
-        if (!target.Supports(cell.Operation))
-            return;
-        await target.ConnectAsync(cell.Clients, cancellation);
-        LoadResult result = await ClosedLoop.MeasureAsync(target, _keys, cell.Operation, cell.Clients, options.Timing, () => cluster.CpuSeconds);
-        if (!_series.TryGetValue(cell, out LoadSeries? series))
-            _series[cell] = series = new LoadSeries();
-        series.Add(result, target.Connections);
+        return measured;
     }
 }

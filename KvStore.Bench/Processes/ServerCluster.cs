@@ -4,12 +4,13 @@ using KvStore.Bench.Load;
 namespace KvStore.Bench.Processes;
 
 /// <summary>
-/// Three servers of one store on loopback, with a data directory of their own. Stopping and
+/// The servers of one store on loopback, with a data directory of their own. Stopping and
 /// starting again continues with the same data; disposing kills the servers and removes it.
 /// A store may add further servers later.
 /// </summary>
 internal abstract class ServerCluster : IAsyncDisposable
 {
+    /// <summary>The usual number of servers.</summary>
     public const int Servers = 3;
 
     private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(60);
@@ -18,7 +19,7 @@ internal abstract class ServerCluster : IAsyncDisposable
 
     /// <param name="name">Name of the store.</param>
     /// <param name="dataParent">Where the data directory is made: on the disk that is to be measured.</param>
-    /// <param name="firstPort">First of ten ports on 127.0.0.1 that the cluster may use.</param>
+    /// <param name="firstPort">First of the ports on 127.0.0.1 that the cluster may use: ten, or two for each server if that is more.</param>
     protected ServerCluster(string name, string dataParent, int firstPort)
     {
         Name = name;
@@ -31,8 +32,8 @@ internal abstract class ServerCluster : IAsyncDisposable
     /// <summary>One line: what an acknowledgement of a write means with these settings.</summary>
     public abstract string Settings { get; }
 
-    /// <summary>The connection designs that are measured with this store.</summary>
-    public abstract IReadOnlyList<ConnectionDesign> Designs { get; }
+    /// <summary>The number of servers at the start.</summary>
+    public virtual int Size => Servers;
 
     /// <summary>The write that the store's users would load data with.</summary>
     public abstract LoadOperation FillOperation { get; }
@@ -41,6 +42,9 @@ internal abstract class ServerCluster : IAsyncDisposable
 
     /// <summary>CPU time of all its servers since their start, in seconds.</summary>
     public double CpuSeconds => Processes.Sum(static process => process.CpuSeconds);
+
+    /// <summary>How often the threads of all its servers were scheduled.</summary>
+    public long Switches => Processes.Sum(static process => process.Switches);
 
     /// <summary>Resident memory of all its servers, in bytes.</summary>
     public long ResidentBytes => Processes.Sum(static process => process.ResidentBytes);
@@ -55,7 +59,7 @@ internal abstract class ServerCluster : IAsyncDisposable
     /// </summary>
     public async Task StartAsync(CancellationToken cancellation)
     {
-        for (int server = 0; server < Servers; server++)
+        for (int server = 0; server < Size; server++)
             Add(server);
         await WaitUntilAsync(IsReadyAsync, cancellation);
     }
@@ -69,7 +73,7 @@ internal abstract class ServerCluster : IAsyncDisposable
         _processes.Clear();
     }
 
-    /// <summary>kill -9 of one server; <see cref="StartAsync"/> brings the first three back.</summary>
+    /// <summary>kill -9 of one server; <see cref="StartAsync"/> brings it back, unless it was added later.</summary>
     public async Task KillAsync(int server)
     {
         if (_processes.Remove(server, out ServerProcess? process))
@@ -82,6 +86,9 @@ internal abstract class ServerCluster : IAsyncDisposable
         for (double before = double.NegativeInfinity, now; (now = CpuSeconds) - before > 0.1; before = now)
             await Task.Delay(TimeSpan.FromSeconds(1), cancellation);
     }
+
+    /// <summary>The syncs of all servers' logs since their start. NaN if the store does not count them.</summary>
+    public virtual Task<double> CountSyncsAsync(CancellationToken cancellation) => Task.FromResult(double.NaN);
 
     /// <summary>The load generator's view of the running servers.</summary>
     public abstract ILoadTarget CreateTarget(ConnectionDesign design);
@@ -108,7 +115,7 @@ internal abstract class ServerCluster : IAsyncDisposable
     /// <summary>True once every server answers and knows its peers; throws nothing for 'not yet'.</summary>
     protected abstract Task<bool> IsReadyAsync(CancellationToken cancellation);
 
-    /// <summary>`127.0.0.1:port` of the cluster's port number <paramref name="offset"/>, 0 to 9.</summary>
+    /// <summary>`127.0.0.1:port` of the cluster's port number <paramref name="offset"/>.</summary>
     protected string Address(int offset) => string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{FirstPort + offset}");
 
     /// <exception cref="ServerStartException">A process has ended, or the wait took too long.</exception>

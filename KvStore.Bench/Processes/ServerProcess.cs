@@ -9,9 +9,6 @@ namespace KvStore.Bench.Processes;
 /// </summary>
 internal sealed class ServerProcess : IAsyncDisposable
 {
-    /// <summary>Kernel clock ticks per second as /proc reports them; 100 on every Linux that .NET runs on (man 5 proc, USER_HZ).</summary>
-    private const double ProcTicksPerSecond = 100;
-
     private readonly Process _process;
 
     private ServerProcess(string name, Process process, string logPath)
@@ -28,25 +25,19 @@ internal sealed class ServerProcess : IAsyncDisposable
     public bool HasExited => _process.HasExited;
 
     /// <summary>CPU time of all its threads since its start, in seconds; the last known value is lost when it has exited (0).</summary>
-    public double CpuSeconds
-    {
-        get
-        {
-            if (ReadProc("stat") is not { } stat)
-                return 0;
-            // The command name in parentheses may hold spaces; utime and stime are the 12th and 13th fields after it.
-            string[] fields = stat[(stat.LastIndexOf(')') + 2)..].Split(' ');
-            double ticks = double.Parse(fields[11], CultureInfo.InvariantCulture) + double.Parse(fields[12], CultureInfo.InvariantCulture);
-            return ticks / ProcTicksPerSecond;
-        }
-    }
+    public double CpuSeconds => ProcessClock.CpuSeconds(_process.Id);
+
+    /// <summary>How often its present threads were scheduled.</summary>
+    public long Switches => Threads.Sum(thread => long.Parse(ReadProc($"task/{thread}/schedstat")?.Split(' ')[2] ?? "0", CultureInfo.InvariantCulture));
 
     /// <summary>Resident set in bytes (VmRSS); 0 when it has exited.</summary>
     public long ResidentBytes => ReadProcNumber("status", "VmRSS:") * 1024;
 
     /// <summary>Bytes that kvd's log writer has written, in whole pages. The zeros of new segments do not count.</summary>
-    public long WalBytes => Directory.EnumerateDirectories($"/proc/{_process.Id}/task").Select(Path.GetFileName)
-        .Where(thread => ReadProc($"task/{thread}/comm") == "wal\n").Sum(thread => ReadProcNumber($"task/{thread}/io", "wchar:"));
+    public long WalBytes =>
+        Threads.Where(thread => ReadProc($"task/{thread}/comm") == "wal\n").Sum(thread => ReadProcNumber($"task/{thread}/io", "wchar:"));
+
+    private IEnumerable<string?> Threads => HasExited ? [] : Directory.EnumerateDirectories($"/proc/{_process.Id}/task").Select(Path.GetFileName);
 
     /// <summary>
     /// Starts <paramref name="program"/>; its standard output and error are appended to

@@ -1,6 +1,8 @@
 using KvStore.Bench.Peers.Etcd;
 using KvStore.Bench.Peers.Kvd;
+using KvStore.Bench.Peers.Model;
 using KvStore.Bench.Peers.Redis;
+using KvStore.Core.Ring;
 
 namespace KvStore.Bench.Processes;
 
@@ -11,19 +13,33 @@ internal sealed class StoreCatalog(string dataParent, int firstPort, int partiti
 
     public static IReadOnlyList<string> Names => ["kvd", "etcd", "redis"];
 
+    /// <exception cref="FileNotFoundException">kvd is not built.</exception>
+    public KvdBinary Kvd => KvdBinary.Find(kvdPath);
+
     /// <summary>
     /// A cluster with an empty data directory, not started. Throws <see cref="ArgumentException"/>
     /// for a name that is not in <see cref="Names"/> and <see cref="FileNotFoundException"/> if kvd is not built.
     /// </summary>
     /// <param name="hasApi">Whether kvd serves its HTTP API.</param>
-    public ServerCluster Create(string name, bool hasApi = false) => name switch
+    /// <param name="isSecured">Whether all connections use TLS.</param>
+    public ServerCluster Create(string name, bool hasApi = false, bool isSecured = false) => name switch
     {
-        "kvd" => new KvdCluster(KvdBinary.Find(kvdPath), dataParent, firstPort, partitions) { HasApi = hasApi },
-        "etcd" => new EtcdCluster(dataParent, firstPort + PortsPerStore),
-        "redis" => new RedisCluster(dataParent, firstPort + (2 * PortsPerStore)),
+        "kvd" => new KvdCluster(Kvd, dataParent, firstPort, partitions) { HasApi = hasApi, IsSecured = isSecured },
+        "etcd" => new EtcdCluster(dataParent, firstPort + PortsPerStore, isSecured),
+        "redis" => new RedisCluster(dataParent, firstPort + (2 * PortsPerStore), isSecured),
         _ => throw new ArgumentException($"unknown store '{name}': {string.Join(", ", Names)}"),
     };
 
     /// <summary>A kvd cluster that can run beside the first. It takes the ports of etcd.</summary>
-    public KvdCluster CreateSecondKvd() => new(KvdBinary.Find(kvdPath), dataParent, firstPort + PortsPerStore, partitions);
+    public KvdCluster CreateSecondKvd() => new(Kvd, dataParent, firstPort + PortsPerStore, partitions);
+
+    /// <summary>A cluster of another build of kvd, which can run beside all stores.</summary>
+    public KvdCluster CreateBaseline(KvdBinary binary, bool isSecured) =>
+        new(binary, dataParent, firstPort + (3 * PortsPerStore), partitions, name: KvdCluster.BaselineName) { IsSecured = isSecured };
+
+    public ModelCluster CreateModel(string program) => new(program, dataParent, firstPort + (4 * PortsPerStore));
+
+    /// <summary>kvd clusters that run at once, each with the default number of partitions for its size. They take the ports of all stores.</summary>
+    public IEnumerable<KvdCluster> CreateKvdOfSizes(IReadOnlyList<int> sizes) =>
+        sizes.Select((size, i) => new KvdCluster(Kvd, dataParent, firstPort + (2 * sizes.Take(i).Sum()), Topology.PartitionsFor(size), size));
 }

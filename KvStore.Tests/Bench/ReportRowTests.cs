@@ -37,6 +37,14 @@ public sealed class ReportRowTests
     }
 
     [Test]
+    public void Ratios_are_taken_round_by_round()
+    {
+        var ratio = Spread.OfRatios([100, 60, 300], [50, 60, 100]);
+        ratio.ShouldBe(new Spread(Median: 2, Min: 1, Max: 3));
+        ratio.ToString().ShouldBe("2.00 (1.00-3.00)");
+    }
+
+    [Test]
     public void The_median_is_the_middle()
     {
         Statistics.Median([3, 1, 2]).ShouldBe(2);

@@ -1,5 +1,4 @@
 using Grpc.Core;
-using Grpc.Net.Client;
 using KvStore.Bench.Load;
 using KvStore.Bench.Peers.Etcd.Wire;
 using KvStore.Bench.Processes;
@@ -7,16 +6,14 @@ using KvStore.Bench.Processes;
 namespace KvStore.Bench.Peers.Etcd;
 
 /// <summary>Three etcd members with default durability: every member syncs its log before it acknowledges.</summary>
-internal sealed class EtcdCluster(string dataParent, int firstPort) : ServerCluster("etcd", dataParent, firstPort)
+internal sealed class EtcdCluster(string dataParent, int firstPort, bool isSecured = false) : ServerCluster("etcd", dataParent, firstPort)
 {
     private int _leader;
+    private ServerCertificate? _certificate;
 
     public override string Settings =>
         "three members, default durability: a put is acknowledged when a majority synced its log; "
         + "puts and linearizable gets at the leader, serializable gets spread over the members";
-
-    // A connection per client makes etcd slower at every client count (HTTP/2 framing per connection), so it is not quoted.
-    public override IReadOnlyList<ConnectionDesign> Designs => [ConnectionDesign.Multiplexed, ConnectionDesign.PerClient];
 
     public override LoadOperation FillOperation => LoadOperation.StrongPut;
 
@@ -26,7 +23,7 @@ internal sealed class EtcdCluster(string dataParent, int firstPort) : ServerClus
     public IReadOnlyList<string> ClientAddresses => [.. Enumerable.Range(0, Servers).Select(member => Address(2 * member))];
 
     public override ILoadTarget CreateTarget(ConnectionDesign design) =>
-        new EtcdTarget([.. Enumerable.Range(0, Servers).Select(ClientUrl)], _leader, design);
+        new EtcdTarget([.. Enumerable.Range(0, Servers).Select(ClientUrl)], _leader, design, _certificate);
 
     public override (string Program, string[] Arguments) CommandLineGet(string key) =>
         ("etcdctl", ["--endpoints", Address(0), "get", key, "--print-value-only"]);
@@ -35,13 +32,18 @@ internal sealed class EtcdCluster(string dataParent, int firstPort) : ServerClus
     {
         string name = NameOf(server);
         string everyone = string.Join(',', Enumerable.Range(0, Servers).Select(member => $"{NameOf(member)}={PeerUrl(member)}"));
-        string[] arguments =
+        List<string> arguments =
         [
             "--name", name, "--data-dir", Data.Sub(name), "--logger", "zap", "--log-level", "error",
             "--listen-client-urls", ClientUrl(server), "--advertise-client-urls", ClientUrl(server),
             "--listen-peer-urls", PeerUrl(server), "--initial-advertise-peer-urls", PeerUrl(server),
             "--initial-cluster", everyone, "--initial-cluster-state", "new",
         ];
+        if (isSecured)
+        {
+            _certificate ??= ServerCertificate.CreateIn(Data);
+            arguments.AddRange(["--cert-file", _certificate.Path, "--key-file", _certificate.KeyPath, "--peer-auto-tls"]);
+        }
         return ServerProcess.Start(name, "etcd", arguments, Data.Sub(name + ".log"));
     }
 
@@ -61,7 +63,7 @@ internal sealed class EtcdCluster(string dataParent, int firstPort) : ServerClus
 
     private async Task<StatusResponse?> StatusAsync(int member, CancellationToken cancellation)
     {
-        using var channel = GrpcChannel.ForAddress(ClientUrl(member));
+        using var channel = EtcdTarget.OpenChannel(ClientUrl(member), _certificate);
         try
         {
             return await new Maintenance.MaintenanceClient(channel).StatusAsync(new StatusRequest(), cancellationToken: cancellation);
@@ -72,7 +74,9 @@ internal sealed class EtcdCluster(string dataParent, int firstPort) : ServerClus
         }
     }
 
-    private string ClientUrl(int member) => "http://" + Address(2 * member);
+    private string ClientUrl(int member) => Url(2 * member);
 
-    private string PeerUrl(int member) => "http://" + Address((2 * member) + 1);
+    private string PeerUrl(int member) => Url((2 * member) + 1);
+
+    private string Url(int port) => (isSecured ? "https://" : "http://") + Address(port);
 }

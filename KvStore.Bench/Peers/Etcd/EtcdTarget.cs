@@ -3,6 +3,7 @@ using Grpc.Core;
 using Grpc.Net.Client;
 using KvStore.Bench.Load;
 using KvStore.Bench.Peers.Etcd.Wire;
+using KvStore.Bench.Processes;
 
 namespace KvStore.Bench.Peers.Etcd;
 
@@ -10,7 +11,7 @@ namespace KvStore.Bench.Peers.Etcd;
 /// Load on etcd over gRPC. Puts and linearizable reads go to the leader, which saves etcd a
 /// forwarding hop; serializable reads are spread over all members.
 /// </summary>
-internal sealed class EtcdTarget(IReadOnlyList<string> members, int leader, ConnectionDesign design) : ILoadTarget
+internal sealed class EtcdTarget(IReadOnlyList<string> members, int leader, ConnectionDesign design, ServerCertificate? certificate) : ILoadTarget
 {
     /// <summary>Channels to one member in the multiplexed design.</summary>
     private const int SharedConnections = 4;
@@ -19,7 +20,12 @@ internal sealed class EtcdTarget(IReadOnlyList<string> members, int leader, Conn
     private KV.KVClient[] _toLeader = [];
     private KV.KVClient[] _toAny = [];
 
-    public int Connections => _toLeader.Length;
+    /// <summary>Opens a channel with a handler of its own, and thus a connection of its own.</summary>
+    public static GrpcChannel OpenChannel(string url, ServerCertificate? pinned)
+    {
+        var handler = new SocketsHttpHandler { SslOptions = pinned?.ClientOptions() ?? new(), UseProxy = false };
+        return GrpcChannel.ForAddress(url, new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true });
+    }
 
     public bool Supports(LoadOperation operation) => operation != LoadOperation.FastPut;
 
@@ -70,8 +76,7 @@ internal sealed class EtcdTarget(IReadOnlyList<string> members, int leader, Conn
 
     private KV.KVClient Open(string member)
     {
-        // A handler of its own gives the channel a connection of its own.
-        var channel = GrpcChannel.ForAddress(member, new GrpcChannelOptions { HttpHandler = new SocketsHttpHandler(), DisposeHttpClient = true });
+        GrpcChannel channel = OpenChannel(member, certificate);
         _channels.Add(channel);
         return new KV.KVClient(channel);
     }

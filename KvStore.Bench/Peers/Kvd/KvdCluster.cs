@@ -1,14 +1,19 @@
+using System.Globalization;
 using System.Text.Json;
 using KvStore.Bench.Load;
 using KvStore.Bench.Processes;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Links;
 
 namespace KvStore.Bench.Peers.Kvd;
 
-/// <summary>Three kvd processes of the native binary, initialised as one cluster at the first start. A fourth may join and leave.</summary>
-internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstPort, int partitions)
-    : ServerCluster("kvd", dataParent, firstPort)
+/// <summary>kvd processes of the native binary, initialised as one cluster at the first start. A fourth may join and leave a cluster of three.</summary>
+internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstPort, int partitions, int size = ServerCluster.Servers, string name = "kvd")
+    : ServerCluster(name, dataParent, firstPort)
 {
+    public const string BaselineName = "baseline";
+
+    private const string TokenName = "kvd-bench";
     private const int FourthNode = Servers;
 
     private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(2) };
@@ -16,17 +21,21 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     private bool _initialised;
+    private Credentials? _credentials;
 
     public override string Settings =>
-        $"three nodes, {partitions} partitions, defaults: fast is acknowledged after the primary's fdatasync, strong after a majority's; "
-        + "quorum gets at the primaries, local gets at the nearest replica";
+        $"{size} nodes, {partitions} partitions, defaults: fast is acknowledged after the primary's fdatasync, strong after a majority's; "
+        + "gets at the primaries";
 
-    public override IReadOnlyList<ConnectionDesign> Designs => [ConnectionDesign.Multiplexed, ConnectionDesign.PerClient];
+    public override int Size => size;
 
     public override LoadOperation FillOperation => LoadOperation.FastPut;
 
-    /// <summary>Client addresses of the three nodes, `host:port`.</summary>
-    public IReadOnlyList<string> Endpoints => [.. Enumerable.Range(0, Servers).Select(Endpoint)];
+    /// <summary>Client addresses of the nodes, `host:port`.</summary>
+    public IReadOnlyList<string> Endpoints => [.. Enumerable.Range(0, size).Select(Endpoint)];
+
+    /// <summary>Whether the cluster requires TLS and a token.</summary>
+    public bool IsSecured { get; init; }
 
     /// <summary>Whether the nodes serve the HTTP API.</summary>
     public bool HasApi { get; init; }
@@ -34,7 +43,20 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     /// <summary>Addresses of the HTTP API of the three nodes, `host:port`.</summary>
     public IReadOnlyList<string> ApiAddresses => [.. Enumerable.Range(0, Servers).Select(ApiAddress)];
 
-    public override ILoadTarget CreateTarget(ConnectionDesign design) => new KvdTarget(Endpoints, design);
+    public override ILoadTarget CreateTarget(ConnectionDesign design) => new KvdTarget(Endpoints, design, _credentials);
+
+    public override async Task<double> CountSyncsAsync(CancellationToken cancellation)
+    {
+        const string metric = "kvd_wal_fsync_duration_seconds_count ";
+        double syncs = 0;
+        for (int server = 0; server < size; server++)
+        {
+            string[] lines = (await Http.GetStringAsync(new Uri($"http://{HttpAddress(server)}/metrics"), cancellation)).Split('\n');
+            string count = lines.Single(static line => line.StartsWith(metric, StringComparison.Ordinal))[metric.Length..];
+            syncs += double.Parse(count, CultureInfo.InvariantCulture);
+        }
+        return syncs;
+    }
 
     public override (string Program, string[] Arguments) CommandLineGet(string key) =>
         (binary.ControlPath, ["--endpoints", Endpoint(0), "get", key]);
@@ -72,10 +94,10 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
 
     protected override ServerProcess Launch(int server)
     {
-        string name = NameOf(server);
+        string node = NameOf(server);
         string[] arguments =
-            ["run", "--data-dir", Data.Sub(name), "--listen", Endpoint(server), "--http", HttpAddress(server), "--name", name];
-        return ServerProcess.Start(name, binary.ServerPath, HasApi ? [.. arguments, "--api", ApiAddress(server)] : arguments, Data.Sub(name + ".log"));
+            ["run", "--data-dir", Data.Sub(node), "--listen", Endpoint(server), "--http", HttpAddress(server), "--name", node];
+        return ServerProcess.Start(node, binary.ServerPath, HasApi ? [.. arguments, "--api", ApiAddress(server)] : arguments, Data.Sub(node + ".log"));
     }
 
     protected override async Task<bool> IsReadyAsync(CancellationToken cancellation)
@@ -87,15 +109,32 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
             await InitialiseAsync(cancellation);
             _initialised = true;
         }
-        return await AllAnswerAsync("/readyz", cancellation) && await IsHealthyAsync(cancellation);
+        return await AllAnswerAsync("/readyz", cancellation) && await IsHealthyAsync(cancellation) && (!IsSecured || await AllKnowTokenAsync(cancellation));
     }
 
     /// <summary>The first node bootstraps the cluster, and the others join.</summary>
     private async Task InitialiseAsync(CancellationToken cancellation)
     {
-        string invitation = InvitationIn(await OrderAsync(0, cancellation, "init", "--size", $"{Servers}", "--partitions", $"{partitions}"));
-        for (int server = 1; server < Servers; server++)
+        string[] init = ["init", "--size", $"{size}", "--partitions", $"{partitions}"];
+        string invitation = InvitationIn(await OrderAsync(0, cancellation, IsSecured ? [.. init, "--secured"] : init));
+        for (int server = 1; server < size; server++)
             await OrderAsync(server, cancellation, "join", invitation);
+    }
+
+    /// <summary>Creates the clients' token at the first call. The other nodes learn of it a moment later.</summary>
+    private async Task<bool> AllKnowTokenAsync(CancellationToken cancellation)
+    {
+        if (_credentials is null)
+        {
+            using var created = JsonDocument.Parse(await RunAsync(0, ["token", "create", TokenName, "--role", "write"], cancellation));
+            _credentials = KvClientOptions.Parse(created.RootElement.GetProperty("connect").GetString()!).Credentials;
+        }
+        for (int server = 0; server < size; server++)
+        {
+            if (!(await RunAsync(server, ["token", "list"], cancellation)).Contains(TokenName, StringComparison.Ordinal))
+                return false;
+        }
+        return true;
     }
 
     private static string InvitationIn(string reply)
@@ -104,19 +143,20 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
         return document.RootElement.GetProperty("invitation").GetString()!;
     }
 
+    private Task<string> OrderAsync(int server, CancellationToken cancellation, params string[] order) => RunAsync(server, ["cluster", .. order], cancellation);
+
     /// <summary>Runs kvctl through the node's local socket.</summary>
-    private async Task<string> OrderAsync(int server, CancellationToken cancellation, params string[] order)
+    private async Task<string> RunAsync(int server, string[] command, CancellationToken cancellation)
     {
-        string socket = Path.Combine(Data.Sub(NameOf(server)), "kvd.sock");
-        CommandRun run = await CommandRun.RunAsync(binary.ControlPath, ["--endpoints", socket, "--json", "cluster", .. order], cancellation);
+        CommandRun run = await CommandRun.RunAsync(binary.ControlPath, ["--endpoints", LocalSocket(server), "--json", .. command], cancellation);
         return run.ExitCode == 0
             ? run.Output
-            : throw new ServerStartException($"kvctl cluster {order[0]} failed with {run.ExitCode}: {run.Output}{run.Errors}");
+            : throw new ServerStartException($"kvctl {command[0]} {command[1]} failed with {run.ExitCode}: {run.Output}{run.Errors}");
     }
 
     private async Task<bool> AllAnswerAsync(string path, CancellationToken cancellation)
     {
-        for (int server = 0; server < Servers; server++)
+        for (int server = 0; server < size; server++)
         {
             if (!await AnswersAsync(server, path, cancellation))
                 return false;
@@ -140,7 +180,7 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     /// <summary>Every partition has a primary and every node is up, according to its status (kvd.status/1).</summary>
     private async Task<bool> IsHealthyAsync(CancellationToken cancellation)
     {
-        CommandRun status = await CommandRun.RunAsync(binary.ControlPath, ["--endpoints", Endpoint(0), "--json", "cluster", "status"], cancellation);
+        CommandRun status = await CommandRun.RunAsync(binary.ControlPath, ["--endpoints", LocalSocket(0), "--json", "cluster", "status"], cancellation);
         if (status.ExitCode != 0)
             return false;
         using var document = JsonDocument.Parse(status.Output);
@@ -149,6 +189,8 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     }
 
     private static string NameOf(int server) => $"n{server + 1}";
+
+    private string LocalSocket(int server) => Path.Combine(Data.Sub(NameOf(server)), "kvd.sock");
 
     private string Endpoint(int server) => Address(2 * server);
 

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using KvStore.Bench.Load;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Links;
 
 namespace KvStore.Bench.Peers.Kvd;
 
@@ -8,17 +9,15 @@ namespace KvStore.Bench.Peers.Kvd;
 /// Load on kvd through its own client: one <see cref="KvClient"/> shared by all closed-loop
 /// clients, or one for each. Either way a client holds one connection to every node.
 /// </summary>
-internal sealed class KvdTarget(IReadOnlyList<string> endpoints, ConnectionDesign design) : ILoadTarget
+internal sealed class KvdTarget(IReadOnlyList<string> endpoints, ConnectionDesign design, Credentials? credentials = null) : ILoadTarget
 {
     private KvClient[] _clients = [];
-
-    public int Connections => _clients.Length * endpoints.Count;
 
     public bool Supports(LoadOperation operation) => true;
 
     public async Task ConnectAsync(int clients, CancellationToken cancellation)
     {
-        var options = new KvClientOptions { Endpoints = endpoints, InlineCompletions = true, Name = "kvd-bench" };
+        var options = new KvClientOptions { Endpoints = endpoints, Credentials = credentials, InlineCompletions = true, Name = "kvd-bench" };
         int wanted = design == ConnectionDesign.PerClient ? clients : 1;
         _clients = new KvClient[wanted];
         for (int i = 0; i < wanted; i++)

@@ -6,21 +6,20 @@ using KvStore.Bench.Processes;
 namespace KvStore.Bench.Peers.Redis;
 
 /// <summary>A Redis primary (server 0) with two replicas, every one with `appendfsync always`.</summary>
-internal sealed class RedisCluster(string dataParent, int firstPort) : ServerCluster("redis", dataParent, firstPort)
+internal sealed class RedisCluster(string dataParent, int firstPort, bool isSecured = false) : ServerCluster("redis", dataParent, firstPort)
 {
+    private ServerCertificate? _certificate;
+
     public override string Settings =>
         "primary and two replicas, appendonly yes, appendfsync always on all three, no RDB; SET is acknowledged after the "
         + "primary's fsync, WAIT 1 after one replica received it (not after that replica's fsync); GET at the primary";
 
-    // WAIT needs a connection per client; plain SET and GET are fastest over a shared one.
-    public override IReadOnlyList<ConnectionDesign> Designs => [ConnectionDesign.Multiplexed, ConnectionDesign.PerClient];
-
     public override LoadOperation FillOperation => LoadOperation.FastPut;
 
     public override ILoadTarget CreateTarget(ConnectionDesign design) =>
-        new RedisTarget(new IPEndPoint(IPAddress.Loopback, FirstPort), design);
+        new RedisTarget(new IPEndPoint(IPAddress.Loopback, FirstPort), design, _certificate);
 
-    public override (string Program, string[] Arguments) CommandLineGet(string key) => ("redis-cli", ["-p", Port(0), "get", key]);
+    public override (string Program, string[] Arguments) CommandLineGet(string key) => ("redis-cli", [.. ToolArguments(), "get", key]);
 
     protected override ServerProcess Launch(int server)
     {
@@ -30,9 +29,15 @@ internal sealed class RedisCluster(string dataParent, int firstPort) : ServerClu
         // Without a delay the replicas' first synchronisation starts at once instead of after 5 s.
         List<string> arguments =
         [
-            "--port", Port(server), "--bind", "127.0.0.1", "--dir", directory, "--daemonize", "no",
+            "--port", isSecured ? "0" : Port(server), "--bind", "127.0.0.1", "--dir", directory, "--daemonize", "no",
             "--appendonly", "yes", "--appendfsync", "always", "--save", "", "--repl-diskless-sync-delay", "0",
         ];
+        if (isSecured)
+        {
+            _certificate ??= ServerCertificate.CreateIn(Data);
+            arguments.AddRange(["--tls-port", Port(server), "--tls-replication", "yes", "--tls-auth-clients", "no"]);
+            arguments.AddRange(["--tls-cert-file", _certificate.Path, "--tls-key-file", _certificate.KeyPath, "--tls-ca-cert-file", _certificate.Path]);
+        }
         if (server > 0)
             arguments.AddRange(["--replicaof", $"127.0.0.1 {Port(0)}"]);
         return ServerProcess.Start(name, "redis-server", arguments, Data.Sub(name + ".log"));
@@ -40,9 +45,11 @@ internal sealed class RedisCluster(string dataParent, int firstPort) : ServerClu
 
     protected override async Task<bool> IsReadyAsync(CancellationToken cancellation)
     {
-        CommandRun info = await CommandRun.RunAsync("redis-cli", ["-p", Port(0), "info", "replication"], cancellation);
+        CommandRun info = await CommandRun.RunAsync("redis-cli", [.. ToolArguments(), "info", "replication"], cancellation);
         return info.Output.Split("state=online").Length == Servers;
     }
+
+    private string[] ToolArguments() => _certificate is null ? ["-p", Port(0)] : ["-p", Port(0), "--tls", "--cacert", _certificate.Path];
 
     private string Port(int server) => (FirstPort + server).ToString(CultureInfo.InvariantCulture);
 }

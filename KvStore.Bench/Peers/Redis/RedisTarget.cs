@@ -1,6 +1,7 @@
 using System.Net;
 using System.Runtime.CompilerServices;
 using KvStore.Bench.Load;
+using KvStore.Bench.Processes;
 
 namespace KvStore.Bench.Peers.Redis;
 
@@ -8,15 +9,13 @@ namespace KvStore.Bench.Peers.Redis;
 /// Load on a Redis primary. WAIT speaks about the last write of its own connection, so a
 /// replicated write needs a connection per client; plain SET and GET run with both designs.
 /// </summary>
-internal sealed class RedisTarget(IPEndPoint primary, ConnectionDesign design) : ILoadTarget
+internal sealed class RedisTarget(IPEndPoint primary, ConnectionDesign design, ServerCertificate? certificate) : ILoadTarget
 {
     /// <summary>Connections of the multiplexed design: Redis serves them on one thread anyway.</summary>
     private const int SharedConnections = 1;
 
     private RespConnection[] _connections = [];
     private PendingReply[] _pending = [];
-
-    public int Connections => _connections.Length;
 
     private static ReadOnlySpan<byte> WaitForOneReplica => "*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$1\r\n0\r\n"u8;
 
@@ -31,7 +30,7 @@ internal sealed class RedisTarget(IPEndPoint primary, ConnectionDesign design) :
     {
         _connections = new RespConnection[design == ConnectionDesign.PerClient ? clients : SharedConnections];
         for (int i = 0; i < _connections.Length; i++)
-            _connections[i] = await RespConnection.ConnectAsync(primary, cancellation);
+            _connections[i] = await RespConnection.ConnectAsync(primary, certificate?.ClientOptions(), cancellation);
         _pending = [.. Enumerable.Range(0, clients).Select(static _ => new PendingReply())];
     }
 

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Security;
 using System.Net.Sockets;
 
 namespace KvStore.Bench.Peers.Redis;
@@ -6,12 +7,12 @@ namespace KvStore.Bench.Peers.Redis;
 /// <summary>
 /// One connection to a Redis server, shared by any number of clients: requests that arrive while
 /// a send is in flight, or while replies are being handed out, leave in one packet. Replies come
-/// in request order. Works on the socket directly: a pipe in between would only cost the machine
+/// in request order. Works on the stream directly: a pipe in between would only cost the machine
 /// that is being measured.
 /// </summary>
 internal sealed class RespConnection : IAsyncDisposable
 {
-    private readonly Socket _socket;
+    private readonly Stream _stream;
     private readonly Lock _gate = new();
     private readonly Queue<PendingReply> _pending = new();
     private byte[] _filling = new byte[64 * 1024];
@@ -22,22 +23,30 @@ internal sealed class RespConnection : IAsyncDisposable
     private Exception? _failure;
     private Task _receiving = Task.CompletedTask;
 
-    private RespConnection(Socket socket) => _socket = socket;
+    private RespConnection(Stream stream) => _stream = stream;
 
-    /// <summary>Connects and starts receiving. Throws <see cref="SocketException"/>.</summary>
-    public static async Task<RespConnection> ConnectAsync(IPEndPoint endpoint, CancellationToken cancellation)
+    /// <summary>Connects, with TLS if there are options for it, and starts receiving. Throws <see cref="SocketException"/>.</summary>
+    public static async Task<RespConnection> ConnectAsync(IPEndPoint endpoint, SslClientAuthenticationOptions? tls, CancellationToken cancellation)
     {
         var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        Stream stream;
         try
         {
             await socket.ConnectAsync(endpoint, cancellation);
+            stream = new NetworkStream(socket, ownsSocket: true);
+            if (tls is not null)
+            {
+                var secured = new SslStream(stream);
+                await secured.AuthenticateAsClientAsync(tls, cancellation);
+                stream = secured;
+            }
         }
         catch
         {
             socket.Dispose();
             throw;
         }
-        var connection = new RespConnection(socket);
+        var connection = new RespConnection(stream);
         connection._receiving = Task.Run(connection.ReceiveAsync, CancellationToken.None);
         return connection;
     }
@@ -71,7 +80,7 @@ internal sealed class RespConnection : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        _socket.Dispose();
+        await _stream.DisposeAsync();
         await _receiving;
     }
 
@@ -99,11 +108,10 @@ internal sealed class RespConnection : IAsyncDisposable
                     length = _filled;
                     _filled = 0;
                 }
-                for (int sent = 0; sent < length;)
-                    sent += await _socket.SendAsync(_sending.AsMemory(sent, length - sent));
+                await _stream.WriteAsync(_sending.AsMemory(0, length));
             }
         }
-        catch (Exception error) when (error is SocketException or ObjectDisposedException)
+        catch (Exception error) when (error is IOException or ObjectDisposedException)
         {
             Fail(error);
         }
@@ -119,7 +127,7 @@ internal sealed class RespConnection : IAsyncDisposable
             {
                 if (filled == buffer.Length)
                     Array.Resize(ref buffer, 2 * buffer.Length);
-                int received = await _socket.ReceiveAsync(buffer.AsMemory(filled));
+                int received = await _stream.ReadAsync(buffer.AsMemory(filled));
                 if (received == 0)
                     throw new EndOfStreamException("the server closed the connection");
                 filled += received;
@@ -128,7 +136,7 @@ internal sealed class RespConnection : IAsyncDisposable
                 filled -= used;
             }
         }
-        catch (Exception error) when (error is SocketException or ObjectDisposedException or IOException or InvalidDataException)
+        catch (Exception error) when (error is ObjectDisposedException or IOException or InvalidDataException)
         {
             Fail(error);
         }

@@ -1,0 +1,79 @@
+using KvStore.Bench.Processes;
+
+namespace KvStore.Bench.Load;
+
+/// <summary>One kind of operation on one running cluster, with one connection per client, and its window of each round.</summary>
+internal sealed record LoadSeries(ServerCluster Cluster, LoadOperation Operation, int Clients)
+{
+    public List<LoadWindow> Rounds { get; } = [];
+}
+
+/// <summary>
+/// Measures clusters that all run at once, in short alternating windows. The speed of a machine drifts by more than the differences in question, so only
+/// windows that lie close together can be compared.
+/// </summary>
+internal sealed class Alternation(KeySpace keys, int rounds, TimeSpan window, TextWriter progress)
+{
+    private const int FillClients = 256;
+
+    /// <summary>A client opens its connection to a node at the first request for that node. With this many keys, it asks nearly every node.</summary>
+    private const int FirstReads = 24;
+
+    /// <summary>Starts the clusters, and writes every key to each.</summary>
+    public static async Task StartAsync(IReadOnlyList<ServerCluster> clusters, KeySpace keys, CancellationToken cancellation)
+    {
+        await Task.WhenAll(clusters.Select(cluster => cluster.StartAsync(cancellation)));
+        foreach (ServerCluster cluster in clusters)
+        {
+            await using ILoadTarget target = cluster.CreateTarget(ConnectionDesign.Multiplexed);
+            await target.ConnectAsync(FillClients, cancellation);
+            await ClosedLoop.FillAsync(target, keys, cluster.FillOperation, FillClients, cancellation);
+        }
+    }
+
+    /// <summary>Adds one window per round to each series. All series of a cluster must have the same number of clients, whose connections they share.</summary>
+    public async Task MeasureAsync(IReadOnlyList<LoadSeries> all, CancellationToken cancellation)
+    {
+        var targets = new Dictionary<ServerCluster, ILoadTarget>();
+        try
+        {
+            foreach (LoadSeries series in all.DistinctBy(static series => series.Cluster))
+                await ConnectAsync(targets[series.Cluster] = series.Cluster.CreateTarget(ConnectionDesign.PerClient), series.Clients, cancellation);
+
+            // The first round is not counted. It lets the runtime compile the generator.
+            foreach (LoadSeries series in all)
+                await MeasureAsync(series, window / 4);
+            for (int round = 1; round <= rounds; round++)
+            {
+                await progress.WriteAsync($" {round}");
+
+                // The order is reversed in every other round, so that no series always follows the background work of the same other one.
+                foreach (LoadSeries series in round % 2 == 1 ? all : all.Reverse())
+                    series.Rounds.Add(await MeasureAsync(series, window));
+            }
+            await progress.WriteLineAsync();
+        }
+        finally
+        {
+            foreach (ILoadTarget target in targets.Values)
+                await target.DisposeAsync();
+        }
+
+        Task<LoadWindow> MeasureAsync(LoadSeries series, TimeSpan time)
+        {
+            cancellation.ThrowIfCancellationRequested();
+            return LoadWindow.MeasureAsync(series.Cluster, targets[series.Cluster], keys, series.Operation, series.Clients, time, cancellation);
+        }
+    }
+
+    private async Task ConnectAsync(ILoadTarget target, int clients, CancellationToken cancellation)
+    {
+        await target.ConnectAsync(clients, cancellation);
+        LoadOperation read = target.Supports(LoadOperation.QuorumGet) ? LoadOperation.QuorumGet : LoadOperation.LocalGet;
+        await Parallel.ForAsync(0, clients, new ParallelOptions { MaxDegreeOfParallelism = 16, CancellationToken = cancellation }, async (client, _) =>
+        {
+            for (int key = 0; key < FirstReads; key++)
+                await target.RunOnceAsync(client, read, keys[key % keys.Count], default);
+        });
+    }
+}

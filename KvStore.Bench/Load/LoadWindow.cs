@@ -1,0 +1,36 @@
+using System.Globalization;
+using KvStore.Bench.Processes;
+
+namespace KvStore.Bench.Load;
+
+/// <summary>A short closed-loop run on one cluster, and what all its servers did meanwhile for each operation.</summary>
+/// <param name="Load">The rate, the latencies and the CPU time.</param>
+/// <param name="Switches">How often a thread of the servers was scheduled.</param>
+/// <param name="Syncs">The syncs of the servers' logs. NaN if the store does not count them.</param>
+/// <param name="Segments">The TCP segments that the whole machine sent, the generator's included.</param>
+internal sealed record LoadWindow(LoadResult Load, double Switches, double Syncs, double Segments)
+{
+    /// <summary>The generator's part of the CPU time that it and the servers used, from 0 to 1.</summary>
+    public double GeneratorShare => Load.GeneratorCores / (Load.GeneratorCores + Load.ServerCores);
+
+    public static async Task<LoadWindow> MeasureAsync(
+        ServerCluster cluster, ILoadTarget target, KeySpace keys, LoadOperation operation, int clients, TimeSpan duration, CancellationToken cancellation)
+    {
+        // The syncs are read first and last, because the servers do work to report them.
+        double syncs = await cluster.CountSyncsAsync(cancellation);
+        (double switches, double segments) = (cluster.Switches, SentSegments());
+        LoadResult load = await ClosedLoop.MeasureAsync(target, keys, operation, clients, new LoadTiming(TimeSpan.Zero, duration), () => cluster.CpuSeconds);
+        (switches, segments) = (cluster.Switches - switches, SentSegments() - segments);
+        syncs = await cluster.CountSyncsAsync(cancellation) - syncs;
+
+        // Each client had one more operation in flight when the time ended, and the counts include it.
+        double operations = load.Operations + clients;
+        return new LoadWindow(load, switches / operations, syncs / operations, segments / operations);
+    }
+
+    private static long SentSegments()
+    {
+        string[][] tcp = [.. File.ReadLines("/proc/net/snmp").Select(static line => line.Split(' ')).Where(static fields => fields[0] == "Tcp:")];
+        return long.Parse(tcp[1][Array.IndexOf(tcp[0], "OutSegs")], CultureInfo.InvariantCulture);
+    }
+}
