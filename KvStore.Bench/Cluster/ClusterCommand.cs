@@ -13,6 +13,7 @@ internal static class ClusterCommand
         IClusterPart[] all =
         [
             new BasicsPart(common),
+            new SizesPart(common),
         ];
         string[] names = [.. all.Select(static part => part.Name)];
         var parts = new Option<string[]>("--parts")
