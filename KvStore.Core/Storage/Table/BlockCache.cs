@@ -73,7 +73,7 @@ internal sealed unsafe class BlockCache : IDisposable
     public bool TryKeep(CachedBlock* block, out BlockRef kept)
     {
         var bytes = CachedBlock.Bytes(block);
-        if (Interlocked.Add(ref _keptBytes, bytes) > CapacityBytes / 2)
+        if (Interlocked.Add(ref _keptBytes, bytes) > MaxKeptBytes)
         {
             Interlocked.Add(ref _keptBytes, -bytes);
             kept = default;
@@ -83,6 +83,9 @@ internal sealed unsafe class BlockCache : IDisposable
         kept = KeepPrivate(block);
         return true;
     }
+
+    /// <summary>Whether <see cref="TryKeep"/> would now take a block that was allocated with this length.</summary>
+    public bool CanKeep(int length) => Volatile.Read(ref _keptBytes) + sizeof(CachedBlock) + length <= MaxKeptBytes;
 
     public void EndKeeping(in BlockRef kept)
     {
@@ -104,6 +107,8 @@ internal sealed unsafe class BlockCache : IDisposable
 
     /// <summary>The part of the budget that one shard may use now.</summary>
     internal long ShardBytes => (CapacityBytes - Volatile.Read(ref _keptBytes)) / _shards.Length;
+
+    private long MaxKeptBytes => CapacityBytes / 2;
 
     private CacheShard ShardOf(ulong hash) => _shards[hash >> 60 & (ulong)(_shards.Length - 1)];
 

@@ -11,6 +11,9 @@ internal sealed unsafe class TableReader : IDisposable
     /// <summary>Larger blocks take too long for threads that must not wait, even from memory.</summary>
     private const int LargeBlockBytes = 512 << 10;
 
+    /// <summary>A larger filter that the cache cannot keep is not used. Reading it for each get would cost more than the blocks that it saves.</summary>
+    private const int MaxUnkeptFilterBytes = 4 * TableFormat.BlockBytes;
+
     private readonly IFile _file;
     private readonly BlockCache _cache;
     private readonly TableFooter _footer;
@@ -192,6 +195,7 @@ internal sealed unsafe class TableReader : IDisposable
     private Lookup ReadFilter(ulong hash, BlockAccess access)
     {
         if (_isFilterKept) return InFilter(_keptFilter, hash);
+        if (_footer.Filter.Length > MaxUnkeptFilterBytes && !_cache.CanKeep(_footer.Filter.Length + TableFormat.TrailerBytes)) return Lookup.Found;
         if (!_cache.TryGet(FileNumber, _footer.Filter.Offset, counts: true, out var filter))
         {
             var block = Load(_footer.Filter, BlockKind.Filter, mayWait: access != BlockAccess.InMemory);
