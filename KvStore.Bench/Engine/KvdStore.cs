@@ -130,7 +130,7 @@ internal sealed class KvdStore : IStore
 
         var identity = new WalIdentity(1, new NodeId(1), 1);
         _log = WriteAheadLog.Open(_fs, $"{_directory}/wal", new WalOptions(), identity, new Prng((ulong)Environment.TickCount64), new SystemClock(), _scheduler,
-            _listener, new Replay(this)).Log!;
+            _listener, new Replay(this), partition => _slots[partition.Value].Store.Durable.Index).Log!;
         foreach (var slot in _slots) _log.SetApplied(slot.Store.Id, slot.Store.Durable.Index);
     }
 

@@ -8,6 +8,7 @@ using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Gc;
 using KvStore.Core.Node.Recovery;
 using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Log;
 using KvStore.Core.Node.Replicas.Feeds;
 using KvStore.Core.Node.Replicas.Replication;
 using KvStore.Core.Node.Requests;
@@ -55,6 +56,7 @@ public sealed class KvNode : IPeerListener, IDisposable
     private readonly ReplicaMover _mover;
     private readonly TopologyGossip _topologyGossip;
     private readonly SnapshotTransfer _snapshotTransfer;
+    private readonly HistoryLoader _history;
     private readonly Scrubber _scrubber;
     private readonly GcHorizonAdvancer _gcHorizons;
     private readonly FragmentReceiver _fragments;
@@ -78,11 +80,12 @@ public sealed class KvNode : IPeerListener, IDisposable
         var data = NodeData.Open(seams, options, new WalIdentity(topology.ClusterId, self, identity.Incarnation), topology, directory, events);
         (_storage, _wal, WalReport) = (data.Storage, data.Log, data.Report);
         events.Wal = _wal;
-        _snapshotTransfer = new SnapshotTransfer(_context, identity.Starts << 32, _replicaMap, _wal.SetWanted, IsAlive);
+        _snapshotTransfer = new SnapshotTransfer(_context, identity.Starts << 32, _replicaMap, _wal.SetWanted, IsAlive, DefersSnapshot);
         _replicas = new ReplicaLifecycle(_context, _replicaMap, _storage, _wal, _snapshotTransfer, seams.Random);
         events.Replicas = _replicas;
         foreach (var (partition, writes) in data.Detached.Lists) _replicaMap.ShardOf(partition).Adopt(partition, writes);
         foreach (var (id, replica) in data.Replicas) _replicas.Resume(id, replica, data.Detached);
+        _history = new HistoryLoader(_context, _replicaMap, data.History);
         foreach (var shard in _shards) shard.Log.Attach(_wal);
         _watermarks = PeerWatermarks.Open(seams.FileSystem, directory, seams.Log);
         _heartbeats = new Heartbeats(_context, identity.Boot, _replicaMap, _wal, _watermarks, seams.Random.Fork());
@@ -401,6 +404,7 @@ public sealed class KvNode : IPeerListener, IDisposable
         _services.Handle([PeerFrame.SnapshotBegin, PeerFrame.SnapshotPart, PeerFrame.SnapshotAck], _snapshotTransfer.Receive);
         _services.Own(_snapshotTransfer);
 
+        _history.Register(_services);
         _mover.Register(_services);
         _scrubber.Register(_services);
         _gcHorizons.Register(_services);
@@ -438,6 +442,8 @@ public sealed class KvNode : IPeerListener, IDisposable
         if (type is PeerFrame.Forward or PeerFrame.ForwardReply) Coordinator.OnLargeFrame(from, type, requestId, frame);
         else _raftInbox.TakeLarge(from, type, frame);
     }
+
+    private bool DefersSnapshot(PartitionId partition, ReplicaId to) => _history.TryDefer(partition, to);
 
     private void OnLargeFrameLost(PeerFrame type, ulong requestId)
     {

@@ -12,11 +12,12 @@ namespace KvStore.Core.Node;
 
 /// <summary>A node's store and WAL after recovery.</summary>
 /// <param name="Report">What recovery found in the WAL.</param>
+/// <param name="History">The segments that recovery has skipped. Null if there are none.</param>
 /// <param name="Replicas">The replicas in the store, each with its state from the WAL.</param>
 /// <param name="Abandoned">The partitions that have entries in the WAL but no replica in the store.</param>
 /// <param name="Detached">The writes in the WAL that may exist on no other node.</param>
 internal sealed record NodeData(
-    StorageEngine Storage, WriteAheadLog Log, WalRecoveryReport Report,
+    StorageEngine Storage, WriteAheadLog Log, WalRecoveryReport Report, WalHistory? History,
     IReadOnlyDictionary<PartitionId, ReplicaRecovery> Replicas, IReadOnlyCollection<PartitionId> Abandoned, DetachedRecovery Detached)
 {
     /// <summary>Client writes are refused below this much free disk space. The WAL still grows without them, so several segments must fit.</summary>
@@ -33,12 +34,14 @@ internal sealed record NodeData(
         var replicas = storage.Partitions.Where(store => !OrphanedReplica.Is(store))
             .ToDictionary(store => store.Id, store => new ReplicaRecovery(store.Durable));
         var replay = new RecoveryReplay(replicas);
-        var (log, report) = WriteAheadLog.Open(
+        var recovery = WriteAheadLog.Open(
             seams.FileSystem, Path.Combine(directory, DataDirectoryInspection.LogName),
             new WalOptions { SegmentBytes = options.WalSegmentBytes, RetentionBytes = options.WalRetentionBytes },
-            owner, seams.Random.Fork(), seams.Clock, seams.Scheduler, listener, replay);
+            owner, seams.Random.Fork(), seams.Clock, seams.Scheduler, listener, replay,
+            partition => replicas.ContainsKey(partition) ? storage.Find(partition)!.Durable.Index : LogIndex.Zero);
+        var (log, report) = recovery;
         var problem = log is null ? $"its WAL is corrupt: {report.Corruption}" : DescribeStaleStore(replicas, directory);
-        if (problem is null) return new NodeData(storage, log!, report, replicas, replay.Abandoned, replay.Detached);
+        if (problem is null) return new NodeData(storage, log!, report, recovery.History, replicas, replay.Abandoned, replay.Detached);
         log?.Dispose();
         storage.Dispose();
         throw new DurableStateLostException(problem) { IsCorruption = log is null };

@@ -68,5 +68,6 @@ internal sealed class StorageEvents(NodeContext context, ReplicaMap replicaMap, 
         context.SyncTimes.Add(durationNs, context.NowNs);
         context.SlowSyncs.Add(durationNs, context.NowNs);
         context.Observer.OnSync(durationNs, records, bytes);
+        if (_isOpen) context.Storage().NoteLogged(bytes);
     }
 }

@@ -1,7 +1,7 @@
 namespace KvStore.Core.Primitives;
 
 /// <summary>
-/// A sequence that grows at its end and shrinks at both ends. The items are stored in small pages. So the memory follows the number of items, and no item ever
+/// A sequence that grows and shrinks at both ends. The items are stored in small pages. So the memory follows the number of items, and no item ever
 /// moves, although there may be millions.
 /// </summary>
 internal sealed class PagedQueue<T>
@@ -36,9 +36,22 @@ internal sealed class PagedQueue<T>
 
     public void Add(in T item)
     {
-        if (_start + Count == _pages.Count * PageItems) _pages.Add(_spare.TryPop(out var page) ? page : new T[PageItems]);
+        if (_start + Count == _pages.Count * PageItems) _pages.Add(NewPage());
         Count++;
         this[Count - 1] = item;
+    }
+
+    public void AddFirst(in T item)
+    {
+        if (_start == 0)
+        {
+            _pages.Insert(0, NewPage());
+            _start = PageItems;
+        }
+
+        _start--;
+        Count++;
+        this[0] = item;
     }
 
     public void RemoveFirst(int count)
@@ -59,6 +72,8 @@ internal sealed class PagedQueue<T>
     }
 
     public void Clear() => RemoveLast(Count);
+
+    private T[] NewPage() => _spare.TryPop(out var page) ? page : new T[PageItems];
 
     private void Free(int first, int count)
     {

@@ -112,6 +112,21 @@ public sealed class RaftLog
         _configurations.RemoveRange(0, configurations);
     }
 
+    /// <summary>
+    /// Undoes compaction, as far as another log of the group reaches back. That log must hold the entry at <see cref="SnapshotIndex"/>, so that the
+    /// entries before it are the same (Raft paper, 5.3).
+    /// </summary>
+    public void Prepend(RaftLog older)
+    {
+        Invariant.Check(older.Holds(SnapshotIndex, SnapshotTerm));
+        if (older.SnapshotIndex == SnapshotIndex) return;
+        for (var index = SnapshotIndex; index > older.SnapshotIndex; index = index.Previous) _sizes.AddFirst(older.SizeAt(index));
+        if (_runs.Count > 0 && _runs[0].Term == SnapshotTerm) _runs.RemoveAt(0);
+        _runs.InsertRange(0, older._runs.FindAll(run => run.First <= SnapshotIndex));
+        _configurations.InsertRange(0, older._configurations.FindAll(index => index <= SnapshotIndex));
+        (SnapshotIndex, SnapshotTerm) = (older.SnapshotIndex, older.SnapshotTerm);
+    }
+
     /// <summary>Empties the log: it now starts after (<paramref name="index"/>, <paramref name="term"/>).</summary>
     public void Reset(LogIndex index, Term term)
     {

@@ -232,6 +232,9 @@ public sealed class StorageEngine : IDisposable
     /// <summary>Announces a write from another node, which cannot wait. Local writes wait for it instead. Any thread.</summary>
     public void ChargeWrite(long bytes) => WriteController.Charge(bytes, MemTables.Bytes, _tree.Level0Tables);
 
+    /// <summary>Tells that the log has grown. See <see cref="StorageOptions.LoggedBytesPerFlush"/>. Any thread.</summary>
+    public void NoteLogged(long bytes) => _flush.NoteLogged(bytes, Math.Max(_options.LoggedBytesPerFlush, 4 * _options.MemTableBytes));
+
     /// <summary>Asks for a flush soon, of one partition or (null) of all. Does not wait for it. Any thread.</summary>
     public void RequestFlush(PartitionId? partition = null) => _flush.Request(partition);
 

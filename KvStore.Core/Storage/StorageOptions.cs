@@ -8,6 +8,12 @@ public sealed record StorageOptions
     /// </summary>
     public long MemTableBytes { get; init; } = 32L << 20;
 
+    /// <summary>
+    /// The memtables are also flushed after this much log, or four times <see cref="MemTableBytes"/> if that is more, because a start replays the log since
+    /// the last flush. A lone write of a few bytes takes a whole page there.
+    /// </summary>
+    public long LoggedBytesPerFlush { get; init; } = 128L << 20;
+
     /// <summary>The cache for blocks of tables, including indexes and filters.</summary>
     public long BlockCacheBytes { get; init; } = 128L << 20;
 

@@ -258,7 +258,7 @@ internal sealed class DurableStory(ulong seed) : IDisposable
         _engine = _listener.Engine = StorageEngine.Open(_disk, SimEngine.Directory, SimEngine.SmallOptions, _scheduler, _scheduler, _listener);
         var recoveries = _groups.ToDictionary(group => group.Model.Id, group => new ReplicaRecovery((Store(group) ?? Create(group)).Durable));
         var recovery = WriteAheadLog.Open(_disk, WalDirectory, WalOptions, WalHarness.Identity, _random.Fork(), _scheduler, _scheduler, _listener,
-            new DurableReplay(recoveries));
+            new DurableReplay(recoveries), partition => _engine.Find(partition)!.Durable.Index);
         _log = _listener.Log = recovery.Log ?? throw new ShouldAssertException($"reported as corrupt: {recovery.Report.Corruption}");
         var last = recovery.Report.LastLsn;
         last.ShouldBeInRange(_reportedDurable, new Lsn((ulong)_history.Count));

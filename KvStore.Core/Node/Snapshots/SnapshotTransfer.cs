@@ -74,6 +74,7 @@ internal sealed class SnapshotTransfer : ISnapshots, IDisposable
     private readonly ILane _lane;
     private readonly SnapshotSender _sender;
     private readonly SnapshotReceiver _receiver;
+    private readonly Func<PartitionId, ReplicaId, bool> _defers;
     private readonly Lock _stopGate = new();
     private volatile bool _stopped;
     private int _isTicking;
@@ -81,9 +82,12 @@ internal sealed class SnapshotTransfer : ISnapshots, IDisposable
     /// <param name="firstStream">A stream id greater than those of earlier starts.</param>
     /// <param name="keepLog">Keeps a partition's log from an index on, even beyond its budget. Null ends this.</param>
     /// <param name="isUp">Whether a node sends heartbeats.</param>
+    /// <param name="defers">Takes over the request for a follower that the log may soon be able to serve.</param>
     public SnapshotTransfer(
-        NodeContext context, ulong firstStream, ReplicaMap replicaMap, Action<PartitionId, LogIndex?> keepLog, Func<NodeId, bool> isUp)
+        NodeContext context, ulong firstStream, ReplicaMap replicaMap, Action<PartitionId, LogIndex?> keepLog, Func<NodeId, bool> isUp,
+        Func<PartitionId, ReplicaId, bool> defers)
     {
+        _defers = defers;
         _scheduler = context.Scheduler;
         _lane = context.Scheduler.CreateLane("catch-up");
         _sender = new SnapshotSender(context, firstStream, replicaMap, keepLog, RunAfter, isUp);
@@ -94,7 +98,10 @@ internal sealed class SnapshotTransfer : ISnapshots, IDisposable
     public static bool IsUrgent(RaftConfiguration group, ReplicaId to, Func<NodeId, bool> isUp) =>
         group.IsVoter(to) || group.Voters.Any(voter => !isUp(voter.Node));
 
-    public void Send(PartitionStore store, NodeId node, ReplicaId to, LogIndex? needed) => Run(() => _sender.Send(store, node, to, needed));
+    public void Send(PartitionStore store, NodeId node, ReplicaId to, LogIndex? needed)
+    {
+        if (needed is null || !_defers(store.Id, to)) Run(() => _sender.Send(store, node, to, needed));
+    }
 
     public void Forget(PartitionId partition) => Run(() =>
     {

@@ -20,6 +20,7 @@ internal sealed class FlushWorker(StorageEngine engine, TableTree tree, ISchedul
     private FlushJob? _job;
     private long _bytesInJob;
     private long _awaitedBytes;
+    private long _loggedBytes;
 
     /// <summary>There is no space, and the flush waits for <see cref="TryAgain"/>.</summary>
     private DiskException? _trouble;
@@ -36,7 +37,14 @@ internal sealed class FlushWorker(StorageEngine engine, TableTree tree, ISchedul
             else _allWanted = true;
         }
 
+        if (partition is null) Interlocked.Exchange(ref _loggedBytes, 0);
         Wake();
+    }
+
+    /// <summary>Asks for a flush of all partitions when the log has grown by <paramref name="limitBytes"/> since the last such request. Any thread.</summary>
+    public void NoteLogged(long bytes, long limitBytes)
+    {
+        if (Interlocked.Add(ref _loggedBytes, bytes) >= limitBytes) Request(null);
     }
 
     /// <summary>Continues, if there is something to do. Any thread.</summary>

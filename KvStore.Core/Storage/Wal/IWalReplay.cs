@@ -4,12 +4,12 @@ namespace KvStore.Core.Storage.Wal;
 
 /// <summary>
 /// Receives the content of the log while it is opened, in LSN order, on the opening thread. Payload spans are valid only during the call. The first
-/// calls have the hard states from the start of the oldest segment. Their LSN is the last one before that segment. The
+/// calls have the hard states from the start of the first replayed segment. Their LSN is the last one before that segment. The
 /// records can be read at the given addresses when the log is open.
 /// </summary>
 public interface IWalReplay
 {
-    /// <summary>Entries up to <paramref name="through"/> were in older segments, which the log has dropped. Comes with the first hard states.</summary>
+    /// <summary>Entries up to <paramref name="through"/> were in older segments, which were dropped or skipped. Comes with the first hard states.</summary>
     void OnRecycled(PartitionId partition, LogIndex through)
     {
     }

@@ -61,7 +61,8 @@ internal sealed class LogOpening(IFileSystem fileSystem, string directory, WalOp
         groups.Write(head.AsSpan(WalFormat.PageBytes));
         var header = new SegmentHeader(
             identity, Number, Salt, new Lsn(Scan.KnownDurable.Value + 1), new Lsn(Scan.Next.Value - 1), Last?.Header.Number ?? 0, previousEnd,
-            bytes, first, groups.EncodedBytes);
+            bytes, first, groups.EncodedBytes)
+        { OldestWithDetached = Segments.OldestWithDetached() ?? Number };
         header.Write(head.AsSpan(0, WalFormat.PageBytes + groups.EncodedBytes));
         return head;
     }
@@ -138,6 +139,7 @@ internal sealed class LogOpening(IFileSystem fileSystem, string directory, WalOp
     /// <summary>Frees the unused rest of the segment before. Otherwise a node that restarts often would fill the disk.</summary>
     private void CutPrevious(ScannedSegment last, int end)
     {
+        last.End = end;
         if (last.File.Length <= end) return;
         last.File.Truncate(end);
         Segments.Shrink(last.Header.Number, end);

@@ -15,6 +15,7 @@ internal sealed class LogRecovery
     private readonly LogScan _scan;
     private readonly SegmentSet _segments = new();
     private readonly GroupTable _groups = new();
+    private int _skipped;
 
     public LogRecovery(IFileSystem fileSystem, string directory, WalOptions options, WalIdentity identity, Prng random)
     {
@@ -24,12 +25,13 @@ internal sealed class LogRecovery
             throw new ArgumentException($"{options.SegmentBytes} is not a size for segments", nameof(options));
     }
 
-    public WalRecovery Open(IClock clock, IScheduler scheduler, IWalListener listener, IWalReplay target)
+    public WalRecovery Open(IClock clock, IScheduler scheduler, IWalListener listener, IWalReplay target, Func<PartitionId, LogIndex>? applied)
     {
         try
         {
             _fileSystem.CreateDirectory(_directory);
             _scan.Run(_fileSystem, LogFiles.List(_fileSystem, _directory), FileOpenMode.ReadWrite);
+            if (_scan.Corruption is null && applied is not null) Skip(applied);
             var replay = new LogReplay(_scan, _scanner, target, _groups, _segments, _options.RetentionBytes);
             var tail = _scan.Corruption is null ? replay.ReplayDurable() : [];
             if (_scan.Corruption is not null)
@@ -40,13 +42,20 @@ internal sealed class LogRecovery
 
             var opening = new LogOpening(_fileSystem, _directory, _options, _identity) { Salt = _random.NextUInt64(), Scan = _scan, Segments = _segments };
             opening.Run(_groups, replay, tail);
-            return new WalRecovery(Start(opening, clock, scheduler, listener), Report(replay));
+            var log = Start(opening, clock, scheduler, listener);
+            return new WalRecovery(log, Report(replay)) { History = _skipped > 0 ? new WalHistory(_scan, _skipped, _segments, log.RecycleThrough) : null };
         }
         catch
         {
             CloseFiles();
             throw;
         }
+    }
+
+    private void Skip(Func<PartitionId, LogIndex> applied)
+    {
+        _skipped = SkippedSegments.Count(_scan.Segments, applied);
+        foreach (var segment in SkippedSegments.Describe(_scan.Segments, _skipped)) _segments.Add(segment);
     }
 
     private WriteAheadLog Start(LogOpening opening, IClock clock, IScheduler scheduler, IWalListener listener)
@@ -70,7 +79,7 @@ internal sealed class LogRecovery
 
     private WalRecoveryReport Report(LogReplay replay) => new()
     {
-        SegmentsRead = _scan.Segments.Count,
+        SegmentsRead = _scan.Segments.Count - _skipped,
         BytesRead = _scanner.BytesRead,
         RecordsRead = replay.Records,
         FirstLsn = _scan.Segments.Count > 0 ? _scan.Segments[0].Header.FirstLsn : new Lsn(1),

@@ -6,8 +6,11 @@ namespace KvStore.Core.Storage.Wal;
 /// <param name="retentionBytes">How much of the log is kept for followers. A log that is only read has none.</param>
 internal sealed class LogReplay(LogScan scan, SegmentScanner scanner, IWalReplay target, GroupTable groups, SegmentSet segments, long retentionBytes = 0)
 {
-    private readonly long _bytes = scan.Segments.Sum(segment => segment.File.Length);
-    private Lsn _next = scan.Segments.Count > 0 ? scan.Segments[0].Header.FirstLsn : scan.Next;
+    /// <summary>How far the log exceeds its budget.</summary>
+    private long _surplusBytes = long.MinValue;
+
+    /// <summary>The LSN that must come next. Zero before the first segment.</summary>
+    private Lsn _next;
 
     public long Records { get; private set; }
 
@@ -21,34 +24,44 @@ internal sealed class LogReplay(LogScan scan, SegmentScanner scanner, IWalReplay
     /// Replays everything that the log says is durable. Returns the batches behind it, as (offset, length) in the newest segment. They may exist only
     /// in the page cache, so they must be written again. Stops at corruption, which the scan then notes.
     /// </summary>
+    /// <remarks>It leaves out the segments that are already in the set (<see cref="SkippedSegments"/>).</remarks>
     public List<(int Offset, int Length)> ReplayDurable()
     {
+        _surplusBytes = scan.Segments.Sum(segment => segment.File.Length) - retentionBytes;
         var tail = new List<(int, int)>();
-        foreach (var segment in scan.Segments)
+        foreach (var segment in scan.Segments.Skip(segments.Count))
         {
-            if (!StartSegment(segment)) break;
-            scanner.Open(segment.File);
-            var offset = segment.Header.FirstBatchOffset;
-            DurableEnd = offset;
-            while (offset < segment.End && scanner.TryReadBatch(segment.Header, offset, out var header, out var batch) && header.FirstLsn == _next)
-            {
-                if (header.Records > 0 && header.LastLsn > scan.KnownDurable)
-                {
-                    if (!IsWellFormed(batch, header)) break;
-                    tail.Add((offset, header.TotalBytes));
-                }
-                else if (!Replay(batch, header, segment.Header.Number, offset)) break;
-                _next = new Lsn(header.LastLsn.Value + 1);
-                offset += WalFormat.AlignUp(header.TotalBytes);
-                if (header.Records > 0 && tail.Count == 0) DurableEnd = offset;
-            }
-
-            if (offset == segment.End) continue;
-            scan.SetCorruption(segment.File, offset, _next, scanner.Unreadable?.What ?? "a batch is missing or its checksum is wrong");
+            if (ReplaySegment(segment, tail) is not { } corruption) continue;
+            scan.SetCorruption(corruption);
             break;
         }
 
         return tail;
+    }
+
+    /// <summary>Replays the durable batches of the next segment, and adds the others to <paramref name="tail"/>. Stops at corruption, and returns it.</summary>
+    public WalCorruption? ReplaySegment(ScannedSegment segment, List<(int Offset, int Length)> tail)
+    {
+        if (!StartSegment(segment)) return scan.CorruptionAt(segment.File, 0, _next, "the segment does not start where the one before it ends");
+        scanner.Open(segment.File);
+        var offset = segment.Header.FirstBatchOffset;
+        DurableEnd = offset;
+        while (offset < segment.End && scanner.TryReadBatch(segment.Header, offset, out var header, out var batch) && header.FirstLsn == _next)
+        {
+            if (header.Records > 0 && header.LastLsn > scan.KnownDurable)
+            {
+                if (!IsWellFormed(batch, header)) break;
+                tail.Add((offset, header.TotalBytes));
+            }
+            else if (!Replay(batch, header, segment.Header.Number, offset)) break;
+            _next = new Lsn(header.LastLsn.Value + 1);
+            offset += WalFormat.AlignUp(header.TotalBytes);
+            if (header.Records > 0 && tail.Count == 0) DurableEnd = offset;
+        }
+
+        return offset == segment.End
+            ? null
+            : scan.CorruptionAt(segment.File, offset, _next, scanner.Unreadable?.What ?? "a batch is missing or its checksum is wrong");
     }
 
     /// <summary>Replays one batch at an offset of the newest segment of the set. False if its records do not fit its header.</summary>
@@ -112,18 +125,14 @@ internal sealed class LogReplay(LogScan scan, SegmentScanner scanner, IWalReplay
     }
 
     /// <summary>
-    /// The replay starts with the states of the oldest segment. Those of every later segment must be equal to what the replay has reached.
+    /// The replay starts with the states of its first segment. Those of every later segment must be equal to what the replay has reached.
     /// </summary>
     private bool StartSegment(ScannedSegment segment)
     {
         var header = segment.Header;
-        if (segments.Count == 0) Seed(segment);
-        else if (header.FirstLsn != _next || !groups.States().AsSpan().SequenceEqual(segment.Groups))
-        {
-            scan.SetCorruption(segment.File, 0, _next, "the segment does not start where the one before it ends");
-            return false;
-        }
-        else if (_bytes - segments.Bytes >= retentionBytes) TellSurplus(segment.Groups);
+        if (_next == Lsn.Zero) Seed(segment);
+        else if (header.FirstLsn != _next || !groups.States().AsSpan().SequenceEqual(segment.Groups)) return false;
+        else if (segments.Bytes <= _surplusBytes) TellSurplus(segment.Groups);
 
         segments.Add(new Segment(header.Number, segment.File, (int)segment.File.Length));
         return true;
@@ -137,7 +146,8 @@ internal sealed class LogReplay(LogScan scan, SegmentScanner scanner, IWalReplay
 
     private void Seed(ScannedSegment segment)
     {
-        var before = new Lsn(segment.Header.FirstLsn.Value - 1);
+        _next = segment.Header.FirstLsn;
+        var before = new Lsn(_next.Value - 1);
         foreach (var group in segment.Groups)
         {
             groups.Set(group);

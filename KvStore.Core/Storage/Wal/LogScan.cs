@@ -43,8 +43,12 @@ internal sealed class LogScan(string directory, WalIdentity identity, SegmentSca
         if (corrupt is var (header, what)) SetCorruption(header, 0, Next, what);
     }
 
+    public WalCorruption CorruptionAt(IFile file, int offset, Lsn from, string what) => new(file.Path, offset, from, KnownDurable, what);
+
     /// <summary>Notes corruption. Only the first counts.</summary>
-    public void SetCorruption(IFile file, int offset, Lsn from, string what) => Corruption ??= new WalCorruption(file.Path, offset, from, KnownDurable, what);
+    public void SetCorruption(WalCorruption corruption) => Corruption ??= corruption;
+
+    private void SetCorruption(IFile file, int offset, Lsn from, string what) => SetCorruption(CorruptionAt(file, offset, from, what));
 
     private bool TryReadHeader(IFile file, ulong number, out string fault)
     {

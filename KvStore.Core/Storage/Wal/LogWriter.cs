@@ -164,7 +164,7 @@ internal sealed class LogWriter : IWorkItem
     /// <summary>Retires segments from the oldest on, so that the log never has a gap.</summary>
     private void RecycleSegments()
     {
-        while ((IsOverBudget() || IsSpaceWanted) && _segments.Count > 1)
+        while ((IsOverBudget() || IsSpaceWanted || _segments.Oldest.Number <= _retention.UnwantedThrough) && _segments.Count > 1)
         {
             var oldest = _segments.Oldest;
             if (_retention.Needs(oldest, keepsWanted: !IsSpaceWanted, out var lastEntries))

@@ -9,6 +9,9 @@ internal sealed class Retention
     private readonly Dictionary<PartitionId, LogIndex> _applied = [];
     private readonly Dictionary<PartitionId, LogIndex> _wanted = [];
 
+    /// <summary>The segments up to this number are of no use to followers, because this one is corrupt. 0 for none.</summary>
+    public ulong UnwantedThrough { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     /// <summary>Entries up to <paramref name="through"/> are in synced tables. A lower value than before has no effect.</summary>
     public void SetApplied(PartitionId partition, LogIndex through)
     {

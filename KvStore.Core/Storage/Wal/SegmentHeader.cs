@@ -16,7 +16,7 @@ namespace KvStore.Core.Storage.Wal;
 ///  16 u64 checksum (XXH3-64) of bytes 24 to the end of the group states
 ///  24 u128 cluster id           40 u64 incarnation      48 u16 node id   50 zeros
 ///  56 u64 segment number        64 u64 salt             72 u64 first LSN            80 u64 durable LSN
-///  88 u64 previous segment      96 u64 previous end    104 u64 zero
+///  88 u64 previous segment      96 u64 previous end    104 u64 oldest segment with detached writes
 /// 112 u32 segment bytes        116 u32 offset of the first batch        120 zeros to 4096, then the group states
 /// </code>
 /// </remarks>
@@ -32,6 +32,12 @@ internal readonly record struct SegmentHeader(
     int FirstBatchOffset,
     int StateBytes)
 {
+    /// <summary>
+    /// When the segment got its name, no segment with a lower number than this had an unreleased detached write. 0 means unknown: earlier releases write
+    /// that, and ignore the field.
+    /// </summary>
+    public ulong OldestWithDetached { get; init; }
+
     public const uint FormatVersion = 1;
 
     /// <summary>The page and the states of as many groups as there can be.</summary>
@@ -61,6 +67,7 @@ internal readonly record struct SegmentHeader(
         BinaryPrimitives.WriteUInt64LittleEndian(bytes[80..], Durable.Value);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes[88..], Previous);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes[96..], (ulong)PreviousEnd);
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes[104..], OldestWithDetached);
         BinaryPrimitives.WriteInt32LittleEndian(bytes[112..], SegmentBytes);
         BinaryPrimitives.WriteInt32LittleEndian(bytes[116..], FirstBatchOffset);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes[16..], StableHash.Of(bytes[ChecksumFrom..]));
@@ -105,7 +112,8 @@ internal readonly record struct SegmentHeader(
             (int)previousEnd,
             BinaryPrimitives.ReadInt32LittleEndian(bytes[112..]),
             (int)firstBatchOffset,
-            (int)stateBytes);
+            (int)stateBytes)
+        { OldestWithDetached = BinaryPrimitives.ReadUInt64LittleEndian(bytes[104..]) };
 
         // Everything in earlier segments was durable when this one began, so the log continues without a gap.
         return header.FirstLsn > Lsn.Zero && header.FirstLsn.Value - 1 <= header.Durable.Value;

@@ -38,6 +38,7 @@ internal sealed class SegmentScanner
     public ScannedSegment? ReadStart(IFile file, ulong number, WalIdentity identity, out string fault)
     {
         Open(file);
+        _readsAhead = false;
         var bytes = Start();
         fault = Unreadable?.What ?? "the segment header is not one";
         if (!SegmentHeader.TryReadVersion(bytes, out var version)) return null;

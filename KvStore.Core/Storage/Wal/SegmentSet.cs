@@ -21,6 +21,9 @@ internal sealed class SegmentSet
 
     public long Bytes => Volatile.Read(ref _bytes);
 
+    /// <summary>The number of the oldest segment with a detached write that is not released. Null if there is none.</summary>
+    public ulong? OldestWithDetached() => Array.Find(_segments, segment => segment.Uses.Values.Any(use => use.LastDetached > Lsn.Zero))?.Number;
+
     public void Add(Segment segment)
     {
         _segments = [.. _segments, segment];

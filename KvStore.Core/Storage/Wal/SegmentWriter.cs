@@ -56,7 +56,8 @@ internal sealed class SegmentWriter(
         Salt = random.NextUInt64();
         var header = new SegmentHeader(
             identity, plan.Number, Salt, new Lsn(through.Value + 1), through, segments.Newest.Number, End,
-            plan.SegmentBytes, plan.FirstBatchOffset, groups.EncodedBytes);
+            plan.SegmentBytes, plan.FirstBatchOffset, groups.EncodedBytes)
+        { OldestWithDetached = segments.OldestWithDetached() ?? plan.Number };
         header.Write(head.AsSpan(0, WalFormat.PageBytes + groups.EncodedBytes));
         using (var file = fileSystem.Open(path, FileOpenMode.ReadWrite))
         {

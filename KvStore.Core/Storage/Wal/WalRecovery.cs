@@ -6,12 +6,16 @@ namespace KvStore.Core.Storage.Wal;
 /// The result of opening a log. <see cref="Log"/> is null if the log is corrupt before its tail. Then no file was changed, everything that was
 /// replayed is void, and the node must not vote with this log.
 /// </summary>
-public sealed record WalRecovery(WriteAheadLog? Log, WalRecoveryReport Report);
+public sealed record WalRecovery(WriteAheadLog? Log, WalRecoveryReport Report)
+{
+    /// <summary>Replays the segments that were skipped. Null if there are none.</summary>
+    public WalHistory? History { get; init; }
+}
 
 /// <summary>What recovery found.</summary>
 public sealed record WalRecoveryReport
 {
-    /// <summary>0 for a new log.</summary>
+    /// <summary>The segments that were replayed. 0 for a new log.</summary>
     public required int SegmentsRead { get; init; }
 
     public required long BytesRead { get; init; }

@@ -68,13 +68,17 @@ public sealed class WriteAheadLog : IDisposable
     /// the directory's lock. <paramref name="scheduler"/> creates the threads of the log.
     /// </summary>
     /// <param name="random">A generator that only the log uses. Clients must not be able to guess what it draws (<see cref="SegmentHeader.Salt"/>).</param>
+    /// <param name="applied">
+    /// Returns the last entry of a partition that is in synced tables. With it, the replay skips the segments that only followers may need
+    /// (<see cref="WalRecovery.History"/>). Without it, the whole log is replayed.
+    /// </param>
     /// <returns>The open log, or a report of corruption without a log. In the second case no file was changed.</returns>
     /// <exception cref="WalRefusedException">The files belong to another node or cluster or to a newer release.</exception>
     /// <exception cref="DiskException">The disk failed.</exception>
     public static WalRecovery Open(
         IFileSystem fileSystem, string directory, WalOptions options, WalIdentity identity, Prng random, IClock clock, IScheduler scheduler,
-        IWalListener listener, IWalReplay replay) =>
-        new LogRecovery(fileSystem, directory, options, identity, random).Open(clock, scheduler, listener, replay);
+        IWalListener listener, IWalReplay replay, Func<PartitionId, LogIndex>? applied = null) =>
+        new LogRecovery(fileSystem, directory, options, identity, random).Open(clock, scheduler, listener, replay, applied);
 
     /// <summary>
     /// Takes over the records of a buffer, and empties it. The records become durable together or not at all, in the order of submission. Any thread.
@@ -140,6 +144,13 @@ public sealed class WriteAheadLog : IDisposable
     {
         _retention.SetWanted(partition, from);
         if (from is null) _writer.RequestRecycling();
+    }
+
+    /// <summary>Drops the segments up to a number as soon as no partition needs them, even within the budget. Any thread.</summary>
+    internal void RecycleThrough(ulong segment)
+    {
+        _retention.UnwantedThrough = segment;
+        _writer.RequestRecycling();
     }
 
     /// <summary>

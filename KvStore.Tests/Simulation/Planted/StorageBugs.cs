@@ -26,6 +26,16 @@ internal static class StorageBugs
         new("recycle-last-vote", "a segment goes when later ones hold newer votes",
             new PlantedEdit(
                 Wal + "GroupTable.cs", "RecordPayload.HardState(payload)", "RecordPayload.HardState(payload) with { Vote = 0 }")),
+        new("skip-needed-entry", "a start skips a segment only if its entries are in tables",
+            new PlantedEdit(Wal + "SkippedSegments.cs", "first.Groups.All(", "first.Groups.Any("))
+        {
+            Story = "WalSkippingTests",
+        },
+        new("skip-detached-write", "a start skips no segment with a detached write that is not released",
+            new PlantedEdit(Wal + "SkippedSegments.cs", "first.Header.Number <= segments[^1].Header.OldestWithDetached && ", ""))
+        {
+            Story = "WalSkippingTests",
+        },
         new("recycle-needed-entry", "a segment goes when its entries are in tables",
             new PlantedEdit(
                 Wal + "Retention.cs", "isNeeded |= !isApplied || use.LastDetached > Lsn.Zero || isWanted;", ""))

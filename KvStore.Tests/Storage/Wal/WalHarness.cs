@@ -16,6 +16,11 @@ internal sealed class WalHarness(ulong seed)
 
     public WalOptions Options { get; init; } = new() { SegmentBytes = 64 << 10, RetentionBytes = 160 << 10, MaxBatchBytes = 16 << 10 };
 
+    /// <summary>Whether an opening skips the segments whose entries are all <see cref="Applied"/>.</summary>
+    public bool SkipsApplied { get; init; }
+
+    public WalHistory? SkippedHistory { get; private set; }
+
     public Prng Random { get; } = new(seed);
 
     public SimDisk Disk { get; set; } = new(seed);
@@ -48,8 +53,9 @@ internal sealed class WalHarness(ulong seed)
         Listener = new WalListenerLog();
         Replayed = new WalModel();
         Log = null;
-        var recovery = WriteAheadLog.Open(Disk, Directory, Options, Identity, Random.Fork(), Scheduler, Scheduler, Listener, Replayed);
-        (Log, Report) = (recovery.Log, recovery.Report);
+        var recovery = WriteAheadLog.Open(Disk, Directory, Options, Identity, Random.Fork(), Scheduler, Scheduler, Listener, Replayed,
+            SkipsApplied ? partition => Applied.GetValueOrDefault(partition) : null);
+        (Log, Report, SkippedHistory) = (recovery.Log, recovery.Report, recovery.History);
     }
 
     /// <summary>Submits records that were queued with the Add methods.</summary>

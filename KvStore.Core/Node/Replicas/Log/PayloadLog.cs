@@ -83,6 +83,12 @@ public sealed unsafe class PayloadLog : IDisposable
         _addresses.Add(address);
     }
 
+    /// <summary>Adds the addresses that another log has of the entries before <see cref="FirstIndex"/>.</summary>
+    public void Prepend(PayloadLog older)
+    {
+        for (; FirstIndex > older.FirstIndex; FirstIndex = FirstIndex.Previous) _addresses.AddFirst(older.AddressOf(FirstIndex.Previous));
+    }
+
     public void SetAddress(LogIndex index, WalAddress address)
     {
         if (Contains(index)) _addresses[(int)(index - FirstIndex)] = address;

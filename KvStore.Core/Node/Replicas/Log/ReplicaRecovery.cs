@@ -121,6 +121,15 @@ internal sealed class ReplicaRecovery(AppliedState applied)
         return _entries;
     }
 
+    /// <summary>Extends a running replica's log backwards, if this one has the entry before its first.</summary>
+    public void PrependTo(RaftLog entries, PayloadLog payloads)
+    {
+        if (IsStartUnknown && _entries.FirstIndex <= _entries.LastIndex) Forget(_entries.FirstIndex);
+        if (!_entries.Holds(entries.SnapshotIndex, entries.SnapshotTerm)) return;
+        entries.Prepend(_entries);
+        payloads.Prepend(Log);
+    }
+
     /// <summary>
     /// This node's own fast writes may have been acknowledged. So local reads show them again, and they are at risk until they are committed.
     /// </summary>
