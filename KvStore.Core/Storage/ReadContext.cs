@@ -247,6 +247,8 @@ internal sealed unsafe class ReadContext
 
     private MemRecord* FindInOverlays(PartitionMemTable[] overlays, ReadOnlySpan<byte> key)
     {
+        // The overlay keeps applied entries for a while. Searching them would cost as much as the read itself.
+        if (_overlayThrough <= _state.Index) return null;
         foreach (var overlay in overlays)
         {
             var record = overlay.Find(key, _overlayThrough);
