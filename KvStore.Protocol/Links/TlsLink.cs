@@ -6,34 +6,22 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace KvStore.Protocol.Links;
 
-/// <summary>Encrypts a link with TLS. The thread that serves the underlying link decrypts the input, and runs the reader.</summary>
+/// <summary>Encrypts a link with TLS. The reader of <see cref="Input"/> decrypts, and the sender encrypts, each on its own thread.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class TlsLink : ILink
 {
     /// <summary>After so many bytes, <see cref="BytesSent"/> is brought up to date. Otherwise a slow connection would look like a dead one.</summary>
     private const int PartBytes = 64 << 10;
 
-    private const int MinBuffer = 4 << 10;
-
-    /// <summary>So much is decrypted before the reader looks at it. A frame may be larger, because bytes that the reader has examined do not count.</summary>
-    private const int PauseBytes = 32 << 10;
-
-    private static readonly PipeOptions s_options = new(
-        readerScheduler: PipeScheduler.Inline, writerScheduler: PipeScheduler.Inline, pauseWriterThreshold: PauseBytes, resumeWriterThreshold: PauseBytes / 2,
-        minimumSegmentSize: MinBuffer, useSynchronizationContext: false);
-
     private readonly ILink _below;
-    private readonly LinkStream _stream;
     private readonly SslStream _tls;
-    private readonly Pipe _pipe = new(s_options);
+    private readonly TlsReader _reader;
     private long _bytesSent;
     private volatile bool _hasEndedSending;
     private int _isDisposed;
 
-    /// <summary>Keeps the shutdown of <see cref="_tls"/> apart from its disposal.</summary>
-    private readonly Lock _closing = new();
-
-    private TlsLink(ILink below, LinkStream stream, SslStream tls, KeyPin key) => (_below, _stream, _tls, Key) = (below, stream, tls, key);
+    private TlsLink(ILink below, LinkStream stream, SslStream tls, KeyPin key) =>
+        (_below, _tls, _reader, Key) = (below, tls, new TlsReader(below.Input, stream, tls), key);
 
     /// <summary>The key of the server side.</summary>
     public KeyPin Key { get; }
@@ -43,7 +31,7 @@ public sealed class TlsLink : ILink
         _tls.TargetHostName.EndsWith(KeyPin.ServerNameEnd, StringComparison.OrdinalIgnoreCase)
         && !_tls.TargetHostName.Equals(Key.ServerName, StringComparison.OrdinalIgnoreCase);
 
-    public PipeReader Input => _pipe.Reader;
+    public PipeReader Input => _reader;
 
     public long BytesSent => Volatile.Read(ref _bytesSent);
 
@@ -67,7 +55,7 @@ public sealed class TlsLink : ILink
                     shown = keys.FirstOrDefault(key => string.Equals(key.Pin.ServerName, hello.ServerName, StringComparison.OrdinalIgnoreCase), shown);
                     return ValueTask.FromResult(shown.ForAnswers());
                 }, state: null, cancellation),
-            _ => shown.Pin,
+            () => shown.Pin,
             takeTurn);
     }
 
@@ -75,7 +63,7 @@ public sealed class TlsLink : ILink
     /// <remarks>The certificate is chosen on the thread of the handshake, because issuing a new one takes milliseconds.</remarks>
     internal static Task<TlsLink> AnswerAsync(
         ILink below, Func<SslStreamCertificateContext> certificate, Func<Task> takeTurn, CancellationToken cancellation) => HandshakeAsync(
-            below, tls => tls.AuthenticateAsServerAsync((_, _, _, _) => new(TlsKey.ForAnswers(certificate())), state: null, cancellation), _ => default,
+            below, tls => tls.AuthenticateAsServerAsync((_, _, _, _) => new(TlsKey.ForAnswers(certificate())), state: null, cancellation), () => default,
             takeTurn);
 
     /// <summary>Performs the client side of the handshake.</summary>
@@ -88,15 +76,24 @@ public sealed class TlsLink : ILink
         var options = TlsKey.ForCalls(credentials);
         var (isPinned, hasOtherKey) = (options.RemoteCertificateValidationCallback!, false);
         options.RemoteCertificateValidationCallback = (sender, certificate, chain, errors) => !(hasOtherKey = !isPinned(sender, certificate, chain, errors));
+        var shown = default(KeyPin);
         try
         {
-            return await HandshakeAsync(
-                below, tls => tls.AuthenticateAsClientAsync(options, cancellation), tls => KeyPin.Of((X509Certificate2)tls.RemoteCertificate!))
-                .ConfigureAwait(false);
+            return await HandshakeAsync(below, AuthenticateAsync, () => shown).ConfigureAwait(false);
         }
         catch (AuthenticationException failure) when (hasOtherKey)
         {
             throw new KeyMismatchException(failure);
+        }
+
+        async Task AuthenticateAsync(SslStream tls)
+        {
+            await tls.AuthenticateAsClientAsync(options, cancellation).ConfigureAwait(false);
+
+            // A resumed session may stem from a caller that pins other keys, and the runtime does not promise to run the callback for it.
+            shown = tls.RemoteCertificate is X509Certificate2 certificate ? KeyPin.Of(certificate) : default;
+            hasOtherKey = shown == default || credentials.For(shown) is null;
+            if (hasOtherKey) throw new AuthenticationException("the resumed session has another key");
         }
     }
 
@@ -131,13 +128,14 @@ public sealed class TlsLink : ILink
     public void Dispose()
     {
         if (Interlocked.Exchange(ref _isDisposed, 1) != 0) return;
+        _reader.Stop();
         if (_hasEndedSending)
         {
-            lock (_closing)
-                if (_stream.TryStopReader()) _ = SendCloseNotifyAsync();
+            _ = SendCloseNotifyAsync();
             _below.EndSending();
         }
 
+        _tls.Dispose();
         _below.Dispose();
     }
 
@@ -155,7 +153,7 @@ public sealed class TlsLink : ILink
     }
 
     private static async Task<TlsLink> HandshakeAsync(
-        ILink below, Func<SslStream, Task> authenticate, Func<SslStream, KeyPin> keyOf, Func<Task>? switchThread = null)
+        ILink below, Func<SslStream, Task> authenticate, Func<KeyPin> key, Func<Task>? switchThread = null)
     {
         var stream = new LinkStream(below, switchThread ?? SwitchToPoolAsync);
         var tls = new SslStream(stream, leaveInnerStreamOpen: true);
@@ -175,36 +173,8 @@ public sealed class TlsLink : ILink
 
         // Other handshakes wait for this thread, and a client that sends without a pause would keep it.
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-        var link = new TlsLink(below, stream, tls, keyOf(tls));
-        _ = link.ReceiveAsync();
-        return link;
+        return new TlsLink(below, stream, tls, key());
     }
 
     private static async Task SwitchToPoolAsync() => await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-
-    private async Task ReceiveAsync()
-    {
-        Exception? cause = null;
-        try
-        {
-            var isRead = true;
-            while (isRead && _stream.TryBeginDecrypting())
-            {
-                // This waits without a buffer, because most connections are idle.
-                await _tls.ReadAsync(Memory<byte>.Empty).ConfigureAwait(false);
-                var received = await _tls.ReadAsync(_pipe.Writer.GetMemory(MinBuffer)).ConfigureAwait(false);
-                _stream.EndDecrypting();
-                if (received == 0) break;
-                _pipe.Writer.Advance(received);
-                isRead = !(await _pipe.Writer.FlushAsync().ConfigureAwait(false)).IsCompleted;
-            }
-        }
-        catch (Exception end) when (end is IOException or ObjectDisposedException or InvalidOperationException)
-        {
-            cause = end;
-        }
-
-        await _pipe.Writer.CompleteAsync(cause).ConfigureAwait(false);
-        lock (_closing) _tls.Dispose();
-    }
 }

@@ -205,6 +205,47 @@ public sealed class LoopLinkTests(bool isLocal)
         last.ToArray().ShouldBe([1, 2, 3]);
     }
 
+    /// <summary>Kestrel keeps a buffer across awaits, while the loop receives more.</summary>
+    [Test]
+    public async Task A_buffer_stays_valid_until_the_reader_advances()
+    {
+        _other.Send([1, 2, 3]);
+        var kept = (await _link.Input.ReadAtLeastAsync(3).AsTask().WaitAsync(Timeout)).Buffer;
+        var more = new byte[12_000];
+        new Random(4).NextBytes(more);
+        _other.Send(more);
+        await Eventually.HoldsAsync(() => _link.Input.TryRead(out var read) && read.Buffer.Length == kept.Length + more.Length);
+        kept.ToArray().ShouldBe([1, 2, 3]);
+        _link.Input.AdvanceTo(kept.GetPosition(2));
+        (await _link.Input.ReadAsync()).Buffer.ToArray().ShouldBe([3, .. more]);
+    }
+
+    [Test]
+    public async Task A_cancelled_read_loses_nothing([Values] bool byToken)
+    {
+        using var cancellation = new CancellationTokenSource();
+        _other.Send([1]);
+        var rest = (await _link.Input.ReadAsync().AsTask().WaitAsync(Timeout)).Buffer;
+        _link.Input.AdvanceTo(rest.Start, rest.End);
+        var reading = _link.Input.ReadAsync(cancellation.Token).AsTask();
+        reading.IsCompleted.ShouldBeFalse();
+        if (byToken)
+        {
+            await cancellation.CancelAsync();
+            await Should.ThrowAsync<OperationCanceledException>(reading.WaitAsync(Timeout));
+        }
+        else
+        {
+            _link.Input.CancelPendingRead();
+            (await reading.WaitAsync(Timeout)).IsCanceled.ShouldBeTrue();
+        }
+
+        _other.Send([2]);
+        var read = await _link.Input.ReadAsync().AsTask().WaitAsync(Timeout);
+        read.IsCanceled.ShouldBeFalse();
+        read.Buffer.ToArray().ShouldBe([1, 2]);
+    }
+
     private int TrySend(byte[] bytes)
     {
         var sent = _other.Send(bytes, SocketFlags.None, out var error);

@@ -7,56 +7,37 @@ using KvStore.Protocol.Links;
 namespace KvStore.Core.Io.Loops;
 
 /// <summary>
-/// A connection that an event loop serves. The loop receives, and runs the reader of <see cref="Input"/> if that waits for nothing else. An idle link mostly
+/// A connection that an event loop serves. The loop receives, and runs the reader of <see cref="Input"/> if that waits for nothing else. An idle link
 /// holds no buffer.
 /// </summary>
 public sealed class LoopLink : ILink, IWorkItem
 {
-    /// <summary>After so many bytes, the loop serves others first.</summary>
-    private const int BytesInARow = 32 << 10;
-
-    private const int MinBuffer = 4 << 10;
-
-    /// <summary>So much is received before the reader looks at it. A frame may be larger, because bytes that the reader has examined do not count.</summary>
-    private const int PauseBytes = 16 << 10;
-
-    private static readonly PipeOptions s_options = new(
-        readerScheduler: PipeScheduler.Inline, writerScheduler: PipeScheduler.Inline, pauseWriterThreshold: PauseBytes, resumeWriterThreshold: PauseBytes / 2,
-        minimumSegmentSize: MinBuffer, useSynchronizationContext: false);
-
     private readonly EventLoop _loop;
     private readonly Socket _socket;
     private readonly LoopSender _sender;
-    private readonly Pipe _pipe = new(s_options);
+    private readonly LoopReceiver _receiver;
     private readonly ulong _number;
 
     // Only the loop changes these.
     private volatile bool _isEnding;
-    private bool _isDone;
 
     /// <summary>
     /// The link has more to read, and is queued behind the others. It is queued only once, because a link with an entry for each event would get more and more
     /// of the loop's time.
     /// </summary>
     private bool _isDue;
-    private int _bufferBytes = MinBuffer;
 
-    /// <summary>Receiving is paused until the reader catches up.</summary>
-    private volatile bool _isPaused;
-
-    private volatile bool _hasReader = true;
-    private int _error;
     private int _isDisposed;
 
     /// <param name="loop">Serves the link from now on.</param>
     /// <param name="socket">A socket that is connected or connecting. The link owns it.</param>
     internal LoopLink(EventLoop loop, Socket socket)
     {
-        (_loop, _socket, _sender) = (loop, socket, new LoopSender(socket));
+        (_loop, _socket, _sender, _receiver) = (loop, socket, new LoopSender(socket), new LoopReceiver(socket, () => loop.Post(this)));
         _number = loop.Register(socket.SafeHandle, this);
     }
 
-    public PipeReader Input => _pipe.Reader;
+    public PipeReader Input => _receiver;
 
     public long BytesSent => _sender.BytesSent;
 
@@ -122,13 +103,14 @@ public sealed class LoopLink : ILink, IWorkItem
     void IWorkItem.Execute()
     {
         _isDue = false;
-        if (Volatile.Read(ref _isDisposed) != 0) End(null);
+        if (Volatile.Read(ref _isDisposed) != 0) _receiver.End();
         Receive();
     }
 
     /// <summary>The first of the two halves to fail gets the errno. The other one gets only ENOTCONN or EPIPE.</summary>
     private IOException Failure =>
-        new(Marshal.GetPInvokeErrorMessage(_sender.Error is 0 or SocketCalls.NotConnected or SocketCalls.BrokenPipe && _error != 0 ? _error : _sender.Error));
+        new(Marshal.GetPInvokeErrorMessage(
+            _sender.Error is 0 or SocketCalls.NotConnected or SocketCalls.BrokenPipe && _receiver.Error != 0 ? _receiver.Error : _sender.Error));
 
     private static unsafe void Begin(Socket socket, IPEndPoint remote)
     {
@@ -140,87 +122,8 @@ public sealed class LoopLink : ILink, IWorkItem
 
     private void Receive()
     {
-        for (var left = BytesInARow; !_isPaused && !_isDone;)
-        {
-            if (!_hasReader)
-            {
-                End(null);
-                return;
-            }
-
-            if (left <= 0)
-            {
-                _isDue = true;
-                _loop.Post(this);
-                return;
-            }
-
-            var buffer = _pipe.Writer.GetMemory(_bufferBytes);
-            var received = ReceiveInto(buffer.Span);
-            if (received <= 0) return;
-            left -= received;
-            HandOver(received);
-
-            // Further bytes raise a new event. An end of stream that came with these bytes does not.
-            if (received < buffer.Length && !_isEnding)
-            {
-                _bufferBytes = MinBuffer;
-                return;
-            }
-
-            _bufferBytes = Math.Min(2 * _bufferBytes, BytesInARow);
-        }
-    }
-
-    /// <returns>0 if there is nothing now, or nothing more will come.</returns>
-    private unsafe int ReceiveInto(Span<byte> buffer)
-    {
-        try
-        {
-            while (true)
-            {
-                nint received;
-                fixed (byte* bytes = buffer) received = SocketCalls.Receive(_socket.SafeHandle, bytes, (nuint)buffer.Length, SocketCalls.DoNotWait);
-                if (received > 0) return (int)received;
-                var error = received == 0 ? 0 : Marshal.GetLastPInvokeError();
-                if (error == Native.Interrupted) continue;
-                if (error == Native.WouldBlock) return 0;
-                _error = error;
-                End(error == 0 ? null : new IOException(Marshal.GetPInvokeErrorMessage(error)));
-                return 0;
-            }
-        }
-        catch (ObjectDisposedException)
-        {
-            End(null);
-            return 0;
-        }
-    }
-
-    /// <summary>Runs the reader, if it waits. If it does not, and enough is buffered, receiving pauses until it reads on.</summary>
-    private void HandOver(int bytes)
-    {
-        _pipe.Writer.Advance(bytes);
-        _isPaused = true;
-        var handingOver = HandOverAsync();
-        if (!handingOver.IsCompleted) _ = ReadOnAsync(handingOver);
-    }
-
-    private async ValueTask HandOverAsync()
-    {
-        if ((await _pipe.Writer.FlushAsync().ConfigureAwait(false)).IsCompleted) _hasReader = false;
-        _isPaused = false;
-    }
-
-    private async Task ReadOnAsync(ValueTask handingOver)
-    {
-        await handingOver.ConfigureAwait(false);
+        if (!_receiver.Receive(_isEnding)) return;
+        _isDue = true;
         _loop.Post(this);
-    }
-
-    private void End(Exception? cause)
-    {
-        _isDone = true;
-        _pipe.Writer.Complete(cause);
     }
 }

@@ -53,6 +53,18 @@ public sealed class TlsLinkTests(bool isOnLoop)
         caller.BytesSent.ShouldBe(called.BytesSent);
     }
 
+    [Test]
+    public async Task A_side_that_never_reads_holds_up_only_the_replies_to_it()
+    {
+        var (caller, called) = await HandshakeAsync();
+        var replying = called.SendAsync(new byte[64 << 20]).AsTask();
+        await ExchangeAsync(caller, called, 3).WaitAsync(Timeout);
+        replying.IsCompleted.ShouldBeFalse();
+        called.BytesSent.ShouldBeLessThan(48 << 20);
+        called.Dispose();
+        (await replying.WaitAsync(Timeout)).ShouldBeFalse();
+    }
+
     /// <summary>Otherwise a client that sends without a pause would keep that thread, and no other handshake would run.</summary>
     [Test]
     public async Task What_follows_a_handshake_does_not_run_on_the_thread_that_computed_it()
