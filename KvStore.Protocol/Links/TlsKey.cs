@@ -10,6 +10,9 @@ namespace KvStore.Protocol.Links;
 /// The key of a cluster. TLS needs it in a certificate, so each start makes one in memory, and no certificate ever expires or needs replacing. Clients compare
 /// the <see cref="Pin"/> and nothing else.
 /// </summary>
+/// <remarks>
+/// Both sides allow resumption, because only then does the runtime keep its OpenSSL context. Creating one costs more than the handshake itself.
+/// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class TlsKey : IDisposable
 {
@@ -48,7 +51,7 @@ public sealed class TlsKey : IDisposable
         ServerCertificateContext = certificate,
         EnabledSslProtocols = SslProtocols.Tls13,
         AllowRenegotiation = false,
-        AllowTlsResume = false,
+        AllowTlsResume = true,
     };
 
     /// <summary>Returns the options for the client side.</summary>
@@ -61,7 +64,7 @@ public sealed class TlsKey : IDisposable
             certificate is X509Certificate2 shown && credentials.For(KeyPin.Of(shown)) is not null,
         CertificateChainPolicy = TrustNoAuthority(),
         AllowRenegotiation = false,
-        AllowTlsResume = false,
+        AllowTlsResume = true,
     };
 
     public void Dispose()
