@@ -16,8 +16,8 @@ internal sealed class Alternation(KeySpace keys, int rounds, TimeSpan window, Te
 {
     private const int FillClients = 256;
 
-    /// <summary>A client opens its connection to a node at the first request for that node. With this many keys, it asks nearly every node.</summary>
-    private const int FirstReads = 24;
+    /// <summary>A client opens its connection to a node at the first request for that node. With this many keys per node, it nearly always asks all.</summary>
+    private const int FirstReadsPerNode = 4;
 
     /// <summary>Starts the clusters, and writes every key to each.</summary>
     public static async Task StartAsync(IReadOnlyList<ServerCluster> clusters, KeySpace keys, CancellationToken cancellation)
@@ -38,7 +38,7 @@ internal sealed class Alternation(KeySpace keys, int rounds, TimeSpan window, Te
         try
         {
             foreach (LoadSeries series in all.DistinctBy(static series => series.Cluster))
-                await ConnectAsync(targets[series.Cluster] = series.Cluster.CreateTarget(ConnectionDesign.PerClient), series.Clients, cancellation);
+                await ConnectAsync(targets[series.Cluster] = series.Cluster.CreateTarget(ConnectionDesign.PerClient), series, cancellation);
 
             // The first round is not counted. It lets the runtime compile the generator.
             foreach (LoadSeries series in all)
@@ -66,13 +66,14 @@ internal sealed class Alternation(KeySpace keys, int rounds, TimeSpan window, Te
         }
     }
 
-    private async Task ConnectAsync(ILoadTarget target, int clients, CancellationToken cancellation)
+    private async Task ConnectAsync(ILoadTarget target, LoadSeries series, CancellationToken cancellation)
     {
+        int clients = series.Clients;
         await target.ConnectAsync(clients, cancellation);
         LoadOperation read = target.Supports(LoadOperation.QuorumGet) ? LoadOperation.QuorumGet : LoadOperation.LocalGet;
         await Parallel.ForAsync(0, clients, new ParallelOptions { MaxDegreeOfParallelism = 16, CancellationToken = cancellation }, async (client, _) =>
         {
-            for (int key = 0; key < FirstReads; key++)
+            for (int key = 0; key < FirstReadsPerNode * series.Cluster.Size; key++)
                 await target.RunOnceAsync(client, read, keys[key % keys.Count], default);
         });
     }

@@ -10,21 +10,26 @@ namespace KvStore.Bench.Load;
 /// <param name="Segments">The TCP segments that the whole machine sent, the generator's included.</param>
 internal sealed record LoadWindow(LoadResult Load, double Switches, double Syncs, double Segments)
 {
+    /// <summary>The time in which the queues fill, as a part of the measured time.</summary>
+    private const double WarmUp = 0.1;
+
     /// <summary>The generator's part of the CPU time that it and the servers used, from 0 to 1.</summary>
     public double GeneratorShare => Load.GeneratorCores / (Load.GeneratorCores + Load.ServerCores);
 
     public static async Task<LoadWindow> MeasureAsync(
         ServerCluster cluster, ILoadTarget target, KeySpace keys, LoadOperation operation, int clients, TimeSpan duration, CancellationToken cancellation)
     {
+        var timing = new LoadTiming(duration * WarmUp, duration);
+
         // The syncs are read first and last, because the servers do work to report them.
         double syncs = await cluster.CountSyncsAsync(cancellation);
         (double switches, double segments) = (cluster.Switches, SentSegments());
-        LoadResult load = await ClosedLoop.MeasureAsync(target, keys, operation, clients, new LoadTiming(TimeSpan.Zero, duration), () => cluster.CpuSeconds);
+        LoadResult load = await ClosedLoop.MeasureAsync(target, keys, operation, clients, timing, () => cluster.CpuSeconds);
         (switches, segments) = (cluster.Switches - switches, SentSegments() - segments);
         syncs = await cluster.CountSyncsAsync(cancellation) - syncs;
 
-        // Each client had one more operation in flight when the time ended, and the counts include it.
-        double operations = load.Operations + clients;
+        // The counts include the warm-up, and the operation that each client had in flight when the time ended.
+        double operations = (load.Operations * (1 + WarmUp)) + clients;
         return new LoadWindow(load, switches / operations, syncs / operations, segments / operations);
     }
 

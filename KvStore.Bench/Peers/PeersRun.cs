@@ -39,7 +39,9 @@ internal sealed class PeersRun(PeersOptions options, StoreCatalog stores, TextWr
         await Alternation.StartAsync(clusters, options.Keys, cancellation);
 
         var measured = new List<LoadSeries>();
-        foreach (int clients in options.ClientCounts.Distinct())
+
+        // Many clients come first, because the runtime optimizes the generator only after many calls.
+        foreach (int clients in options.ClientCounts.Distinct().OrderDescending())
         {
             // The windows of the same operation follow each other, because most comparisons are between them.
             LoadSeries[] series =
@@ -51,7 +53,7 @@ internal sealed class PeersRun(PeersOptions options, StoreCatalog stores, TextWr
             await progress.WriteAsync($"{PeersReport.TransportOf(isSecured)}, {clients} client(s), round");
             TimeSpan window = clients == 1 ? options.Window / 2 : options.Window;
             await new Alternation(options.Keys, options.Rounds, window, progress).MeasureAsync(series, cancellation);
-            measured.AddRange(series);
+            measured.InsertRange(0, series);
         }
         return measured;
     }

@@ -13,7 +13,7 @@ internal sealed class EtcdCluster(string dataParent, int firstPort, bool isSecur
 
     public override string Settings =>
         "three members, default durability: a put is acknowledged when a majority synced its log; "
-        + "puts and linearizable gets at the leader, serializable gets spread over the members";
+        + "puts and linearizable gets at the leader";
 
     public override LoadOperation FillOperation => LoadOperation.StrongPut;
 
