@@ -11,9 +11,6 @@ namespace KvStore.Daemon.Hosting;
 /// <summary>Samples a node for the graphs and the events of its status page.</summary>
 internal sealed class OverviewSource : IDisposable
 {
-    /// <summary>A node evaluates the cluster's health this often.</summary>
-    private static readonly TimeSpan s_eventInterval = TimeSpan.FromSeconds(1);
-
     private readonly KvdConfig _config;
     private readonly LastHour _lastHour;
     private readonly RecentEvents _events = new();
@@ -26,7 +23,7 @@ internal sealed class OverviewSource : IDisposable
         _config = config;
         _lastHour = new LastHour(clock);
         _graphTimer = new Timer(_ => _lastHour.Note(node()?.Health, metrics.Latency), null, LatencyWindow.SliceTime, LatencyWindow.SliceTime);
-        _eventTimer = new Timer(_ => NoteEvents(node(), clock.WallMs), null, s_eventInterval, s_eventInterval);
+        _eventTimer = WholeSeconds.Every(() => NoteEvents(node(), clock.WallMs));
     }
 
     public OverviewDocument Read(ClusterHealth? health, string blockedReason)

@@ -15,7 +15,6 @@ internal sealed class ConnectionLimits : IDisposable
     /// <summary>Evicted clients take a moment to close. Until then, the node may exceed its limit by this many.</summary>
     public const int MaxEvicted = 64;
 
-    private static readonly TimeSpan s_sweepInterval = TimeSpan.FromSeconds(1);
 
     private readonly Lock _gate = new();
     private readonly HashSet<IClientConnection> _clients = [];
@@ -28,7 +27,7 @@ internal sealed class ConnectionLimits : IDisposable
         MaxConnections = maxConnections;
         Handshakes = new HandshakeLimits(host, clock, log);
         _slots = new FairShares(maxConnections);
-        _sweep = new Timer(_ => Sweep(), null, s_sweepInterval, s_sweepInterval);
+        _sweep = WholeSeconds.Every(Sweep);
     }
 
     public int MaxConnections { get; }

@@ -28,7 +28,6 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
     : IPeerTransport, IDisposable
 {
     private static readonly PeerLane[] s_lanes = Enum.GetValues<PeerLane>();
-    private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(10);
 
     /// <summary>The first probe comes soon, because a removed node fails its clients' requests until it stops.</summary>
@@ -72,7 +71,7 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
     {
         lock (_gate) _isStarted = true;
         Dial(_links.Values);
-        _checkTimer = new Timer(_ => CheckLinks(), null, CheckInterval, CheckInterval);
+        _checkTimer = WholeSeconds.Every(CheckLinks);
         _ = ProbeSilentPeersAsync();
     }
 

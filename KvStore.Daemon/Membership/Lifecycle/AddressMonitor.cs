@@ -18,8 +18,8 @@ namespace KvStore.Daemon.Membership.Lifecycle;
 /// </summary>
 internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files, KvdConfig config, ILogger log) : IDisposable
 {
+    /// <summary>A node without a majority probes every second instead.</summary>
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan s_intervalWhileAlone = TimeSpan.FromSeconds(1);
 
     /// <summary>The wait before a node announces a new address. Until then, the original of a cloned directory may still start.</summary>
     private static readonly TimeSpan s_timeout = TimeSpan.FromMinutes(1);
@@ -39,7 +39,7 @@ internal sealed class AddressMonitor(NodeLifecycle lifecycle, IFileSystem files,
     public async Task WatchAsync(Action<Exception> fatal)
     {
         var stop = _stop.Token;
-        for (long? probedAt = null; !stop.IsCancellationRequested; await Task.Delay(s_intervalWhileAlone, stop)
+        for (long? probedAt = null; !stop.IsCancellationRequested; await Task.Delay(WholeSeconds.UntilNext, stop)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing))
         {
             var isAlone = _missingSince is not null || lifecycle.Node is { ReachesMajority: false };

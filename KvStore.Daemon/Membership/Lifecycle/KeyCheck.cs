@@ -1,3 +1,4 @@
+using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Ring;
 using KvStore.Protocol.Client;
@@ -15,18 +16,15 @@ namespace KvStore.Daemon.Membership.Lifecycle;
 /// <remarks>The evidence is not authenticated. So the node only refuses these writes, and accepts them again when it reaches a majority.</remarks>
 internal sealed class KeyCheck(NodeLifecycle lifecycle, ILogger log) : IDisposable
 {
-    /// <summary>The interval is well below the three seconds after which a node accepts detached writes.</summary>
-    private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
-
     private static readonly TimeSpan s_timeout = TimeSpan.FromMilliseconds(Limits.HandshakeTimeoutMs);
 
     private readonly CancellationTokenSource _stop = new();
 
-    /// <summary>Runs until the check is disposed.</summary>
+    /// <summary>Checks every second until it is disposed. That is well below the three seconds after which a node accepts detached writes.</summary>
     public async Task RunAsync()
     {
         var stop = _stop.Token;
-        for (; !stop.IsCancellationRequested; await Task.Delay(s_interval, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing))
+        for (; !stop.IsCancellationRequested; await Task.Delay(WholeSeconds.UntilNext, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing))
         {
             if (lifecycle is not { Node: { } node, Cluster: { Topology.IsSecured: true } cluster }) continue;
             if (node.ReachesMajority) node.Coordinator.IsLockedOut = false;
