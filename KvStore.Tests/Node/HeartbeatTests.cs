@@ -9,11 +9,50 @@ using Shouldly;
 
 namespace KvStore.Tests.Node;
 
-/// <summary>The bytes of a heartbeat.</summary>
+/// <summary>The bytes of a heartbeat, and which heartbeats wake the heartbeat thread.</summary>
 public sealed class HeartbeatTests
 {
     /// <summary>Their count, and the only one.</summary>
     private const int HoldsSize = 4 + 10;
+
+    private static readonly Dictionary<string, Action<Heartbeat>> s_news = new()
+    {
+        ["a restart"] = heartbeat => heartbeat.SenderBoot++,
+        ["a claim"] = heartbeat => heartbeat.Changes.Add(default),
+        ["an exception"] = heartbeat => heartbeat.Exceptions.Add(default),
+        ["a halted replica"] = heartbeat => heartbeat.Halted.Add(default),
+        ["holds"] = heartbeat => heartbeat.Holds = [],
+        ["a confirmation"] = heartbeat => heartbeat.ConfirmedSequence++,
+        ["a sync"] = heartbeat => heartbeat.Durable = new Lsn(1),
+        ["a condition"] = heartbeat => heartbeat.Fitness = new LeaderFitness(NodeCondition.DiskFull, 0, 0),
+    };
+
+    private static IEnumerable<string> News => s_news.Keys;
+
+    [TestCaseSource(nameof(News))]
+    public void Only_news_wakes_the_heartbeat_thread(string news)
+    {
+        var peer = new PeerState(new NodeId(2), partitionCount: 16) { Alive = true };
+        peer.PutNewest(Idle(sentNs: 1), nowNs: 10).ShouldBeTrue();
+        peer.TakeNewest().ShouldNotBeNull().DeferredSinceNs.ShouldBeNull();
+        peer.PutNewest(Idle(sentNs: 2), nowNs: 20).ShouldBeFalse();
+        peer.HasDeferred.ShouldBeTrue();
+
+        var changed = Idle(sentNs: 3);
+        s_news[news](changed);
+        peer.PutNewest(changed, nowNs: 30).ShouldBeTrue();
+        peer.TakeNewest().ShouldBeSameAs(changed);
+    }
+
+    [Test]
+    public void A_peer_that_returns_wakes_the_heartbeat_thread_without_news()
+    {
+        var peer = new PeerState(new NodeId(2), partitionCount: 16) { Alive = true };
+        peer.PutNewest(Idle(sentNs: 1), nowNs: 10);
+        peer.TakeNewest();
+        peer.Alive = false;
+        peer.PutNewest(Idle(sentNs: 2), nowNs: 20).ShouldBeTrue();
+    }
 
     [Test]
     public void What_is_encoded_is_decoded()
@@ -55,6 +94,8 @@ public sealed class HeartbeatTests
         bytes.AsSpan(bytes.Length - HoldsSize, 4).Fill(0xff);
         Heartbeat.TryDecode(bytes).ShouldBeNull();
     }
+
+    private static Heartbeat Idle(long sentNs) => new() { SenderBoot = 1, SentNs = sentNs, EchoNs = sentNs, Sequence = 5, BaseSequence = 5 };
 
     private static byte[] Bytes()
     {

@@ -118,6 +118,17 @@ public sealed class Heartbeat
     /// </summary>
     public IReadOnlyList<ReplicaGcHold>? Holds { get; set; }
 
+    /// <summary>When the heartbeat arrived (ns since boot), if it waits for the receiver's next beat. Otherwise null. It is not on the wire.</summary>
+    public long? DeferredSinceNs { get; set; }
+
+    private bool HasOnlyTimes => Changes.Count + Exceptions.Count + Halted.Count == 0 && Holds is null && EchoNs != 0 && BaseSequence == Sequence;
+
+    /// <summary>Whether only the times differ from the sender's previous heartbeat, as they do in an idle cluster.</summary>
+    public bool Repeats(Heartbeat previous) => HasOnlyTimes && previous.HasOnlyTimes
+        && (SenderBoot, ReceiverBoot) == (previous.SenderBoot, previous.ReceiverBoot)
+        && (Sequence, ConfirmedSequence) == (previous.Sequence, previous.ConfirmedSequence)
+        && (Durable, Fitness.Condition, Fitness.SyncNs) == (previous.Durable, previous.Fitness.Condition, previous.Fitness.SyncNs);
+
     public void Encode(ByteBuffer buffer)
     {
         var span = buffer.Take(FixedSize + (3 * CountSize) + (Changes.Count * ClaimSize) + ((Exceptions.Count + Halted.Count) * PairSize)

@@ -15,6 +15,7 @@ internal sealed class HeartbeatReceiver(
     {
         var from = peer.Id;
         var now = context.Clock.BootTimeNs;
+        var arrivedNs = heartbeat.DeferredSinceNs ?? now;
         if (heartbeat.SenderBoot != peer.Boot)
         {
             peer.Boot = heartbeat.SenderBoot;
@@ -23,39 +24,39 @@ internal sealed class HeartbeatReceiver(
         }
 
         watermarks.Advance(from, heartbeat.SenderBoot, heartbeat.Durable);
-        TakeTime(peer, heartbeat, now);
-        failureDetector.Check(peer, now);
+        TakeTime(peer, heartbeat, arrivedNs, now);
+        failureDetector.Check(peer, arrivedNs);
         peer.Fitness = heartbeat.Fitness;
         if (peer.Condition != NodeCondition.None) peer.HealthySinceNs = now;
         var knowsMe = heartbeat.ReceiverBoot == boot;
         peer.ConfirmedByPeer = knowsMe ? heartbeat.ConfirmedSequence : 0;
-        if (knowsMe && heartbeat.EchoNs != 0) TakeEcho(peer, heartbeat);
+        if (knowsMe && heartbeat.EchoNs != 0) TakeEcho(peer, heartbeat, arrivedNs);
         peer.Outdated = heartbeat.Halted.Count(replica => replica.NeedsNewerRelease);
         peer.Corrupt = heartbeat.Halted.Count - peer.Outdated;
         ReportHalts(from, heartbeat);
         if (heartbeat.Holds is { } holds) peer.TakeHolds(holds);
-        TakeClaims(peer, heartbeat, knowsMe ? heartbeat.EchoNs : 0, now);
+        TakeClaims(peer, heartbeat, knowsMe ? heartbeat.EchoNs : 0, arrivedNs);
     }
 
     /// <summary>A heartbeat may have been delayed, and then carries an old time. Its echo bounds that delay.</summary>
-    private void TakeTime(PeerState peer, Heartbeat heartbeat, long now)
+    private void TakeTime(PeerState peer, Heartbeat heartbeat, long arrivedNs, long now)
     {
         context.Hlc.Observe(new HybridTimestamp(heartbeat.HlcTicks, peer.Id), context.Options.MaxClockSkewMs);
         var hasEcho = heartbeat.ReceiverBoot == boot && heartbeat.EchoNs != 0;
-        long? maxDelayMs = hasEcho ? (now - heartbeat.EchoNs - heartbeat.EchoHeldNs) / 1_000_000 : null;
+        long? maxDelayMs = hasEcho ? (arrivedNs - heartbeat.EchoNs - heartbeat.EchoHeldNs) / 1_000_000 : null;
+        var wallMs = heartbeat.WallMs + (now / 1_000_000) - (arrivedNs / 1_000_000);
         if (maxDelayMs < context.Options.TimeoutMs || !context.Clock.IsAgreed)
-            context.Clock.Observe(peer.Id, heartbeat.WallMs, heartbeat.Fitness.Condition.HasFlag(NodeCondition.ClockWrong), maxDelayMs);
-        peer.SkewMs = heartbeat.WallMs + ((maxDelayMs ?? 0) / 2) - context.Clock.WallMs;
+            context.Clock.Observe(peer.Id, wallMs, heartbeat.Fitness.Condition.HasFlag(NodeCondition.ClockWrong), maxDelayMs);
+        peer.SkewMs = wallMs + ((maxDelayMs ?? 0) / 2) - context.Clock.WallMs;
     }
 
-    private void TakeEcho(PeerState peer, Heartbeat heartbeat)
+    private void TakeEcho(PeerState peer, Heartbeat heartbeat, long arrivedNs)
     {
         if (heartbeat.EchoNs > peer.EchoedNs)
         {
-            var now = context.Clock.BootTimeNs;
-            peer.RoundTrips.Add(Math.Max(1, now - heartbeat.EchoNs - heartbeat.EchoHeldNs), now);
+            peer.RoundTrips.Add(Math.Max(1, arrivedNs - heartbeat.EchoNs - heartbeat.EchoHeldNs), context.Clock.BootTimeNs);
             peer.EchoedNs = heartbeat.EchoNs;
-            peer.LastEchoNs = now;
+            peer.LastEchoNs = Math.Max(peer.LastEchoNs, arrivedNs);
         }
 
         peer.Exceptions.Clear();
@@ -82,14 +83,14 @@ internal sealed class HeartbeatReceiver(
     /// An echo means: "I follow you in everything that you claimed then, except for these partitions". A node that does not know the whole list cannot
     /// say this.
     /// </summary>
-    private void TakeClaims(PeerState peer, Heartbeat heartbeat, long echoNs, long now)
+    private void TakeClaims(PeerState peer, Heartbeat heartbeat, long echoNs, long arrivedNs)
     {
         var knewList = peer.Claims.Confirmed != 0;
         var knowsList = peer.Claims.Apply(heartbeat);
         peer.NewestSentNs = knowsList ? heartbeat.SentNs : 0;
-        peer.ArrivedNs = now;
+        peer.ArrivedNs = arrivedNs;
         if (!knowsList) return;
-        peer.ListNs = now;
+        peer.ListNs = Math.Max(peer.ListNs, arrivedNs);
         leaders.ApplyClaims(peer, echoNs);
         if (!knewList) leaders.CampaignWhereLeaderless();
     }

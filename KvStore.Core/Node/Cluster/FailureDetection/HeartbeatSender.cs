@@ -74,12 +74,11 @@ internal sealed class HeartbeatSender(
 
     private void AddExceptions(PeerState peer, List<ClaimException> exceptions)
     {
-        for (var i = 0; i < peer.Claims.Count; i++)
+        foreach (var partition in peer.Claims.Partitions)
         {
-            var claim = peer.Claims[i];
-            if (claim.IsWithdrawn || replicaMap.Find(new PartitionId((ushort)i)) is not { Status: var status }) continue;
+            if (replicaMap.Find(new PartitionId(partition)) is not { Status: var status }) continue;
             var term = status.Read().Term;
-            if (term != claim.Term) exceptions.Add(new ClaimException(status.Id, term));
+            if (term != peer.Claims[partition].Term) exceptions.Add(new ClaimException(status.Id, term));
         }
     }
 }

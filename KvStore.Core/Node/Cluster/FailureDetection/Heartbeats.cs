@@ -128,6 +128,7 @@ internal sealed class Heartbeats : IDisposable
     public void OnGoodbye(NodeId from) => PostToLane(new WorkItem(() =>
     {
         if (!_peers.TryGetValue(from, out var peer)) return;
+        TakeDeferred(peer);
         peer.SetLastContact(0);
         _failureDetector.Check(peer, _context.Clock.BootTimeNs);
     }));
@@ -138,7 +139,7 @@ internal sealed class Heartbeats : IDisposable
     public void Receive(NodeId from, ReadOnlySpan<byte> body)
     {
         if (!_peers.TryGetValue(from, out var peer) || Heartbeat.TryDecode(body) is not { } heartbeat) return;
-        if (peer.PutNewest(heartbeat)) PostToLane(new WorkItem(() => TakeNewest(peer)));
+        if (peer.PutNewest(heartbeat, _context.Clock.BootTimeNs)) PostToLane(new WorkItem(() => TakeNewest(peer)));
     }
 
     /// <summary>Announces a new local leader at once. Leaders that are elected within the shortest interval share a heartbeat. Any thread.</summary>
@@ -200,6 +201,10 @@ internal sealed class Heartbeats : IDisposable
         if (_stopped) return;
         var now = _context.Clock.BootTimeNs;
         SubtractOwnPause(now);
+        foreach (var peer in _peers.Values) TakeDeferred(peer);
+
+        // A heartbeat may have arrived since the clock was read, and its echo must not leave before it arrived.
+        now = _context.Clock.BootTimeNs;
         foreach (var peer in _peers.Values) _failureDetector.Check(peer, now);
         SendIfDue(now);
         var wake = _nextSendNs;
@@ -267,6 +272,11 @@ internal sealed class Heartbeats : IDisposable
         _lastSentNs = now;
         _leaders.Claim(now);
         _sender.SendToAll(now);
+    }
+
+    private void TakeDeferred(PeerState peer)
+    {
+        if (peer.HasDeferred) TakeNewest(peer);
     }
 
     private void TakeNewest(PeerState peer)

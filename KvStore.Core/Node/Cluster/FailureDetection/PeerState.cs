@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using KvStore.Core.Node.Cluster.Leadership;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Runtime;
@@ -13,6 +14,7 @@ internal sealed class PeerState(NodeId id, int partitionCount)
     private uint _condition;
     private LeaderFitness _fitness;
     private Heartbeat? _newest;
+    private Heartbeat? _previous;
     private StatusReply? _report;
     private long _reportedNs;
 
@@ -22,6 +24,9 @@ internal sealed class PeerState(NodeId id, int partitionCount)
     public NodeId Id { get; } = id;
 
     public PeerClaims Claims { get; } = new(partitionCount);
+
+    /// <summary>The partitions of the last list that the <see cref="LeaderTable"/> has applied. Only there can the table name this peer.</summary>
+    public ImmutableArray<ushort> AppliedClaims { get; set; } = [];
 
     /// <summary>The peer's boot number, or 0 before its first heartbeat.</summary>
     public ulong Boot { get; set; }
@@ -141,8 +146,20 @@ internal sealed class PeerState(NodeId id, int partitionCount)
         return false;
     }
 
-    /// <summary>Leaves a heartbeat for the heartbeat thread, replacing one that still waits. Returns true if none was waiting. Any thread.</summary>
-    public bool PutNewest(Heartbeat heartbeat) => Interlocked.Exchange(ref _newest, heartbeat) is null;
+    /// <summary>
+    /// Leaves a heartbeat for the heartbeat thread, replacing one that still waits. Returns true if the caller must wake that thread. A heartbeat without news
+    /// waits for the next beat instead, because waking a thread for each one would be the largest cost of an idle node. Any thread.
+    /// </summary>
+    public bool PutNewest(Heartbeat heartbeat, long nowNs)
+    {
+        var mayWait = Interlocked.Exchange(ref _previous, heartbeat) is { } previous && Alive && heartbeat.Repeats(previous);
+        if (mayWait) heartbeat.DeferredSinceNs = nowNs;
+        var isWoken = Interlocked.Exchange(ref _newest, heartbeat) is { DeferredSinceNs: null };
+        return !mayWait && !isWoken;
+    }
+
+    /// <summary>Whether a heartbeat waits for the next beat.</summary>
+    public bool HasDeferred => Volatile.Read(ref _newest) is { DeferredSinceNs: not null };
 
     public Heartbeat? TakeNewest() => Interlocked.Exchange(ref _newest, null);
 

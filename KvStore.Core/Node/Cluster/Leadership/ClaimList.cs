@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using KvStore.Core.Node.Cluster.FailureDetection;
 using KvStore.Core.Primitives;
 
@@ -43,6 +44,7 @@ public sealed class OwnClaims(int partitionCount)
     /// <summary>Adds the claims that changed after <paramref name="sequence"/>. With 0, adds everything that is claimed.</summary>
     public void CopyChangesSince(ulong sequence, List<LeaderClaim> changes)
     {
+        if (sequence >= Sequence && !_changed) return;
         for (var i = 0; i < _claims.Length; i++)
         {
             if (sequence == 0 && _claims[i].IsWithdrawn) continue;
@@ -56,6 +58,7 @@ public sealed class PeerClaims(int partitionCount)
 {
     private readonly LeaderClaim[] _claims = new LeaderClaim[partitionCount];
     private ulong _digest;
+    private ImmutableArray<ushort>? _partitions;
 
     /// <summary>The sequence number of the peer's list, if this node has all of it. With 0 nothing that the peer claims counts.</summary>
     public ulong Confirmed { get; private set; }
@@ -63,6 +66,10 @@ public sealed class PeerClaims(int partitionCount)
     public LeaderClaim this[int partition] => _claims[partition];
 
     public int Count => _claims.Length;
+
+    /// <summary>The partitions that the peer claims, in order. In a large cluster they are few of all, and each heartbeat visits them.</summary>
+    public ImmutableArray<ushort> Partitions =>
+        _partitions ??= [.. Enumerable.Range(0, _claims.Length).Where(i => !_claims[i].IsWithdrawn).Select(i => (ushort)i)];
 
     /// <summary>Applies the changes of a heartbeat. False if the result is not the peer's whole list. The peer must then send all of it.</summary>
     public bool Apply(Heartbeat heartbeat)
@@ -75,6 +82,7 @@ public sealed class PeerClaims(int partitionCount)
             ref var known = ref _claims[claim.Partition.Value];
             if (!known.IsWithdrawn) _digest -= known.Digest();
             if (!claim.IsWithdrawn) _digest += claim.Digest();
+            if (known.IsWithdrawn != claim.IsWithdrawn) _partitions = null;
             known = claim.IsWithdrawn ? default : claim;
         }
 
@@ -87,6 +95,7 @@ public sealed class PeerClaims(int partitionCount)
     public void Clear()
     {
         Array.Clear(_claims);
+        _partitions = null;
         _digest = 0;
         Confirmed = 0;
     }

@@ -56,15 +56,12 @@ internal sealed class LeaderTable(NodeContext context, ReplicaMap replicaMap, Wr
     /// </param>
     public void ApplyClaims(PeerState peer, long echoNs)
     {
-        for (var i = 0; i < peer.Claims.Count; i++)
+        foreach (var i in peer.AppliedClaims)
+            if (peer.Claims[i].IsWithdrawn && _known[i].Node == peer.Id) DropClaim(i);
+        peer.AppliedClaims = peer.Claims.Partitions;
+        foreach (var i in peer.Claims.Partitions)
         {
             var claim = peer.Claims[i];
-            if (claim.IsWithdrawn)
-            {
-                if (_known[i].Node == peer.Id) DropClaim(i);
-                continue;
-            }
-
             var status = StatusOf(i);
             var claimed = new KnownLeader(peer.Id, claim.Term, status);
             if (_known[i] != claimed) ApplyClaim(i, claimed);
