@@ -7,11 +7,9 @@ namespace KvStore.Protocol.Client;
 /// <summary>A client's channels by address, and the timer that drives their deadlines and pings.</summary>
 internal sealed class ChannelPool : IDisposable
 {
-    private const int TickMs = 20;
     private readonly ConcurrentDictionary<string, NodeChannel> _channels = new(StringComparer.Ordinal);
     private readonly KvClientOptions _options;
-    private readonly Timer _timer;
-    private int _ticking;
+    private readonly TickTimer _timer;
 
     /// <summary>The local socket channels by member address. The dictionary is replaced as a whole.</summary>
     private volatile Dictionary<string, NodeChannel> _localSockets = [];
@@ -20,7 +18,7 @@ internal sealed class ChannelPool : IDisposable
     {
         _options = options;
         _pass = new Pass(options.Credentials);
-        _timer = new Timer(static state => ((ChannelPool)state!).Tick(), this, TickMs, TickMs);
+        _timer = new TickTimer(Tick, TimeProvider.System, static () => Deadline.NowMs);
     }
 
     /// <summary>The source of the client's idempotency ids.</summary>
@@ -32,11 +30,11 @@ internal sealed class ChannelPool : IDisposable
 
     public bool HasOpenConnection => _channels.Values.Any(channel => channel.HasOpenConnection);
 
-    /// <summary>Called on every tick with the newest topology version that any node has announced.</summary>
-    public Action<ulong>? TopologySeen { get; set; }
+    /// <summary>Called on every tick with the newest topology version that any node has announced. Returns true to be called again soon.</summary>
+    public Func<ulong, bool>? TopologySeen { get; set; }
 
     public NodeChannel Get(string address) => _localSockets.GetValueOrDefault(address)
-        ?? _channels.GetOrAdd(address, static (key, pool) => new NodeChannel(key, pool._options, pool.Ids, pool._pass), this);
+        ?? _channels.GetOrAdd(address, static (key, pool) => new NodeChannel(key, pool._options, pool.Ids, pool._pass, pool._timer), this);
 
     /// <summary>
     /// From now on, a member that has answered at a local socket is reached there instead of at its address. Behind NAT, a host may not reach its own address.
@@ -59,13 +57,10 @@ internal sealed class ChannelPool : IDisposable
         foreach (var channel in _channels.Values) channel.Dispose();
     }
 
-    private void Tick()
+    private long Tick(long nowMs)
     {
-        if (Interlocked.Exchange(ref _ticking, 1) != 0) return;
-        var nowMs = Deadline.NowMs;
-        var topologyVersion = 0UL;
-        foreach (var (_, channel) in _channels) topologyVersion = Math.Max(topologyVersion, channel.Tick(nowMs));
-        TopologySeen?.Invoke(topologyVersion);
-        Volatile.Write(ref _ticking, 0);
+        var (dueMs, topologyVersion) = (TickTimer.Never, 0UL);
+        foreach (var (_, channel) in _channels) dueMs = Math.Min(dueMs, channel.Tick(nowMs, ref topologyVersion));
+        return TopologySeen?.Invoke(topologyVersion) == true ? nowMs : dueMs;
     }
 }

@@ -12,6 +12,7 @@ internal sealed class NodeChannel : IDisposable
     private readonly KvClientOptions _options;
     private readonly WriteIds _ids;
     private readonly Pass _pass;
+    private readonly TickTimer _timer;
     private readonly Lock _gate = new();
     private readonly NodeConnection?[] _connections;
     private readonly CancellationTokenSource _closing = new();
@@ -24,11 +25,11 @@ internal sealed class NodeChannel : IDisposable
 
     /// <param name="ids">Learns the cluster time from each handshake.</param>
     /// <param name="pass">Learns credentials from the handshake of a local socket.</param>
-    public NodeChannel(string address, KvClientOptions options, WriteIds ids, Pass pass)
+    public NodeChannel(string address, KvClientOptions options, WriteIds ids, Pass pass, TickTimer timer)
     {
         Address = address;
         _options = options;
-        (_ids, _pass) = (ids, pass);
+        (_ids, _pass, _timer) = (ids, pass, timer);
         _connections = new NodeConnection?[Math.Max(1, options.ConnectionsPerNode)];
     }
 
@@ -122,21 +123,22 @@ internal sealed class NodeChannel : IDisposable
     /// <summary>Prefers other nodes for a while, because this one answers but is in no cluster.</summary>
     public void PassBy() => Volatile.Write(ref _passedByUntilMs, Deadline.NowMs + LongestBackOffMs);
 
-    /// <returns>The newest topology version that the node has announced.</returns>
-    public ulong Tick(long nowMs)
+    /// <param name="topologyVersion">Is raised to the newest topology version that the node has announced.</param>
+    /// <returns>When the next tick is due.</returns>
+    public long Tick(long nowMs, ref ulong topologyVersion)
     {
         var nearest = int.MaxValue;
-        var topologyVersion = 0UL;
+        var dueMs = TickTimer.Never;
         foreach (var connection in _connections)
         {
             if (connection is not { IsOpen: true }) continue;
-            connection.Tick(nowMs);
+            dueMs = Math.Min(dueMs, connection.Tick(nowMs));
             nearest = Math.Min(nearest, connection.RoundTrip.Class);
             topologyVersion = Math.Max(topologyVersion, connection.TopologyVersion);
         }
 
         if (nearest != int.MaxValue) LatencyClass = nearest;
-        return topologyVersion;
+        return dueMs;
     }
 
     public void Dispose()
@@ -162,11 +164,12 @@ internal sealed class NodeChannel : IDisposable
         if (place < 0) return null;
         try
         {
-            var connection = await NodeConnection.OpenAsync(Address, _options, _pass.Credentials, _closing.Token).ConfigureAwait(false);
+            var connection = await NodeConnection.OpenAsync(Address, _options, _pass.Credentials, _timer, _closing.Token).ConfigureAwait(false);
             Ack = connection.Handshake;
             _ids.Observe(connection.Handshake);
             if (NodeAddress.IsPath(Address)) _pass.Observe(connection.Handshake);
             Volatile.Write(ref _connections[place], connection);
+            _timer.TickSoon();
             _failures = 0;
             if (_closing.IsCancellationRequested) connection.Dispose();
 

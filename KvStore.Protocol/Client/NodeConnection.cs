@@ -25,25 +25,29 @@ internal sealed class NodeConnection : IDisposable
 
     private readonly FrameConnection _connection;
     private readonly KvClientOptions _options;
+    private readonly TickTimer _timer;
     private readonly PendingTable _pending = new();
     private readonly SemaphoreSlim _window;
     private readonly LargeWindow _largeWindow = new();
     private readonly bool _compress;
+    private readonly long _intervalMs;
     private long _lastTickMs = Deadline.NowMs;
     private long _pingSentMs;
     private bool _isSilent;
     private volatile bool _saidGoodbye;
     private int _closed;
 
-    private NodeConnection(FrameConnection connection, KvClientOptions options, HelloAck ack, long dialMs)
+    private NodeConnection(FrameConnection connection, KvClientOptions options, TickTimer timer, HelloAck ack, long dialMs)
     {
         RoundTrip = new RoundTrip(Math.Min(dialMs / 2, LongestGuessMs));
         _connection = connection;
         _options = options;
+        _timer = timer;
         Handshake = ack;
         TopologyVersion = ack.TopologyVersion;
         _window = new SemaphoreSlim(Math.Min((int)ack.PendingRequests, Limits.PendingRequests));
         _compress = (ack.Features & Features.AcceptsLz4) != 0;
+        _intervalMs = (long)options.PingInterval.TotalMilliseconds;
         connection.OnBroken = OnBroken;
     }
 
@@ -62,13 +66,14 @@ internal sealed class NodeConnection : IDisposable
 
     /// <summary>Connects and performs the handshake.</summary>
     /// <exception cref="KvException">The node does not answer, or refuses the handshake.</exception>
-    public static async Task<NodeConnection> OpenAsync(string address, KvClientOptions options, Credentials? credentials, CancellationToken cancellation)
+    public static async Task<NodeConnection> OpenAsync(
+        string address, KvClientOptions options, Credentials? credentials, TickTimer timer, CancellationToken cancellation)
     {
         var hello = new Hello { Name = options.Name, ClusterId = options.ClusterId };
         var startMs = Deadline.NowMs;
         var (connection, ack) = await Dialler.DialAsync(address, hello, options.ConnectTimeout, cancellation, credentials: credentials)
             .ConfigureAwait(false);
-        var opened = new NodeConnection(connection, options, ack, Deadline.NowMs - startMs);
+        var opened = new NodeConnection(connection, options, timer, ack, Deadline.NowMs - startMs);
         _ = connection.ReceiveAsync(opened.ReceiveAsync);
         return opened;
     }
@@ -88,7 +93,8 @@ internal sealed class NodeConnection : IDisposable
     }
 
     /// <summary>Fails expired requests, pings a quiet connection, and closes it if it stays quiet.</summary>
-    public void Tick(long nowMs)
+    /// <returns>When the next tick is due.</returns>
+    public long Tick(long nowMs)
     {
         foreach (var request in _pending.TakeExpired(nowMs))
         {
@@ -99,6 +105,11 @@ internal sealed class NodeConnection : IDisposable
 
         CheckLiveness(nowMs);
         if (RoundTrip.IsDue(nowMs)) SendPing();
+
+        // While a ping is unanswered, each step needs a tick: the answer ends the silence, and a gap between ticks reveals a pause of this process.
+        if (_pingSentMs != 0) return nowMs;
+        var dueMs = Math.Min(_pending.EarliestMs, RoundTrip.NextMs);
+        return Math.Min(dueMs, PingDueMs(_pending.Count, _pending.Polls));
     }
 
     public void Dispose() => Close("the client was closed");
@@ -118,26 +129,26 @@ internal sealed class NodeConnection : IDisposable
         _connection.Dispose();
     }
 
+    /// <summary>When to ping if nothing arrives until then, with so many requests in flight, of which so many are polls.</summary>
+    private long PingDueMs(int requests, int polls) => _connection.LastReceivedMs
+        + (requests == 0 ? _intervalMs : Math.Min(requests > polls ? AskAfterMs : AskWhilePollingAfterMs, _intervalMs / 3));
+
     private void CheckLiveness(long nowMs)
     {
-        var intervalMs = (long)_options.PingInterval.TotalMilliseconds;
-        var pingAfterMs = _pending.Count == 0 ? intervalMs
-            : Math.Min(_pending.Count > _pending.Polls ? AskAfterMs : AskWhilePollingAfterMs, intervalMs / 3);
         // A pause of this process is not a silence of the other side.
         if (nowMs - _lastTickMs > PauseMs && _pingSentMs != 0) _pingSentMs = nowMs;
         _lastTickMs = nowMs;
-        var lastReceivedMs = _connection.LastReceivedMs;
-        if (lastReceivedMs >= _pingSentMs) _pingSentMs = 0;
+        if (_connection.LastReceivedMs >= _pingSentMs) _pingSentMs = 0;
         var wasSilent = _isSilent;
         Volatile.Write(ref _isSilent, _pingSentMs != 0 && nowMs - _pingSentMs > SilentAfterMs + RoundTrip.UsualMs);
         if (_isSilent && !wasSilent) FailRepeatable();
         if (_pingSentMs == 0)
         {
-            if (nowMs - lastReceivedMs < pingAfterMs) return;
+            if (nowMs < PingDueMs(_pending.Count, _pending.Polls)) return;
             _pingSentMs = nowMs;
             SendPing();
         }
-        else if (nowMs - _pingSentMs > Math.Max(intervalMs / 3, ShortestGraceMs) + RoundTrip.UsualMs)
+        else if (nowMs - _pingSentMs > Math.Max(_intervalMs / 3, ShortestGraceMs) + RoundTrip.UsualMs)
         {
             Close("the connection is silent and does not answer a Ping");
         }
@@ -198,6 +209,7 @@ internal sealed class NodeConnection : IDisposable
         }
 
         var id = pending.Id;
+        _timer.TickAt(Math.Min(deadline.TickMs, PingDueMs(requests: 1, polls: body.Type == FrameType.Changes ? 1 : 0)));
         if (cancellation.CanBeCanceled) RegisterCancellation(pending, id, cancellation);
         try
         {
@@ -307,6 +319,7 @@ internal sealed class NodeConnection : IDisposable
                 return null;
             case FrameType.Pong:
                 RoundTrip.Add(TimeProvider.System.GetElapsedTime((long)frame.RequestId));
+                _timer.TickSoon();
                 return null;
             case FrameType.Goodbye:
                 // A request without a reply by now has no effect, so it can be sent to another node.
@@ -314,6 +327,7 @@ internal sealed class NodeConnection : IDisposable
                 return "the node stopped";
             case FrameType.TopologyChanged:
                 using (var body = FrameBody.Open(frame)) TopologyVersion = Messages.TopologyChanged.Decode(body.Span).Version;
+                _timer.TickSoon();
                 return null;
             case FrameType.Error when frame.RequestId == 0:
                 using (var body = FrameBody.Open(frame)) return ErrorReply.Decode(body.Span).Message;

@@ -13,13 +13,21 @@ internal sealed class PendingTable
     private ulong _lastId;
     private bool _closed;
 
-    /// <summary>No deadline is earlier than this.</summary>
     private long _earliestMs = long.MaxValue;
 
     public int Count => _requests.Count;
 
     /// <summary>How many of the requests are polls.</summary>
     public int Polls { get; private set; }
+
+    /// <summary>No deadline is earlier than this. It may be that of a request which has left.</summary>
+    public long EarliestMs
+    {
+        get
+        {
+            lock (_gate) return _earliestMs;
+        }
+    }
 
     /// <summary>Gives the request its id. Returns false if the table is closed.</summary>
     public bool TryAdd(PendingRequest request)

@@ -15,7 +15,6 @@ internal sealed class RoundTrip(long guessMs = 0)
     private readonly int[] _latestUs = new int[Samples];
     private int _count;
     private long _pauseMs = FirstPauseMs;
-    private long _nextMs = Deadline.NowMs + FirstPauseMs;
 
     /// <summary>The latency class, in powers of four from 4 ms on. Nodes in one class are equally near. It is 0 until the first sample.</summary>
     public int Class { get; private set; }
@@ -23,12 +22,15 @@ internal sealed class RoundTrip(long guessMs = 0)
     /// <summary>The smaller of the latest two samples. It follows a link that becomes slow, but not one pause of the node.</summary>
     public long UsualMs { get; private set; } = guessMs;
 
+    /// <summary>When the next Ping is due.</summary>
+    public long NextMs { get; private set; } = Deadline.NowMs + FirstPauseMs;
+
     /// <summary>Whether it is time for another Ping; each pause is four times as long as the one before.</summary>
     public bool IsDue(long nowMs)
     {
-        if (nowMs < _nextMs) return false;
+        if (nowMs < NextMs) return false;
         _pauseMs = Math.Min(_pauseMs * 4, LongestPauseMs);
-        _nextMs = nowMs + _pauseMs;
+        NextMs = nowMs + _pauseMs;
         return true;
     }
 

@@ -56,9 +56,12 @@ internal sealed class Router(KvClientOptions options, ChannelPool channels)
     }
 
     /// <summary>Refreshes the topology if a node has announced a newer version. 0 = the node has none.</summary>
-    public void LearnTopology(ulong version)
+    /// <returns>Whether the topology is still stale. The caller must then call again, because a refresh may be skipped or fail.</returns>
+    public bool LearnTopology(ulong version)
     {
-        if (version > (Table?.Topology.Version ?? 0)) Refresh();
+        if (options.CoordinatorOnly || version <= (Table?.Topology.Version ?? 0)) return false;
+        Refresh();
+        return true;
     }
 
     /// <summary>Asks for the topology again, in the background, at most twice a second.</summary>
