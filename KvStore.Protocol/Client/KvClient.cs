@@ -140,7 +140,10 @@ public sealed partial class KvClient : IAsyncDisposable, IDisposable
         KvLease.GrantAsync(this, name.ToArray(), ttl, cancellation);
 
     /// <summary>Waits until the key has no record, and acquires it as a lock. Waiters have no guaranteed order.</summary>
-    /// <exception cref="KvException"><see cref="LockOptions.Wait"/> is over: <see cref="KvError.ConditionFailed"/> if the lock is still held.</exception>
+    /// <exception cref="KvException">
+    /// <see cref="LockOptions.Wait"/> is over: <see cref="KvError.ConditionFailed"/> if the lock is still held. The same code comes without a wait if the key
+    /// has a record without a lease, because no holder would release that.
+    /// </exception>
     /// <exception cref="OperationCanceledException">The caller has cancelled the wait.</exception>
     public Task<KvLock> LockAsync(ReadOnlyMemory<byte> key, LockOptions? options = null, CancellationToken cancellation = default) =>
         new LockWaiter(this, key.ToArray(), options ?? new LockOptions()).AcquireAsync(cancellation);

@@ -15,11 +15,14 @@ public sealed record LockOptions
     /// <summary>The value of the lock's record, which tells operators who holds it. Null = the host name and the process id.</summary>
     public ReadOnlyMemory<byte>? Value { get; init; }
 
-    /// <summary>Is called with each record that keeps the caller waiting. A record without a lease is no lock, but blocks the key as well.</summary>
+    /// <summary>Is called with each record that keeps the caller waiting. A record without a lease is no lock, and ends the wait.</summary>
     public Action<ScanRecord>? Waiting { get; init; }
 
     /// <summary>Is called with each failure of the cluster after which the caller waits on.</summary>
     public Action<KvException>? Retrying { get; init; }
+
+    /// <summary>Whether to wait until a record without a lease is gone. Only a caller that tells its user about that record should.</summary>
+    internal bool WaitsForPlainRecord { get; init; }
 }
 
 /// <summary>

@@ -108,10 +108,16 @@ internal sealed class LockWaiter(KvClient client, ReadOnlyMemory<byte> key, Lock
         if (read.Found) Report(new ScanRecord(key, read.Value, read.Revision, read.ExpiresAtMs) { Lease = read.Lease });
     }
 
+    /// <exception cref="KvException">The record is no lock.</exception>
     private void Report(in ScanRecord holder)
     {
         if (holder.Revision == _reported) return;
         _reported = holder.Revision;
         options.Waiting?.Invoke(holder);
+        if (holder.Lease != 0 || options.WaitsForPlainRecord) return;
+        throw new KvException(KvError.ConditionFailed, "the key has a record that is not a lock", Outcome.NotApplied)
+        {
+            Advice = "use another key, or delete the record",
+        };
     }
 }

@@ -124,6 +124,16 @@ internal sealed class CoordinationClientTests
     }
 
     [Test]
+    public async Task A_lock_does_not_wait_for_a_record_that_is_no_lock()
+    {
+        await _client.PutAsync(Bytes("plain"), Bytes("data"));
+        var refused = await Should.ThrowAsync<KvException>(_client.LockAsync(Bytes("plain")).WaitAsync(s_patience));
+        (refused.Code, refused.Outcome).ShouldBe((KvError.ConditionFailed, Outcome.NotApplied));
+        refused.Message.ShouldContain("a record that is not a lock");
+        Text((await _client.GetAsync(Bytes("plain"), ReadOptions.Quorum)).Value).ShouldBe("data");
+    }
+
+    [Test]
     [Slow]
     public async Task A_lock_and_a_watch_survive_the_death_of_their_primary_and_the_lock_ends_with_its_holder()
     {

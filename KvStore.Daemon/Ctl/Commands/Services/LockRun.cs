@@ -36,23 +36,22 @@ internal sealed class LockRun(CtlContext context, byte[] key, TimeSpan ttl, Time
     {
         _client = await _status.RetryOutagesAsync(context.ConnectToAllAsync, wait);
         _status.Show($"waiting for the lock {_name}");
-        using var waiting = CancellationTokenSource.CreateLinkedTokenSource(context.Interrupted);
         var options = new LockOptions
         {
             Ttl = ttl,
             Wait = WaitLeft,
             Value = value is null ? default(ReadOnlyMemory<byte>?) : value,
+            WaitsForPlainRecord = waitsForPlainRecord,
             Retrying = failure => _status.Say($"waiting for the cluster: {failure.Message}"),
             Waiting = record =>
             {
                 Blocker = record;
-                if (record.Lease == 0 && !waitsForPlainRecord) waiting.Cancel();
-                else if (wait != TimeSpan.Zero) _status.Say($"waiting for the lock {_name}: {Describe(record)}");
+                if (wait != TimeSpan.Zero && (record.Lease != 0 || waitsForPlainRecord)) _status.Say($"waiting for the lock {_name}: {Describe(record)}");
             },
         };
         try
         {
-            _held = await _client.LockAsync(key, options, waiting.Token);
+            _held = await _client.LockAsync(key, options, context.Interrupted);
             return true;
         }
         catch (Exception e) when (e is OperationCanceledException or KvException { Code: KvError.ConditionFailed or KvError.Cancelled })
