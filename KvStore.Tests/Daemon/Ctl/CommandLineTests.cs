@@ -72,6 +72,7 @@ public sealed class CommandLineTests
     [TestCase("scan -0 --count", "--null and --count cannot be used together")]
     [TestCase("import - --format redis", "--format: 'redis' is not kvd, etcd, consul or env")]
     [TestCase("import - --format env --offset 5", "--offset does not work with --format env")]
+    [TestCase("export env/ --format env --json", "--format env and --json cannot be used together")]
     [TestCase("export --format etcd", "--format: 'etcd' is not kvd or env")]
     [TestCase("put k v -q --print-old", "--quiet and --")]
     [TestCase("get k --default v --json=true", "--json")]

@@ -39,6 +39,8 @@ internal sealed class ExportCommand : CtlCommand
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
+        var isEnv = parse.GetValue(_format) == "env";
+        if (isEnv && context.Settings.Json) throw new UsageException("--format env and --json cannot be used together");
         var prefix = parse.GetValue(_prefix) is { } word ? ValueSource.Text(word, parse.GetValue(_keyBase64)) : [];
         var consistency = parse.GetValue(_local) ? ReadConsistency.Local : ReadConsistency.Quorum;
         var request = new ScanRequest { Consistency = consistency, Prefix = prefix, LimitRecords = Limits.ScanRecords, LimitBytes = PageBytes };
@@ -46,7 +48,7 @@ internal sealed class ExportCommand : CtlCommand
         if (consistency == ReadConsistency.Quorum) await ClusterSurvey.AwaitMergesAsync(client, context);
 
         // An environment file is printed only when it is complete, because a part of one looks like a whole.
-        var file = parse.GetValue(_format) == "env" ? new StringBuilder() : null;
+        var file = isEnv ? new StringBuilder() : null;
         var (achieved, leased) = await ScanAsync(client, request, context, record =>
         {
             if (file is null) context.Print(RecordDocument.Json(record.Key.Span, record.Value.Span, record.ExpiresAtMs));
