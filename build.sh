@@ -10,7 +10,7 @@ if [[ $(PATH=$PATH:/sbin ldconfig -p 2> /dev/null) != *libicuuc.so* ]]; then exp
 usage() {
   cat << 'EOF'
 usage: ./build.sh VERB [arguments]
-  build               out/kvd, one native executable, and its second name out/kvctl
+  build               the native executables out/kvd and out/kvctl
   dev [arguments]     build if a source is newer, then run a three-node cluster in one process (kvd dev)
   quick NAME          run the tests whose full name contains NAME, without a native build
   test [--slow] [--filter EXPRESSION] [arguments]
@@ -125,26 +125,31 @@ runtime_identifier() {
   esac
 }
 
+# publish PROJECT NAME: out/NAME
+publish() {
+  local started
+  started=$(date +%s.%N)
+  dotnet publish "$1" -c Release -r "$(runtime_identifier)" -o out/publish -nologo -v quiet
+  # A rename, so that a process that runs keeps its own file.
+  cp "out/publish/$2" "out/$2.new"
+  # A source that was saved during the build is newer than this, so is_current sees it.
+  touch -d "@$started" "out/$2.new"
+  mv -f "out/$2.new" "out/$2"
+  say "built out/$2 ($(stat -c %s "out/$2") bytes)"
+}
+
 build() {
   need_sdk
   need_linker
-  say "building out/kvd, which takes a minute or two"
-  local published=out/publish started
-  started=$(date +%s.%N)
-  dotnet publish KvStore.Daemon -c Release -r "$(runtime_identifier)" -o "$published" -nologo -v quiet
-  # A rename, so that a kvd that runs keeps its own file.
-  cp "$published/kvd" out/kvd.new
-  # A source that was saved during the build is newer than this, so is_current sees it.
-  touch -d "@$started" out/kvd.new
-  mv -f out/kvd.new out/kvd
-  ln -sfn kvd out/kvctl
-  say "built out/kvd ($(stat -c %s out/kvd) bytes)"
+  say "building out/kvd and out/kvctl, which takes a few minutes"
+  publish KvStore.Daemon kvd
+  publish KvStore.Daemon/Kvctl kvctl
 }
 
 is_current() {
-  [[ -x out/kvd ]] || return 1
+  [[ -x out/kvd && -x out/kvctl && ! -L out/kvctl ]] || return 1
   [[ -z $(find KvStore.Daemon KvStore.Core KvStore.Protocol Directory.Build.props Directory.Packages.props global.json \
-    \( -name bin -o -name obj \) -prune -o -type f -newer out/kvd -print -quit) ]]
+    \( -name bin -o -name obj \) -prune -o -type f \( -newer out/kvd -o -newer out/kvctl \) -print -quit) ]]
 }
 
 build_if_older() { is_current || build; }
@@ -300,7 +305,7 @@ format() {
   esac
 }
 
-# Checks every file that begins with the line of a shell, and the one project that the tests do not build.
+# Checks every file that begins with the line of a shell, and the one project that 'test' does not build.
 lint() {
   need shellcheck shellcheck
   local file scripts=()
@@ -362,7 +367,7 @@ release() {
 }
 
 clean() {
-  rm -rf out KvStore.*/{bin,obj} KvStore.Protocol/Hosting/{bin,obj}
+  rm -rf out KvStore.*/{bin,obj} KvStore.Protocol/Hosting/{bin,obj} KvStore.Daemon/Kvctl/{bin,obj}
 }
 
 verb=${1:-}

@@ -1,11 +1,13 @@
 #!/usr/bin/env bash
 # Builds the Debian package with dpkg-deb alone.
-# usage: packaging/build-deb.sh BINARY OUTPUT_DIRECTORY [RUNNABLE]    (BINARY: the published kvd; RUNNABLE: the same for this host, if BINARY is for another architecture)
+# usage: packaging/build-deb.sh BINARY OUTPUT_DIRECTORY [RUNNABLE]
+# BINARY is the published kvd, with kvctl beside it. RUNNABLE is the same for this host, if BINARY is for another architecture.
 # DEBFULLNAME and DEBEMAIL name the maintainer of the package, as for Debian's own tools. The project itself has no address.
 set -euo pipefail
 
 here=$(cd "$(dirname "$0")/.." && pwd)
 binary=$1
+client=$(dirname "$binary")/kvctl
 output=$2
 runnable=$(realpath "${3:-$1}")
 maintainer=${DEBFULLNAME:-kvd maintainers}
@@ -17,8 +19,8 @@ case $(readelf -h "$binary" | sed -n 's/^ *Machine: *//p') in
   *) echo "$binary is built for an unsupported architecture" >&2; exit 1 ;;
 esac
 
-# The package needs the C library whose newest symbol version the binary asks for.
-libc=$(readelf -V -W "$binary" | grep -o 'GLIBC_[0-9.]*' | sort -uV | tail -n 1)
+# The package needs the C library whose newest symbol version a binary asks for.
+libc=$(readelf -V -W "$binary" "$client" | grep -o 'GLIBC_[0-9.]*' | sort -uV | tail -n 1)
 libc=${libc#GLIBC_}
 
 root=$(mktemp -d)
@@ -28,7 +30,7 @@ chmod 755 "$root"
 share=$root/usr/share
 doc=$share/doc/kvd
 install -Dm755 "$binary" "$root/usr/bin/kvd"
-ln -s kvd "$root/usr/bin/kvctl"
+install -m755 "$client" "$root/usr/bin/kvctl"
 install -Dm644 "$here/systemd/kvd.service" "$root/usr/lib/systemd/system/kvd.service"
 install -m644 "$here"/systemd/kvd-snapshot.{service,timer} "$root/usr/lib/systemd/system/"
 install -Dm644 "$here/packaging/kvd.conf" "$root/etc/kvd/kvd.conf"
@@ -69,7 +71,7 @@ EOF
 {
   echo 'Format: https://www.debian.org/doc/packaging-manuals/copyright-format/1.0/'
   echo 'Upstream-Name: kvd'
-  echo 'Comment: the file components, beside this one, lists what else is linked into the program, and its licences.'
+  echo 'Comment: the file components, beside this one, lists what else is linked into the programs, and its licences.'
   echo
   echo 'Files: *'
   sed -n 's/^Copyright (c) \(.*\)/Copyright: \1/p' "$here/LICENSE"

@@ -12,8 +12,11 @@ fail() { echo "check-deb: $*" >&2; exit 1; }
 dpkg-deb --raw-extract "$package" "$unpacked"
 cd "$unpacked"
 
-[[ -x usr/bin/kvd ]] || fail "usr/bin/kvd is not executable"
-[[ $(readlink usr/bin/kvctl) == kvd ]] || fail "usr/bin/kvctl is not a link to kvd"
+for file in usr/bin/{kvd,kvctl}; do
+  [[ -x $file && ! -L $file ]] || fail "$file is not an executable file"
+  [[ $(readelf -d "$file") =~ Flags:.*\ PIE ]] || fail "$file is not position-independent"
+done
+[[ $(readelf -h usr/bin/kvctl | grep Machine:) == "$(readelf -h usr/bin/kvd | grep Machine:)" ]] || fail "kvctl and kvd are for different architectures"
 for file in usr/lib/systemd/system/kvd{,-snapshot}.service usr/lib/systemd/system/kvd-snapshot.timer etc/kvd/kvd.conf usr/share/kvd/{alerts.yml,board.json} \
   usr/share/doc/kvd/{copyright,components,changelog.gz,README.md,docs/operations.md} \
   usr/share/doc/kvd/examples/{{backup,billing,shop,upstreams,web}.service,backup.timer,upstreams} \
@@ -50,7 +53,7 @@ kvctl version || fail "kvctl cannot be run"
 getent passwd kvd > /dev/null || fail "there is no user kvd"
 dpkg -i "$package" # an upgrade to the same version
 dpkg -r kvd
-[[ ! -e /usr/bin/kvd && ! -L /usr/bin/kvctl ]] || fail "remove left a program behind"
+[[ ! -e /usr/bin/kvd && ! -e /usr/bin/kvctl ]] || fail "remove left a program behind"
 [[ -e /etc/kvd/kvd.conf ]] || fail "remove deleted the configuration"
 dpkg -P kvd
 [[ ! -e /etc/kvd ]] || fail "purge left /etc/kvd behind"

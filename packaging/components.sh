@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Lists what is linked into kvd as a CycloneDX document (SBOM): the packages, and the runtimes of .NET and ASP.NET Core.
+# Lists what is linked into kvd and kvctl as a CycloneDX document (SBOM): the packages, and the runtimes of .NET and ASP.NET Core.
 # usage: packaging/components.sh [--notices]    (--notices: their copyrights and licences as text, which must go with every copy)
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-# The last build has written it.
+# The last build has written it. kvctl uses no package that kvd lacks.
 assets=KvStore.Daemon/obj/project.assets.json
 packages=$(jq -r '.packageFolders | keys[0]' "$assets")
 version=$(packaging/version.sh)
@@ -51,7 +51,7 @@ bill() {
 }
 
 notices() {
-  echo "kvd contains these components. Those under the MIT licence have the terms of kvd's own LICENSE, with these copyrights."
+  echo "kvd contains these components, and kvctl some of them. Those under the MIT licence have the terms of kvd's own LICENSE, with these copyrights."
   echo
   bill | jq -r '.components[] | .name |= sub("[.]linux-[^.]*$"; "") | "\(.name) \(.version): \(.copyright) (\(.licenses[0] | .expression // .license.url))"' | uniq
   echo

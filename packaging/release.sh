@@ -13,14 +13,16 @@ version=$(packaging/version.sh)
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
 mkdir -p "$output"
 
-# publish ARCHITECTURE RUNTIME_IDENTIFIER: out/ARCHITECTURE/kvd. No file says in which folder it was built.
+# publish ARCHITECTURE RUNTIME_IDENTIFIER: kvd and kvctl in out/ARCHITECTURE. No file says in which folder it was built.
 publish() {
-  local cross=()
+  local project cross=()
   if [[ $1 != "$here" ]]; then
     export KVD_CROSS_COMPILER=$1-linux-gnu-gcc
     cross=("-p:CppCompilerAndLinker=$PWD/packaging/cross-linker.sh" "-p:ObjCopyName=$1-linux-gnu-objcopy")
   fi
-  dotnet publish KvStore.Daemon -c Release -r "$2" -o "out/$1" -nologo -v quiet "-p:PathMap=$PWD=/kvd" ${cross[@]+"${cross[@]}"}
+  for project in KvStore.Daemon KvStore.Daemon/Kvctl; do
+    dotnet publish "$project" -c Release -r "$2" -o "out/$1" -nologo -v quiet "-p:PathMap=$PWD=/kvd" ${cross[@]+"${cross[@]}"}
+  done
 }
 
 # The first one runs here, and writes the manuals of both.

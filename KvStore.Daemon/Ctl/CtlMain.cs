@@ -16,6 +16,9 @@ internal static class CtlMain
 {
     private const string CommandLineFile = "/proc/self/cmdline";
 
+    /// <summary>Read by the runtime when the first socket is used; there is no other way to ask for it.</summary>
+    private const string InlineCompletions = "DOTNET_SYSTEM_NET_SOCKETS_INLINE_COMPLETIONS";
+
     /// <summary>Whether this process was called as kvctl: through a link, a copy or any other way to name it.</summary>
     public static bool IsCalledByName()
     {
@@ -27,11 +30,13 @@ internal static class CtlMain
     /// <summary>Runs kvctl on the process's own streams.</summary>
     /// <param name="args">The arguments after the program's name (and after `ctl`).</param>
     /// <returns>One of <see cref="ExitCode"/>.</returns>
-    internal static async Task<int> RunAsync(string[] args)
+    internal static int Run(string[] args)
     {
+        // An answer is handled on the thread that waits for sockets, without waking another one. Nothing there may block.
+        Environment.SetEnvironmentVariable(InlineCompletions, "1");
         var words = RawArguments.Restore(args, () => InputFile.ReadBytes(CommandLineFile));
         using var interrupt = new InterruptSignal();
-        return interrupt.Finish(await RunAsync(words, CtlStreams.OfProcess(), interrupt.Token));
+        return interrupt.Finish(RunAsync(words, CtlStreams.OfProcess(), interrupt.Token).GetAwaiter().GetResult());
     }
 
     /// <summary>Runs kvctl on given streams.</summary>

@@ -95,17 +95,17 @@ install_kvd() {
   install -D -m 644 -t etc/kvd "$repository/packaging/kvd.conf"
   install -m 644 "$repository/systemd/kvd.service" usr/lib/systemd/system
   if [[ -z $runtime ]]; then
-    install "$kvd" usr/bin/kvd
+    install "$kvd" "$(dirname "$kvd")/kvctl" usr/bin
   else
     mkdir -p opt/dotnet etc/dotnet etc/systemd/system/service.d
     mount --bind -o ro "$(dirname "$kvd")" opt/kvd
     mount --bind -o ro "$runtime" opt/dotnet
     echo /opt/dotnet > etc/dotnet/install_location
     ln -sfn /opt/kvd/kvd usr/bin/kvd
+    ln -sfn kvd usr/bin/kvctl
     # The JIT compiler writes the code that it runs.
     printf '[Service]\nMemoryDenyWriteExecute=no\n' > etc/systemd/system/service.d/jit.conf
   fi
-  ln -sfn kvd usr/bin/kvctl
 }
 
 boot() {

@@ -14,6 +14,7 @@ public sealed partial class LayeringTests
         ["KvStore.Client.Hosting"] = ["KvStore.Protocol"],
         ["KvStore.Core"] = ["KvStore.Protocol"],
         ["KvStore.Daemon"] = ["KvStore.Core", "KvStore.Protocol"],
+        ["KvStore.Kvctl"] = ["KvStore.Protocol"],
     };
 
     /// <summary>
@@ -47,6 +48,7 @@ public sealed partial class LayeringTests
         ("Daemon.Reporting", ["Protocol"]),
         ("Daemon.Backup", ["Protocol", "Daemon.Config", "Daemon.Reporting"]),
         ("Daemon.Ctl", ["Protocol", "Daemon.Notation", "Daemon.Config", "Daemon.Reporting", "Daemon.Backup"]),
+        ("Daemon.Kvctl", ["Daemon.Ctl"]),
         ("Daemon.Diagnostics", ServerLayers("Reporting")),
         ("Daemon.Framing", ServerLayers()),
         ("Daemon.Peers", ServerLayers("Framing")),
@@ -86,6 +88,16 @@ public sealed partial class LayeringTests
                 .Select(r => Path.GetFileNameWithoutExtension(((string)r.Attribute("Include")!).Replace('\\', '/')));
             references.Except(ProjectsSeen[project]).ShouldBeEmpty(file.Path);
         }
+    }
+
+    /// <summary>The list of components and their licences is made from the packages of kvd.</summary>
+    [Test]
+    public void Kvctl_uses_no_package_that_kvd_lacks()
+    {
+        PackagesOf("KvStore.Daemon/Kvctl/KvStore.Kvctl.csproj").ShouldBeSubsetOf(PackagesOf("KvStore.Daemon/KvStore.Daemon.csproj"));
+
+        static string[] PackagesOf(string project) =>
+            [.. XDocument.Load(Path.Combine(SourceFiles.Root, project)).Descendants("PackageReference").Select(r => (string)r.Attribute("Include")!)];
     }
 
     [Test]

@@ -1,6 +1,6 @@
 namespace KvStore.Bench.Peers.Kvd;
 
-/// <summary>The native build under measurement: `kvd` and the `kvctl` link beside it.</summary>
+/// <summary>The native build under measurement: `kvd` and the `kvctl` beside it.</summary>
 internal sealed record KvdBinary(string ServerPath)
 {
     public string ControlPath => Path.Combine(Path.GetDirectoryName(ServerPath)!, "kvctl");
@@ -15,6 +15,6 @@ internal sealed record KvdBinary(string ServerPath)
         var binary = new KvdBinary(path);
         return File.Exists(path) && File.Exists(binary.ControlPath)
             ? binary
-            : throw new FileNotFoundException($"{path} with a kvctl link beside it is needed: run ./build.sh build");
+            : throw new FileNotFoundException($"{path} with kvctl beside it is needed: run ./build.sh build");
     }
 }

@@ -21,6 +21,14 @@ internal sealed class LockCommandTests : ServiceFixture
         ValueOf(Key).ShouldBeNull();
     }
 
+    /// <summary>The guard of the command is the same executable as its parent, which is kvd here.</summary>
+    [Test]
+    public void Kvd_ctl_runs_a_command_under_a_lock_too()
+    {
+        using var holder = new BackgroundProcess(KvdBinary.Path, "ctl", "--endpoints", Cluster.Endpoints, "lock", Key, "--", "sh", "-c", "exit 42");
+        holder.End().ExitCode.ShouldBe(42, holder.Error);
+    }
+
     [TestCase("0")]
     [TestCase("500ms")]
     public void A_wait_that_ends_exits_4_and_names_the_holder(string wait)
