@@ -16,8 +16,9 @@ internal static class CtlMain
 {
     private const string CommandLineFile = "/proc/self/cmdline";
 
-    /// <summary>Read by the runtime when the first socket is used; there is no other way to ask for it.</summary>
+    // The runtime reads these two when the first socket is used; there is no other way to set them.
     private const string InlineCompletions = "DOTNET_SYSTEM_NET_SOCKETS_INLINE_COMPLETIONS";
+    private const string SocketThreads = "DOTNET_SYSTEM_NET_SOCKETS_THREAD_COUNT";
 
     /// <summary>Whether this process was called as kvctl: through a link, a copy or any other way to name it.</summary>
     public static bool IsCalledByName()
@@ -32,16 +33,17 @@ internal static class CtlMain
     /// <returns>One of <see cref="ExitCode"/>.</returns>
     internal static int Run(string[] args)
     {
-        // An answer is handled on the thread that waits for sockets, without waking another one. Nothing there may block.
-        Environment.SetEnvironmentVariable(InlineCompletions, "1");
         var words = RawArguments.Restore(args, () => InputFile.ReadBytes(CommandLineFile));
         using var interrupt = new InterruptSignal();
-        return interrupt.Finish(RunAsync(words, CtlStreams.OfProcess(), interrupt.Token).GetAwaiter().GetResult());
+        return interrupt.Finish(RunAsync(words, CtlStreams.OfProcess(), ConfigureSockets, interrupt.Token).GetAwaiter().GetResult());
     }
 
     /// <summary>Runs kvctl on given streams.</summary>
     /// <param name="words">Arguments as <see cref="RawArguments.Restore"/> gives them.</param>
-    internal static async Task<int> RunAsync(string[] words, CtlStreams streams, CancellationToken interrupted)
+    internal static Task<int> RunAsync(string[] words, CtlStreams streams, CancellationToken interrupted) => RunAsync(words, streams, _ => { }, interrupted);
+
+    /// <param name="prepare">Is called before the command runs.</param>
+    private static async Task<int> RunAsync(string[] words, CtlStreams streams, Action<CtlCommand> prepare, CancellationToken interrupted)
     {
         if (words is ["--version"]) words = ["version"];
         var tree = new CommandTree();
@@ -54,6 +56,7 @@ internal static class CtlMain
             return Print(streams, HelpText.Of((ToolCommand)parse.CommandResult.Command));
         if (CommandLine.Complaint(parse) is { } error) return Refuse(streams, parse, error);
         var command = (CtlCommand)parse.CommandResult.Command;
+        prepare(command);
         try
         {
             var settings = tree.Global.Read(parse, streams.Environment, command.IsForOwnNode(parse));
@@ -85,6 +88,15 @@ internal static class CtlMain
             streams.Error.WriteLine($"kvctl: {(e is IOException ? "" : $"unexpected {e.GetType().Name}: ")}{RawArguments.Printable(e.Message)}");
             return command.CodeOfFailure(ExitCode.Unclassified);
         }
+    }
+
+    private static void ConfigureSockets(CtlCommand command)
+    {
+        // An answer is handled on the thread that waits for sockets, without waking another one. Nothing there may block.
+        Environment.SetEnvironmentVariable(InlineCompletions, "1");
+
+        // The runtime would then start one such thread for each core.
+        if (!command.NeedsThroughput) Environment.SetEnvironmentVariable(SocketThreads, "1");
     }
 
     /// <param name="child">The words after `--`, if the command runs them. The parser never sees them.</param>

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.Security.Cryptography;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -21,7 +20,7 @@ internal sealed class WriteIds(TimeProvider wall)
     private const long Unknown = long.MinValue;
 
     /// <summary>A random id of this client, then the number of the write (big-endian).</summary>
-    private readonly byte[] _name = [.. RandomNumberGenerator.GetBytes(sizeof(ulong)), 0, 0, 0, 0];
+    private readonly byte[] _name = [.. BitConverter.GetBytes(RandomId.NextBits()), 0, 0, 0, 0];
     private long _aheadMs = Unknown;
     private long _wallAheadMs;
     private volatile bool _areTaken;

@@ -1,3 +1,5 @@
+using KvStore.Protocol.Wire;
+using KvStore.Tests.Daemon.Ctl;
 using NUnit.Framework;
 using Shouldly;
 
@@ -15,6 +17,19 @@ internal sealed class ClientProgramTests
 
         // A link or a copy differs from kvd only in the first word of its command line.
         Run($"exec -a /usr/local/bin/kvctl '{KvdBinary.Path}' {line}").ShouldBe(expected);
+    }
+
+    [Test]
+    public async Task A_plain_get_sends_one_request_from_one_socket_thread_and_loads_no_tls_library()
+    {
+        await using var node = new ScriptedNode().On(FrameType.Get, _ => ScriptedReply.Silence);
+        using var get = BackgroundProcess.Kvctl(node.Address, "get", "k", "--timeout", "60s");
+        Eventually.Holds(() => node.Received.Any(request => request.Type == FrameType.Get), TimeSpan.FromSeconds(60));
+        node.Received.ShouldNotContain(request => request.Type == FrameType.Topology);
+
+        // The runtime gives each socket thread an epoll set.
+        Directory.GetFiles($"/proc/{get.Id}/fd").Count(file => new FileInfo(file).LinkTarget == "anon_inode:[eventpoll]").ShouldBe(1);
+        File.ReadAllText($"/proc/{get.Id}/maps").ShouldNotContain("libssl");
     }
 
     private static string Run(string script)

@@ -37,6 +37,8 @@ internal sealed class ExportCommand : CtlCommand
 
     public override string Details => "Records with a lease, such as locks and registrations, are left out, because an import would make them permanent.";
 
+    public override bool NeedsThroughput => true;
+
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var isEnv = parse.GetValue(_format) == "env";

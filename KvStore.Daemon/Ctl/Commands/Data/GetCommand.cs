@@ -66,13 +66,15 @@ internal sealed class GetCommand : CtlCommand
 
         await using (client)
         {
-            using var names = new NamesRequest(client);
+            // Plain output names no node. An error that does asks for the names itself.
+            using var names = context.Settings.Json || context.Settings.Trace ? new NamesRequest(client) : null;
             var print = new Printer(context, options.Consistency, parse.GetValue(_raw), fallback);
             int? code = null;
             foreach (var some in keys.Chunk(AtOnce))
             {
                 var reads = Array.ConvertAll(some, key => ReadAsync(client, key, options, context));
-                for (var i = 0; i < some.Length; i++) code = ExitCode.Combine(code, print.Print(some[i], await reads[i], await names.GetAsync()));
+                for (var i = 0; i < some.Length; i++)
+                    code = ExitCode.Combine(code, print.Print(some[i], await reads[i], names is null ? NodeNames.Numbers : await names.GetAsync()));
             }
 
             return context.Interrupted.IsCancellationRequested ? ExitCode.Interrupted : code!.Value;

@@ -37,6 +37,8 @@ internal sealed class ImportCommand : CtlCommand
         Exclusive(_mode.Strong, _mode.Fast);
     }
 
+    public override bool NeedsThroughput => true;
+
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var path = SnapshotPath.OfAny(parse.GetRequiredValue(_source));

@@ -68,6 +68,8 @@ internal sealed class BenchCommand : CtlCommand
         Exclusive(_read.All);
     }
 
+    public override bool NeedsThroughput => true;
+
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var plan = Plan(parse, context);

@@ -23,6 +23,8 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
 
     public override string Details => "The cluster may have any size. It must be empty except for leased records, unless --merge is given.";
 
+    public override bool NeedsThroughput => true;
+
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var path = SnapshotPath.Of(parse.GetRequiredValue(_file));

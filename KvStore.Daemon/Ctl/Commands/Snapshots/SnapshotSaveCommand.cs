@@ -28,6 +28,8 @@ internal sealed class SnapshotSaveCommand : CtlCommand
         Options.Add(_keep);
     }
 
+    public override bool NeedsThroughput => true;
+
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var path = SnapshotPath.Of(parse.GetRequiredValue(_path));
