@@ -5,7 +5,7 @@ namespace KvStore.Core.Raft;
 /// <summary>The messages with entries that one follower has not acknowledged yet, oldest first.</summary>
 internal sealed class InflightWindow
 {
-    private readonly PagedQueue<Sent> _sent = new();
+    private readonly Queue<Sent> _sent = new();
 
     public int Count => _sent.Count;
 
@@ -13,18 +13,14 @@ internal sealed class InflightWindow
 
     public void Add(LogIndex last, int bytes)
     {
-        _sent.Add(new Sent(last, bytes));
+        _sent.Enqueue(new Sent(last, bytes));
         Bytes += bytes;
     }
 
     /// <summary>Forgets the messages whose last entry is at or below <paramref name="match"/>.</summary>
     public void AcknowledgeThrough(LogIndex match)
     {
-        while (_sent.Count > 0 && _sent[0].Last <= match)
-        {
-            Bytes -= _sent[0].Bytes;
-            _sent.RemoveFirst(1);
-        }
+        while (_sent.TryPeek(out var oldest) && oldest.Last <= match) Bytes -= _sent.Dequeue().Bytes;
     }
 
     public void Clear()

@@ -1,8 +1,8 @@
 namespace KvStore.Core.Node.Replicas;
 
 /// <summary>
-/// The replicas that a tick of their shard visits. An event wakes a replica, and it stays awake while it waits for something. A busy shard has sixty ticks a
-/// second, which is too often to visit thousands of replicas.
+/// The replicas that a tick of their shard visits. An event wakes a replica, and it stays awake while it waits for something. Ticks and deadlines come too
+/// often to visit thousands of replicas.
 /// </summary>
 internal sealed class ActiveReplicas
 {

@@ -201,7 +201,7 @@ internal sealed class ApplyQueue(
         {
             // This also runs when the log is replayed after a restart. A new write with a time below the mark would count as merged.
             shard.StampAfter(store.Id, write.Time);
-            shard.FindDetached(store.Id)?.OnMerged(write.Time);
+            shard.MergeQueues.Find(store.Id)?.OnMerged(write.Time);
         }
 
         if (raft.Role != RaftRole.Leader) return;

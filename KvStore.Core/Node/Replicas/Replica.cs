@@ -118,6 +118,9 @@ internal sealed class Replica : IDisposable
 
     public long NextDeadlineMs => Math.Min(_flowControl.NextCheckMs, _raft.NextDeadlineMs);
 
+    /// <summary><see cref="NextDeadlineMs"/> as of the last slice or tick, so that the shard's timer need not compute it for every replica.</summary>
+    public long DueMs { get; set; }
+
     internal Shard Shard => _shard;
 
     internal NodeContext Context => _shard.Context;
@@ -210,7 +213,7 @@ internal sealed class Replica : IDisposable
             Writes.OnDurable(LogIndex.Min(index, _raft.Durable), Store, Context.Self, _shard.NowNs);
         }
 
-        return isNewTerm || _raft.HasReady || _shard.FindDetached(Id) is not null;
+        return isNewTerm || _raft.HasReady || _shard.MergeQueues.Find(Id) is not null;
     }
 
     public void OnWriteJudged(PendingWrite write)
@@ -293,7 +296,7 @@ internal sealed class Replica : IDisposable
         }
 
         Feeds.Publish();
-        if (_shard.FindDetached(Id) is { } queue) Detached.Advance(queue, _sender.NodeOf(_raft.Leader));
+        if (_shard.MergeQueues.Find(Id) is { } queue) Detached.Advance(queue, _sender.NodeOf(_raft.Leader));
         ReportUncommitted(_raft.UncommittedBytes);
         PublishStatus();
     }
@@ -458,7 +461,7 @@ internal sealed class Replica : IDisposable
         if (!_raft.Log.Holds(installed.Index, installed.Term)) Detached.SalvageAll(); // It may have led for a while since the snapshot was announced.
         Writes.OnSnapshot(installed.Index);
         StampAfter(Math.Max(Store.Applied.LogTime, mergedThrough));
-        _shard.FindDetached(Id)?.OnMerged(mergedThrough);
+        _shard.MergeQueues.Find(Id)?.OnMerged(mergedThrough);
         if (_raft.OnSnapshotInstalled(installed.Index, installed.Term, configuration)) Log.CompactThrough(installed.Index);
         else
         {

@@ -42,7 +42,7 @@ internal sealed class ReplicaLifecycle(
         var (held, opened) = Create(storage.Find(id)!, recovery, storage.NewestReplicaOf(id));
         held.Shard.Add(opened);
         replicaMap.Add(held);
-        held.Shard.FindDetached(id)?.OnMerged(MergeMark.Of(held.Store, context.Self));
+        held.Shard.MergeQueues.Find(id)?.OnMerged(MergeMark.Of(held.Store, context.Self));
         if (!recovery.MustRestartLog) return;
         detached.OnLogGone(id);
         held.Shard.Log.AddSnapshot(opened, held.Store.Durable.Index, held.Store.Durable.Term);
@@ -114,7 +114,7 @@ internal sealed class ReplicaLifecycle(
         {
             var payload = new ByteBuffer();
             if (wal.Read(entry.Address, partition, entry.Index, payload) < 0) continue;
-            shard.DetachedOf(partition).Keep(entry.Time, commit, payload.Written[EntryHeader.Size..]);
+            shard.MergeQueues.GetOrAdd(partition).Keep(entry.Time, commit, payload.Written[EntryHeader.Size..]);
             Interlocked.Increment(ref context.Counters.Salvaged);
         }
 

@@ -48,21 +48,15 @@ public sealed class Shard : IWorkItem
     private readonly Dictionary<PartitionId, Replica> _replicas = [];
     private readonly List<Replica> _dirty = [];
     private readonly ActiveReplicas _awake = new();
-    private readonly Dictionary<PartitionId, MergeQueue> _detached = [];
     private readonly Action<Replica> _markDirty;
     private readonly int _number;
     private int _scheduled;
     private int _appliesLeft;
     private long _lastSliceNs;
     private long _oldestAtRiskNs;
-    private ulong _oldestDetached;
-    private ReplicaGcHold[]? _leftBehind;
-    private readonly WorkItem _tick;
+    private readonly ShardTimer _timer;
     private readonly ThrottledWrites _throttled = new();
     private readonly HeldRenewals _renewals = new();
-    private IDisposable? _timer;
-    private long _timerDueMs = long.MaxValue;
-    private long _nextDeadlineMs = long.MaxValue;
     private bool _stopping;
     private bool _awaitsLog;
     private Dictionary<NodeId, ReplicationLag> _lags = [];
@@ -74,8 +68,9 @@ public sealed class Shard : IWorkItem
         (Context, Feeds) = (context, feeds);
         Outbox = new PeerOutbox(context.Transport, context.Counters);
         Log = new ShardLog(context, _dirty);
+        MergeQueues = new MergeQueues(this, _replicas);
         _markDirty = MarkDirty;
-        _tick = new WorkItem(() => Post(ShardEvent.Tick));
+        _timer = new ShardTimer(context.Scheduler, new WorkItem(() => Post(ShardEvent.Deadline)));
     }
 
     internal NodeContext Context { get; }
@@ -86,6 +81,8 @@ public sealed class Shard : IWorkItem
     internal PeerOutbox Outbox { get; }
 
     internal ShardLog Log { get; }
+
+    internal MergeQueues MergeQueues { get; }
 
     internal ReplicationInterval Replication { get; } = new();
 
@@ -107,13 +104,7 @@ public sealed class Shard : IWorkItem
     /// <summary>When the oldest fast write without a majority was acknowledged (ns since boot). 0 = there is none.</summary>
     public long OldestAtRiskNs => Volatile.Read(ref _oldestAtRiskNs);
 
-    /// <summary>The time of the oldest detached write, in ticks of the hybrid clock. 0 = there is none.</summary>
-    public ulong OldestDetached => Volatile.Read(ref _oldestDetached);
-
-    /// <summary>
-    /// The holds on the GC horizon for detached writes of partitions that have no replica on this node. It is null until the first tick. Any thread.
-    /// </summary>
-    internal IReadOnlyList<ReplicaGcHold>? LeftBehind => Volatile.Read(ref _leftBehind);
+    internal IReadOnlyList<ReplicaGcHold>? LeftBehind => MergeQueues.LeftBehind;
 
     internal IEnumerable<Replica> Partitions => _replicas.Values;
 
@@ -127,7 +118,7 @@ public sealed class Shard : IWorkItem
     {
         _replicas.Add(replica.Id, replica);
         _awake.Wake(replica);
-        if (FindDetached(replica.Id) is { } queue) replica.StampAfter(queue.Writes.LastTime);
+        if (MergeQueues.Find(replica.Id) is { } queue) replica.StampAfter(queue.Writes.LastTime);
     }
 
     /// <summary>Returns a replica that is calling back on this shard's thread.</summary>
@@ -136,22 +127,7 @@ public sealed class Shard : IWorkItem
     /// <summary>Makes sure that later writes of a partition get greater timestamps.</summary>
     internal void StampAfter(PartitionId partition, ulong ticks) => Find(partition)?.StampAfter(ticks);
 
-    /// <summary>Takes over the detached writes that were recovered from the WAL. Call this before the shard runs.</summary>
-    internal void Adopt(PartitionId partition, DetachedList writes)
-    {
-        var queue = new MergeQueue(this, partition, writes);
-        queue.Count();
-        _detached.Add(partition, queue);
-    }
-
-    /// <summary>Returns the detached writes of a partition, or null. Usually there are none, unless a leader was lost.</summary>
-    internal MergeQueue? FindDetached(PartitionId partition) => _detached.Count == 0 ? null : _detached.GetValueOrDefault(partition);
-
-    internal MergeQueue DetachedOf(PartitionId partition)
-    {
-        if (!_detached.TryGetValue(partition, out var queue)) _detached.Add(partition, queue = new MergeQueue(this, partition, new DetachedList()));
-        return queue;
-    }
+    internal void Adopt(PartitionId partition, DetachedList writes) => MergeQueues.Adopt(partition, writes);
 
     /// <summary>Queues an event that must not be lost, such as a completion or a decision of the node itself.</summary>
     public void Post(in ShardEvent item)
@@ -277,6 +253,9 @@ public sealed class Shard : IWorkItem
             case ShardEventKind.Tick:
                 HandleTick();
                 break;
+            case ShardEventKind.Deadline:
+                HandleDeadline();
+                break;
             case ShardEventKind.ReplicaCallback:
                 if (Find(item.Partition) is { } target) ((Action<Replica>)item.Object!)(target);
                 break;
@@ -290,14 +269,6 @@ public sealed class Shard : IWorkItem
     {
         foreach (var replica in _replicas.Values) notify(replica);
         WakeAll();
-    }
-
-    /// <summary>This node's detached writes are merged up to a time. Only a node without a replica needs to be told.</summary>
-    internal void OnMerged(PartitionId id, ulong through)
-    {
-        if (FindDetached(id) is not { } queue) return;
-        queue.OnMerged(through);
-        if (!_replicas.ContainsKey(id)) queue.SendTo(Context.LeaderOf(id));
     }
 
     internal BatchTimes? LogTimesOf(PartitionId id, LogIndex index) =>
@@ -320,7 +291,7 @@ public sealed class Shard : IWorkItem
     {
         if (!_replicas.Remove(id, out var replica)) return;
         replica.Detached.SalvageAll();
-        PublishLeftBehind();
+        MergeQueues.PublishLeftBehind();
         replica.LogCommit();
         Log.Submit();
         Log.Forget(replica);
@@ -336,7 +307,7 @@ public sealed class Shard : IWorkItem
         if (write.IsRenewal)
         {
             _renewals.Add(write, NowMs);
-            _nextDeadlineMs = Math.Min(_nextDeadlineMs, _renewals.DueMs);
+            _timer.Add(_renewals.DueMs);
         }
         else if (!Context.Storage().TryPaceWrite(write.EntryLength, out var pauseNs))
         {
@@ -351,7 +322,7 @@ public sealed class Shard : IWorkItem
         {
             Interlocked.Add(ref Context.Counters.WriteStallNs, pauseNs);
             _throttled.Add(write, NowNs + pauseNs);
-            _nextDeadlineMs = Math.Min(_nextDeadlineMs, _throttled.NextCheckMs(NowNs));
+            _timer.Add(_throttled.NextCheckMs(NowNs));
         }
     }
 
@@ -382,11 +353,34 @@ public sealed class Shard : IWorkItem
         bytes.Release();
     }
 
-    private void HandleTick()
+    /// <summary>Under fast writes this runs a hundred times a second, so it visits only the replicas that are due.</summary>
+    private void HandleDeadline()
+    {
+        TakeDueWrites();
+        foreach (var replica in _awake)
+        {
+            if (replica.DueMs <= NowMs) Tick(replica);
+            else _timer.Add(replica.DueMs);
+        }
+    }
+
+    private void TakeDueWrites()
     {
         while (_throttled.TryTake(NowNs, Context.Storage().IsFull, out var write)) Take(write);
         while (_renewals.TryTake(NowMs, out var renewal)) Take(renewal);
-        _nextDeadlineMs = Math.Min(_throttled.NextCheckMs(NowNs), _renewals.DueMs);
+        _timer.Reset(NowMs);
+        _timer.Add(Math.Min(_throttled.NextCheckMs(NowNs), _renewals.DueMs));
+    }
+
+    private void Tick(Replica replica)
+    {
+        if (replica.Tick()) MarkDirty(replica);
+        else _timer.Add(replica.DueMs = replica.NextDeadlineMs);
+    }
+
+    private void HandleTick()
+    {
+        TakeDueWrites();
 
         // Corruption in a table raises no event, because other threads only note it in the store. So all replicas are visited once a second.
         var visitsAll = NowNs >= _nextLagNs;
@@ -394,17 +388,12 @@ public sealed class Shard : IWorkItem
         var oldest = 0L;
         foreach (var replica in _awake)
         {
-            if (replica.Tick()) MarkDirty(replica);
+            Tick(replica);
             var atRisk = replica.Writes.OldestAtRiskNs;
             if (atRisk != 0 && (oldest == 0 || atRisk < oldest)) oldest = atRisk;
-            _nextDeadlineMs = Math.Min(_nextDeadlineMs, replica.NextDeadlineMs);
         }
 
-        TickDetached();
-
-        // The current timer may belong to a deadline that does not exist any more.
-        if (_timerDueMs <= NowMs) _timerDueMs = long.MaxValue;
-
+        MergeQueues.Tick();
         Volatile.Write(ref _oldestAtRiskNs, oldest);
         if (visitsAll) CheckLogs();
         _awake.DropIdle();
@@ -415,27 +404,6 @@ public sealed class Shard : IWorkItem
         foreach (var replica in _replicas.Values) _awake.Wake(replica);
     }
 
-    /// <summary>Resends detached writes whose message may be lost. The shard sends them itself if the node no longer has a replica of the partition.</summary>
-    private void TickDetached()
-    {
-        if (_detached.Count == 0) return;
-        var oldest = 0UL;
-        foreach (var (id, queue) in _detached)
-        {
-            if (!queue.Writes.IsEmpty && (oldest == 0 || queue.Writes.FirstTakenAt < oldest)) oldest = queue.Writes.FirstTakenAt;
-            queue.Pinned.WriteAgain();
-            if (queue.Writes.IsDone) _detached.Remove(id);
-            else if (_replicas.TryGetValue(id, out var replica)) MarkDirty(replica);
-            else
-            {
-                queue.Release();
-                queue.SendTo(Context.LeaderOf(id));
-            }
-        }
-
-        Volatile.Write(ref _oldestDetached, oldest);
-    }
-
     private void CheckLogs()
     {
         _nextLagNs = NowNs + 1_000_000_000;
@@ -444,18 +412,13 @@ public sealed class Shard : IWorkItem
         foreach (var replica in _replicas.Values)
         {
             replica.LogCommit();
-            replica.Status.Hold = LogIndex.Min(replica.Store.Durable.Index, FindDetached(replica.Id)?.Writes.LeastSeen ?? replica.Store.Durable.Index);
+            replica.Status.Hold = LogIndex.Min(replica.Store.Durable.Index, MergeQueues.Find(replica.Id)?.Writes.LeastSeen ?? replica.Store.Durable.Index);
             foreach (var (node, lag) in replica.MeasureLag(NowNs)) lags[node] = lags.GetValueOrDefault(node).With(lag);
         }
 
         Volatile.Write(ref _lags, lags);
-        PublishLeftBehind();
+        MergeQueues.PublishLeftBehind();
     }
-
-    private void PublishLeftBehind() => Volatile.Write(
-        ref _leftBehind,
-        [.. _detached.Where(each => !each.Value.Writes.IsEmpty && !_replicas.ContainsKey(each.Key))
-            .Select(each => new ReplicaGcHold(each.Key, each.Value.Writes.LeastSeen))]);
 
     private void EndSlice()
     {
@@ -464,11 +427,11 @@ public sealed class Shard : IWorkItem
         foreach (var replica in _dirty)
         {
             replica.IsDirty = false;
-            _nextDeadlineMs = Math.Min(_nextDeadlineMs, replica.NextDeadlineMs);
+            _timer.Add(replica.DueMs = replica.NextDeadlineMs);
         }
 
         _dirty.Clear();
-        ArmTimer();
+        _timer.Arm(NowNs);
         Outbox.Flush(Log.LastSubmitted, Log.Durable, NowMs);
         AwaitLog();
     }
@@ -484,14 +447,5 @@ public sealed class Shard : IWorkItem
         if (!waits) return;
         Interlocked.MemoryBarrier();
         if (Log.HasNewlyDurable || (Outbox.AwaitsLog && Outbox.OldestAwaited <= Log.Durable)) Post(ShardEvent.Durable);
-    }
-
-    /// <summary>Elections need exact milliseconds, not ticks. So there is one timer, for the nearest deadline of all partitions.</summary>
-    private void ArmTimer()
-    {
-        if (_nextDeadlineMs >= _timerDueMs) return;
-        _timer?.Dispose();
-        _timerDueMs = _nextDeadlineMs;
-        _timer = Context.Scheduler.PostShardAfter(Math.Max(1_000_000, (_timerDueMs * 1_000_000) - NowNs), _tick);
     }
 }

@@ -19,6 +19,7 @@ public enum ShardEventKind : byte
     Raft,
     Durable,
     Tick,
+    Deadline,
     ReplicaCallback,
     ShardCallback,
 }
@@ -43,6 +44,9 @@ public readonly record struct ShardEvent
 
     /// <summary>Time has passed.</summary>
     public static ShardEvent Tick { get; } = new(ShardEventKind.Tick);
+
+    /// <summary>The shard's timer has expired.</summary>
+    public static ShardEvent Deadline { get; } = new(ShardEventKind.Deadline);
 
     /// <summary>More of the WAL is durable.</summary>
     public static ShardEvent Durable { get; } = new(ShardEventKind.Durable);

@@ -81,7 +81,7 @@ internal static class DetachedBugs
             Story = "MergeApplierTests",
         },
         new("floor-passes-unmerged", "a new key of a cut-off node does not lose to nothing",
-            new PlantedEdit(Shard, "FindDetached(replica.Id)?.Writes.LeastSeen ?? replica.Store.Durable.Index", "replica.Store.Durable.Index"))
+            new PlantedEdit(Shard, "MergeQueues.Find(replica.Id)?.Writes.LeastSeen ?? replica.Store.Durable.Index", "replica.Store.Durable.Index"))
         {
             Story = "A_GC_horizon_does_not_pass_what_an_unmerged_write_had_seen",
         },

@@ -187,7 +187,7 @@ internal sealed class HealthReporter(
 
     private ulong DetachedOldestMs()
     {
-        var oldest = replicaMap.Shards.Select(shard => shard.OldestDetached).Append(context.Counters.OldestOldWalWrite)
+        var oldest = replicaMap.Shards.Select(shard => shard.MergeQueues.OldestTicks).Append(context.Counters.OldestOldWalWrite)
             .Where(time => time > 0).DefaultIfEmpty().Min();
         if (oldest == 0) return 0;
         var ageMs = context.Clock.WallMs - (long)(oldest >> 16);

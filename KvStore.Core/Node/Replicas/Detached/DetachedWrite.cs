@@ -61,7 +61,7 @@ internal sealed class DetachedWrite(ulong time, LogIndex seen, int bytes)
             if (CorruptionException.Of(cause) is not { } corruption) return false;
             var nowNs = shard.Context.NowNs;
             if (_failingSinceNs == 0) _failingSinceNs = nowNs;
-            if (nowNs - _failingSinceNs >= TimeoutNs) shard.Post(ShardEvent.ForShard(owner => owner.FindDetached(partition)?.OnLost(this, corruption)));
+            if (nowNs - _failingSinceNs >= TimeoutNs) shard.Post(ShardEvent.ForShard(owner => owner.MergeQueues.Find(partition)?.OnLost(this, corruption)));
             return false;
         }
     }

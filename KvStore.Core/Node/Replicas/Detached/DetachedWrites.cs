@@ -41,7 +41,7 @@ internal sealed class DetachedWrites(Shard shard, Replica replica, RaftNode raft
     /// Whether local reads show all detached writes of this node. Until they do, the replica takes no new ones: the conflict rule assumes that a
     /// writer could read this node's earlier writes.
     /// </summary>
-    public bool ShowsAll => replica.Store.ShowsDetached || shard.FindDetached(replica.Id) is not { Writes.IsEmpty: false };
+    public bool ShowsAll => replica.Store.ShowsDetached || shard.MergeQueues.Find(replica.Id) is not { Writes.IsEmpty: false };
 
     public bool HasUnsynced => _unsynced.Count > 0;
 
@@ -51,7 +51,7 @@ internal sealed class DetachedWrites(Shard shard, Replica replica, RaftNode raft
     public void Take(PendingWrite write, ulong time)
     {
         var operations = write.Payload[EntryHeader.Size..];
-        var queue = shard.DetachedOf(replica.Id);
+        var queue = shard.MergeQueues.GetOrAdd(replica.Id);
         var seen = raft.Applied;
         var replaced = queue.PredecessorOf(time, operations, (seen, raft.Log.LastIndex, raft.Log.LastTerm));
         if (queue.Writes.IsEmpty)
@@ -86,7 +86,7 @@ internal sealed class DetachedWrites(Shard shard, Replica replica, RaftNode raft
     public void Salvage(LogIndex from)
     {
         if (replica.Log.LastIndex < from) return;
-        shard.FindDetached(replica.Id)?.Writes.LowerSeen(from.Previous);
+        shard.MergeQueues.Find(replica.Id)?.Writes.LowerSeen(from.Previous);
         var isFirst = true;
         for (var index = from; replica.Log.Contains(index); index = index.Next)
         {
@@ -95,7 +95,7 @@ internal sealed class DetachedWrites(Shard shard, Replica replica, RaftNode raft
             var time = header.Ticks;
             if (isFirst) shard.Log.Submit();
             isFirst = false;
-            var queue = shard.DetachedOf(replica.Id);
+            var queue = shard.MergeQueues.GetOrAdd(replica.Id);
             if (queue.Writes.Contains(time)) continue;
             queue.Keep(time, from.Previous, payload[EntryHeader.Size..]);
             Hide();
@@ -143,7 +143,7 @@ internal sealed class DetachedWrites(Shard shard, Replica replica, RaftNode raft
         _isReading = false;
         if (replica.Store.ShowsDetached) return; // The list was empty meanwhile, and new writes came.
         if (_readAt != (raft.Applied, _timesHidden) || flowControl.IsInstalling
-            || shard.FindDetached(replica.Id) is not { } queue || view.IsOutdated(queue.Writes))
+            || shard.MergeQueues.Find(replica.Id) is not { } queue || view.IsOutdated(queue.Writes))
         {
             Hide();
             return;

@@ -42,7 +42,7 @@ internal sealed class PinnedDetached(Shard shard, PartitionId id, DetachedList w
                 if (write.TryRead(shard, id, operations)) read.Add((write, operations));
             }
 
-            shard.Post(ShardEvent.ForShard(owner => owner.FindDetached(id)?.Pinned.OnRead(read)));
+            shard.Post(ShardEvent.ForShard(owner => owner.MergeQueues.Find(id)?.Pinned.OnRead(read)));
         });
     }
 

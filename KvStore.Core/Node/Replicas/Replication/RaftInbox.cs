@@ -29,7 +29,7 @@ internal sealed class RaftInbox(Shard[] shards)
         else if (type == PeerFrame.Merged && MergeAnswer.TryRead(body) is { } merged) PostMerged(merged.Partition, merged.Through);
     }
 
-    private void PostMerged(PartitionId id, ulong through) => ShardOf(id).Post(ShardEvent.ForShard(shard => shard.OnMerged(id, through)));
+    private void PostMerged(PartitionId id, ulong through) => ShardOf(id).Post(ShardEvent.ForShard(shard => shard.MergeQueues.OnMerged(id, through)));
 
     private Shard ShardOf(PartitionId id) => shards[Shard.NumberOf(id, shards.Length)];
 
