@@ -3,9 +3,15 @@ using KvStore.Core.Primitives;
 
 namespace KvStore.Core.Storage.Wal;
 
-/// <summary>The log's thread. It writes batches, records what is durable, recycles segments, and marks an idle log.</summary>
+/// <summary>
+/// Writes batches, records what is durable, recycles segments, and marks an idle log. It has a thread of its own. Under light load, the thread that submitted a
+/// batch writes it instead (<see cref="WakeFor"/>). "The log's thread" is the one that holds <see cref="_writing"/>.
+/// </summary>
 internal sealed class LogWriter : IWorkItem
 {
+    /// <summary>With more records in a batch, the event loop is rarely idle during a sync, and leaving it would only add a change of threads.</summary>
+    private const int FewRecords = 2;
+
     private readonly WalOptions _options;
     private readonly IClock _clock;
     private readonly IScheduler _scheduler;
@@ -17,10 +23,13 @@ internal sealed class LogWriter : IWorkItem
     private readonly Retention _retention;
     private readonly ILane _lane;
     private readonly WorkItem _markTimer;
+    private readonly WorkItem _writeOne;
+    private readonly Lock _writing = new();
     private readonly Lock _lifeLock = new();
     private readonly Recent<BatchTimes> _recent = new();
     private bool _stopping;
     private int _failed;
+    private int _lastBatchRecords;
     private int _recyclingRequested;
     private int _markRequested;
     private bool _markTimerSet;
@@ -41,6 +50,7 @@ internal sealed class LogWriter : IWorkItem
         _durable = durable.Value;
         _readableEnd = new WalAddress(segments.Newest.Number, writer.End).Value;
         _markTimer = new WorkItem(OnMarkTimer);
+        _writeOne = new WorkItem(WriteOne);
         _lane = scheduler.CreateLane("wal");
     }
 
@@ -69,6 +79,12 @@ internal sealed class LogWriter : IWorkItem
     {
         lock (_lifeLock)
             if (!_stopping) _lane.Post(this);
+    }
+
+    /// <summary>So many records were submitted to an idle log.</summary>
+    public void WakeFor(int records)
+    {
+        if (Math.Max(records, Volatile.Read(ref _lastBatchRecords)) > FewRecords || !_scheduler.TryRunBlocking(_writeOne)) Wake();
     }
 
     public void SetMissingSpace(long bytes)
@@ -101,16 +117,38 @@ internal sealed class LogWriter : IWorkItem
         _queue.Close();
         _lane.Post(this);
         _lane.Dispose();
+        _writer.Dispose();
     }
 
     public void Execute()
     {
+        using var writing = _writing.EnterScope();
         try
         {
             WriteAll();
             if (Volatile.Read(ref _failed) != 0) return;
             if (Volatile.Read(ref _stopping)) Mark(sync: true);
             else if (Interlocked.Exchange(ref _markRequested, 0) != 0) MarkIfIdle();
+            else SetMarkTimer();
+        }
+        catch (IOException e)
+        {
+            Fail(e);
+        }
+    }
+
+    /// <summary>
+    /// Writes one batch on the thread that submitted it. The event loop learns that the batch is durable only when this returns. So anything else that may
+    /// block is left to the log's own thread.
+    /// </summary>
+    private void WriteOne()
+    {
+        using var writing = _writing.EnterScope();
+        if (Volatile.Read(ref _failed) != 0) return;
+        try
+        {
+            if (_queue.Take() is { } batch) Write(batch);
+            if (Volatile.Read(ref _recyclingRequested) != 0 || !_queue.TrySleep()) Wake();
             else SetMarkTimer();
         }
         catch (IOException e)
@@ -157,6 +195,7 @@ internal sealed class LogWriter : IWorkItem
             if (records.Header.Type == WalRecordType.PartitionDropped) _retention.Forget(records.Header.Partition);
         }
 
+        Volatile.Write(ref _lastBatchRecords, batch.Records);
         Volatile.Write(ref _batches, _batches + 1);
         Volatile.Write(ref _bytes, _bytes + batch.PaddedLength);
     }
@@ -214,13 +253,13 @@ internal sealed class LogWriter : IWorkItem
         if (_markTimerSet || !_writer.NeedsMark(Durable)) return;
         _markTimerSet = true;
         _batchesWhenSet = _batches;
-        _scheduler.PostAfter(_options.IdleMarkDelayNs, _markTimer);
+        _lane.PostAfter(_options.IdleMarkDelayNs, _markTimer);
     }
 
     private void OnMarkTimer()
     {
         Volatile.Write(ref _markTimerSet, false);
         Interlocked.Exchange(ref _markRequested, 1);
-        Wake();
+        Execute();
     }
 }

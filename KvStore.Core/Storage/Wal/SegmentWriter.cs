@@ -7,10 +7,13 @@ namespace KvStore.Core.Storage.Wal;
 /// Writes batches to the disk, with one write and one sync for each. It starts a new segment when submission has planned one. Only the log's thread
 /// uses it.
 /// </summary>
+/// <remarks>Batches and marks bypass the page cache, so the segment never has a dirty page that could overwrite a later direct write.</remarks>
 internal sealed class SegmentWriter(
     IFileSystem fileSystem, string directory, WalIdentity identity, Prng random, SegmentSet segments, SegmentSupply supply, GroupTable groups, Lsn durable)
+    : IDisposable
 {
     private Lsn _marked = durable;
+    private IFile? _newest;
 
     /// <summary>
     /// The end of the last synced batch. If the next batch opens another segment, this one ends there. A mark behind it is not part of the log.
@@ -23,12 +26,15 @@ internal sealed class SegmentWriter(
     /// <summary>Segments opened since the log was opened.</summary>
     public long SegmentsOpened { get; private set; }
 
+    /// <summary>The newest segment, opened for writing. Readers have their own descriptor, which uses the page cache.</summary>
+    private IFile Newest => _newest ??= OpenNewest();
+
     /// <summary>Writes a batch, and returns when it survives a power cut.</summary>
     /// <param name="durableBefore">The last LSN that is already durable.</param>
     public void Write(Batch batch, Lsn durableBefore)
     {
         if (batch.Opens is { } plan) OpenSegment(plan, durableBefore);
-        var file = segments.Newest.File;
+        var file = Newest;
         file.Write(batch.Offset, batch.Seal(Salt, durableBefore));
         file.DataSync();
         End = batch.Offset + batch.PaddedLength;
@@ -42,14 +48,32 @@ internal sealed class SegmentWriter(
     {
         var page = new byte[WalFormat.PageBytes];
         new BatchHeader(Salt, nextLsn, through, 0, offset / WalFormat.PageBytes, 0).Write(page.AsSpan(0, BatchHeader.Bytes));
-        segments.Newest.File.Write(offset, page);
-        if (sync) segments.Newest.File.DataSync();
+        Newest.Write(offset, page);
+        if (sync) Newest.DataSync();
         _marked = through;
+    }
+
+    public void Dispose() => CloseNewest();
+
+    private IFile OpenNewest()
+    {
+        var file = fileSystem.Open(segments.Newest.File.Path, FileOpenMode.WriteDirect);
+
+        // Otherwise each direct write would have to evict the zeros that prepared the segment.
+        file.DropCached(0, segments.Newest.Bytes);
+        return file;
+    }
+
+    private void CloseNewest()
+    {
+        _newest?.Dispose();
+        _newest = null;
     }
 
     /// <summary>The segment gets its name when its header is durable. The name is durable before anything is written behind the header.</summary>
     private void OpenSegment(SegmentPlan plan, Lsn through)
     {
+        CloseNewest();
         var path = supply.Take(plan.SegmentBytes);
         var head = new byte[plan.FirstBatchOffset];
         groups.Write(head.AsSpan(WalFormat.PageBytes));

@@ -89,6 +89,16 @@ internal sealed class SubmissionQueue(WalOptions options, IClock clock)
         }
     }
 
+    /// <summary>Lets the writer sleep, as when <see cref="Take"/> finds nothing. False if a batch waits.</summary>
+    public bool TrySleep()
+    {
+        lock (_lock)
+        {
+            _writerAwake = _sealed.Count > 0 || _gathering.Records > 0;
+            return !_writerAwake;
+        }
+    }
+
     /// <summary>The batch is durable.</summary>
     public void Return(Batch batch)
     {

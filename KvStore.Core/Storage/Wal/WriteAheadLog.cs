@@ -5,7 +5,7 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Storage.Wal;
 
 /// <summary>
-/// The node's write-ahead log, which is also the Raft log of all its partitions. Any thread may submit records, and one thread writes them by group commit:
+/// The node's write-ahead log, which is also the Raft log of all its partitions. Any thread may submit records, and they are written by group commit:
 /// everything that is waiting goes to the disk as one batch, with one write and one fdatasync, while the next batch fills. A failed write or sync is final: the
 /// log reports it once, and accepts nothing more.
 /// </summary>
@@ -93,8 +93,8 @@ public sealed class WriteAheadLog : IDisposable
     {
         ArgumentNullException.ThrowIfNull(buffer);
         var last = _queue.Submit(buffer, addresses, out var wake);
+        if (wake) _writer.WakeFor(buffer.Count);
         buffer.Clear();
-        if (wake) _writer.Wake();
         return last;
     }
 
