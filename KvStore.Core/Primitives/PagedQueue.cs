@@ -18,6 +18,10 @@ internal sealed class PagedQueue<T>
     /// <summary>Where the first item stands in the first page.</summary>
     private int _start;
 
+    /// <summary>The last page. Most accesses go there, and the list of pages would cost each of them two more cache misses.</summary>
+    private T[] _lastPage = [];
+    private int _lastPageNumber = -1;
+
     public int Count { get; private set; }
 
     /// <summary>For how many items there is memory.</summary>
@@ -30,13 +34,13 @@ internal sealed class PagedQueue<T>
         {
             Invariant.Check((uint)position < (uint)Count);
             var (page, place) = Math.DivRem((uint)(_start + position), PageItems);
-            return ref _pages[(int)page][place];
+            return ref (page == _lastPageNumber ? _lastPage : _pages[(int)page])[place];
         }
     }
 
     public void Add(in T item)
     {
-        if (_start + Count == _pages.Count * PageItems) _pages.Add(NewPage());
+        if (_start + Count == (_lastPageNumber + 1) * PageItems) Insert(_pages.Count);
         Count++;
         this[Count - 1] = item;
     }
@@ -45,7 +49,7 @@ internal sealed class PagedQueue<T>
     {
         if (_start == 0)
         {
-            _pages.Insert(0, NewPage());
+            Insert(0);
             _start = PageItems;
         }
 
@@ -73,12 +77,19 @@ internal sealed class PagedQueue<T>
 
     public void Clear() => RemoveLast(Count);
 
-    private T[] NewPage() => _spare.TryPop(out var page) ? page : new T[PageItems];
+    private void Insert(int number)
+    {
+        _pages.Insert(number, _spare.TryPop(out var page) ? page : new T[PageItems]);
+        NoteLastPage();
+    }
+
+    private void NoteLastPage() => (_lastPage, _lastPageNumber) = (_pages.Count > 0 ? _pages[^1] : [], _pages.Count - 1);
 
     private void Free(int first, int count)
     {
         if (count == 0) return;
         for (var i = first; i < first + count && _spare.Count < MaxSpare; i++) _spare.Push(_pages[i]);
         _pages.RemoveRange(first, count);
+        NoteLastPage();
     }
 }
