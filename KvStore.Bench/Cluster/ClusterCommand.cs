@@ -14,6 +14,8 @@ internal static class ClusterCommand
         [
             new BasicsPart(common),
             new SizesPart(common),
+            new GrowthPart(common),
+            new MemoryLimitPart(common),
         ];
         string[] names = [.. all.Select(static part => part.Name)];
         var parts = new Option<string[]>("--parts")

@@ -47,9 +47,7 @@ internal sealed class EngineBenchmark(string dataParent, long records, int value
     private void RunOne(string name)
     {
         using var directory = new DataDirectory(dataParent, name);
-        using IStore store = name == "kvd"
-            ? new KvdStore(directory.Path, MemTableBytes, CacheBytes)
-            : new RocksStore(directory.Path, MemTableBytes, CacheBytes);
+        using IStore store = IStore.Open(name, directory.Path, MemTableBytes, CacheBytes);
         Measure(store, "synced put, 1 thread", 1, syncedWrites / 8, (t, r, i) => PutOwn(store, t, 1, r.Next((int)records), true));
         Measure(store, "synced put, 16 threads", ManyThreads, syncedWrites, (t, r, i) => PutOwn(store, t, ManyThreads, r.Next((int)records), true));
         Measure(store, "fill, 1 thread", 1, records, (t, r, i) => store.Put(t, i, _keys.Value(i), false));

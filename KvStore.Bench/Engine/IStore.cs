@@ -5,6 +5,10 @@ internal interface IStore : IDisposable
 {
     string Name { get; }
 
+    /// <summary>Opens or creates a store: `kvd` or `rocksdb`.</summary>
+    static IStore Open(string name, string directory, long memTableBytes, long cacheBytes) =>
+        name == "kvd" ? new KvdStore(directory, memTableBytes, cacheBytes) : new RocksStore(directory, memTableBytes, cacheBytes);
+
     /// <summary>Writes a record; with <paramref name="sync"/> it survives a power cut when the call returns. A thread writes only keys of its own.</summary>
     void Put(int thread, long key, ReadOnlySpan<byte> value, bool sync);
 

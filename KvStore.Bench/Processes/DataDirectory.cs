@@ -14,11 +14,14 @@ internal sealed class DataDirectory : IDisposable
     public string Path { get; }
 
     /// <summary>File system type of <paramref name="path"/> as the kernel names it (`ext4`, `tmpfs`).</summary>
-    public static string FileSystemOf(string path) =>
+    public static string FileSystemOf(string path) => MountOf(path)?[2] ?? "unknown";
+
+    /// <summary>The fields of the path's line in /proc/self/mounts: device, mount point, type and more.</summary>
+    public static string[]? MountOf(string path) =>
         File.ReadLines("/proc/self/mounts")
             .Select(static line => line.Split(' '))
             .Where(fields => fields[1] == "/" || path == fields[1] || path.StartsWith(fields[1] + "/", StringComparison.Ordinal))
-            .MaxBy(static fields => fields[1].Length)?[2] ?? "unknown";
+            .MaxBy(static fields => fields[1].Length);
 
     public string Sub(string name) => System.IO.Path.Combine(Path, name);
 

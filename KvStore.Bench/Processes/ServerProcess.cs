@@ -53,6 +53,11 @@ internal sealed class ServerProcess : IAsyncDisposable
         return new ServerProcess(name, process, logPath);
     }
 
+    /// <summary>CPU time in seconds of its present threads whose names begin with <paramref name="prefix"/>.</summary>
+    public double CpuSecondsOf(string prefix) => Threads
+        .Where(thread => ReadProc($"task/{thread}/comm")?.StartsWith(prefix, StringComparison.Ordinal) == true)
+        .Sum(thread => long.Parse(ReadProc($"task/{thread}/schedstat")?.Split(' ')[0] ?? "0", CultureInfo.InvariantCulture) / 1e9);
+
     /// <summary>kill -9: what a crash looks like to the others.</summary>
     public async Task KillAsync()
     {

@@ -37,6 +37,12 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     /// <summary>Whether the cluster requires TLS and a token.</summary>
     public bool IsSecured { get; init; }
 
+    /// <summary>The directory that holds the data directories of all nodes.</summary>
+    public string DataPath => Data.Path;
+
+    /// <summary>Returns the words in front of a node's command, for later starts. They must not change its process id.</summary>
+    public Func<int, string[]> CommandPrefix { get; set; } = static _ => [];
+
     /// <summary>Whether the nodes serve the HTTP API.</summary>
     public bool HasApi { get; init; }
 
@@ -45,21 +51,24 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
 
     public override ILoadTarget CreateTarget(ConnectionDesign design) => new KvdTarget(Endpoints, design, _credentials);
 
-    public override async Task<double> CountSyncsAsync(CancellationToken cancellation)
+    public override Task<double> CountSyncsAsync(CancellationToken cancellation) => SumMetricAsync("kvd_wal_fsync_duration_seconds_count", cancellation);
+
+    /// <summary>The sum of a metric without labels over all nodes.</summary>
+    public async Task<double> SumMetricAsync(string metric, CancellationToken cancellation)
     {
-        const string metric = "kvd_wal_fsync_duration_seconds_count ";
-        double syncs = 0;
+        double sum = 0;
         for (int server = 0; server < size; server++)
         {
             string[] lines = (await Http.GetStringAsync(new Uri($"http://{HttpAddress(server)}/metrics"), cancellation)).Split('\n');
-            string count = lines.Single(static line => line.StartsWith(metric, StringComparison.Ordinal))[metric.Length..];
-            syncs += double.Parse(count, CultureInfo.InvariantCulture);
+            sum += double.Parse(lines.Single(line => line.StartsWith(metric + " ", StringComparison.Ordinal))[metric.Length..], CultureInfo.InvariantCulture);
         }
-        return syncs;
+        return sum;
     }
 
-    public override (string Program, string[] Arguments) CommandLineGet(string key) =>
-        (binary.ControlPath, ["--endpoints", Endpoint(0), "get", key]);
+    public override (string Program, string[] Arguments) CommandLineGet(string key) => CommandLine("get", key);
+
+    /// <summary>Program and arguments of a kvctl command for this cluster.</summary>
+    public (string Program, string[] Arguments) CommandLine(params string[] command) => (binary.ControlPath, ["--endpoints", Endpoint(0), .. command]);
 
     /// <summary>A new client, whose continuations must not block. Its timeouts are long, because thousands of them may share this process.</summary>
     public Task<KvClient> ConnectAsync(CancellationToken cancellation) => KvClient.ConnectAsync(
@@ -95,9 +104,12 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     protected override ServerProcess Launch(int server)
     {
         string node = NameOf(server);
-        string[] arguments =
-            ["run", "--data-dir", Data.Sub(node), "--listen", Endpoint(server), "--http", HttpAddress(server), "--name", node];
-        return ServerProcess.Start(node, binary.ServerPath, HasApi ? [.. arguments, "--api", ApiAddress(server)] : arguments, Data.Sub(node + ".log"));
+        string[] command =
+        [
+            .. CommandPrefix(server), binary.ServerPath,
+            "run", "--data-dir", Data.Sub(node), "--listen", Endpoint(server), "--http", HttpAddress(server), "--name", node,
+        ];
+        return ServerProcess.Start(node, command[0], HasApi ? [.. command[1..], "--api", ApiAddress(server)] : command[1..], Data.Sub(node + ".log"));
     }
 
     protected override async Task<bool> IsReadyAsync(CancellationToken cancellation)
