@@ -59,6 +59,8 @@ internal sealed class SnapshotReceiver(
         foreach (var (key, incoming) in _incoming.Where(i => i.Value.Into.Id == partition).ToList()) Abandon(key, incoming);
     }
 
+    public bool NeedsTicks => _incoming.Count > 0;
+
     public void Tick()
     {
         var now = context.Clock.BootTimeNs;

@@ -64,6 +64,8 @@ internal sealed class SnapshotSender(
     /// <summary>The progress of all queued and running transfers. Any thread may read it.</summary>
     public ConcurrentDictionary<(PartitionId Partition, NodeId To), SnapshotProgress> States { get; } = [];
 
+    public bool NeedsTicks => _outgoing.Count + _waiting.Count + _keptUntilNs.Count > 0;
+
     private readonly record struct Failures(int Count, long RetryNs);
 
     public void OnPeerLost(NodeId node)

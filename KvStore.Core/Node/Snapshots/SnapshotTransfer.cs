@@ -78,6 +78,7 @@ internal sealed class SnapshotTransfer : ISnapshots, IDisposable
     private readonly Lock _stopGate = new();
     private volatile bool _stopped;
     private int _isTicking;
+    private volatile bool _needsTicks;
 
     /// <param name="firstStream">A stream id greater than those of earlier starts.</param>
     /// <param name="keepLog">Keeps a partition's log from an index on, even beyond its budget. Null ends this.</param>
@@ -137,8 +138,8 @@ internal sealed class SnapshotTransfer : ISnapshots, IDisposable
     /// <summary>Ends streams without progress. Any thread.</summary>
     public void Tick()
     {
-        // While the disk hangs, ticks would pile up.
-        if (Interlocked.Exchange(ref _isTicking, 1) != 0) return;
+        // An idle thread is not woken. While the disk hangs, ticks would pile up.
+        if (!_needsTicks || Interlocked.Exchange(ref _isTicking, 1) != 0) return;
         Run(() =>
         {
             Volatile.Write(ref _isTicking, 0);
@@ -164,7 +165,9 @@ internal sealed class SnapshotTransfer : ISnapshots, IDisposable
             if (_stopped) return;
             _lane.Post(new WorkItem(() =>
             {
-                if (!_stopped) work();
+                if (_stopped) return;
+                work();
+                _needsTicks = _sender.NeedsTicks || _receiver.NeedsTicks;
             }));
         }
     }
