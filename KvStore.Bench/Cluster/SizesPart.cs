@@ -7,13 +7,11 @@ namespace KvStore.Bench.Cluster;
 
 /// <summary>
 /// `sizes`: what a put costs on all nodes together, in clusters of 3, 5 and 9 nodes with their default numbers of partitions. A put always has three replicas,
-/// but a larger cluster spreads the same load over more logs and links, so fewer puts share a sync and a frame.
+/// but a larger cluster spreads the same load over more logs and links, so fewer puts share a sync and a frame. The puts of one client share
+/// nothing at any size, so they show the work itself.
 /// </summary>
 internal sealed class SizesPart(CommonOptions common) : IClusterPart
 {
-    /// <summary>The clients of three nodes.</summary>
-    private const int Clients = 64;
-
     private static readonly int[] Sizes = [3, 5, 9];
 
     public string Name => "sizes";
@@ -30,17 +28,16 @@ internal sealed class SizesPart(CommonOptions common) : IClusterPart
         var alternation = new Alternation(keys, quick ? 1 : 7, TimeSpan.FromSeconds(quick ? 0.5 : 1), Console.Error);
         return
         [
-            .. await CompareAsync(alternation, clusters, static size => Clients * size / Sizes[0], cancellation),
-            .. await CompareAsync(alternation, clusters, static _ => Clients, cancellation),
+            .. await CompareAsync(alternation, clusters, clients: 64, cancellation),
+            .. await CompareAsync(alternation, clusters, clients: 1, cancellation),
         ];
     }
 
-    private static async Task<List<ReportRow>> CompareAsync(
-        Alternation alternation, ClusterSet clusters, Func<int, int> clientsFor, CancellationToken cancellation)
+    private static async Task<List<ReportRow>> CompareAsync(Alternation alternation, ClusterSet clusters, int clients, CancellationToken cancellation)
     {
         LoadOperation[] operations = [LoadOperation.StrongPut, LoadOperation.FastPut];
-        LoadSeries[] all = [.. operations.SelectMany(operation => clusters.Select(cluster => new LoadSeries(cluster, operation, clientsFor(cluster.Size))))];
-        await Console.Error.WriteAsync($"sizes, {string.Join(", ", Sizes.Select(clientsFor))} clients, round");
+        LoadSeries[] all = [.. operations.SelectMany(operation => clusters.Select(cluster => new LoadSeries(cluster, operation, clients)))];
+        await Console.Error.WriteAsync($"sizes, {clients} client(s), round");
         await alternation.MeasureAsync(all, cancellation);
         if (all.SelectMany(static series => series.Rounds).SelectMany(static window => window.Load.Errors.Keys).FirstOrDefault() is { } error)
             throw new LoadFailedException($"a put failed, so the costs are not those of a healthy cluster: {error}");
@@ -50,7 +47,8 @@ internal sealed class SizesPart(CommonOptions common) : IClusterPart
     /// <summary>The cost in the smallest cluster stands in the column of the peer.</summary>
     private static ReportRow RowOf(LoadSeries series, LoadSeries smallest)
     {
-        string name = $"CPU of a {(series.Operation == LoadOperation.StrongPut ? "strong" : "fast")} put, {series.Cluster.Size} nodes, {series.Clients} clients"
+        string mode = series.Operation == LoadOperation.StrongPut ? "strong" : "fast";
+        string name = $"CPU of a {mode} put, {series.Cluster.Size} nodes, {series.Clients} client(s)"
             + $" ({TextTable.Number(Median(series, static window => window.Syncs))} syncs,"
             + $" {TextTable.Number(Median(series, static window => window.Segments))} segments)";
         bool isCompared = series != smallest;

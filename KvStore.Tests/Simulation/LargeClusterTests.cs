@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
@@ -29,7 +28,7 @@ internal sealed class LargeClusterTests
     [Test]
     public void The_same_holds_for_thirty_nodes() => Measure(30);
 
-    [Explicit("takes minutes")]
+    [Explicit("Takes about two minutes.")]
     [Test]
     public void The_same_holds_for_the_largest_cluster() => Measure(Topology.MaxMembers);
 
@@ -54,9 +53,7 @@ internal sealed class LargeClusterTests
         cluster.World.RunFor(3_000 * Millisecond);
         cluster.EveryPartitionIsLed().ShouldBeTrue(cluster.Told);
 
-        var clock = Stopwatch.StartNew();
         var idle = CountFrames(cluster, () => cluster.World.RunFor(IdleSeconds * 1_000 * Millisecond));
-        var cpuMs = clock.Elapsed.TotalMilliseconds / nodes / IdleSeconds;
         var (frames, bytes) = ((double)idle.Count / nodes / IdleSeconds, idle.Sum(frame => (long)frame.Bytes) / nodes / IdleSeconds);
 
         var led = cluster[Victim].PrimaryCount;
@@ -65,7 +62,7 @@ internal sealed class LargeClusterTests
         var elections = TermsOfLeaders(cluster) - terms;
 
         TestContext.Out.WriteLine(FormattableString.Invariant(
-            $"{nodes} nodes, {cluster.Topology.PartitionCount} partitions: {frames:0} frames, {bytes} bytes, {cpuMs:0.0} ms per idle node and second"));
+            $"{nodes} nodes, {cluster.Topology.PartitionCount} partitions: {frames:0} frames and {bytes} bytes per idle node and second"));
         TestContext.Out.WriteLine(FormattableString.Invariant($"failover of {led} partitions: {failoverMs} ms, {elections} elections"));
         idle.Select(frame => frame.Type).Distinct().ShouldBe([PeerFrame.Heartbeat, PeerFrame.Status], ignoreOrder: true);
         frames.ShouldBeLessThanOrEqualTo(FramesPerPeerAndSecond * (nodes - 1));
