@@ -14,6 +14,7 @@ internal static class ClusterCommand
         [
             new BasicsPart(common),
             new SizesPart(common),
+            new HandshakesPart(common),
             new GrowthPart(common),
             new MemoryLimitPart(common),
         ];

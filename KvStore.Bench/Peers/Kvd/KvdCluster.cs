@@ -21,7 +21,6 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     private bool _initialised;
-    private Credentials? _credentials;
 
     public override string Settings =>
         $"{size} nodes, {partitions} partitions, defaults: fast is acknowledged after the primary's fdatasync, strong after a majority's; "
@@ -37,6 +36,9 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     /// <summary>Whether the cluster requires TLS and a token.</summary>
     public bool IsSecured { get; init; }
 
+    /// <summary>The clients' token, once a secured cluster has started.</summary>
+    public Credentials? Credentials { get; private set; }
+
     /// <summary>The directory that holds the data directories of all nodes.</summary>
     public string DataPath => Data.Path;
 
@@ -49,7 +51,7 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     /// <summary>Addresses of the HTTP API of the three nodes, `host:port`.</summary>
     public IReadOnlyList<string> ApiAddresses => [.. Enumerable.Range(0, Servers).Select(ApiAddress)];
 
-    public override ILoadTarget CreateTarget(ConnectionDesign design) => new KvdTarget(Endpoints, design, _credentials);
+    public override ILoadTarget CreateTarget(ConnectionDesign design) => new KvdTarget(Endpoints, design, Credentials);
 
     public override Task<double> CountSyncsAsync(CancellationToken cancellation) => SumMetricAsync("kvd_wal_fsync_duration_seconds_count", cancellation);
 
@@ -136,10 +138,10 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     /// <summary>Creates the clients' token at the first call. The other nodes learn of it a moment later.</summary>
     private async Task<bool> AllKnowTokenAsync(CancellationToken cancellation)
     {
-        if (_credentials is null)
+        if (Credentials is null)
         {
             using var created = JsonDocument.Parse(await RunAsync(0, ["token", "create", TokenName, "--role", "write"], cancellation));
-            _credentials = KvClientOptions.Parse(created.RootElement.GetProperty("connect").GetString()!).Credentials;
+            Credentials = KvClientOptions.Parse(created.RootElement.GetProperty("connect").GetString()!).Credentials;
         }
         for (int server = 0; server < size; server++)
         {
