@@ -22,17 +22,8 @@ internal static class Program
 
     private static async Task<int> Main(string[] arguments)
     {
-        var root = new RootCommand("Measures kvd, its parts, and what its users would pick instead.")
-        {
-            MicroCommand.Create(),
-            EngineCommand.Create(),
-            PeersCommand.Create(),
-            ClusterCommand.Create(),
-            CoordinationCommand.Create(),
-            HttpCommand.Create(),
-            HostileCommand.Create(),
-            MovesCommand.Create(),
-        };
+        // The hostile clients' frames are built with their command, and do not fit under the memory limit in which `engine` may run.
+        RootCommand root = arguments is ["engine", ..] ? new RootCommand { EngineCommand.Create() } : AllCommands();
         try
         {
             // Without its own handler of exceptions the library lets ours see them; Ctrl-C and SIGTERM
@@ -50,4 +41,16 @@ internal static class Program
             return 1;
         }
     }
+
+    private static RootCommand AllCommands() => new("Measures kvd, its parts, and what its users would pick instead.")
+    {
+        MicroCommand.Create(),
+        EngineCommand.Create(),
+        PeersCommand.Create(),
+        ClusterCommand.Create(),
+        CoordinationCommand.Create(),
+        HttpCommand.Create(),
+        HostileCommand.Create(),
+        MovesCommand.Create(),
+    };
 }
