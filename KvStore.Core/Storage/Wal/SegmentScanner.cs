@@ -85,15 +85,12 @@ internal sealed class SegmentScanner
 
     /// <summary>
     /// Reads ahead until the disk refuses something. From then on it reads only what is asked for, because the rest may be what it cannot give.
+    /// A failed read is repeated once, so a transient error does not count as corruption.
     /// </summary>
     private bool TryFetch(int offset, int length)
     {
-        if (_readsAhead)
-        {
-            _readsAhead = TryRead(offset, Math.Max(length, Math.Min(WindowBytes, FileBytes - offset)), out _);
-            if (_readsAhead) return true;
-        }
-
+        if (TryRead(offset, _readsAhead ? Math.Max(length, Math.Min(WindowBytes, FileBytes - offset)) : length, out _)) return true;
+        _readsAhead = false;
         if (TryRead(offset, length, out var reason)) return true;
         Unreadable ??= (offset, $"cannot be read: {reason}");
         return false;
