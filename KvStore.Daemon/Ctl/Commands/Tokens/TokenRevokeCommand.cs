@@ -21,6 +21,7 @@ internal sealed class TokenRevokeCommand : OrderCommand
         var name = parse.GetRequiredValue(_name);
         await using var client = await context.ConnectAsync();
         var reply = await client.Admin.ChangeAsync(new ChangeRequest.Revoke(name), cancellation: context.Interrupted);
+        await TokenSurvey.SpreadAsync(client, known => known.Tokens.All(token => token.Name != name), context.Interrupted);
         var silent = (await TokenSurvey.AskAsync(client, context.Interrupted)).Silent;
         if (silent.Count > 0)
         {
