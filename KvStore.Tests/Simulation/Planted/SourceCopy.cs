@@ -45,7 +45,7 @@ internal sealed class SourceCopy : IDisposable
         {
             ArgumentList =
             {
-                "build", project, "-c", "Release", "-nologo", "-v", "quiet",
+                "build", project, "-c", "Release", "-nologo", "-v", "quiet", "-clp:ErrorsOnly",
                 "-p:TreatWarningsAsErrors=false", "-p:RunAnalyzers=false", "-p:EnforceCodeStyleInBuild=false", "-p:NoWarn=CS0162%3BCS0168%3BCS0219%3BCS8604",
             },
             WorkingDirectory = Directory,

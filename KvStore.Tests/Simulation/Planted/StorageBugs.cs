@@ -27,12 +27,12 @@ internal static class StorageBugs
             new PlantedEdit(
                 Wal + "GroupTable.cs", "RecordPayload.HardState(payload)", "RecordPayload.HardState(payload) with { Vote = 0 }")),
         new("skip-needed-entry", "a start skips a segment only if its entries are in tables",
-            new PlantedEdit(Wal + "SkippedSegments.cs", "first.Groups.All(", "first.Groups.Any("))
+            new PlantedEdit(Wal + "SkippedSegments.cs", "group.LastIndex <= applied(group.Partition)", "applied(group.Partition) > LogIndex.Zero"))
         {
             Story = "WalSkippingTests",
         },
         new("skip-detached-write", "a start skips no segment with a detached write that is not released",
-            new PlantedEdit(Wal + "SkippedSegments.cs", "first.Header.Number <= segments[^1].Header.OldestWithDetached && ", ""))
+            new PlantedEdit(Wal + "SkippedSegments.cs", "first.Header.Number <= segments[^1].Header.OldestWithDetached", "true"))
         {
             Story = "WalSkippingTests",
         },
