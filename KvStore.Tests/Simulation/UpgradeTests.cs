@@ -45,7 +45,9 @@ internal sealed class UpgradeTests
         var random = cluster.World.Random;
         var isNewer = new bool[4];
         var wasReadyNs = new long[4];
-        for (var step = 0; step < 600 && LevelOf(cluster).Number == 1; step++)
+
+        // A step upgrades a given node with a chance of 1 in 60, so a seed may need many hundreds.
+        for (var step = 0; step < 3_000 && LevelOf(cluster).Number == 1; step++)
         {
             var node = random.Next(1, 4);
             if (!cluster.IsUp(node))
