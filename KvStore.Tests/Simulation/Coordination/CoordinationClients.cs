@@ -39,9 +39,10 @@ internal sealed class CoordinationClients(SimCluster cluster, CoordinationHistor
     {
         _isStopped = true;
 
-        // The check of the watchers allows them five seconds, so a user who is busy now must take updates again at once.
+        // The check of the watchers allows them five seconds, so the faults of their users and connections end with those of the cluster.
         foreach (var watcher in _watchers)
         {
+            watcher.Link.LostPercent = 0;
             watcher.BusyMs = 0;
             watcher.Resume();
         }

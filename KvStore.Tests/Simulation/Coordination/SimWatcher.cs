@@ -26,6 +26,8 @@ internal sealed class SimWatcher(SimLink link, CoordinationHistory history, stri
     /// <summary>The node that gets all polls. 0 = as <see cref="IsForwarded"/> says.</summary>
     public int ForwardedBy { get; set; }
 
+    public SimLink Link => link;
+
     public Action<WatchUpdate>? Updated { get; set; }
 
     public SeenWatch Seen { get; private set; } = null!;
