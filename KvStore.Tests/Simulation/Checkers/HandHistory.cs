@@ -15,6 +15,7 @@ internal sealed class HandHistory
     private readonly List<Absence> _absences = [];
     private readonly HashSet<LostWrite> _journal = [];
     private readonly HashSet<ushort> _survivors = [];
+    private readonly List<ClockTie> _ties = [];
     private bool _isFaultless;
 
     public ObservedHistory Build() => new()
@@ -27,6 +28,7 @@ internal sealed class HandHistory
         Starts = _starts,
         IsFaultless = _isFaultless,
         Absences = _absences,
+        Ties = _ties,
         Survivors = _survivors,
     };
 
@@ -108,6 +110,12 @@ internal sealed class HandHistory
     public HandHistory Faultless()
     {
         _isFaultless = true;
+        return this;
+    }
+
+    public HandHistory Tie(ushort node, long at, long lateMs)
+    {
+        _ties.Add(new ClockTie(node, at * NsPerMs, lateMs));
         return this;
     }
 

@@ -63,6 +63,8 @@ internal sealed class HistoryCheckTests
             .Local("a", "1", "5", 70, null, InPage).Local("b", null, "", 70, null, InPage));
         yield return Allowed("a record that is there before it expires, and may be gone soon after", new HandHistory()
             .Write("k", "a", "5", 0, 10, w => w with { TtlMs = 50 }).Get("k", "a", "5", 40, 60).Get("k", null, "5", 55, 60));
+        yield return Allowed("a record that expires late, because it was written in a tie of clocks", new HandHistory().Tie(1, 5, lateMs: 30)
+            .Write("k", "a", "5", 0, 10, w => w with { TtlMs = 50 }).Get("k", "a", "5", 70, 80));
         yield return Allowed("an expired record whose value is gone on one replica", new HandHistory()
             .Write("k", "a", "5", 0, 10, w => w with { TtlMs = 50 }).Get("k", null, "5", 100, 110));
         yield return Allowed("a record that a delete of unknown outcome takes away, which was on its way since before it", new HandHistory()
@@ -186,6 +188,9 @@ internal sealed class HistoryCheckTests
             .Fast("a", "1", "5", 0, 10, InBatch).Fast("b", "2", "5", 0, 10, InBatch).Local("a", "1", "5", 20, null, InPage)
             .Local("b", null, "", 20, null, InPage));
         yield return Forbidden("time-to-live", "a record that outlives its time", new HandHistory()
+            .Write("k", "a", "5", 0, 10, w => w with { TtlMs = 50 }).Get("k", "a", "5", 70, 80));
+        yield return Forbidden("time-to-live", "a record that outlives its time by more than a tie of its own node explains", new HandHistory()
+            .Tie(1, 5, lateMs: 5).Tie(2, 5, lateMs: 30).Tie(1, 20, lateMs: 30)
             .Write("k", "a", "5", 0, 10, w => w with { TtlMs = 50 }).Get("k", "a", "5", 70, 80));
         yield return Forbidden("time-to-live", "a record that is gone before its time", new HandHistory()
             .Write("k", "a", "5", 0, 10, w => w with { TtlMs = 50 }).Get("k", null, "5", 20, 30));

@@ -34,6 +34,9 @@ internal sealed class ObservedHistory
     /// <summary>How far the nodes may have been from the time at most; null if nothing can be said.</summary>
     public long? ClockErrorMs { get; init; } = 0;
 
+    /// <summary>Sampled every 10 ms.</summary>
+    public IReadOnlyList<ClockTie> Ties { get; init; } = [];
+
     /// <summary>Nothing was done to nodes, disks, clocks and network. But members may have come and gone, and partitions may have moved.</summary>
     public bool IsFaultless { get; init; }
 

@@ -4,7 +4,7 @@ namespace KvStore.Tests.Simulation.Checkers;
 
 /// <summary>
 /// While most clocks are right: no client is shown a record after its time, and until then a quorum read finds it, if nothing else was done to its
-/// key. Where one clock jumps, that is exact to what nodes may differ by.
+/// key. Where one clock jumps, that is exact to what nodes may differ by, except in a <see cref="ClockTie"/>.
 /// </summary>
 internal sealed class TimeToLiveCheck : IHistoryCheck
 {
@@ -12,6 +12,9 @@ internal sealed class TimeToLiveCheck : IHistoryCheck
 
     /// <summary>Expiry is kept in whole milliseconds.</summary>
     private const long SlackNs = 2 * NsPerMs;
+
+    /// <summary>See <see cref="ObservedHistory.Ties"/>.</summary>
+    private const long SampleNs = 10 * NsPerMs;
 
     public string Name => "time-to-live";
 
@@ -28,13 +31,18 @@ internal sealed class TimeToLiveCheck : IHistoryCheck
             var knowsTime = errorMs == 0 || read.IsQuorum || read.StalenessMs is not null;
             foreach (var write in writers[read.Key])
             {
-                if (read.Value == write.Value && read.InvokedNs > write.CompletedNs + TtlNs(write) + slackNs && knowsTime)
+                if (read.Value == write.Value && knowsTime && read.InvokedNs > write.CompletedNs + TtlNs(write) + LateNs(write, history) + slackNs)
                     yield return $"shown after its time:\n  {write}\n  {read}";
                 if (read is { Value: null, IsQuorum: true } && MustBeThere(write, read, history, slackNs))
                     yield return $"gone before its time:\n  {write}\n  {read}";
             }
         }
     }
+
+    /// <summary>How much later the record may expire, because the node that took the write was in a tie then.</summary>
+    private static long LateNs(ObservedWrite write, ObservedHistory history) => history.Ties
+        .Where(tie => tie.Node == write.Revision.Node && tie.AtNs >= write.InvokedNs - SampleNs && tie.AtNs <= write.CompletedNs)
+        .Select(tie => tie.LateMs * NsPerMs).DefaultIfEmpty().Max();
 
     private static bool MustBeThere(ObservedWrite write, ObservedRead read, ObservedHistory history, long slackNs) =>
         read.InvokedNs > write.CompletedNs && read.CompletedNs < write.InvokedNs + TtlNs(write) - slackNs

@@ -13,6 +13,8 @@ internal sealed class SeenHistory
 
     public List<ObservedPage> Pages { get; } = [];
 
+    public List<ClockTie> Ties { get; } = [];
+
     /// <summary>How many gets of several keys were answered.</summary>
     public int GetsOfMany { get; set; }
 
@@ -34,6 +36,7 @@ internal sealed class SeenHistory
             Survivors = (survivors ?? []).ToHashSet(),
             IsFaultless = isFaultless,
             Pages = Pages,
+            Ties = Ties,
             Starts = starts,
             ClockErrorMs = clockErrorMs,
             Writes = Writes,

@@ -40,10 +40,12 @@ internal sealed class SimulationRun : IDisposable
     private readonly EntrySent _onEntrySent;
     private readonly CoordinationChecker _coordination;
     private readonly CoordinationClients _coordinating;
+    private readonly bool _hasWrongClock;
 
     private SimulationRun(Scenario scenario)
     {
         _scenario = scenario;
+        _hasWrongClock = scenario.ClockErrorMs > 0;
         _cluster = new SimCluster(scenario.Seed, scenario.Options) { HoldsPages = true };
         _cluster.Network.MinDelayNs = scenario.MinDelayNs;
         _cluster.Network.JitterNs = scenario.JitterNs;
@@ -247,6 +249,7 @@ internal sealed class SimulationRun : IDisposable
         foreach (var problem in _promises.Look(_cluster.Running)) Note("promises", problem);
         foreach (var problem in _repeats.Look(_cluster.Running)) Note("once", problem);
         _merges.Look(_cluster.Running);
+        if (_hasWrongClock) _history.Ties.AddRange(ClockTie.Of(_cluster.Running, _cluster.World.NowNs));
         foreach (var node in _cluster.Running)
         {
             if (node.Storage.Counters.Corruptions > 0 && !_nemesis.MayFindCorruption(node.Self.Value))
