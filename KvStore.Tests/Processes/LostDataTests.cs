@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Json;
 using NUnit.Framework;
 using Shouldly;
 
@@ -120,9 +121,9 @@ internal sealed class LostDataTests
         using var cluster = new KvdCluster(16);
         var witness = cluster["n1"];
         Fork(cluster, firstWrites: 100, secondWrites: 10);
+        for (var i = 0; i < 10; i++) AwaitApplied(cluster["n2"], $"k{i}");
 
         // n1 refuses n3 before it learns from n2 that the two continued together, so no majority is left.
-        KvdCluster.Within(30, () => Kvctl.Run(cluster["n2"].LocalSocket, "export", "--local"), export => export.Out.AsSpan().Count("second history") == 10);
         cluster["n2"].Stop();
         witness.Start(cluster.Options);
         AwaitStatus(witness, "n3 is quarantined");
@@ -344,6 +345,7 @@ internal sealed class LostDataTests
         old.CopyDataTo(old.DataDirectory + ".image");
         old.Start(cluster.Options);
         for (var i = 0; i < firstWrites; i++) Put(witness.Endpoint, $"k{i}", "first history");
+        for (var i = 0; i < firstWrites; i++) AwaitApplied(witness, $"k{i}");
         witness.Stop();
         old.Stop();
         Directory.Delete(old.DataDirectory, recursive: true);
@@ -357,6 +359,12 @@ internal sealed class LostDataTests
 
     private static void Put(string endpoints, string key, string value) =>
         KvdCluster.Within(20, () => Kvctl.Run(endpoints, "put", key, value, "--strong"), put => put.ExitCode == 0);
+
+    /// <summary>A follower learns a little later that a write is committed. Only then does its export have the write when it runs alone.</summary>
+    private static void AwaitApplied(KvdProcess node, string key) =>
+        KvdCluster.Within(30, () => Kvctl.Run(node.LocalSocket, "explain", key, "--json"), explained => explained.ExitCode == 0
+            && explained.Json.GetProperty("nodes").EnumerateArray().Any(replica => replica.GetProperty("name").GetString() == node.Name
+                && replica.GetProperty("found").ValueKind == JsonValueKind.True));
 
     /// <summary>Waits until one status contains all parts, because one part may become true a heartbeat after another.</summary>
     private static void AwaitStatus(KvdProcess asked, params string[] parts) =>
