@@ -55,6 +55,24 @@ internal sealed class GoodbyeTests
         cluster.Await(passedOn).Type.ShouldBe(FrameType.WriteReply, passedOn.ToString());
     }
 
+    [Test]
+    public void A_node_whose_handover_hangs_acknowledges_no_fast_write()
+    {
+        using var cluster = Started();
+        var leaving = cluster.LeaderOf("key");
+        foreach (var other in Enumerable.Range(1, 3).Where(node => node != leaving)) cluster.SchedulerOf(other).IsHeld = lane => lane == "wal";
+        cluster.Await(cluster.Put(leaving, "key", "before", WriteMode.Fast)).Type.ShouldBe(FrameType.WriteReply);
+        var replies = new List<SimReply>();
+        for (var i = 0; i < 100; i++)
+        {
+            cluster[leaving].HandOver().ShouldBeTrue();
+            replies.Add(cluster.Put(leaving, "key", "after", WriteMode.Fast));
+            cluster.World.RunFor(Second / 20);
+        }
+
+        replies.Count(reply => reply is { IsDone: true, Type: FrameType.WriteReply }).ShouldBe(0);
+    }
+
     /// <summary>No peer sends it heartbeats any more, and the answer comes later than some of them would have.</summary>
     [Test]
     public void A_node_that_is_removed_still_passes_on_the_answer_to_a_write()

@@ -32,6 +32,8 @@ internal sealed class WriteAdmission(
     /// <summary>Returns why a write is refused, or null if it is admitted.</summary>
     public WriteVerdict? RefusalOf(PendingWrite write)
     {
+        // If its handover is slow, a stopping node would take such a write along, and hide it until its next start.
+        if (write.Fast && Context.Leaving) return WriteVerdict.NotPrimary;
         if (write.IsDetached) return DetachedRefusalOf(write);
         if (raft.Role != RaftRole.Leader || applies.IsHalted || !Context.Clock.IsKnown) return WriteVerdict.NotPrimary;
         if (shard.NowNs >= write.DeadlineNs) return WriteVerdict.Expired;
