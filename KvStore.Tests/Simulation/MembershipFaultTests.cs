@@ -75,6 +75,34 @@ internal sealed class MembershipFaultTests
         cluster.Await(cluster.Get(other, "key")).Value.ShouldBe("fast");
     }
 
+    /// <summary>The padding fills several segments. Offset 20 is in the header of the second.</summary>
+    [Test]
+    public void Corruption_loses_no_fast_write_in_another_place_of_the_old_wal([Values(20, 30_000)] int offset, [Values] bool isDetached)
+    {
+        using var cluster = new SimCluster(1).Led(Second);
+        var other = (cluster.LeaderOf("{a}") % 3) + 1;
+        var old = isDetached ? (other % 3) + 1 : cluster.LeaderOf("{a}");
+        foreach (var peer in cluster.Topology.Members.Where(member => member.Id.Value != old)) cluster.Network.Cut(new NodeId((ushort)old), peer.Id);
+        Put("{a}before", "fast");
+        for (var i = 0; i < 30; i++) Put($"{{a}}padding{i}", new string('p', 100_000));
+        Put("{a}after", "fast");
+        cluster.Crash(old);
+        var wal = Path.Combine(SimCluster.Directory, DataDirectoryInspection.LogName);
+        var segments = cluster.DiskOf(old).List(wal).Where(name => name.StartsWith("wal-", StringComparison.Ordinal)).Order().ToList();
+        segments.Count.ShouldBeGreaterThan(2);
+        cluster.DiskOf(old).FlipBit(Path.Combine(wal, segments[1]), offset, bit: 0);
+        cluster.Network.Heal();
+        cluster.Restart(old);
+
+        cluster.World.RunUntil(() => cluster.HandedOver.Contains((ushort)old), 60 * Second).ShouldBeTrue(cluster.Told);
+        foreach (var key in (string[])["{a}before", "{a}after"]) cluster.Await(cluster.Get(other, key)).Value.ShouldBe("fast", key);
+        var lost = Enumerable.Range(0, 30).Count(i => cluster.Await(cluster.Get(other, $"{{a}}padding{i}")).Value is null);
+        lost.ShouldBeInRange(1, offset == 20 ? 11 : 1);
+
+        void Put(string key, string value) =>
+            cluster.Await(cluster.Put(old, key, value, WriteMode.Fast, timeoutMs: 10_000)).Type.ShouldBe(FrameType.WriteReply);
+    }
+
     /// <summary>Each read of the replay and of the handoff fails in turn.</summary>
     [Test]
     public void One_read_error_loses_no_fast_write_of_an_old_wal()

@@ -7,7 +7,9 @@ namespace KvStore.Core.Storage.Wal;
 /// Finds all corruption in a log. Recovery stops at the first corruption, but an operator must know what is left, and whether the disk has one bad place or
 /// many. Each segment is read separately. Behind a batch that cannot be read, the next whole one is searched page by page. Reads only.
 /// </summary>
-internal sealed class CorruptionSurvey(IFileSystem fs, string directory, WalIdentity identity)
+/// <param name="prefix">In front of the names of the files.</param>
+/// <param name="salvage">Gets all that is intact.</param>
+internal sealed class CorruptionSurvey(IFileSystem fs, string directory, WalIdentity identity, string prefix = "", LogSalvage? salvage = null)
 {
     private readonly SegmentScanner _scanner = new();
     private readonly List<StorageProblem> _problems = [];
@@ -54,19 +56,21 @@ internal sealed class CorruptionSurvey(IFileSystem fs, string directory, WalIden
     private void Walk(in SegmentHeader header, SegmentHeader? after)
     {
         using var file = Open(header.Number);
+        salvage?.OnSegment(_scanner.ReadStart(file, header.Number, identity, out _)?.Groups ?? []);
         _scanner.Open(file);
         int? end = after?.Previous == header.Number ? after.Value.PreviousEnd : null;
         var (durable, next, wholeTo) = (header.Durable, header.FirstLsn, header.FirstBatchOffset);
         var holes = new List<(int Offset, Lsn From, Lsn Before)>();
         for (var offset = wholeTo; offset < Math.Min(end ?? int.MaxValue, _scanner.FileBytes);)
         {
-            if (!_scanner.TryReadBatch(header, offset, out var batch, out _) || batch.FirstLsn < next)
+            if (!_scanner.TryReadBatch(header, offset, out var batch, out var bytes) || batch.FirstLsn < next)
             {
                 offset += WalFormat.PageBytes;
                 continue;
             }
 
             if (offset > wholeTo || batch.FirstLsn > next) holes.Add((wholeTo, next, batch.FirstLsn));
+            salvage?.OnBatch(header.Number, offset, batch, bytes);
             durable = batch.Durable > durable ? batch.Durable : durable;
             next = new Lsn(batch.LastLsn.Value + 1);
             wholeTo = offset += WalFormat.AlignUp(batch.TotalBytes);
@@ -87,7 +91,7 @@ internal sealed class CorruptionSurvey(IFileSystem fs, string directory, WalIden
         : before.Value - from.Value == 1 ? $"LSN {from} cannot be read"
         : $"LSN {from} to {before.Value - 1} cannot be read";
 
-    private IFile Open(ulong number) => fs.Open(Path.Combine(directory, WalFormat.SegmentName(number)), FileOpenMode.Read);
+    private IFile Open(ulong number) => fs.Open(Path.Combine(directory, prefix + WalFormat.SegmentName(number)), FileOpenMode.Read);
 
     private void Tell(IFile file, int offset, string what) => _problems.Add(new StorageProblem(file.Path, offset, $"{file.Path} at {offset}: {what}"));
 }

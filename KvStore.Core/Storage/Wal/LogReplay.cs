@@ -73,7 +73,7 @@ internal sealed class LogReplay(LogScan scan, SegmentScanner scanner, IWalReplay
         {
             var record = records.Header;
             if (!Belongs(record, header, count)) return false;
-            Deliver(record, records.Payload, new WalAddress(segment, offset + BatchHeader.Bytes + records.Offset));
+            Deliver(target, record, records.Payload, new WalAddress(segment, offset + BatchHeader.Bytes + records.Offset));
             groups.Apply(record, records.Payload);
             segments.Note(record, records.Payload);
             count++;
@@ -84,7 +84,7 @@ internal sealed class LogReplay(LogScan scan, SegmentScanner scanner, IWalReplay
     }
 
     /// <summary>Whether the records of a batch fit its header. The batch is replayed later.</summary>
-    private static bool IsWellFormed(ReadOnlySpan<byte> batch, in BatchHeader header)
+    public static bool IsWellFormed(ReadOnlySpan<byte> batch, in BatchHeader header)
     {
         var records = new RecordEnumerator(batch[BatchHeader.Bytes..]);
         var count = 0;
@@ -100,7 +100,7 @@ internal sealed class LogReplay(LogScan scan, SegmentScanner scanner, IWalReplay
         return record.Lsn.Value == batch.FirstLsn.Value + (ulong)ordinal && record.PayloadBytes >= RecordPayload.MinimumBytes(record.Type);
     }
 
-    private void Deliver(in WalRecordHeader record, ReadOnlySpan<byte> payload, WalAddress address)
+    public static void Deliver(IWalReplay target, in WalRecordHeader record, ReadOnlySpan<byte> payload, WalAddress address)
     {
         switch (record.Type)
         {

@@ -30,7 +30,12 @@ public static class WalInspection
     internal static (WalIdentity Owner, WalCorruption? Corruption) Replay(IFileSystem fs, string directory, IWalReplay target, string prefix = "") =>
         Run(fs, directory, prefix, target, new GroupTable(), static (identity, _, scan, _) => (identity, scan.Corruption));
 
-    /// <summary>Appends the data of a single record that <see cref="Replay"/> has delivered.</summary>
+    /// <summary>Replays all intact batches of a log in which <see cref="Replay"/> has found corruption (<see cref="LogSalvage"/>).</summary>
+    /// <exception cref="WalRefusedException">A newer release wrote a record.</exception>
+    internal static void Salvage(IFileSystem fs, string directory, string prefix, WalIdentity owner, WalCorruption found, Func<IWalReplay> begin) =>
+        new CorruptionSurvey(fs, directory, owner, prefix, new LogSalvage(begin)).Run(LogFiles.List(fs, directory, prefix), found);
+
+    /// <summary>Appends the data of a single record that a replay has delivered.</summary>
     /// <exception cref="CorruptionException">It cannot be read any more. Nothing was appended.</exception>
     internal static void Read(IFileSystem fs, string directory, string prefix, WalAddress address, in SoughtRecord sought, IBufferWriter<byte> destination)
     {

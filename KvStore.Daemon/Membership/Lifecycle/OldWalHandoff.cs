@@ -155,7 +155,7 @@ internal sealed class OldWalHandoff : IDisposable
     private async Task<ulong> HandOverAsync(OldWalWrites writes, ClusterFile cluster, NodeCounters? counters)
     {
         if (writes.Corruption is { } corruption)
-            _log.LogWarning("the previous member's WAL is corrupt. Fast writes after this point are lost, unless other nodes have them: {Where}", corruption);
+            _log.LogWarning("the previous member's WAL is corrupt. Fast writes in those parts are lost, unless other nodes have them: {Where}", corruption);
         if (writes.Count > 0) _log.LogInformation("{Count} fast writes that only this host may have are handed to the cluster", writes.Count);
         var (counted, version) = ((Count: 0, Bytes: 0L), 0UL);
         try
@@ -175,6 +175,7 @@ internal sealed class OldWalHandoff : IDisposable
 
         if (writes.Lost > 0)
             _log.LogError("{Count} fast writes of the previous member's WAL are unreadable, and lost unless other nodes have them", writes.Lost);
+        else if (writes.Corruption is not null) _log.LogInformation("the cluster has the readable fast writes of the previous member's WAL");
         else _log.LogInformation("the cluster has all fast writes of the previous member's WAL");
         return version;
 

@@ -52,6 +52,12 @@ internal sealed class DetachedList
         LeastSeen = LogIndex.Min(LeastSeen, write.Seen);
     }
 
+    /// <summary>Adds the writes of another list, which must not be used any more.</summary>
+    public void AddAll(DetachedList later)
+    {
+        foreach (var write in later._byTime.Values) Add(write);
+    }
+
     public void Remove(ulong time)
     {
         if (!_byTime.Remove(time, out var write)) return;

@@ -46,6 +46,14 @@ internal sealed class DetachedRecovery
         return Lists.ToDictionary(list => list.Partition, list => list.Writes);
     }
 
+    /// <summary>The same for a part of a corrupt WAL. The other parts may hold entries and truncations, so only the committed entries are certain.</summary>
+    public Dictionary<PartitionId, DetachedList> SalvagedOf(NodeId author)
+    {
+        var lists = AllOf(author);
+        foreach (var (partition, list) in lists) list.LowerSeen(_commits.GetValueOrDefault(partition));
+        return lists;
+    }
+
     public void OnHardState(PartitionId partition, in HardStateRecord state)
     {
         var commit = _commits[partition] = state.Commit;

@@ -23,21 +23,21 @@ public sealed class OldWalWrites
     private readonly IFileSystem _files;
     private readonly string _directory;
     private readonly string _prefix;
+    private readonly WalIdentity _owner;
     private readonly Dictionary<PartitionId, DetachedList> _lists;
 
     private OldWalWrites(IFileSystem files, string directory, string prefix)
     {
         (_files, _directory, _prefix) = (files, directory, prefix);
         var replay = new RecoveryReplay([]);
-        var (owner, corruption) = WalInspection.Replay(files, directory, replay, prefix);
-        (Node, Corruption) = (owner.Node, corruption);
-        _lists = replay.Detached.AllOf(owner.Node);
+        (_owner, Corruption) = WalInspection.Replay(files, directory, replay, prefix);
+        _lists = replay.Detached.AllOf(Node);
     }
 
     /// <summary>The node that acknowledged the writes.</summary>
-    public NodeId Node { get; }
+    public NodeId Node => _owner.Node;
 
-    /// <summary>The corruption at which reading stopped, or null if the WAL was read to its end.</summary>
+    /// <summary>The first corruption, or null if there is none. Only the writes in corrupt places are missing.</summary>
     public WalCorruption? Corruption { get; }
 
     /// <summary>The number of writes that the disk has lost since the WAL was read.</summary>
@@ -62,7 +62,10 @@ public sealed class OldWalWrites
         for (var attempt = 1; ; attempt++)
         {
             var writes = new OldWalWrites(files, directory, prefix);
-            if (writes.Corruption is null || attempt == ReadAttempts) return writes;
+            if (writes.Corruption is not { } corruption) return writes;
+            if (attempt < ReadAttempts) continue;
+            writes.Salvage(corruption);
+            return writes;
         }
     }
 
@@ -88,6 +91,18 @@ public sealed class OldWalWrites
         if (!_lists.TryGetValue(partition, out var list)) return;
         list.RemoveThrough(through);
         if (list.IsEmpty) _lists.Remove(partition);
+    }
+
+    private void Salvage(WalCorruption corruption)
+    {
+        var runs = new List<RecoveryReplay>();
+        WalInspection.Salvage(_files, _directory, _prefix, _owner, corruption, () =>
+        {
+            runs.Add(new RecoveryReplay([]));
+            return runs[^1];
+        });
+        foreach (var (partition, list) in runs.SelectMany(run => run.Detached.SalvagedOf(Node)))
+            if (!_lists.TryAdd(partition, list)) _lists[partition].AddAll(list);
     }
 
     /// <summary>Returns false, and removes the write from the list, if the disk has lost it since the WAL was read.</summary>
