@@ -112,6 +112,8 @@ internal sealed class WatchLoad : IAsyncDisposable
             // The last failure of a scan is reported below.
         }
 
+        // The topology may have been outdated at the start, if the watcher's last endpoint was removed just before.
+        if (difference is not null && !HasEndpoint(watcher)) return true;
         if (difference is not null) _journal.Problem("watch", $"{watch.ElapsedMilliseconds} ms after the faults had healed, {watcher}: {difference}");
         return difference is null;
 

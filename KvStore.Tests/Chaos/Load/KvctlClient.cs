@@ -16,6 +16,7 @@ namespace KvStore.Tests.Chaos.Load;
 internal sealed class KvctlClient(int number, ChaosCluster cluster, KeySpace keys, ChaosHistory history, ChaosJournal journal, Prng random)
 {
     private const int Found = 0;
+    private const int OtherError = 1;
     private const int NotFound = 3;
     private const int ConditionFailed = 4;
     private const int Refused = 5;
@@ -62,7 +63,8 @@ internal sealed class KvctlClient(int number, ChaosCluster cluster, KeySpace key
         if (document is not { } json) return;
         if (!IsOk(json))
         {
-            Expect(result, ErrorOf(json) == KvError.Unreachable ? NobodyReached : Refused);
+            // The timeout may end between two attempts, and the error is then that of the last one.
+            Expect(result, ErrorOf(json) switch { KvError.Unreachable => NobodyReached, KvError.ConnectionLost => OtherError, _ => Refused });
             history.AddReadError($"kvctl client {number} get {key}", ErrorOf(json), OutcomeOf(json, Outcome.None));
             return;
         }
