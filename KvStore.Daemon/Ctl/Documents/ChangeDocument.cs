@@ -63,5 +63,6 @@ internal static class ChangeDocument
             new("seconds", Shape.Integer, "minimum duration of the moves, given the nodes' 'move_rate'"),
             new("given_up", Shape.Text.OrNull(), "what is lost by proceeding without an unreachable node; null if nothing is"),
             new("topology_version", Shape.Wide, "version of the topology"),
-        ]);
+        ],
+        new Field("changed", Shape.Flag, "only from 'token revoke': false if --if-present found no such token"));
 }

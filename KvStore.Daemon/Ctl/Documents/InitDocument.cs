@@ -50,5 +50,5 @@ internal static class InitDocument
                 new Field("address", Shape.Text, "advertised host:port"))), "the nodes that have joined"),
             new("operation", Shape.Wide.OrNull(), "ID of the operation that moves data to a node that joined later, for 'kvctl op'"),
         ],
-        InitWithNodes.Fields);
+        [new("changed", Shape.Flag, "only from 'cluster init --if-absent': false if the node was a member already"), .. InitWithNodes.Fields]);
 }

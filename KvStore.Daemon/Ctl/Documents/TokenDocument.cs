@@ -49,7 +49,8 @@ internal static class TokenDocument
                 "outdated_connections", Shape.Integer.OrNull(),
                 "those of them that use a secret or key that is being rotated out; null if they were not counted"),
             new("connect", Shape.Text.OrNull(), "the kvd:// connection string, with the secret; set only when it is issued"),
-        ]);
+        ],
+        new Field("changed", Shape.Flag, "only from 'token create': false if --if-absent found the token as asked"));
 
     public static string WordOf(AccessRole role) => role.ToString().ToLowerInvariant();
 }

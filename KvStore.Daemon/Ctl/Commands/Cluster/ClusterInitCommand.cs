@@ -1,7 +1,9 @@
 using System.CommandLine;
 using System.Numerics;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Legacy;
+using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -21,11 +23,13 @@ internal sealed class ClusterInitCommand : CtlCommand
 
     private readonly Option<bool> _secured = Parameters.Flag("--secured", "require TLS and client tokens even though the node listens only on loopback");
 
+    private readonly Option<bool> _ifAbsent = Parameters.Flag("--if-absent", "succeed without a change if this node is a member of such a cluster");
+
     private readonly InitWithNodes _legacy;
 
     public ClusterInitCommand() : base("init", "bootstrap a new cluster and print an invitation", "sudo kvctl cluster init")
     {
-        foreach (Option option in (Option[])[_size, _partitions, _address, _secured]) Options.Add(option);
+        foreach (Option option in (Option[])[_size, _partitions, _address, _secured, _ifAbsent]) Options.Add(option);
         _legacy = new InitWithNodes(this, _size, _address, _secured);
     }
 
@@ -45,7 +49,39 @@ internal sealed class ClusterInitCommand : CtlCommand
             Address = parse.GetValue(_address) ?? "",
             IsSecured = parse.GetValue(_secured),
         };
-        return MembershipCall.RunAsync(context, client => client.Admin.InitAsync(request, cancellation: context.Interrupted));
+        if (!parse.GetValue(_ifAbsent)) return MembershipCall.RunAsync(context, client => client.Admin.InitAsync(request, cancellation: context.Interrupted));
+        var wasMember = false;
+        return MembershipCall.RunAsync(context, SendAsync, json: reply => InitDocument.Json(reply).Flag("changed", !wasMember));
+
+        async ValueTask<InitReply> SendAsync(KvClient client)
+        {
+            try
+            {
+                return await client.Admin.InitAsync(request, cancellation: context.Interrupted);
+            }
+            catch (KvException refusal) when (refusal.Code == KvError.AlreadyInitialized)
+            {
+                wasMember = true;
+                return await DescribeAsync(client, request, context.Interrupted);
+            }
+        }
+    }
+
+    /// <summary>Describes the cluster of a member. Its size may have changed since the bootstrap, so that is not compared.</summary>
+    /// <exception cref="KvException">The cluster is not as asked.</exception>
+    private static async Task<InitReply> DescribeAsync(KvClient client, InitRequest asked, CancellationToken interrupted)
+    {
+        var topology = await client.Admin.TopologyAsync(cancellation: interrupted);
+        var difference = asked.Partitions != 0 && asked.Partitions != topology.PartitionCount ? $"has {topology.PartitionCount} partitions"
+            : asked.IsSecured && client.Credentials is null ? "is open" : null;
+        if (difference is not null)
+            throw new KvException(KvError.AlreadyInitialized, $"this node is a member of a cluster that {difference}", Outcome.NotApplied);
+        return new InitReply
+        {
+            IsMember = true,
+            Size = (ushort)topology.Members.Count,
+            Nodes = [.. topology.Members.Select(member => new InitMember(member.Node, member.Name, member.Address))],
+        };
     }
 
     private static bool TryParsePartitions(string word, out long? value)

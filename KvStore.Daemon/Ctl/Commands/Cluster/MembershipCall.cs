@@ -3,6 +3,7 @@ using System.Diagnostics;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
@@ -25,14 +26,16 @@ internal static class MembershipCall
     /// <summary>Repeats the request until the node is a member, or until only other nodes are missing. Prints the last reply.</summary>
     /// <param name="awaitsData">The command ends when the node has its share of the data.</param>
     /// <param name="text">Formats the reply as text.</param>
+    /// <param name="json">Formats it as a document.</param>
     public static async Task<int> RunAsync(
-        CtlContext context, Func<KvClient, ValueTask<InitReply>> send, bool awaitsData = false, Func<InitReply, string>? text = null)
+        CtlContext context, Func<KvClient, ValueTask<InitReply>> send, bool awaitsData = false, Func<InitReply, string>? text = null,
+        Func<InitReply, DocumentWriter>? json = null)
     {
         context = context.ToTheEnd();
         try
         {
             var reply = await PollAsync(context, send);
-            context.Print(InitDocument.Json(reply), (text ?? InitDocument.Text)(reply));
+            context.Print((json ?? InitDocument.Json)(reply), (text ?? InitDocument.Text)(reply));
             if (!awaitsData || reply.Operation is not { } operation) return ExitCode.Done;
             context.Flush();
             return await OperationWait.FollowAsync(context, operation.Id, reply.Nodes.Select(node => node.Address));

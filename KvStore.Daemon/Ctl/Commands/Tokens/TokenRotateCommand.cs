@@ -40,7 +40,10 @@ internal sealed class TokenRotateCommand : OrderCommand
         if (parse.GetValue(_finish)) await FinishAsync(context, client, survey, token, parse.GetValue(_force));
         else
         {
-            await TokenLine.PrintAsync(context, client, hash => token with { NextHash = hash }, token.Secrets);
+            var secret = TokenLine.DrawSecret();
+            var rotated = token with { NextHash = AccessToken.HashOf(secret) };
+            var line = await TokenLine.IssueAsync(context, client, rotated, secret, token.Secrets);
+            TokenLine.PrintOnce(context, TokenDocument.Json(rotated, use: null, line), line);
             if (!context.Settings.Json) context.Say($"The old connection string stays valid until 'sudo kvctl token rotate {token.Name} --finish'.");
         }
 
