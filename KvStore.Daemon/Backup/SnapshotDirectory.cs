@@ -29,6 +29,10 @@ internal static class SnapshotDirectory
         }
     }
 
+    /// <summary>The file of <see cref="Newest"/>.</summary>
+    public static string? NewestPath(string directory, DateTime nowUtc) =>
+        Newest(directory, nowUtc) is { } begun ? Path.Combine(directory, NameAt(begun)) : null;
+
     /// <summary>Deletes what is left of attempts that were killed, because the next one needs the space.</summary>
     /// <param name="warn">Gets what cannot be deleted, and why.</param>
     public static void DeleteLeftovers(string directory, Action<string> warn)

@@ -113,6 +113,8 @@ internal static class DaemonCommands
             if (sources.File is null) sources = sources with { EnvironmentFile = Settings.EnvironmentFile };
             var config = KvdConfig.Load(sources);
             string[] warnings = [.. config.Warnings, .. CertificateFiles.WarningsOf(config)];
+            if (config.Cluster is { SecretPath: var secret } && SecretFile.ProblemOf(secret) is { } problem)
+                warnings = [.. warnings, $"{problem}. Only an empty node reads it"];
             ConfigReport.Write(Console.Out, config);
             foreach (var warning in warnings) Console.Error.WriteLine($"kvd: warning: {warning}");
             return 0;

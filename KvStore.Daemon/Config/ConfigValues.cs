@@ -84,5 +84,5 @@ internal static class ConfigValues
     public static ConfigException Refuse(ConfigValue value, string wanted) =>
         new($"{value.Setting.Key} = \"{ConfigText.Excerpt(value.Text)}\" (from {value.Place}) cannot be used: it must be {wanted}");
 
-    private static string[] ListOf(ConfigValue value) => value.Text.Split([',', ' ', '\t'], StringSplitOptions.RemoveEmptyEntries);
+    public static string[] ListOf(ConfigValue value) => value.Text.Split([',', ' ', '\t'], StringSplitOptions.RemoveEmptyEntries);
 }

@@ -30,6 +30,9 @@ public sealed record KvdConfig
     /// <summary>The path of the socket for this host: where systemd lets the service have one, else in the data directory.</summary>
     public required string LocalSocket { get; init; }
 
+    /// <summary>Null unless cluster.members is set.</summary>
+    public StaticCluster? Cluster { get; init; }
+
     /// <summary>As it was written; <see cref="ListenOn"/> is the address behind it.</summary>
     public required HostPort Listen { get; init; }
 
@@ -123,6 +126,7 @@ public sealed record KvdConfig
             DataDirectory = dataDirectory,
             LocalSocket = Path.Combine(sources.Environment.GetValueOrDefault(RuntimeDirectoryVariable, dataDirectory), "kvd.sock"),
             SnapshotDirectory = ConfigPath.Of(reader[Settings.Snapshots]),
+            Cluster = StaticCluster.Read(reader, sources, listen.Port),
             Listen = listen,
             ListenOn = listenOn,
             Advertise = ReadAdvertise(reader[Settings.Advertise], listen, listenOn),

@@ -7,6 +7,10 @@ namespace KvStore.Daemon.Config;
 /// <summary>The address that is bound for a listener, where people may write a name.</summary>
 internal static class ListenAddress
 {
+    /// <summary>Parses HOST or HOST:PORT. An IPv6 address without a port needs no brackets.</summary>
+    public static bool TryParse(string text, int defaultPort, out HostPort address) => HostPort.TryParse(text, out address)
+        || HostPort.TryParse($"{text}:{defaultPort}", out address) || HostPort.TryParse($"[{text}]:{defaultPort}", out address);
+
     private const string Remedy = "write an IP address of this host, or 0.0.0.0 for all of them";
 
     /// <param name="resolve">Asks the system for the addresses of a name.</param>

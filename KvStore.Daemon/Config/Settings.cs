@@ -9,10 +9,17 @@ public static class Settings
     /// <summary>Where the systemd unit takes KVD_ variables from.</summary>
     public const string EnvironmentFile = "/etc/default/kvd";
 
+    /// <summary>Read if cluster.members is set, and neither cluster.secret_file nor a credential of systemd names another file.</summary>
+    public const string DefaultSecretFile = "/etc/kvd/cluster.secret";
+
     public static readonly Setting NodeName = new("node", "name", HostName(), "name of this node, unique in the cluster", "--name");
     public static readonly Setting Zone = new("node", "zone", "", "failure zone, such as a rack; replicas are spread across zones", "--zone");
     public static readonly Setting DataDirectory = new("node", "data_dir", "/var/lib/kvd", "data directory, on a local disk", "--data-dir");
     public static readonly Setting Snapshots = new("node", "snapshots", "/var/lib/kvd-snapshots");
+
+    public static readonly Setting Members = new("cluster", "members", "");
+    public static readonly Setting SecretFile = new("cluster", "secret_file", "");
+    public static readonly Setting Partitions = new("cluster", "partitions", "");
 
     public static readonly Setting Listen = new("network", "listen", "0.0.0.0:7400", "listen address for clients and peers", "--listen");
     public static readonly Setting Advertise = new(
@@ -51,6 +58,7 @@ public static class Settings
     public static readonly IReadOnlyList<Setting> All =
     [
         NodeName, Zone, DataDirectory, Snapshots,
+        Members, SecretFile, Partitions,
         Listen, Advertise, Http, HttpHosts, MaxConnections, Insecure,
         Api,
         TlsNames, TlsCertFile, TlsKeyFile,

@@ -71,7 +71,8 @@ internal sealed class CommandTree
     {
         new ClusterInitCommand(), new ClusterJoinCommand(), new ClusterInviteCommand(), new ClusterReplaceCommand(), new ClusterLeaveCommand(),
         new ClusterRebalanceCommand(), new ClusterRecoverCommand(), AcceptCommand.Acknowledge(), new ClusterRotateKeyCommand(), new ClusterFinalizeCommand(),
-        new ClusterStatusCommand(), new ClusterRingCommand(), new ClusterMembersCommand(), new ClusterCaCommand(),
+        new ClusterStatusCommand(), new ClusterRingCommand(), new ClusterMembersCommand(), new ClusterCaCommand(), new ClusterNewSecretCommand(),
+        new ClusterSecretCommand(),
     };
 
     private static ToolCommand Node() => new("node", "prepare a node for maintenance", "kvctl node safe-to-stop n3")
@@ -97,6 +98,7 @@ internal sealed class CommandTree
 
     private static ToolCommand Snapshot() => new("snapshot", "back up and restore the cluster's data", "kvctl snapshot save before-upgrade.snapshot")
     {
-        new SnapshotSaveCommand(), SnapshotFileCommand.Info(), SnapshotFileCommand.Verify(), new SnapshotRestoreCommand(),
+        new SnapshotSaveCommand(), SnapshotFileCommand.Info(), SnapshotFileCommand.Verify(), new SnapshotRestoreCommand(), new SnapshotExportCommand(),
+        new SnapshotDrillCommand(),
     };
 }

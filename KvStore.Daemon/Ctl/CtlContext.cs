@@ -44,6 +44,9 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
     /// <summary>Returns a context that discards standard output.</summary>
     public CtlContext WithoutResults() => new(streams with { Out = Stream.Null }, settings, endsUnread, interrupted);
 
+    /// <summary>Returns a context for the node at a local socket, whatever endpoints and credentials the user has named.</summary>
+    public CtlContext At(string socket) => new(streams, settings with { Endpoints = [socket], Credentials = null }, endsUnread, interrupted);
+
     /// <summary>Returns a context that another token interrupts.</summary>
     public CtlContext Until(CancellationToken cancellation) => new(streams, settings, endsUnread, cancellation);
 

@@ -162,6 +162,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _ = _addressMonitor.WatchAsync(_fatal);
         _ = _keyCheck.RunAsync();
         if (isMember) Lifecycle.Begin();
+        else if (_config.Cluster is { Members: var members }) _log.LogInformation("no cluster yet: looking for {Members}", string.Join(", ", members));
         else
         {
             _log.LogInformation(

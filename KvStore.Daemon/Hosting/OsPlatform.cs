@@ -27,11 +27,9 @@ internal sealed class OsPlatform(KvdConfig config, IFileSystem files, IClock clo
 
     public ulong RandomNumber() => RandomSeed();
 
-    public ReadOnlyMemory<byte> NewClusterSecret()
-    {
-        using var key = TlsKey.Draw();
-        return key.Secret();
-    }
+    public ReadOnlyMemory<byte> NewClusterSecret() => SecretFile.Draw();
+
+    public ReadOnlyMemory<byte> ReadSecret(string path) => SecretFile.Read(path);
 
     public OriginFile ExamineOrigin() => CloneDetection.Examine(files, config.DataDirectory);
 

@@ -48,19 +48,22 @@ internal sealed class MembershipHandler : IDisposable
     }
 
     /// <summary>Why this node cannot answer requests for data yet.</summary>
-    public string Progress => _bootstrap.JoinClient is not { Last: var last } ? "this node is not a member of a cluster yet"
+    public string Progress => _bootstrap.Static is { Reason: var reason } ? $"this node waits for its cluster: {reason}"
+        : _bootstrap.JoinClient is not { Last: var last } ? "this node is not a member of a cluster yet"
         : $"this node waits for the bootstrap: {last.Arrived.Count} of {last.Size} nodes have joined"
             + (last.BlockedReason.Length > 0 ? $", and {last.BlockedReason}" : "");
 
     /// <summary>What to do about <see cref="Progress"/>. The operator must not bootstrap a second cluster for a waiting node.</summary>
-    public string Advice => _bootstrap.JoinClient is null ? KvError.NotInitialized.Advice()
+    public string Advice => _bootstrap.Static is not null ? "the node retries by itself. After a change of its configuration or secret, restart kvd"
+        : _bootstrap.JoinClient is null ? KvError.NotInitialized.Advice()
         : "this node gets in by itself when all nodes have come and reach each other. Type 'sudo kvctl cluster join' on the hosts that are missing";
 
     /// <summary>The key of the cluster that this seed node bootstraps. Null if there is none, or if it will be open.</summary>
-    public TlsKey? BootstrapKey => _bootstrap.JoinClient?.Key;
+    public TlsKey? BootstrapKey => _bootstrap.Static?.Key ?? _bootstrap.JoinClient?.Key;
 
     public static bool Takes(FrameType type) =>
         type is FrameType.Init or FrameType.Join or FrameType.Invite or FrameType.Recover or FrameType.ChangeKey or FrameType.Accept or FrameType.Bootstrap
+            or FrameType.Secret
         || (PeerFrame)type is PeerFrame.JoinApplication or PeerFrame.Survey or PeerFrame.ForceRecovery or PeerFrame.OldWalMerge or PeerFrame.Supersede
         or PeerFrame.Probe
             or PeerFrame.CompareStarts;
@@ -154,7 +157,7 @@ internal sealed class MembershipHandler : IDisposable
 
         if (type == FrameType.Bootstrap) return (await _legacy.AnswerAsync(BootstrapRequest.Decode(body.Span))).Encode;
         if (by == Identity.Operator) return await RunCommandAsync(type, body);
-        throw new KvException(KvError.Unauthorized, "this node accepts commands for bootstrap, join, invitations, forced recovery and admission "
+        throw new KvException(KvError.Unauthorized, "this node accepts commands for bootstrap, join, invitations, the secret, forced recovery and admission "
             + "only through its local socket")
         {
             Advice = $"on the host of that node, add sudo and --endpoints {_config.LocalSocket}",
@@ -166,6 +169,7 @@ internal sealed class MembershipHandler : IDisposable
         if (type == FrameType.Recover && _lifecycle.Cluster is null) throw new KvException(KvError.NotInitialized, Progress);
         if (type == FrameType.Recover) return (await _recovery.RunAsync(RecoverRequest.Decode(body.Span))).Encode;
         if (type == FrameType.Accept) return Accept(AcceptRequest.Decode(body.Span).Risk).Encode;
+        if (type == FrameType.Secret) return Secret(body);
         await _commands.WaitAsync();
         try
         {
@@ -186,6 +190,15 @@ internal sealed class MembershipHandler : IDisposable
         {
             _commands.Release();
         }
+    }
+
+    private Action<IBufferWriter<byte>> Secret(ReadOnlyMemory<byte> body)
+    {
+        if (!body.IsEmpty) throw new KvException(KvError.InvalidRequest, "a Secret request must have an empty body");
+        var cluster = _lifecycle.Cluster ?? throw new KvException(KvError.NotInitialized, Progress);
+        if (!cluster.Topology.IsSecured) throw new KvException(KvError.InvalidRequest, "this cluster is open, so its secret admits no node");
+        _log.LogInformation("an operator has read the cluster's secret");
+        return output => output.Write(cluster.Secret.Span);
     }
 
     private AcceptReply Accept(AcceptedRisk risk)

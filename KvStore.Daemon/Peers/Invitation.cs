@@ -28,14 +28,11 @@ internal sealed record Invitation(HostPort Host, KeyPin? Key, ReadOnlyMemory<byt
     /// <param name="clusterSecret">The secret of the cluster that the node joins.</param>
     /// <param name="now">The time on the inviting node.</param>
     /// <param name="replaced">The member that the new node replaces.</param>
-    public static byte[] ProofOf(ReadOnlySpan<byte> clusterSecret, DateTimeOffset now, NodeId replaced = default)
-    {
-        var proof = new byte[ProofBytes];
-        BinaryPrimitives.WriteUInt32BigEndian(proof, (uint)((now + Lifetime).ToUnixTimeSeconds() / 60));
-        BinaryPrimitives.WriteUInt16BigEndian(proof.AsSpan(4), replaced.Value);
-        Sign(proof.AsSpan(0, TermsBytes), clusterSecret).CopyTo(proof.AsSpan(TermsBytes));
-        return proof;
-    }
+    public static byte[] ProofOf(ReadOnlySpan<byte> clusterSecret, DateTimeOffset now, NodeId replaced = default) =>
+        ProofOf(clusterSecret, (uint)((now + Lifetime).ToUnixTimeSeconds() / 60), replaced);
+
+    /// <summary>The proof of a node that has the secret itself. It is neither shown nor stored, so it need not depend on that node's clock.</summary>
+    public static byte[] PermanentProofOf(ReadOnlySpan<byte> clusterSecret) => ProofOf(clusterSecret, endMinutes: int.MaxValue, replaced: default);
 
     public static bool TryParse(string text, out Invitation invitation)
     {
@@ -72,6 +69,15 @@ internal sealed record Invitation(HostPort Host, KeyPin? Key, ReadOnlyMemory<byt
     public static NodeId ReplacedIn(ReadOnlySpan<byte> proof) => new(BinaryPrimitives.ReadUInt16BigEndian(proof[4..]));
 
     public override string ToString() => $"{Scheme}{Host}/{(Key is { } key ? $"{key}/" : "")}{Convert.ToHexStringLower(Proof.Span)}";
+
+    private static byte[] ProofOf(ReadOnlySpan<byte> clusterSecret, uint endMinutes, NodeId replaced)
+    {
+        var proof = new byte[ProofBytes];
+        BinaryPrimitives.WriteUInt32BigEndian(proof, endMinutes);
+        BinaryPrimitives.WriteUInt16BigEndian(proof.AsSpan(4), replaced.Value);
+        Sign(proof.AsSpan(0, TermsBytes), clusterSecret).CopyTo(proof.AsSpan(TermsBytes));
+        return proof;
+    }
 
     private static ReadOnlySpan<byte> Sign(ReadOnlySpan<byte> terms, ReadOnlySpan<byte> clusterSecret) =>
         HMACSHA256.HashData(clusterSecret, [.. "kvd invitation"u8, .. terms]).AsSpan(0, ProofBytes - TermsBytes);

@@ -6,7 +6,8 @@ namespace KvStore.Daemon.Peers;
 /// <summary>
 /// The request of a new node to join a cluster. The node repeats it until it receives the cluster file.
 /// <code>
-/// bytes proof, u64 incarnation, string name, string zone, string address, u16 count and u64 incarnations reached, string blocked reason
+/// bytes proof, u64 incarnation, string name, string zone, string address, u16 count and u64 incarnations reached, string blocked reason,
+/// [u16 count and strings of cluster.members]
 /// </code>
 /// </summary>
 internal sealed record JoinApplication
@@ -29,6 +30,9 @@ internal sealed record JoinApplication
     /// <summary>Why the new node does not reach another one, as text for the operator. Empty if no reason is known.</summary>
     public string BlockedReason { get; init; } = "";
 
+    /// <summary>The node's cluster.members, if it applies with the cluster's secret. Empty if it has an invitation.</summary>
+    public IReadOnlyList<string> Members { get; init; } = [];
+
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -40,6 +44,8 @@ internal sealed record JoinApplication
         writer.Count(Reached.Count);
         foreach (var other in Reached) writer.UInt64(other);
         writer.String(BlockedReason);
+        if (Members.Count > 0) writer.Count(Members.Count);
+        foreach (var member in Members) writer.String(member);
         writer.Complete();
     }
 
@@ -52,6 +58,8 @@ internal sealed record JoinApplication
         var reached = new ulong[reader.ReadCount(sizeof(ulong))];
         for (var i = 0; i < reached.Length; i++) reached[i] = reader.ReadUInt64();
         var blockedReason = reader.ReadString();
+        var members = new string[reader.Remaining > 0 ? reader.ReadCount(sizeof(ushort)) : 0];
+        for (var i = 0; i < members.Length; i++) members[i] = reader.ReadString();
         reader.End();
         return new JoinApplication
         {
@@ -62,6 +70,7 @@ internal sealed record JoinApplication
             Address = address,
             Reached = reached,
             BlockedReason = blockedReason,
+            Members = members,
         };
     }
 }

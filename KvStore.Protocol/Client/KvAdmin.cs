@@ -57,6 +57,10 @@ public sealed class KvAdmin
     public ValueTask<string> CaCertificatesAsync(TimeSpan timeout = default, CancellationToken cancellation = default) =>
         _client.AskAsync(Target.AnyNode, new OtherRequest(FrameType.CaCertificates), static body => Encoding.ASCII.GetString(body), timeout, cancellation);
 
+    /// <summary>Returns the cluster's secret, which gives full access. The client must be connected to the local socket of a node.</summary>
+    public ValueTask<byte[]> SecretAsync(TimeSpan timeout = default, CancellationToken cancellation = default) =>
+        _client.AskAsync(Target.AnyNode, new OtherRequest(FrameType.Secret), static body => body.ToArray(), timeout, cancellation);
+
     /// <summary>Begins the export of a partition, or reads its next records. A failed request ends the export: begin another one.</summary>
     public ValueTask<ExportReply> ExportAsync(ExportRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
         _client.AskAsync(

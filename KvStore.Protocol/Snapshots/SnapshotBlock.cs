@@ -12,6 +12,8 @@ internal enum SnapshotBlockKind : byte
 
     /// <summary>Kinds from here on can be passed over by a release that does not know them.</summary>
     FirstOptional = 128,
+
+    Tokens = FirstOptional,
 }
 
 /// <summary>

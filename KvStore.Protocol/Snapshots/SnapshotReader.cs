@@ -30,6 +30,9 @@ public sealed class SnapshotReader
     /// <summary>Null until the last block was read.</summary>
     public SnapshotEnd? End { get; private set; }
 
+    /// <summary>Null if the snapshot has none, or until their block was read.</summary>
+    public SnapshotTokens? Tokens { get; private set; }
+
     /// <summary>How many bytes of the file have been read.</summary>
     public long Position { get; private set; }
 
@@ -67,6 +70,9 @@ public sealed class SnapshotReader
         {
             switch (ReadBlock(mayPass))
             {
+                case SnapshotBlockKind.Tokens:
+                    Tokens = Decode(SnapshotTokens.Decode);
+                    continue;
                 case SnapshotBlockKind.Records when mayPass:
                 case >= SnapshotBlockKind.FirstOptional:
                     continue;

@@ -20,9 +20,15 @@ public sealed class SnapshotWriter
 
     private delegate void BodyWriter(ref WireWriter writer);
 
+    /// <summary>How many bytes have been written.</summary>
+    public long Position { get; private set; } = SnapshotBlock.Magic.Length;
+
     /// <param name="part">From <see cref="SnapshotPart.Pack"/>. It can be used again afterwards.</param>
     /// <exception cref="IOException">The stream takes no more.</exception>
     public void Append(FrameBuffer part) => Write(SnapshotBlockKind.Records, part);
+
+    /// <exception cref="IOException">The stream takes no more.</exception>
+    public void AppendTokens(SnapshotTokens tokens) => Write(SnapshotBlockKind.Tokens, tokens.Write);
 
     /// <summary>Writes the last block, which completes the snapshot.</summary>
     /// <exception cref="IOException">The stream takes no more.</exception>
@@ -43,5 +49,6 @@ public sealed class SnapshotWriter
     {
         _checksum = SnapshotBlock.Seal(block.From(0), kind, _checksum);
         _output.Write(block.Written);
+        Position += block.Written.Length;
     }
 }

@@ -31,6 +31,10 @@ public enum FrameType : byte
     CaCertificates = 0x0a,
     CaCertificatesReply = 0x0b,
 
+    /// <summary>Asks for the cluster's secret. Only through the local socket.</summary>
+    Secret = 0x0c,
+    SecretReply = 0x0d,
+
     Write = 0x10,
     WriteReply = 0x11,
     Get = 0x12,

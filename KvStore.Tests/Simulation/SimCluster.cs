@@ -8,6 +8,7 @@ using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Core.Ring;
+using KvStore.Daemon.Config;
 using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Tracing;
@@ -138,6 +139,17 @@ internal sealed class SimCluster : IDisposable
         return host;
     }
 
+    /// <summary>Adds a host with an empty disk and a section [cluster], which is down.</summary>
+    public SimHost AddHost(string name, StaticCluster configured) => AddHost(name, $"{name}:7400", configured);
+
+    /// <inheritdoc cref="AddHost(string, StaticCluster)"/>
+    public SimHost AddHost(string name, string address, StaticCluster configured)
+    {
+        var host = AddHost(name, address);
+        host.Cluster = configured;
+        return host;
+    }
+
     /// <summary>Adds a host for a member of a topology that the test has made, and gives it the cluster file without an application.</summary>
     public void Join(int id, Topology topology)
     {
@@ -209,6 +221,7 @@ internal sealed class SimCluster : IDisposable
     /// <summary>Records a topology that a node acts on, and finds the hosts of its members by their addresses.</summary>
     public void Note(Topology topology)
     {
+        if (Topology is not null && topology.ClusterId != Topology.ClusterId) ForgetCluster();
         if (Topology is null || topology.Version > Topology.Version) Topology = topology;
         foreach (var member in topology.Members.Where(member => !member.IsVacant))
             if (HostAt(member.Address) is { } host && _hostsById.TryAdd(member.Id.Value, host)) host.Ids.Add(member.Id.Value);
@@ -324,6 +337,14 @@ internal sealed class SimCluster : IDisposable
         var host = new SimHost(World, name, address, new SimDisk(World.Random.NextUInt64()) { HoldsPages = HoldsPages });
         _hosts.Add(host);
         return host;
+    }
+
+    /// <summary>The hosts have bootstrapped another cluster, whose ids begin at 1 again.</summary>
+    private void ForgetCluster()
+    {
+        Topology = null!;
+        _hostsById.Clear();
+        foreach (var host in _hosts) host.Ids.Clear();
     }
 
     /// <summary>Delivers a topology as if another member had sent it.</summary>

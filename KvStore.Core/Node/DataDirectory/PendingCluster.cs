@@ -22,7 +22,7 @@ public sealed record PendingCluster
     /// <summary>"host:port" at which the others will reach this node.</summary>
     public required string Address { get; init; }
 
-    /// <summary>The proof of the invitation, which the node sends with each join request.</summary>
+    /// <summary>The proof of the invitation, which the node sends with each join request. Empty if the node follows cluster.members.</summary>
     public required ReadOnlyMemory<byte> Invitation { get; init; }
 
     /// <summary>The key of the cluster. Null if it is open.</summary>

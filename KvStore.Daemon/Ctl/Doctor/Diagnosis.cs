@@ -1,3 +1,4 @@
+using KvStore.Daemon.Config;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Links;
@@ -64,6 +65,23 @@ internal static class Diagnosis
                     $"The old connection string of the token {token.Name} still works",
                     $"When its clients have the new one, run 'sudo kvctl token rotate {token.Name} --finish'.");
         }
+    }
+
+    /// <summary>Compares the secret file with the cluster's key. A missing file is no finding, because systemd may pass it as a credential.</summary>
+    public static IEnumerable<DoctorFinding> OfSecret(string path, KeyPin cluster)
+    {
+        if (!File.Exists(path)) yield break;
+        if (SecretFile.ProblemOf(path) is { } problem)
+        {
+            yield return new("This host could not rejoin after the loss of its disk", $"{Capital(problem)}.");
+            yield break;
+        }
+
+        using var key = TlsKey.Of(SecretFile.Read(path));
+        if (key.Pin == cluster) yield break;
+        yield return new(
+            $"{path} has another secret than the cluster, so it admits no node",
+            "Put the output of 'sudo kvctl cluster secret' into that file on all hosts, and into your backup.");
     }
 
     public static IEnumerable<DoctorFinding> Of(HostFacts host)

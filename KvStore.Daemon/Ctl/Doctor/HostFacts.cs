@@ -26,6 +26,9 @@ internal sealed partial record HostFacts
 
     public string DataDirectory { get; init; } = "";
 
+    /// <summary>The file with which this host would rejoin after a wipe. Null without cluster.members.</summary>
+    public string? SecretPath { get; init; }
+
     /// <summary>The type of the file system under it: ext4, xfs ...</summary>
     public string FileSystem { get; init; } = "";
 
@@ -46,6 +49,7 @@ internal sealed partial record HostFacts
             StartsAtBoot = new FileInfo(Path.Combine(root, "etc/systemd/system/multi-user.target.wants/kvd.service")).LinkTarget is not null,
             IsConfigurationValid = config is not null,
             DataDirectory = config?.DataDirectory ?? "",
+            SecretPath = config?.Cluster?.SecretPath,
             FileSystem = config is null ? "" : FileSystemOf(config.DataDirectory, InputFile.ReadLines(Path.Combine(root, "proc/mounts"))),
             IsClockSet = IsSet(),
             MemoryBytes = Kilobytes(InputFile.ReadLines(Path.Combine(root, "proc/meminfo")), "MemTotal:") ?? long.MaxValue,

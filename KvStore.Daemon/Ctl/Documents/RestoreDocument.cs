@@ -13,6 +13,9 @@ internal sealed record RestoreDocument(long Written, long Kept, long Expired, Sn
 {
     public const string Schema = "kvd.restore/1";
 
+    /// <summary>The names of the tokens that were added.</summary>
+    public IReadOnlyList<string> Tokens { get; init; } = [];
+
     /// <summary>Records that expire are left out, because some may be gone by now.</summary>
     public bool IsEqual => Snapshot.Lasting == Cluster.Lasting && Snapshot.Digest == Cluster.Digest;
 
@@ -22,12 +25,15 @@ internal sealed record RestoreDocument(long Written, long Kept, long Expired, Sn
         .Wide("expired", (ulong)Expired)
         .Wide("records", Cluster.Records)
         .Text("digest", $"{Cluster.Digest:x16}")
-        .Flag("equal", IsEqual);
+        .Flag("equal", IsEqual)
+        .Texts("restored_tokens", Tokens);
 
     public string Text()
     {
         var expired = Expired == 0 ? "" : $"Records that have expired since the snapshot: {HumanText.Count(Expired)}.\n";
-        return $"{new ImportDocument(Written, Kept).Text()}{expired}The cluster was read back: {Comparison()}\n";
+        var tokens = Tokens.Count == 0 ? ""
+            : HumanText.Wrap($"Tokens restored: {string.Join(", ", Tokens)}. Revoke those that were revoked after the snapshot.");
+        return $"{new ImportDocument(Written, Kept).Text()}{expired}The cluster was read back: {Comparison()}\n{tokens}";
     }
 
     private string Comparison()
@@ -49,5 +55,6 @@ internal sealed record RestoreDocument(long Written, long Kept, long Expired, Sn
             new("records", Shape.Wide, "records in the cluster after the restore"),
             new("digest", Shape.Pattern("^[0-9a-f]{16}$"), "digest of the records without a TTL, as in kvd.snapshot/1"),
             new("equal", Shape.Flag, "whether those records match the snapshot exactly"),
+            new("restored_tokens", Shape.List(Shape.Text), "names of the tokens that were restored"),
         ]);
 }

@@ -10,7 +10,7 @@ internal static class SnapshotDocument
     public const string Schema = "kvd.snapshot/1";
 
     /// <param name="verified">Every byte was checked.</param>
-    public static DocumentWriter Json(string file, long fileBytes, SnapshotHead head, SnapshotEnd end, bool verified)
+    public static DocumentWriter Json(string file, long fileBytes, SnapshotHead head, SnapshotEnd end, bool verified, SnapshotTokens? tokens = null)
     {
         var tally = end.Tally;
         return new DocumentWriter(Schema, ok: true)
@@ -26,10 +26,11 @@ internal static class SnapshotDocument
             .Wide("file_bytes", (ulong)fileBytes)
             .Text("digest", $"{tally.Digest:x16}")
             .Text("release", head.Release)
-            .Flag("verified", verified);
+            .Flag("verified", verified)
+            .Number("tokens", tokens?.Tokens.Count ?? 0);
     }
 
-    public static string Text(string file, long fileBytes, SnapshotHead head, SnapshotEnd end, bool verified)
+    public static string Text(string file, long fileBytes, SnapshotHead head, SnapshotEnd end, bool verified, SnapshotTokens? tokens = null)
     {
         var tally = end.Tally;
         var expiring = tally.Expiring > 0 ? $" ({HumanText.Count((long)tally.Expiring)} of them expire)" : "";
@@ -38,6 +39,7 @@ internal static class SnapshotDocument
               taken     {DocumentWriter.MomentText((long)head.BeganAtMs)} to {DocumentWriter.MomentText((long)end.EndedAtMs)}
               cluster   {ClusterIdText.Write(head.ClusterId)}, {head.Partitions} partitions, kvd {RawArguments.Printable(head.Release)}
               records   {HumanText.Count((long)tally.Records)}{expiring}
+              tokens    {tokens?.Tokens.Count ?? 0}
               size      {HumanText.Bytes(tally.Bytes)} of keys and values, {HumanText.Bytes((ulong)fileBytes)} in the file
 
             """;
@@ -46,7 +48,7 @@ internal static class SnapshotDocument
     public static string JsonSchema() => Shape.Document(
         Schema, ok: true, "A snapshot file.",
         [
-            new("file", Shape.Text, "its path"),
+            new("file", Shape.Text, "its path, or - for a pipe"),
             new("snapshot_id", Shape.Pattern(ClusterIdText.Pattern), "unique ID of the snapshot"),
             new("cluster_id", Shape.Pattern(ClusterIdText.Pattern), "ID of the source cluster"),
             new("started_at", Shape.Moment, "start time; the snapshot has every strong write acknowledged before it"),
@@ -59,5 +61,6 @@ internal static class SnapshotDocument
             new("digest", Shape.Pattern("^[0-9a-f]{16}$"), "digest of the records without a TTL; equal data has an equal digest on any cluster"),
             new("release", Shape.Text, "the version of the kvctl that wrote it"),
             new("verified", Shape.Flag, "whether every byte was checked"),
+            new("tokens", Shape.Integer, "number of access tokens"),
         ]);
 }

@@ -26,18 +26,24 @@ namespace KvStore.Daemon.Membership.Joining;
 /// second cluster.
 /// </para>
 /// <para>A node joins a running cluster in the same way. A member then adds it by a topology change (<see cref="JoinAdmission"/>).</para>
+/// <para>With cluster.members, a <see cref="StaticBootstrap"/> does all this without a command. A `join` takes precedence over it.</para>
 /// </remarks>
 internal sealed class BootstrapAndJoin(NodeLifecycle lifecycle, IPlatform platform, KvdConfig config, ILogger log) : IDisposable
 {
     private CancellationTokenSource _stop = new();
     private Task _waiting = Task.CompletedTask;
     private volatile JoinClient? _client;
+    private volatile StaticBootstrap? _static;
 
     /// <summary>Null until an operator has told this node to get into a cluster.</summary>
     public JoinClient? JoinClient => _client;
 
+    /// <summary>Null unless this node started empty with cluster.members, and follows no invitation.</summary>
+    public StaticBootstrap? Static => _client is null ? _static : null;
+
     /// <summary>Continues to wait for the cluster that the last process waited for.</summary>
     /// <exception cref="CorruptionException">The file of the pending cluster is corrupt.</exception>
+    /// <exception cref="ConfigException">The node is empty, and cannot read the secret of its configuration.</exception>
     public void Start()
     {
         if (lifecycle.Cluster is { } cluster)
@@ -45,8 +51,12 @@ internal sealed class BootstrapAndJoin(NodeLifecycle lifecycle, IPlatform platfo
             PendingCluster.Remove(platform.Files, config.DataDirectory);
             foreach (var difference in Ignored(config.NodeName, config.Zone, cluster.Topology.Find(lifecycle.Self)!))
                 log.LogWarning("{Difference}. The setting counts only when a node joins", difference);
+            return;
         }
-        else if (PendingCluster.Read(platform.Files, config.DataDirectory) is { } pending) Wait(ClientFor(pending));
+
+        var pending = PendingCluster.Read(platform.Files, config.DataDirectory);
+        if (config.Cluster is not null) _static = new StaticBootstrap(lifecycle, platform, config, pending, log);
+        Wait(pending is { Invitation.IsEmpty: false } ? ClientFor(pending) : null);
     }
 
     /// <summary>Makes this node the seed of a new cluster. A repeated call with the same plan keeps the invitation valid.</summary>
@@ -55,6 +65,8 @@ internal sealed class BootstrapAndJoin(NodeLifecycle lifecycle, IPlatform platfo
     public async Task InitAsync(InitRequest request, UInt128? clusterId = null)
     {
         if (lifecycle.Cluster is { } cluster) throw AlreadyMember(cluster, "for an invitation, type 'sudo kvctl cluster invite'");
+        if (_static is { Reason: var reason })
+            throw Invalid($"this node has cluster.members, so it bootstraps the cluster without a command. It still waits: {reason}");
         var size = request.Size == 0 ? Topology.MinMembers : request.Size;
         if (size is < Topology.MinMembers or > Topology.MaxMembers)
             throw Invalid($"a cluster begins with {Topology.MinMembers} to {Topology.MaxMembers} nodes, not with {size}: every partition has three replicas");
@@ -67,7 +79,7 @@ internal sealed class BootstrapAndJoin(NodeLifecycle lifecycle, IPlatform platfo
         var isSecured = request.IsSecured || !config.MayBeOpen;
         var plan = earlier?.Plan is { } same && same.Size == size && same.Partitions == partitions && same.IsSecured == isSecured
             && same.ClusterId == (clusterId ?? same.ClusterId) ? same
-            : new BootstrapPlan(clusterId ?? DrawClusterId(), (int)partitions, size, isSecured, platform.NewClusterSecret());
+            : new BootstrapPlan(clusterId ?? platform.NewClusterId(), (int)partitions, size, isSecured, platform.NewClusterSecret());
         var now = platform.WallTime();
         if (earlier?.Plan == plan && earlier.Address == $"{address}" && Invitation.EndOf(earlier.Invitation.Span) > now) return;
         var proof = Invitation.ProofOf(plan.Secret.Span, now);
@@ -123,7 +135,7 @@ internal sealed class BootstrapAndJoin(NodeLifecycle lifecycle, IPlatform platfo
     {
         await StopWaitingAsync();
         PendingCluster.Remove(platform.Files, config.DataDirectory);
-        _client = null;
+        Wait(client: null);
     }
 
     /// <summary>Describes the settings of a member that have no effect, because the cluster keeps the values from the time of the join.</summary>
@@ -171,8 +183,6 @@ internal sealed class BootstrapAndJoin(NodeLifecycle lifecycle, IPlatform platfo
 
     private static KvException Invalid(string message) => new(KvError.InvalidRequest, message);
 
-    private UInt128 DrawClusterId() => new(platform.RandomNumber(), platform.RandomNumber());
-
     /// <summary>A `join` on a member succeeds if the member is already what the invitation asks for.</summary>
     private void RequireJoinedBy(ReadOnlyMemory<byte> proof, ClusterFile cluster)
     {
@@ -195,23 +205,22 @@ internal sealed class BootstrapAndJoin(NodeLifecycle lifecycle, IPlatform platfo
     private async Task WaitForAsync(HostPort address, PendingCluster pending)
     {
         if (await platform.FaultOfAsync(address) is { Length: > 0 } fault) throw Invalid(fault);
-        if (_client is null) lifecycle.DrawIncarnation();
-        var client = ClientFor(pending);
-        await client.AskAsync(CancellationToken.None);
         await StopWaitingAsync();
+        var client = _client;
         try
         {
+            if (_client is null && _static is not { HasIncarnation: true }) lifecycle.DrawIncarnation();
+            var next = ClientFor(pending);
+            await next.AskAsync(CancellationToken.None);
             pending.Write(platform.Files, config.DataDirectory);
+            if (_client is { } earlier)
+                log.LogInformation("this node gives up its earlier attempt to get into a cluster, which was with {Host}", earlier.Pending.Hosts[0]);
+            client = next;
         }
-        catch (DiskException) when (_client is { } unchanged)
+        finally
         {
-            Wait(unchanged);
-            throw;
+            Wait(client);
         }
-
-        if (_client is { } earlier)
-            log.LogInformation("this node gives up its earlier attempt to get into a cluster, which was with {Host}", earlier.Pending.Hosts[0]);
-        Wait(client);
     }
 
     /// <exception cref="KvException">This node has become a member meanwhile.</exception>
@@ -223,10 +232,11 @@ internal sealed class BootstrapAndJoin(NodeLifecycle lifecycle, IPlatform platfo
         if (lifecycle.Cluster is { } cluster) throw AlreadyMember(cluster);
     }
 
-    private void Wait(JoinClient client)
+    /// <param name="client">Null to follow the configuration, if it names a cluster.</param>
+    private void Wait(JoinClient? client)
     {
         _client = client;
-        _waiting = lifecycle.EnterAsync(client.WaitAsync(_stop.Token));
+        if ((client?.WaitAsync(_stop.Token) ?? _static?.WaitAsync(_stop.Token)) is { } waiting) _waiting = lifecycle.EnterAsync(waiting);
     }
 
     private JoinClient ClientFor(PendingCluster pending)

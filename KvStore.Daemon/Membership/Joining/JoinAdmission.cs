@@ -73,6 +73,12 @@ internal sealed class JoinAdmission(NodeLifecycle lifecycle, BootstrapAndJoin bo
     public async Task<JoinAnswer> AdmitAsync(JoinApplication application)
     {
         var (cluster, seed) = (lifecycle.Cluster, bootstrap.JoinClient);
+        if (cluster is null && bootstrap.Static is { } configured)
+        {
+            RequireGenuine(application, [configured.Secret]);
+            return configured.Admit(application);
+        }
+
         RequireGenuine(application, cluster?.MemberSecrets ?? (seed?.Pending.Plan is { } plan ? [plan.Secret] : null));
         var known = cluster?.Topology.Members.FirstOrDefault(member => member.Incarnation == application.Incarnation);
         var isKnown = cluster is null ? seed!.Barrier!.Has(application.Incarnation) : known is not null;
@@ -85,7 +91,7 @@ internal sealed class JoinAdmission(NodeLifecycle lifecycle, BootstrapAndJoin bo
             throw new KvException(KvError.Unauthorized, $"the invitation ended at {end:u}: for a new one, type 'sudo kvctl cluster {command}' on {name}");
         }
 
-        if (!isKnown && application.Reached.Count == 0)
+        if (!isKnown && application is { Reached.Count: 0, Members.Count: 0 })
             log.LogInformation("{Name} at {Address} asks to join the cluster", application.Name, application.Address);
         if (cluster is null) return seed!.Barrier!.Admit(application, platform.Clock.BootTimeNs / 1_000_000);
         if (known is null)
@@ -133,14 +139,16 @@ internal sealed class JoinAdmission(NodeLifecycle lifecycle, BootstrapAndJoin bo
         var hello = MemberClient.HelloOf(lifecycle.Identity);
         var reason = await client.BlockedReasonAsync(topology.NameOf(lifecycle.Self), hello, applicant, topology.Level, CancellationToken.None);
         if (reason.Length > 0) return answer with { BlockedReason = reason };
+        var predecessor = application.Members.Count == 0 ? null : await Succession.PredecessorOfAsync(application, topology, async address =>
+            await client.BlockedReasonAsync(name, hello, applicant with { Address = address }, needed: null, CancellationToken.None) == "");
         if (members.Exists(member => !application.Reached.Contains(member.Incarnation))) return answer;
-        var relayed = application with { Reached = [self], BlockedReason = "" };
+        var relayed = application with { Reached = [self], BlockedReason = "", Members = [] };
         var answers = await Task.WhenAll(members.Where(member => member.Incarnation != self).Select(member =>
             client.ApplyAsync(member.Address, hello, relayed, client.Timeouts.Scale(s_relayTimeout), lifecycle.Cluster!.Credentials, CancellationToken.None)));
         if (Array.Find(answers, other => other.BlockedReason.Length > 0) is { } blocked) return answer with { BlockedReason = blocked.BlockedReason };
 
-        var joining = new NewMember(application.Name, application.Address, application.Incarnation) { Zone = application.Zone };
-        var replaced = Invitation.ReplacedIn(application.Proof.Span);
+        var joining = new NewMember(predecessor?.Name ?? application.Name, application.Address, application.Incarnation) { Zone = application.Zone };
+        var replaced = predecessor?.Id ?? Invitation.ReplacedIn(application.Proof.Span);
         ChangeRequest change = replaced.IsNone ? new ChangeRequest.Join(joining)
             : topology.Find(replaced) is { } old ? new ChangeRequest.Replace(old.Name, joining)
             : throw Invalid("the member that this invitation is to replace has left the cluster");

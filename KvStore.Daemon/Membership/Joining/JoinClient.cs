@@ -72,6 +72,17 @@ internal sealed class JoinClient(PendingCluster pending, JoinApplication self, A
         throw refusal!;
     }
 
+    /// <summary>Applies once, and returns the cluster file if this node is a member now.</summary>
+    /// <exception cref="KvException">No node accepts the application.</exception>
+    public async Task<ClusterFile?> TryEnterAsync(CancellationToken stop)
+    {
+        await AskAsync(stop);
+        Refusal = null;
+        if (Last.ClusterFile.Length == 0) return Barrier?.Begin();
+        return ClusterFile.TryDecode(Last.ClusterFile.Span)
+            ?? throw new KvException(KvError.UnsupportedVersion, "the cluster has a newer release: install that one here, too");
+    }
+
     /// <summary>Applies until the node gets the cluster file.</summary>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async Task<ClusterFile> WaitAsync(CancellationToken stop)
@@ -81,15 +92,7 @@ internal sealed class JoinClient(PendingCluster pending, JoinApplication self, A
             stop.ThrowIfCancellationRequested();
             try
             {
-                await AskAsync(stop);
-                Refusal = null;
-                if (Barrier?.Begin() is { } first) return first;
-                if (Last.ClusterFile.Length > 0)
-                {
-                    return ClusterFile.TryDecode(Last.ClusterFile.Span)
-                        ?? throw new KvException(KvError.UnsupportedVersion, "the cluster has a newer release: install that one here, too");
-                }
-
+                if (await TryEnterAsync(stop) is { } cluster) return cluster;
                 RememberHosts();
                 if (await ReachAsync(stop)) continue;
             }
@@ -105,6 +108,17 @@ internal sealed class JoinClient(PendingCluster pending, JoinApplication self, A
         }
     }
 
+    /// <summary>Probes the other nodes. Returns whether one was reached for the first time.</summary>
+    public async Task<bool> ReachAsync(CancellationToken stop)
+    {
+        var others = Last.Arrived.Where(other => other.Incarnation != self.Incarnation && !_reached.Contains(other.Incarnation)).ToList();
+        var needed = Barrier is null ? null : FeatureLevel.Newest;
+        var reasons = await Task.WhenAll(others.Select(other => platform.Members.BlockedReasonAsync(self.Name, Hello, other, needed, stop)));
+        _reached.UnionWith(others.Where((_, i) => reasons[i].Length == 0).Select(other => other.Incarnation));
+        _blockedReason = Array.Find(reasons, reason => reason.Length > 0) ?? "";
+        return Array.Exists(reasons, reason => reason.Length == 0);
+    }
+
     /// <summary>If the inviting node goes down, any of the others may have the cluster file.</summary>
     /// <exception cref="DiskException">The addresses cannot be written now.</exception>
     private void RememberHosts()
@@ -115,16 +129,5 @@ internal sealed class JoinClient(PendingCluster pending, JoinApplication self, A
         var pending = Pending with { Hosts = hosts };
         keep(pending);
         Pending = pending;
-    }
-
-    /// <summary>Probes the other nodes. Returns whether one was reached for the first time.</summary>
-    private async Task<bool> ReachAsync(CancellationToken stop)
-    {
-        var others = Last.Arrived.Where(other => other.Incarnation != self.Incarnation && !_reached.Contains(other.Incarnation)).ToList();
-        var needed = Barrier is null ? null : FeatureLevel.Newest;
-        var reasons = await Task.WhenAll(others.Select(other => platform.Members.BlockedReasonAsync(self.Name, Hello, other, needed, stop)));
-        _reached.UnionWith(others.Where((_, i) => reasons[i].Length == 0).Select(other => other.Incarnation));
-        _blockedReason = Array.Find(reasons, reason => reason.Length > 0) ?? "";
-        return Array.Exists(reasons, reason => reason.Length == 0);
     }
 }

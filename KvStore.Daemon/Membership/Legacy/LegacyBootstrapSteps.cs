@@ -27,7 +27,7 @@ internal sealed class LegacyBootstrapSteps(NodeLifecycle lifecycle, BootstrapAnd
         }
 
         RequireMayBeOpen(config);
-        if (bootstrap.JoinClient?.Pending is { Plan.IsSecured: true } or { Key: not null })
+        if (config.Cluster is not null || bootstrap.JoinClient?.Pending is { Plan.IsSecured: true } or { Key: not null })
             throw new KvException(
                 KvError.AlreadyInitialized, $"{config.NodeName} waits for a secured cluster")
             { Advice = "finish that with 'sudo kvctl cluster join'" };

@@ -1,5 +1,6 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
+using KvStore.Daemon.Config;
 using KvStore.Daemon.Peers;
 using KvStore.Protocol.Links;
 
@@ -29,6 +30,9 @@ internal interface IPlatform
     ulong RandomNumber();
 
     ReadOnlyMemory<byte> NewClusterSecret();
+
+    /// <inheritdoc cref="SecretFile.Read"/>
+    ReadOnlyMemory<byte> ReadSecret(string path);
 
     /// <summary>Finds out whether the data directory is a clone (<see cref="CloneDetection"/>).</summary>
     OriginFile ExamineOrigin();

@@ -20,14 +20,7 @@ internal static class OwnAddress
     /// <returns>Null if <paramref name="named"/> is no address, or if the system has no route by which others could reach the port.</returns>
     public static HostPort? Of(string named, KvdConfig config, string? towards)
     {
-        if (named.Length > 0)
-        {
-            // An IPv6 address without a port needs no brackets.
-            var port = config.Listen.Port;
-            return HostPort.TryParse(named, out var whole) || HostPort.TryParse($"{named}:{port}", out whole)
-                || HostPort.TryParse($"[{named}]:{port}", out whole) ? whole : null;
-        }
-
+        if (named.Length > 0) return ListenAddress.TryParse(named, config.Listen.Port, out var whole) ? whole : null;
         if (config.Advertise is { } advertised) return advertised;
 
         // A port at 0.0.0.0 is open for IPv4 alone, one at [::] for both.

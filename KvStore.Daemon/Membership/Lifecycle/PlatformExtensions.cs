@@ -9,6 +9,8 @@ internal static class PlatformExtensions
 
     public static DateTimeOffset WallTime(this IPlatform platform) => DateTimeOffset.FromUnixTimeMilliseconds(platform.Clock.WallMs);
 
+    public static UInt128 NewClusterId(this IPlatform platform) => new(platform.RandomNumber(), platform.RandomNumber());
+
     /// <param name="startNs">An earlier value of <see cref="IClock.BootTimeNs"/>.</param>
     public static TimeSpan Since(this IPlatform platform, long startNs) => new((platform.Clock.BootTimeNs - startNs) / TimeSpan.NanosecondsPerTick);
 

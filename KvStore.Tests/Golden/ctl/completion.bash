@@ -20,7 +20,7 @@ _kvctl() {
     local cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]} path= words= asks= word
     for word in "${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
         case "${path:+$path }$word" in
-            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'token'|'token create'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'token'|'token create'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
                 path="${path:+$path }$word" ;;
             'exec --'|'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ $prev == -- ]]; then COMPREPLY=($(compgen -c -- "$cur")); fi; return ;;
@@ -61,6 +61,7 @@ _kvctl() {
         --keep) return ;;
         --role) COMPREPLY=($(compgen -W 'monitor read write' -- "$cur")); return ;;
         --expires) return ;;
+        --secret-file) return ;;
         --snapshot-age) return ;;
         --clients) return ;;
         --depth) return ;;
@@ -93,8 +94,8 @@ _kvctl() {
         'lock') asks=keys words='--ttl --wait --value --evict --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'register') asks=keys words='--ttl --key-base64 --value-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'run-once') asks=keys words='--every --ttl --wait --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'cluster') words='init join invite replace leave rebalance recover acknowledge rotate-key finalize-upgrade status ring members ca --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'cluster init') words='--size --partitions --address --secured --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'cluster') words='init join invite replace leave rebalance recover acknowledge rotate-key finalize-upgrade status ring members ca new-secret secret --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'cluster init') words='--size --partitions --address --secured --if-absent --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster join') words='--address --detach --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster invite') words='--plan --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster replace') asks=nodes words='--plan --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -104,10 +105,12 @@ _kvctl() {
         'cluster acknowledge') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster rotate-key') words='--finish --force --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster finalize-upgrade') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'cluster status') words='--watch --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'cluster status') words='--watch --wait --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster ring') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster members') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'cluster ca') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'cluster new-secret') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'cluster secret') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'op') words='list show wait cancel pause resume --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'op list') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'op show') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -124,16 +127,18 @@ _kvctl() {
         'gc') words='why forget --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'gc why') asks=keys words='--key-base64 --partition --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'gc forget') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'snapshot') words='save info verify restore --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'snapshot') words='save info verify restore export drill --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot save') words='--keep --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot info') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'snapshot verify') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'snapshot restore') words='--merge --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'snapshot restore') words='--merge --tokens --prefix --overwrite --plan --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'snapshot export') words='--key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'snapshot drill') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token') words='create list rotate revoke --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'token create') words='--role --prefix --expires --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'token create') words='--role --prefix --expires --secret-file --if-absent --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token list') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token rotate') words='--finish --force --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'token revoke') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'token revoke') words='--if-present --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'explain') asks=keys words='--key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'top') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'leases') asks=keys words='--key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -142,7 +147,7 @@ _kvctl() {
         'bench') words='--clients --depth --connections --rate --ops --duration --mix --keys --value-size --strong --fast --quorum --local --nearest --zipf --no-fill --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'help') words='add batch bench check cluster completion conflicts delete doctor exec explain export gc get help import leases lock node op outcome put register repair run-once scan schema snapshot token top version watch --man --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'version') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'schema') words='kvd.accept/1 kvd.bench/1 kvd.ca/1 kvd.change/1 kvd.conflict/1 kvd.count/1 kvd.delete/1 kvd.doctor/1 kvd.drain/1 kvd.error/1 kvd.event/1 kvd.explain/1 kvd.gc/1 kvd.import/1 kvd.init/1 kvd.key/1 kvd.lease/1 kvd.members/1 kvd.op/1 kvd.overview/1 kvd.prefix/1 kvd.progress/1 kvd.read/1 kvd.record/1 kvd.recover/1 kvd.repair/1 kvd.restore/1 kvd.ring/1 kvd.scan/1 kvd.snapshot/1 kvd.status/1 kvd.stop/1 kvd.token/1 kvd.top/1 kvd.version/1 kvd.whoami/1 kvd.write/1 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'schema') words='kvd.accept/1 kvd.bench/1 kvd.ca/1 kvd.change/1 kvd.conflict/1 kvd.count/1 kvd.delete/1 kvd.doctor/1 kvd.drain/1 kvd.error/1 kvd.event/1 kvd.explain/1 kvd.gc/1 kvd.import/1 kvd.init/1 kvd.key/1 kvd.lease/1 kvd.members/1 kvd.op/1 kvd.overview/1 kvd.prefix/1 kvd.progress/1 kvd.read/1 kvd.record/1 kvd.recover/1 kvd.repair/1 kvd.restore/1 kvd.revert/1 kvd.ring/1 kvd.scan/1 kvd.secret/1 kvd.snapshot/1 kvd.status/1 kvd.stop/1 kvd.token/1 kvd.top/1 kvd.version/1 kvd.whoami/1 kvd.write/1 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'completion') words='bash fish zsh --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
     esac
     COMPREPLY=($(compgen -W "$words" -- "$cur"))

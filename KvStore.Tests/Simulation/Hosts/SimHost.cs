@@ -1,4 +1,5 @@
 using KvStore.Core.Node;
+using KvStore.Daemon.Config;
 
 namespace KvStore.Tests.Simulation.Hosts;
 
@@ -10,6 +11,9 @@ internal sealed class SimHost(SimWorld world, string name, string address, SimDi
     public string Address { get; } = address;
 
     public SimDisk Disk { get; set; } = disk;
+
+    /// <summary>The section [cluster] of its next process. The name of the secret file stands for its content.</summary>
+    public StaticCluster? Cluster { get; set; }
 
     public SimClock Clock { get; } = new(world);
 

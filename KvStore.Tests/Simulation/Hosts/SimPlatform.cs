@@ -1,5 +1,6 @@
 using System.Runtime.ExceptionServices;
 using System.Security.Cryptography;
+using System.Text;
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Primitives;
@@ -48,6 +49,8 @@ internal sealed class SimPlatform(SimCluster cluster, SimProcess process, Prng r
     public ulong RandomNumber() => random.NextUInt64();
 
     public ReadOnlyMemory<byte> NewClusterSecret() => SHA256.HashData(BitConverter.GetBytes(RandomNumber()));
+
+    public ReadOnlyMemory<byte> ReadSecret(string path) => SHA256.HashData(Encoding.UTF8.GetBytes(path));
 
     public OriginFile ExamineOrigin() => new(Stamp: 0, Starts: 0);
 

@@ -61,7 +61,14 @@ internal sealed class SimProcess : SynchronizationContext, IDisposable
         var isMember = false;
         Enter(() =>
         {
-            var config = s_config with { NodeName = Host.Name, TimeoutMs = _cluster.Options.TimeoutMs, Advertise = AddressOf(Host), IsAdvertiseGiven = true };
+            var config = s_config with
+            {
+                NodeName = Host.Name,
+                TimeoutMs = _cluster.Options.TimeoutMs,
+                Advertise = AddressOf(Host),
+                IsAdvertiseGiven = true,
+                Cluster = Host.Cluster,
+            };
             var platform = new SimPlatform(_cluster, this, random);
             var log = new SimLog(_cluster, Host);
             Lifecycle = new NodeLifecycle(config, _cluster.Options, platform, Runner, log);

@@ -57,6 +57,7 @@ internal sealed class ClusterRotateKeyCommand : OrderCommand
         var rotation = clients.Count > 0 ? $"Give each client a new connection string:\n{string.Concat(clients)}" : "";
         return $"The cluster has a new key, and the old one is still valid.\n{rotation}"
             + "If clients of the HTTP API verify by the cluster's CA, give them the new file:\n  sudo kvctl cluster ca\n"
+            + "If you use cluster.secret_file, or keep the secret with your backups, replace it:\n  sudo kvctl cluster secret\n"
             + "Then retire the old key:\n  sudo kvctl cluster rotate-key --finish\n";
     }
 }

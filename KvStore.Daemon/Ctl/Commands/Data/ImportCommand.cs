@@ -41,7 +41,7 @@ internal sealed class ImportCommand : CtlCommand
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        var path = SnapshotPath.OfAny(parse.GetRequiredValue(_source));
+        var path = SnapshotPath.Of(parse.GetRequiredValue(_source));
         var ifAbsent = parse.GetValue(_ifAbsent);
         var mode = _mode.Mode(parse, context.Settings.Write, ifAbsent);
         var (format, prefix) = (parse.GetValue(_format), RawArguments.ToBytes(parse.GetValue(_prefix) ?? ""));

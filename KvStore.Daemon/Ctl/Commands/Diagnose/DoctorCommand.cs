@@ -23,7 +23,12 @@ internal sealed class DoctorCommand() : CtlCommand("doctor", "check this host an
 
             // Only operators may see the tokens.
             if (context.Settings.Endpoints.All(NodeAddress.IsPath))
+            {
                 findings.AddRange(Diagnosis.Of(await client.Admin.TokensAsync(cancellation: context.Interrupted)));
+                if (Environment.IsPrivilegedProcess && host.SecretPath is { } secret && client.Credentials is { } own)
+                    findings.AddRange(Diagnosis.OfSecret(secret, own.Cluster));
+            }
+
             seen = $"{cluster.Members.Count} nodes";
         }
         catch (KvException e) when (findings.Count > 0 && !context.Interrupted.IsCancellationRequested)

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
-using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Snapshots;
@@ -11,7 +10,7 @@ namespace KvStore.Daemon.Ctl.Commands.Snapshots;
 /// <summary>`snapshot info FILE` and `snapshot verify FILE`: describes a snapshot file. Neither contacts a node.</summary>
 internal sealed class SnapshotFileCommand : CtlCommand
 {
-    private readonly Argument<string> _file = Parameters.Operand("FILE", "the snapshot file");
+    private readonly Argument<string> _file = Parameters.Operand("FILE", VerifiedSnapshot.Argument);
     private readonly bool _verifies;
 
     private SnapshotFileCommand(string name, string description, bool verifies) : base(name, description, $"kvctl snapshot {name} before-upgrade.snapshot")
@@ -26,32 +25,32 @@ internal sealed class SnapshotFileCommand : CtlCommand
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        var path = SnapshotPath.Of(parse.GetRequiredValue(_file));
-        await using var file = SnapshotPath.OpenFile(path);
+        var (name, input) = VerifiedSnapshot.Open(parse.GetRequiredValue(_file), context);
         try
         {
-            var reader = new SnapshotReader(file);
-            var end = _verifies ? await VerifyAsync(reader, file.Length, context) : reader.SkipToEnd();
-            context.Print(
-                SnapshotDocument.Json(path, file.Length, reader.Head, end, _verifies), SnapshotDocument.Text(path, file.Length, reader.Head, end, _verifies));
+            // A pipe must be read to its end anyway.
+            if (_verifies || name == "-" || !input.CanSeek)
+            {
+                using var snapshot = await VerifiedSnapshot.OfAsync(name, input, context);
+                Print(snapshot.Bytes, snapshot.Head, snapshot.End, verified: true, snapshot.Tokens);
+            }
+            else
+            {
+                await using var file = input;
+                var reader = new SnapshotReader(file);
+                Print(file.Length, reader.Head, reader.SkipToEnd(), verified: false, reader.Tokens);
+            }
+
             return ExitCode.Done;
         }
         catch (SnapshotException corruption)
         {
-            return context.Fail(new CtlError(KvError.BadFile, $"{path}: {corruption.Message}", Outcome.None));
+            await input.DisposeAsync();
+            return context.Fail(new CtlError(KvError.BadFile, $"{SnapshotPath.Spoken(name)}: {corruption.Message}", Outcome.None));
         }
-    }
 
-    /// <summary>Reads a file to its end, and shows the progress.</summary>
-    /// <exception cref="SnapshotException">The file is corrupt or incomplete.</exception>
-    internal static async Task<SnapshotEnd> VerifyAsync(SnapshotReader reader, long fileBytes, CtlContext context)
-    {
-        var position = 0L;
-        using var progress = new Progress(context, "verifying", () => (Interlocked.Read(ref position), (double)Interlocked.Read(ref position) / fileBytes));
-        return await Task.Run(() => SnapshotCheck.Run(reader, at =>
-        {
-            context.Interrupted.ThrowIfCancellationRequested();
-            Interlocked.Exchange(ref position, at);
-        }));
+        void Print(long bytes, SnapshotHead head, SnapshotEnd end, bool verified, SnapshotTokens? tokens) => context.Print(
+            SnapshotDocument.Json(name, bytes, head, end, verified, tokens),
+            SnapshotDocument.Text(SnapshotPath.Spoken(name), bytes, head, end, verified, tokens));
     }
 }

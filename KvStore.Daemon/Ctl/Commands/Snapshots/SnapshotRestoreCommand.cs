@@ -1,121 +1,93 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Documents;
-using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Messages;
-using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Ctl.Commands.Snapshots;
 
-/// <summary>`snapshot restore FILE`: writes the records of a snapshot into a cluster of any size. No record that exists is changed.</summary>
+/// <summary>`snapshot restore FILE`: writes the records of a snapshot into a cluster, all of them or those with a prefix.</summary>
 internal sealed class SnapshotRestoreCommand : CtlCommand
 {
-    private readonly Argument<string> _file = Parameters.Operand("FILE", "the snapshot file");
+    private readonly Argument<string> _file = Parameters.Operand("FILE", VerifiedSnapshot.Argument);
     private readonly Option<bool> _merge = Parameters.Flag("--merge", "restore into a cluster that has data: add the missing keys, and keep the existing ones");
+    private readonly Option<bool> _tokens = Parameters.Flag("--tokens", "with --merge: also add the missing tokens, even those that were revoked since");
+    private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "restore only keys with this prefix; needs --merge or --overwrite");
+    private readonly Option<bool> _overwrite =
+        Parameters.Flag("--overwrite", "with --prefix: also replace changed records, and delete those that the snapshot lacks");
+    private readonly Option<bool> _plan = Parameters.Flag("--plan", "with --prefix: only count what would be written and deleted");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "PREFIX is base64-encoded");
 
     public SnapshotRestoreCommand() : base("restore", "load a snapshot into a running cluster", "kvctl snapshot restore before-upgrade.snapshot")
     {
         Arguments.Add(_file);
-        Options.Add(_merge);
+        foreach (var option in (Option[])[_merge, _tokens, _prefix, _overwrite, _plan, _keyBase64]) Options.Add(option);
+        Exclusive(_merge, _overwrite);
+        Exclusive(_prefix, _tokens);
     }
 
-    public override string Details => "The cluster may have any size. It must be empty except for leased records, unless --merge is given.";
+    public override string Details =>
+        "The cluster may have any size. It must be empty except for leased records, unless --merge or --overwrite is given. "
+        + "An empty cluster with the same secret also gets the tokens. Nothing is written before the whole snapshot is verified.";
 
     public override bool NeedsThroughput => true;
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        var path = SnapshotPath.Of(parse.GetRequiredValue(_file));
-        await using var file = SnapshotPath.OpenFile(path);
-        SnapshotEnd end;
-        try
-        {
-            end = await SnapshotFileCommand.VerifyAsync(new SnapshotReader(file), file.Length, context);
-        }
-        catch (SnapshotException corruption)
-        {
-            var error = new CtlError(KvError.BadFile, $"{path}: {corruption.Message}", Outcome.NotApplied);
-            return context.Fail(error with { Advice = "nothing was changed; restore another snapshot" });
-        }
+        var prefix = PrefixOf(parse);
+        var (merges, tokens) = (parse.GetValue(_merge), parse.GetValue(_tokens));
+        if (tokens && !merges) throw new UsageException("--tokens needs --merge: without it, the tokens are restored anyway");
+        using var snapshot = await VerifiedSnapshot.OfAsync(parse.GetRequiredValue(_file), context);
+        await using var client = await context.ConnectToAllAsync();
+        return prefix is null
+            ? await RestoreAsync(new ClusterRestore(client, snapshot, context), merges, tokens || !merges, context)
+            : await RestoreAsync(new PrefixRestore(client, snapshot, prefix, parse.GetValue(_overwrite), context), parse.GetValue(_plan), context);
+    }
 
-        BulkWriter? writer = null;
+    private static async Task<int> RestoreAsync(ClusterRestore restore, bool merges, bool withTokens, CtlContext context)
+    {
         var isFinished = false;
         try
         {
-            await using var client = await context.ConnectToAllAsync();
-            if (!parse.GetValue(_merge)) await RefuseDataAsync(client, context);
-            file.Position = 0;
-            RestoreDocument result;
-            await using (writer = new BulkWriter(
-                client, client.KnownTopology!.PartitionCount, WriteMode.Strong, keepsExisting: true, context.Retry, context.Interrupted))
-                result = await RestoreAsync(client, writer, new SnapshotReader(file), end, file.Length, context);
+            if (!merges) await restore.RequireEmptyAsync();
+            var result = await restore.RestoreRecordsAsync() with { Tokens = await restore.RestoreTokensAsync(withTokens) };
             isFinished = true;
             context.Print(result.Json(), result.Text());
             return result.IsEqual ? ExitCode.Done : ExitCode.Partial;
         }
         catch (KvException e)
         {
-            return context.Fail(CtlError.Of(e, isHalfDone: writer is { HasWritten: true }));
+            return context.Fail(CtlError.Of(e, isHalfDone: restore.HasWritten));
         }
         finally
         {
-            if (writer is not null && !isFinished) context.Say("kvctl: the restore is not finished: repeat it with --merge to resume");
+            if (restore.HasBegun && !isFinished) context.Say("kvctl: the restore is not finished: repeat it with --merge to resume");
         }
     }
 
-    private static async Task RefuseDataAsync(KvClient client, CtlContext context)
+    private static async Task<int> RestoreAsync(PrefixRestore restore, bool isPlan, CtlContext context)
     {
-        // Running services take their locks and register as soon as they reach a new cluster. No snapshot has such records.
-        var scan = client.ScanAsync(new ScanRequest { Consistency = ReadConsistency.Quorum, KeysOnly = true, LimitRecords = 100 }, context.Interrupted);
-        if (!await scan.AnyAsync(page => page.Records.Any(record => record.Lease == 0), context.Interrupted)) return;
-        throw new KvException(KvError.NotEmpty, "the cluster holds data, and nothing was changed", Outcome.NotApplied)
+        try
         {
-            Advice = "to finish a restore that was interrupted, or to recover lost keys, add --merge: it writes only keys that do not exist",
-        };
-    }
-
-    private static async Task<RestoreDocument> RestoreAsync(
-        KvClient client, BulkWriter writer, SnapshotReader reader, SnapshotEnd end, long fileBytes, CtlContext context)
-    {
-        var nowMs = BulkWriter.NowMs(client);
-        var expired = 0L;
-        using (new Progress(context, "restoring", () => (reader.Position, (double)reader.Position / fileBytes)))
-        {
-            while (reader.MoveNext())
-            {
-                var partition = end.Partitions[reader.Partition];
-                if (reader.Attempt != partition.Attempt) continue;
-                var records = reader.Records().ToArray();
-                for (var at = 0; TryTake(records, ref at, out var put);)
-                {
-                    if (put.ExpiresAtMs is 0 || put.ExpiresAtMs > nowMs) await writer.AddAsync(put, reader.Position);
-                    else expired++;
-                }
-            }
-
-            await writer.CompleteAsync();
+            var result = await restore.RunAsync(isPlan);
+            context.Print(result.Json(), result.Text());
+            return ExitCode.Done;
         }
-
-        var export = new ClusterExport(client, client.KnownTopology!.PartitionCount, context.Retry, (_, _, _, _) => { });
-        using var progress = new Progress(context, "comparing", () => export.Done);
-        var cluster = new SnapshotEnd(0, await export.RunAsync(context.Interrupted));
-        return new RestoreDocument(writer.Written, writer.Kept, expired, end.Tally, cluster.Tally);
+        catch (Exception stopped) when (stopped is KvException or OperationCanceledException && restore.HasWritten)
+        {
+            var code = stopped is KvException failure ? context.Fail(CtlError.Of(failure, isHalfDone: true)) : ExitCode.Interrupted;
+            context.Say("kvctl: only a part of the prefix is restored: repeat the command to finish");
+            return code;
+        }
     }
 
-    /// <summary>Converts the record at an offset into a put, and advances the offset. Returns false at the end.</summary>
-    private static bool TryTake(ReadOnlyMemory<byte> records, ref int at, out WriteOperation put)
+    /// <summary>Returns null for a restore of everything.</summary>
+    private byte[]? PrefixOf(ParseResult parse)
     {
-        put = default;
-        var rest = records.Span[at..];
-        if (!SnapshotRecord.TryTake(ref rest, out var record)) return false;
-
-        // Key and value are at the end of the record.
-        at = records.Length - rest.Length;
-        var value = at - record.Value.Length;
-        var key = value - record.Key.Length;
-        put = new WriteOperation(WriteKind.Put, records[key..value], records[value..at]) { ExpiresAtMs = record.ExpiresAtMs };
-        return true;
+        if (parse.GetValue(_prefix) is not { } word)
+            return Array.Find([_overwrite, _plan, _keyBase64], parse.GetValue) is { } alone ? throw new UsageException($"{alone.Name} needs --prefix") : null;
+        if (!parse.GetValue(_merge) && !parse.GetValue(_overwrite))
+            throw new UsageException("--prefix needs --merge, which adds missing keys, or --overwrite, which also replaces and deletes records");
+        var prefix = ValueSource.Text(word, parse.GetValue(_keyBase64));
+        return prefix.Length > 0 ? prefix : throw new UsageException("--prefix is empty, which would cover all keys: give at least one byte");
     }
 }

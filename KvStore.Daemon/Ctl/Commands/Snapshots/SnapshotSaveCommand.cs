@@ -19,7 +19,8 @@ namespace KvStore.Daemon.Ctl.Commands.Snapshots;
 internal sealed class SnapshotSaveCommand : CtlCommand
 {
     private static readonly TimeSpan s_timeoutWithNode = TimeSpan.FromSeconds(1);
-    private readonly Argument<string> _path = Parameters.Operand("PATH", "the file to create, or a directory in which to create a timestamped file");
+    private readonly Argument<string> _path =
+        Parameters.Operand("PATH", "the file to create, a directory in which to create a timestamped file, or - for standard output");
     private readonly Option<long?> _keep = Parameters.Number("--keep", "N", "after saving, delete all but the N newest snapshots in the directory", 1, 10_000);
 
     public SnapshotSaveCommand() : base("save", "back up the running cluster to a snapshot file", "kvctl snapshot save before-upgrade.snapshot")
@@ -34,56 +35,92 @@ internal sealed class SnapshotSaveCommand : CtlCommand
     {
         var path = SnapshotPath.Of(parse.GetRequiredValue(_path));
         var keep = parse.GetValue(_keep);
-        var directory = Directory.Exists(path) ? path : null;
+        var directory = path != "-" && Directory.Exists(path) ? path : null;
         if (keep is not null && directory is null) throw new UsageException($"--keep needs a directory, but '{path}' does not exist, or is a file");
-        var name = directory is null ? path : Path.Combine(directory, SnapshotDirectory.NameAt(DateTime.UtcNow));
-        (SnapshotHead Head, SnapshotEnd End, long Bytes) saved;
         try
         {
-            if (directory is not null) SnapshotDirectory.DeleteLeftovers(directory, context.Say);
-            using var file = new CompleteFile(name);
-            await using var client = await ConnectAsync(context);
-            await ClusterSurvey.AwaitMergesAsync(client, context);
-            saved = await SaveAsync(client, file, context);
+            if (path == "-") await SaveToOutputAsync(context);
+            else await SaveToFileAsync(directory, directory is null ? path : Path.Combine(directory, SnapshotDirectory.NameAt(DateTime.UtcNow)), keep, context);
+            return ExitCode.Done;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             return context.Fail(new CtlError(KvError.BadFile, e.Message, Outcome.None));
         }
+    }
 
-        if (keep is { } most) SnapshotDirectory.Thin(name, saved.Head.ClusterId, (int)most, context.Say);
-        context.Print(
-            SnapshotDocument.Json(name, saved.Bytes, saved.Head, saved.End, verified: false),
-            SnapshotDocument.Text(name, saved.Bytes, saved.Head, saved.End, verified: false));
-        return ExitCode.Done;
+    private static async Task SaveToFileAsync(string? directory, string path, long? keep, CtlContext context)
+    {
+        if (directory is not null) SnapshotDirectory.DeleteLeftovers(directory, context.Say);
+        Saved saved;
+        using (var file = new CompleteFile(path))
+        {
+            await using var client = await ConnectAsync(context);
+            file.LeaveSpaceFor(await ReserveHereAsync(client, context));
+            saved = await SaveAsync(client, file.Stream, file.CheckSpace, context);
+            file.Complete();
+        }
+
+        if (keep is { } most) SnapshotDirectory.Thin(path, saved.Head.ClusterId, (int)most, context.Say);
+        context.Print(SnapshotDocument.Json(path, saved.Bytes, saved.Head, saved.End, verified: false, saved.Tokens), saved.Text(path));
+    }
+
+    private static async Task SaveToOutputAsync(CtlContext context)
+    {
+        if (context.Streams.OutIsTerminal) throw new UsageException("standard output is a terminal: pipe the snapshot into a command, or name a file");
+        if (context.Settings.Json) throw new UsageException("--json and - cannot be used together, because the snapshot takes standard output");
+        await using var client = await ConnectAsync(context);
+        try
+        {
+            var saved = await SaveAsync(client, context.Streams.Out, beforePart: () => { }, context);
+            await context.Streams.Out.FlushAsync(context.Interrupted);
+            await context.Streams.Error.WriteAsync(saved.Text("standard output"));
+        }
+        catch (OutputClosedException closed)
+        {
+            // For other commands a reader that leaves is no failure. Here the backup is missing.
+            throw new IOException("the reader of standard output has closed it, so the snapshot is incomplete", closed);
+        }
     }
 
     /// <summary>Connects with retries, because the nightly job is unattended and must not fail when a node happens to restart.</summary>
-    private static Task<KvClient> ConnectAsync(CtlContext context) => context.Retry.RunAsync(_ => context.ConnectToAllAsync(), context.Interrupted);
+    private static async Task<KvClient> ConnectAsync(CtlContext context)
+    {
+        var client = await context.Retry.RunAsync(_ => context.ConnectToAllAsync(), context.Interrupted);
+        await ClusterSurvey.AwaitMergesAsync(client, context);
+        return client;
+    }
 
-    private static async Task<(SnapshotHead Head, SnapshotEnd End, long Bytes)> SaveAsync(KvClient client, CompleteFile file, CtlContext context)
+    private static async Task<Saved> SaveAsync(KvClient client, Stream output, Action beforePart, CtlContext context)
     {
         var topology = client.KnownTopology!;
         var head = new SnapshotHead(DrawId(), topology.ClusterId, (ushort)topology.PartitionCount, NowMs(), BuildInfo.Version);
-        file.LeaveSpaceFor(await ReserveHereAsync(client, context));
-        var writer = new SnapshotWriter(file.Stream, head);
+        var writer = new SnapshotWriter(output, head);
         var export = new ClusterExport(client, head.Partitions, context.Retry, (partition, attempt, number, records) =>
         {
             using var part = new FrameBuffer();
             SnapshotPart.Pack(part, partition, attempt, number, records);
             lock (writer)
             {
-                file.CheckSpace();
+                beforePart();
                 writer.Append(part);
             }
         });
         using var progress = new Progress(context, "saving", () => export.Done);
         var partitions = await export.RunAsync(context.Interrupted);
+        var tokens = await TokensAsync(client, context);
+        if (tokens is not null) writer.AppendTokens(tokens);
         var end = new SnapshotEnd(NowMs(), partitions);
         writer.Complete(end);
-        var bytes = file.Stream.Length;
-        file.Complete();
-        return (head, end, bytes);
+        return new Saved(head, end, tokens, writer.Position);
+    }
+
+    /// <summary>Returns null for an open cluster.</summary>
+    private static async Task<SnapshotTokens?> TokensAsync(KvClient client, CtlContext context)
+    {
+        if (client.Credentials is not { Cluster: var key }) return null;
+        var known = await context.Retry.RunAsync(async _ => await client.Admin.TokensAsync(cancellation: context.Interrupted), context.Interrupted);
+        return new SnapshotTokens(key, known.Tokens);
     }
 
     /// <summary>The free space that the node on this host needs. 0 if there is none, or it does not say.</summary>
@@ -103,4 +140,9 @@ internal sealed class SnapshotSaveCommand : CtlCommand
     private static ulong NowMs() => (ulong)DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
 
     private static UInt128 DrawId() => MemoryMarshal.Read<UInt128>(RandomNumberGenerator.GetBytes(16));
+
+    private sealed record Saved(SnapshotHead Head, SnapshotEnd End, SnapshotTokens? Tokens, long Bytes)
+    {
+        public string Text(string name) => SnapshotDocument.Text(name, Bytes, Head, End, verified: false, Tokens);
+    }
 }

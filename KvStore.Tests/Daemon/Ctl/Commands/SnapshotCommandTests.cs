@@ -1,4 +1,3 @@
-using System.IO.Pipes;
 using System.Net.Sockets;
 using KvStore.Daemon.Ctl;
 using KvStore.Protocol.Messages;
@@ -70,9 +69,6 @@ internal sealed class SnapshotCommandTests
         run.Error.ShouldContain("this is not a snapshot of kvd");
         (await CtlRun.OfAsync("snapshot", "info", File + "s")).Code.ShouldBe(ExitCode.Usage);
         (await CtlRun.OfAsync("snapshot", "save", File, "--keep", "3")).Error.ShouldContain("--keep needs a directory");
-        using var pipe = new AnonymousPipeServerStream(PipeDirection.Out);
-        (await CtlRun.OfAsync("snapshot", "verify", $"/proc/self/fd/{pipe.GetClientHandleAsString()}"))
-            .Error.ShouldContain("is a pipe, and a snapshot is read from a file: save it first");
     }
 
     /// <summary>A lost cluster was replaced by a new one on the same hosts: the old snapshots are all that is left of its data.</summary>

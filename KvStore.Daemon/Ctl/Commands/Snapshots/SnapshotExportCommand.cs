@@ -1,0 +1,38 @@
+using System.CommandLine;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Snapshots;
+
+namespace KvStore.Daemon.Ctl.Commands.Snapshots;
+
+/// <summary>`snapshot export FILE [PREFIX]`: prints the records of a snapshot as `export` does. It contacts no node.</summary>
+internal sealed class SnapshotExportCommand : CtlCommand
+{
+    private readonly Argument<string> _file = Parameters.Operand("FILE", VerifiedSnapshot.Argument);
+    private readonly Argument<string?> _prefix = Parameters.OptionalOperand("PREFIX", "only keys with this prefix");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "PREFIX is base64-encoded");
+
+    public SnapshotExportCommand() : base("export", "print a snapshot's records as JSON lines", "kvctl snapshot export before-upgrade.snapshot user/")
+    {
+        Arguments.Add(_file);
+        Arguments.Add(_prefix);
+        Options.Add(_keyBase64);
+    }
+
+    public override string Details => "The lines are those of 'kvctl export', but in key order only within a partition. They include expired records.";
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var prefix = parse.GetValue(_prefix) is { } word ? ValueSource.Text(word, parse.GetValue(_keyBase64)) : [];
+
+        // With --json, the progress would stand between the records.
+        using var snapshot = await VerifiedSnapshot.OfAsync(parse.GetRequiredValue(_file), context.WithoutResults());
+        foreach (var put in snapshot.Records(prefix))
+        {
+            context.Interrupted.ThrowIfCancellationRequested();
+            context.Print(RecordDocument.Json(put.Key.Span, put.Value.Span, put.ExpiresAtMs == 0 ? null : put.ExpiresAtMs));
+        }
+
+        return ExitCode.Done;
+    }
+}

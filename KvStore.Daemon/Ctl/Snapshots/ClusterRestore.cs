@@ -1,0 +1,91 @@
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Ctl.Queries;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Snapshots;
+
+namespace KvStore.Daemon.Ctl.Snapshots;
+
+/// <summary>Writes a whole snapshot into a cluster of any size, and reads it back. No record or token that exists is changed.</summary>
+internal sealed class ClusterRestore(KvClient client, VerifiedSnapshot snapshot, CtlContext context)
+{
+    /// <summary>Whether the restore has passed its checks.</summary>
+    public bool HasBegun { get; private set; }
+
+    /// <inheritdoc cref="BulkWriter.HasWritten"/>
+    public bool HasWritten { get; private set; }
+
+    /// <exception cref="KvException">The cluster holds data.</exception>
+    public async Task RequireEmptyAsync()
+    {
+        // Running services take their locks and register as soon as they reach a new cluster. No snapshot has such records.
+        var scan = client.ScanAsync(new ScanRequest { Consistency = ReadConsistency.Quorum, KeysOnly = true, LimitRecords = 100 }, context.Interrupted);
+        if (!await scan.AnyAsync(page => page.Records.Any(record => record.Lease == 0), context.Interrupted)) return;
+        throw new KvException(KvError.NotEmpty, "the cluster holds data, and nothing was changed", Outcome.NotApplied)
+        {
+            Advice = "to finish a restore that was interrupted, or to recover lost keys, add --merge: it writes only keys that do not exist",
+        };
+    }
+
+    public async Task<RestoreDocument> RestoreRecordsAsync()
+    {
+        var (nowMs, partitions, expired) = (BulkWriter.NowMs(client), client.KnownTopology!.PartitionCount, 0L);
+        await using var writer = new BulkWriter(client, partitions, WriteMode.Strong, keepsExisting: true, context.Retry, context.Interrupted);
+        HasBegun = true;
+        try
+        {
+            using var writing = new Progress(context, "restoring", () => snapshot.Done);
+            foreach (var put in snapshot.Records())
+            {
+                if (put.ExpiresAtMs is 0 || put.ExpiresAtMs > nowMs) await writer.AddAsync(put, position: 0);
+                else expired++;
+            }
+
+            await writer.CompleteAsync();
+        }
+        finally
+        {
+            await writer.SettleAsync();
+            HasWritten = writer.HasWritten;
+        }
+
+        var export = new ClusterExport(client, partitions, context.Retry, (_, _, _, _) => { });
+        using var comparing = new Progress(context, "comparing", () => export.Done);
+        var cluster = new SnapshotEnd(0, await export.RunAsync(context.Interrupted));
+        return new RestoreDocument(writer.Written, writer.Kept, expired, snapshot.End.Tally, cluster.Tally);
+    }
+
+    /// <summary>
+    /// Adds the tokens that the cluster lacks, and returns their names. Call it after <see cref="RestoreRecordsAsync"/>, so that no client sees a part of
+    /// the data.
+    /// </summary>
+    /// <param name="isAsked">If not, it only says how to add them, because the operator may have revoked them.</param>
+    public async Task<IReadOnlyList<string>> RestoreTokensAsync(bool isAsked)
+    {
+        if (snapshot.Tokens is not { Tokens.Count: > 0 } saved) return [];
+
+        // The key may have been replaced because it was stolen with the tokens. A thief could write the new key into an old connection string.
+        if (saved.Key != client.Credentials?.Cluster)
+        {
+            context.Say("kvctl: the tokens of the snapshot are left out, because this cluster has another secret, or is open. Create new tokens");
+            return [];
+        }
+
+        var known = await context.Retry.RunAsync(async _ => await client.Admin.TokensAsync(cancellation: context.Interrupted), context.Interrupted);
+        var missing = saved.Tokens.ExceptBy(known.Tokens.Select(token => token.Name), token => token.Name).ToList();
+        string[] names = [.. missing.Select(token => token.Name)];
+        if (names.Length == 0) return [];
+        if (!isAsked)
+        {
+            context.Say($"kvctl: the cluster lacks these tokens of the snapshot: {Spoken.And(names)}. --tokens adds them");
+            return [];
+        }
+
+        foreach (var change in missing.Select(token => new ChangeRequest.Admit(token)))
+            await context.Retry.RunAsync(async _ => await client.Admin.ChangeAsync(change, cancellation: context.Interrupted), context.Interrupted);
+        await TokenSurvey.SpreadAsync(client, reply => reply.Tokens.Any(token => token.Name == names[^1]), context.Interrupted);
+        return names;
+    }
+}

@@ -1,0 +1,98 @@
+using System.IO.Hashing;
+using System.Text;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Output;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Ctl.Snapshots;
+
+/// <summary>
+/// Brings the records with a prefix back to their state in a snapshot. It writes only differences, so watchers see only those, and it can be repeated. It is
+/// not atomic. Records with a lease stay, because they belong to running programs.
+/// </summary>
+/// <param name="overwrites">Whether it also replaces and deletes records. If not, it only adds missing keys.</param>
+internal sealed class PrefixRestore(KvClient client, VerifiedSnapshot snapshot, byte[] prefix, bool overwrites, CtlContext context)
+{
+    private BulkWriter? _writer;
+
+    /// <inheritdoc cref="BulkWriter.HasWritten"/>
+    public bool HasWritten => _writer is { HasWritten: true };
+
+    /// <param name="isPlan">Only counts.</param>
+    public async Task<RevertDocument> RunAsync(bool isPlan)
+    {
+        var present = await ScanAsync();
+        var partitions = client.KnownTopology!.PartitionCount;
+        await using var writer = _writer = isPlan ? null
+            : new BulkWriter(client, partitions, WriteMode.Strong, !overwrites, context.Retry, context.Interrupted);
+        using var progress = new Progress(context, "restoring", () => snapshot.Done);
+        var (nowMs, result) = (BulkWriter.NowMs(client), new RevertDocument(prefix, isPlan));
+        foreach (var put in snapshot.Records(prefix))
+        {
+            result.Saved++;
+            if (put.ExpiresAtMs != 0 && put.ExpiresAtMs <= nowMs) continue;
+            if (!present.Remove(NameOf(put.Key), out var record)) result.Added++;
+            else if (overwrites && !record.IsLeased && record != new Present(put.Value, put.ExpiresAtMs, isLeased: false)) result.Replaced++;
+            else
+            {
+                result.Kept++;
+                continue;
+            }
+
+            if (writer is not null) await writer.AddAsync(put, position: 0);
+        }
+
+        if (result.Saved == 0) throw NotInSnapshot();
+        foreach (var (name, record) in present)
+        {
+            if (!overwrites || record.IsLeased)
+            {
+                result.Kept++;
+                continue;
+            }
+
+            result.Deleted++;
+            if (writer is not null) await writer.AddAsync(new WriteOperation(WriteKind.Delete, Encoding.Latin1.GetBytes(name)), position: 0);
+        }
+
+        if (writer is not null) await writer.CompleteAsync();
+        return result;
+    }
+
+    /// <summary>Latin-1 gives each byte a character of its own.</summary>
+    private static string NameOf(ReadOnlyMemory<byte> key) => Encoding.Latin1.GetString(key.Span);
+
+    /// <summary>The prefix may be mistyped, or the snapshot may be the wrong one. An overwrite would then only delete.</summary>
+    private KvException NotInSnapshot() =>
+        new(KvError.InvalidRequest, $"the snapshot has no key that begins with '{KeyText.Display(prefix)}', and nothing was changed", Outcome.NotApplied)
+        {
+            Advice = "'kvctl snapshot export' lists its records. To delete all keys with a prefix, use 'kvctl delete --prefix'",
+        };
+
+    private async Task<Dictionary<string, Present>> ScanAsync()
+    {
+        var present = new Dictionary<string, Present>();
+        var request = new ScanRequest { Consistency = ReadConsistency.Quorum, Prefix = prefix, LimitRecords = Limits.ScanRecords };
+        ScanPage page;
+        do
+        {
+            page = await context.Retry.RunAsync(async _ => await client.ScanPageAsync(request, cancellation: context.Interrupted), context.Interrupted);
+            foreach (var record in page.Records)
+                present[NameOf(record.Key)] = new Present(record.Value, record.ExpiresAtMs ?? 0, record.Lease != 0);
+            request = request with { Cursor = page.Cursor };
+        }
+        while (page.More);
+        return present;
+    }
+
+    /// <summary>A record of the cluster. The hash of its value is enough to compare it, so the memory depends only on the keys.</summary>
+    private readonly record struct Present(UInt128 ValueHash, ulong ExpiresAtMs, bool IsLeased)
+    {
+        public Present(ReadOnlyMemory<byte> value, ulong expiresAtMs, bool isLeased)
+            : this(XxHash128.HashToUInt128(value.Span), expiresAtMs, isLeased)
+        {
+        }
+    }
+}

@@ -1,0 +1,25 @@
+using System.ComponentModel;
+using KvStore.Protocol.Links;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Protocol.Snapshots;
+
+/// <summary>The tokens of a secured cluster, without any secret. In the file: bytes key pin, list of <see cref="AccessToken"/>.</summary>
+/// <param name="Key">The cluster's key, which their connection strings name.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
+public sealed record SnapshotTokens(KeyPin Key, IReadOnlyList<AccessToken> Tokens)
+{
+    internal void Write(ref WireWriter writer)
+    {
+        writer.Bytes16(Key.ToBytes());
+        writer.List(Tokens, static (ref WireWriter element, AccessToken token) => token.Encode(ref element));
+    }
+
+    internal static SnapshotTokens Decode(ReadOnlySpan<byte> body)
+    {
+        var reader = WireReader.OpenAtEnd(body);
+        if (!KeyPin.TryRead(reader.ReadBytes16(), out var key)) throw new WireException(WireError.Malformed, "the key of the tokens has the wrong length");
+        return new SnapshotTokens(key, reader.ReadList(AccessToken.Decode, AccessToken.Most));
+    }
+}

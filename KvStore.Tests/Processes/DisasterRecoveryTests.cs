@@ -1,0 +1,101 @@
+using KvStore.Daemon.Config;
+using KvStore.Protocol.Client;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Processes;
+
+/// <summary>A secret and a snapshot bring a destroyed cluster back, and a snapshot brings back a prefix.</summary>
+[Slow]
+internal sealed class DisasterRecoveryTests
+{
+    [Test]
+    public async Task A_running_client_continues_with_its_old_connection_string()
+    {
+        using var cluster = new ConfiguredCluster().Start();
+        var connection = cluster.Done("token", "create", "shop", "--prefix", "shop/").Out.Trim();
+        cluster.Done("bench", "--mix", "put=1", "--ops", "2000", "--keys", "2000", "--no-fill");
+        await using var client = await KvClient.ConnectAsync(connection);
+        await client.PutAsync("shop/1", "book", WriteOptions.Strong);
+        var (exported, snapshot) = (cluster.Done("export").Out, cluster.PathOf("last.snapshot"));
+        cluster.Done("snapshot", "save", snapshot);
+
+        cluster.Destroy();
+        await Should.ThrowAsync<KvException>(async () => await client.GetAsync("shop/1", ReadOptions.Quorum));
+        cluster.Start();
+        await Should.ThrowAsync<KvException>(async () => await client.GetAsync("shop/1", ReadOptions.Quorum), "an empty cluster must not answer");
+        var restored = Kvctl.RunWithInput(cluster.Nodes[0].LocalSocket, await File.ReadAllBytesAsync(snapshot), "snapshot", "restore", "-");
+        restored.Out.ShouldContain("Tokens restored: shop.", customMessage: restored.ToString());
+        cluster.Done("export").Out.ShouldBe(exported);
+
+        KvdCluster.Within(30, () => Read(client), value => value == "book");
+        await client.PutAsync("shop/2", "pen", WriteOptions.Strong);
+        Kvctl.Run(connection, "get", "shop/2", "--quorum").Out.ShouldBe("pen\n");
+    }
+
+    [Test]
+    public void Tokens_return_only_when_asked_for_and_with_the_same_secret()
+    {
+        using var cluster = new ConfiguredCluster().Start();
+        var snapshot = cluster.PathOf("last.snapshot");
+        cluster.Done("token", "create", "shop");
+        cluster.Done("snapshot", "save", snapshot);
+        cluster.Done("token", "revoke", "shop");
+        cluster.Done("snapshot", "restore", snapshot, "--merge").Error.ShouldContain("lacks these tokens of the snapshot: shop");
+        cluster.Done("token", "list").Out.ShouldNotContain("shop");
+        cluster.Done("snapshot", "restore", snapshot, "--merge", "--tokens").Out.ShouldContain("Tokens restored: shop.");
+        File.ReadAllBytes(snapshot).AsSpan().IndexOf(SecretFile.Read(cluster.SecretPath)).ShouldBe(-1);
+
+        cluster.Destroy();
+        cluster.NewSecret(Path.GetFileName(cluster.SecretPath));
+        cluster.Start().Done("snapshot", "restore", snapshot).Error.ShouldContain("this cluster has another secret");
+        cluster.Done("token", "list").Out.ShouldNotContain("shop");
+    }
+
+    [Test]
+    public async Task A_prefix_returns_to_its_state_in_the_newest_snapshot_of_a_directory()
+    {
+        using var cluster = new ConfiguredCluster().Start();
+        var directory = Directory.CreateDirectory(cluster.PathOf("snapshots")).FullName;
+        foreach (var key in (string[])["a/same", "a/changed", "a/deleted", "a/ttl", "b/other"]) cluster.Done("put", key, "old", "--strong");
+        var saved = cluster.Done("export", "a/").Out;
+        cluster.Done("snapshot", "save", directory);
+        await File.WriteAllTextAsync(Path.Combine(directory, "kvd-20200101T000000Z.snapshot"), "an older one");
+        cluster.Done("snapshot", "export", directory, "a/").Out.Split('\n').ShouldBe(saved.Split('\n'), ignoreOrder: true);
+
+        foreach (var key in (string[])["a/changed", "a/new", "b/other"]) cluster.Done("put", key, "new", "--strong");
+        cluster.Done("put", "a/ttl", "old", "--ttl", "1h", "--strong");
+        cluster.Done("delete", "a/deleted", "--strong");
+        await using var client = await KvClient.ConnectAsync(cluster.Done("token", "create", "app").Out.Trim());
+        await using var held = await client.LockAsync("a/lock");
+        var changed = cluster.Done("export").Out;
+
+        string[] restore = ["snapshot", "restore", directory, "--prefix", "a/"];
+        cluster.Done([.. restore, "--overwrite", "--plan"]).Out.ShouldContain("would be added: 1, replaced: 2, deleted: 1, kept: 2.");
+        cluster.Done([.. restore, "--merge", "--plan"]).Out.ShouldContain("would be added: 1, replaced: 0, deleted: 0, kept: 5.");
+        cluster.Operate("snapshot", "restore", directory, "--prefix", "a/n", "--overwrite").Error.ShouldContain("has no key that begins with 'a/n'");
+        cluster.Done("export").Out.ShouldBe(changed);
+
+        cluster.Done([.. restore, "--overwrite"]).Out.ShouldBe("Records added: 1, replaced: 2, deleted: 1, kept: 2.\n");
+        cluster.Done([.. restore, "--overwrite"]).Out.ShouldBe("Records added: 0, replaced: 0, deleted: 0, kept: 5.\n");
+        cluster.Done("export", "a/").Out.ShouldBe(saved);
+        cluster.Done("get", "b/other", "--quorum").Out.ShouldBe("new\n");
+        cluster.Done("get", "a/lock", "--quorum");
+
+        var drill = cluster.Done("snapshot", "drill", directory, "--json").Last;
+        (drill.GetProperty("equal").GetBoolean(), drill.GetProperty("written").GetString()).ShouldBe((true, "5"));
+        cluster.Done("get", "b/other", "--quorum").Out.ShouldBe("new\n");
+    }
+
+    private static string Read(KvClient client)
+    {
+        try
+        {
+            return client.GetAsync("shop/1", ReadOptions.Quorum).AsTask().GetAwaiter().GetResult().ValueText ?? "";
+        }
+        catch (KvException failure)
+        {
+            return $"{failure.Code}: {failure.Message}";
+        }
+    }
+}
