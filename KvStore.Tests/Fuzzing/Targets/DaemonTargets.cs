@@ -1,4 +1,5 @@
 using System.Net;
+using System.Security.Cryptography;
 using System.Text;
 using KvStore.Core.Primitives;
 using KvStore.Daemon.Api;
@@ -26,6 +27,8 @@ internal static class DaemonTargets
         "[node]\nname = n1\nzone = z1\ndata_dir = /tmp/x\n[network]\nlisten = 127.0.0.1:7400\nhttp = 127.0.0.1:7401\ninsecure = false\n[storage]\nmemtable = "
             + "64MiB\n[replication]\nheartbeat = 100ms\n";
 
+    private const string ClusterText = "[cluster]\nmembers = host1, 10.0.0.2:7500 fd00::3\nsecret_file = /tmp/secret\npartitions = 16\n";
+
     private static readonly string[] CommandLines =
     [
         "put k v --strong --ttl 5s", "get --json k --quorum", "scan --prefix a --limit 10", "delete k --if-version 1.2",
@@ -50,10 +53,12 @@ internal static class DaemonTargets
 
     public static IEnumerable<IDecoderTarget> All =>
     [
-        Text("config-file", ["KvdConfig.Load", "ConfigReader.Read"], [ConfigText], LoadConfig,
+        Text("config-file", ["KvdConfig.Load", "ConfigReader.Read", "StaticCluster.Read", "ListenAddress.TryParse"], [ConfigText, ClusterText], LoadConfig,
             typeof(ConfigException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
         Text("config-environment", ["EnvironmentFile.Read", "ConfigReader.ReadVariable"], ["KVD_NODE__NAME=n2\n# comment", "KVD_STORAGE__MEMTABLE='1GiB'",
             "KVD_NETWORK__LISTEN=[::1]:7400"], LoadVariables, typeof(ConfigException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
+        Text("secret-file", ["SecretFile.Read"], [$"{Convert.ToHexString(SHA256.HashData([]))}\n", Convert.ToBase64String(SHA256.HashData([]))], ReadSecret,
+            typeof(ConfigException)) with { StatedBytes = 1 << 20 },
         Text("duration", ["DurationText.TryParse", "ScaledNumber.TryParse"], ["250ms", "5s", "2m", "1h"], t => DurationText.TryParse(t, out var ms)
             ? DurationText.Format(ms)
             : null),
@@ -149,13 +154,22 @@ internal static class DaemonTargets
 
     private static string LoadVariables(string text) => Load(text, path => new ConfigSources { EnvironmentFile = path, Resolve = NoAddress });
 
-    private static string Load(string text, Func<string, ConfigSources> sources)
+    private static string Load(string text, Func<string, ConfigSources> sources) =>
+        FromFile(text, path => $"{KvdConfig.Load(sources(path)) with { Values = [] }}");
+
+    private static string ReadSecret(string text) => FromFile(text, path =>
+    {
+        File.SetUnixFileMode(path, UnixFileMode.UserRead | UnixFileMode.UserWrite);
+        return SecretFile.TextOf(SecretFile.Read(path));
+    });
+
+    private static string FromFile(string text, Func<string, string> read)
     {
         var path = Path.Combine(Path.GetTempPath(), $"kvd-fuzz-{Environment.ProcessId}.conf");
         try
         {
             File.WriteAllText(path, text);
-            return $"{KvdConfig.Load(sources(path)) with { Values = [] }}";
+            return read(path);
         }
         finally
         {

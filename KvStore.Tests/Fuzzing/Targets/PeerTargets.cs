@@ -81,7 +81,7 @@ internal static class PeerTargets
             Valid = random =>
                 RandomMessages.Bytes(
                     new JoinApplication { Proof = RandomBytes(random, 20), Incarnation = (ulong)random.NextInt64(), Name = "n2", Address = "b:7400",
-                    Reached = [1, 2], BlockedReason = "n2 cannot reach n3" }.Encode),
+                    Reached = [1, 2], BlockedReason = "n2 cannot reach n3", Members = random.Next(2) == 0 ? [] : ["a:7400", "b:7400"] }.Encode),
             Read = bytes => Decoded.Of(RandomMessages.Bytes(JoinApplication.Decode(bytes.Span).Encode)),
             Refuses = [typeof(WireException)],
             RoundTrips = true,

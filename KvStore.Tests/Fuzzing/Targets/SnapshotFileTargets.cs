@@ -11,8 +11,8 @@ internal static class SnapshotFileTargets
         new DecoderTarget
         {
             Name = "snapshot-file",
-            Covers = ["SnapshotReader", "SnapshotRecord", "SnapshotHead", "SnapshotEnd", "SnapshotPart", "SnapshotTally", "SnapshotCheck"],
-            Valid = random => SnapshotFiles.Write(SnapshotFiles.Random(random)),
+            Covers = ["SnapshotReader", "SnapshotRecord", "SnapshotHead", "SnapshotEnd", "SnapshotPart", "SnapshotTally", "SnapshotCheck", "SnapshotTokens"],
+            Valid = random => SnapshotFiles.WriteWith(random.Next(2) == 0 ? null : SnapshotFiles.Tokens, SnapshotFiles.Random(random)),
             Read = Read,
             Refuses = [typeof(SnapshotException)],
             Checksums = SnapshotFiles.Repair,

@@ -1,5 +1,7 @@
 using System.Buffers;
 using System.IO.Hashing;
+using KvStore.Protocol.Links;
+using KvStore.Protocol.Messages;
 using KvStore.Protocol.Snapshots;
 using KvStore.Protocol.Wire;
 
@@ -8,6 +10,9 @@ namespace KvStore.Tests.Protocol.Snapshots;
 /// <summary>Snapshot files for tests, made by the real writer.</summary>
 internal static class SnapshotFiles
 {
+    public static SnapshotTokens Tokens { get; } =
+        new(new KeyPin(1, 2), [new AccessToken("shop", AccessRole.Write) { Hash = AccessToken.HashOf([1]), Prefixes = ["shop/"u8.ToArray()] }]);
+
     /// <summary>Records as they stand in a file.</summary>
     public static byte[] Records(params (byte[] Key, byte[] Value, ulong WrittenAtMs, ulong ExpiresAtMs)[] records)
     {
@@ -20,7 +25,10 @@ internal static class SnapshotFiles
     }
 
     /// <summary>A file whose partitions have these parts. Every other one was interrupted once, after its first part.</summary>
-    public static byte[] Write(params byte[][][] partitions)
+    public static byte[] Write(params byte[][][] partitions) => WriteWith(tokens: null, partitions);
+
+    /// <summary>The same from a cluster that may be secured.</summary>
+    public static byte[] WriteWith(SnapshotTokens? tokens, byte[][][] partitions)
     {
         var output = new MemoryStream();
         var writer = new SnapshotWriter(output, new SnapshotHead(7, 9, (ushort)partitions.Length, 1_764_000_000_000, "0.1.0"));
@@ -36,6 +44,7 @@ internal static class SnapshotFiles
             end.Add(new SnapshotPartition(attempt, (uint)parts.Length, 3, 50, tally));
         }
 
+        if (tokens is not null) writer.AppendTokens(tokens);
         writer.Complete(new SnapshotEnd(1_764_000_001_000, end));
         return output.ToArray();
 
