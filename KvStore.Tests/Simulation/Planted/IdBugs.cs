@@ -22,7 +22,7 @@ internal static class IdBugs
         new("id-not-remembered", "a write with an id takes effect once",
             new PlantedEdit(IdempotencyTable, "isDecided = first is not null;", "first = null; isDecided = false;")),
         new("id-bound-too-low", "the bound on the expiry of ids rises before a flush",
-            new PlantedEdit("KvStore.Core/Storage/IdExpiryBound.cs", "Volatile.Write(ref _frozenMs, _addedMs)", "Volatile.Write(ref _frozenMs, 0)"))
+            new PlantedEdit("KvStore.Core/Storage/IdExpiryBound.cs", "Math.Max(_addedMs, expiryMs)", "_addedMs"))
         {
             Story = "A_retry_is_recognized_on_either_side_of_the_bound",
         },
