@@ -159,6 +159,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         }
 
         _starting = false;
+        _membershipHandler.OnListening();
         _ = _addressMonitor.WatchAsync(_fatal);
         _ = _keyCheck.RunAsync();
         if (isMember) Lifecycle.Begin();

@@ -71,6 +71,9 @@ internal sealed class MembershipHandler : IDisposable
     /// <inheritdoc cref="BootstrapAndJoin.Start"/>
     public void Start() => _bootstrap.Start();
 
+    /// <inheritdoc cref="BootstrapAndJoin.OnListening"/>
+    public void OnListening() => _bootstrap.OnListening();
+
     /// <summary>Replies later, from another thread, because these requests wait for disks and other nodes.</summary>
     public void Handle(in RequestFrame request)
     {

@@ -16,6 +16,7 @@ internal sealed class ConfiguredClusterTests
         var waiting =
             KvdCluster.Within(30, () => cluster.Operate("cluster", "status"), status => status.Error.Contains("cannot reach", StringComparison.Ordinal));
         waiting.Error.ShouldContain(cluster.Nodes[2].Endpoint);
+        cluster.Nodes[0].Log.ShouldNotContain($"reach {cluster.Nodes[0].Endpoint}");
         cluster.Operate("cluster", "status", "--wait", "300ms").ExitCode.ShouldBe(waiting.ExitCode);
         foreach (var node in cluster.Nodes[1..3]) node.Start();
         cluster.Done("cluster", "status", "--wait", "90s");

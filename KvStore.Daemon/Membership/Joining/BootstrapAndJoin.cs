@@ -59,6 +59,9 @@ internal sealed class BootstrapAndJoin(NodeLifecycle lifecycle, IPlatform platfo
         Wait(pending is { Invitation.IsEmpty: false } ? ClientFor(pending) : null);
     }
 
+    /// <summary>The data port is open, so a <see cref="StaticBootstrap"/> can begin.</summary>
+    public void OnListening() => _static?.OnListening();
+
     /// <summary>Makes this node the seed of a new cluster. A repeated call with the same plan keeps the invitation valid.</summary>
     /// <param name="clusterId">Null to draw one.</param>
     /// <exception cref="KvException">Nothing has changed.</exception>

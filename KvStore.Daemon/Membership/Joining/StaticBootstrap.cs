@@ -41,6 +41,9 @@ internal sealed class StaticBootstrap
     /// <summary>The boot numbers of the empty nodes that have the same secret and the same list.</summary>
     private readonly HashSet<ulong> _agreed = [];
 
+    /// <summary>Before its port is open, a node would not find itself in the list.</summary>
+    private readonly TaskCompletionSource _listening = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
     /// <summary>The address for which the incarnation was drawn. Null if there is none.</summary>
     private string? _address;
 
@@ -73,6 +76,8 @@ internal sealed class StaticBootstrap
     /// <summary>The key for the applications of other empty nodes. Null once a cluster exists, so that clients do not take this node for a member.</summary>
     public TlsKey? Key => _seesMembers ? null : _key;
 
+    public void OnListening() => _listening.TrySetResult();
+
     /// <summary>Answers the genuine application of another empty node. Any thread.</summary>
     /// <exception cref="KvException">That node has another list.</exception>
     public JoinAnswer Admit(JoinApplication application)
@@ -92,6 +97,7 @@ internal sealed class StaticBootstrap
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async Task<ClusterFile> WaitAsync(CancellationToken stop)
     {
+        await _listening.Task;
         while (true)
         {
             var pause = s_waitInterval;
@@ -152,6 +158,10 @@ internal sealed class StaticBootstrap
         if (found.Self.Count > 1) throw Blocked($"cluster.members names this node twice, as {string.Join(" and ", found.Self)}");
         var own = (_config.IsAdvertiseGiven ? $"{_config.Advertise}" : $"{_config.NodeName}:{_config.Listen.Port}").ToLowerInvariant();
         var listed = found.Self.Count > 0 ? found.Self[0] : found.Silent.Select(node => node.Address).FirstOrDefault(own.Equals);
+
+        // Another address would mean another incarnation, and the cluster may have been formed with this one.
+        if (listed is null && found.Silent.Any(node => node.Address == _address))
+            throw Blocked($"it had the address {_address}, and no node answers there now");
         if (listed is null || listed == own || !_config.IsAdvertiseGiven) return listed;
         throw Blocked($"cluster.members names it {listed}, but network.advertise is {_config.Advertise}: use one of them");
     }

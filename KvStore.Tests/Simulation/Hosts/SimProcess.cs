@@ -75,6 +75,7 @@ internal sealed class SimProcess : SynchronizationContext, IDisposable
             _handler = new MembershipHandler(Lifecycle, platform, config, log);
             isMember = Lifecycle.TryFindSelf();
             _handler.Start();
+            _handler.OnListening();
             if (isMember) Lifecycle.Open();
         });
         if (opensForNs > 0) _cluster.World.RunFor(opensForNs);
