@@ -18,6 +18,7 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
     private ulong _preVoteRound;
     private long _preVoteWaitEndsMs;
     private bool _hasYielded;
+    private Term? _awaitedElectionIn;
     private bool _isLeaderHeard;
 
     /// <summary>long.MaxValue while no campaign is planned.</summary>
@@ -109,11 +110,20 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
     {
         if (state.IsLed) Deny(request, RejectReason.LeaderAlive);
         else if (!log.IsCoveredBy(request.Index, request.LogTerm)) DenyAndCampaign(request, nowMs);
+        else if (state.Role == RaftRole.Candidate && state.AfterTermDurable && !HasLongerLog(request)) DenyAtOnce(request);
         else if (request.Term <= state.Term) Deny(request, RejectReason.AlreadyVoted);
         else if (state.Role == RaftRole.PreCandidate) AnswerRival(request);
         else if (AwaitsVoteOf(request.From)) RepeatRound(nowMs);
         else outbox.Grant(request, afterDurable: false);
     }
+
+    // Only for a request whose log covers this one.
+    private bool HasLongerLog(in RaftMessage request) => request.Index != log.Entries.LastIndex || request.LogTerm != log.Entries.LastTerm;
+
+    // This candidate's requests wait for its disk. Meanwhile the asker would win its pre-vote with the third replica, and split the vote or depose the
+    // winner. This denial names the term that is durable, so it need not wait. A voter does not deny like this, because its candidate may be dead.
+    private void DenyAtOnce(in RaftMessage request) =>
+        outbox.Deny(request, state.DurableTerm, RejectReason.AlreadyVoted, log.Commit, log.Entries.TermAt(log.Commit), afterDurable: false);
 
     // The voter's timer has run out while the request or its vote waited for a disk. A grant would end an election that is about to be won.
     private bool AwaitsVoteOf(ReplicaId voter) => state.Role == RaftRole.Candidate && state.Configuration.IsVoter(voter) && !_tally.HasAnswered(voter);
@@ -122,7 +132,7 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
     // one continues: the one with the longer log, else the one that has won already, else the one with the lower id.
     private void AnswerRival(in RaftMessage request)
     {
-        var isLonger = request.Index != log.Entries.LastIndex || request.LogTerm != log.Entries.LastTerm;
+        var isLonger = HasLongerLog(request);
         if (!isLonger && _tally.IsWon(state.Configuration))
         {
             Deny(request, RejectReason.AlreadyVoted);
@@ -162,6 +172,7 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
         _tally.Record(reply.From, granted);
         if (!granted) _timer.Retry(nowMs, reply.Reject);
         if (isPreVote && reply.Reject == RejectReason.LogBehind && !_hasYielded) Yield();
+        else if (isPreVote && reply.Reject == RejectReason.AlreadyVoted && _awaitedElectionIn != state.Term) AwaitElection();
         else Decide(nowMs);
     }
 
@@ -190,6 +201,13 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
     private void Yield()
     {
         _hasYielded = true;
+        state.Role = state.RoleAtRest;
+    }
+
+    // Another election is under way. This replica waits for it once in each term, because a candidate with a hung disk never finishes.
+    private void AwaitElection()
+    {
+        _awaitedElectionIn = state.Term;
         state.Role = state.RoleAtRest;
     }
 

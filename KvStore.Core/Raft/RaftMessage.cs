@@ -14,7 +14,10 @@ public readonly record struct RaftMessage
 
     public ReplicaId To { get; init; }
 
-    /// <summary>The sender's term; in PreVote and a granted PreVoteReply the term the candidate would campaign in.</summary>
+    /// <summary>
+    /// The sender's term. In PreVote and a granted PreVoteReply: the term the candidate would campaign in. In a PreVoteReply of a candidate that is
+    /// syncing its vote: its newest durable term.
+    /// </summary>
     public Term Term { get; init; }
 
     /// <summary>

@@ -402,6 +402,7 @@ public sealed class RaftNode
                 _election.OnPreVote(message, _nowMs);
                 return true;
             case RaftMessageType.PreVoteReply when message.Reject == RejectReason.None:
+            case RaftMessageType.PreVoteReply when message.Reject == RejectReason.AlreadyVoted && message.Term < Term:
                 _election.OnReply(message, _nowMs);
                 return true;
             case RaftMessageType.Vote when message.Term > Term && _state.IsLed && !message.Transfer:
