@@ -56,6 +56,27 @@ internal sealed class ParkedPrimaryTests
         GetReply.DecodeSingle(cluster.Await(cluster.Get(second, Key, ReadConsistency.Nearest)).Body).StalenessMs!.Value.ShouldBeLessThan(300ul);
     }
 
+    [Test]
+    public void Shows_what_a_follower_has_shown_although_a_later_fast_write_is_acknowledged()
+    {
+        using var cluster = new SimCluster(1, blockCacheBytes: 0).Led(12 * Second);
+        var primary = cluster.LeaderOf(Key);
+        var old = cluster.Await(cluster.Put(primary, Key, "old")).Written.Revision;
+        cluster.World.RunFor(Second);
+        Flush(cluster);
+        cluster.SchedulerOf(primary).IsHeld = name => name.StartsWith("cold-reads", StringComparison.Ordinal);
+        _ = cluster.Put(primary, Key, "new", condition: WriteCondition.IfRevision(old));
+        cluster.World.RunFor(Second / 2);
+        var seen = GetReply.DecodeSingle(cluster.Await(cluster.Get((primary % 3) + 1, Key, ReadConsistency.Nearest)).Body);
+        Encoding.UTF8.GetString(seen.Value.Span).ShouldBe("new");
+
+        cluster.Await(cluster.Put(primary, $"{{{Key}}}fast", "f", WriteMode.Fast)).Type.ShouldBe(FrameType.WriteReply);
+        var wanting = AtLeast(cluster, primary, seen.Revision, Key);
+        cluster.World.RunFor(Second / 10);
+        cluster.SchedulerOf(primary).IsHeld = _ => false;
+        cluster.Await(wanting).Value.ShouldBe("new");
+    }
+
     private static SimReply AtLeast(SimCluster cluster, int node, WireRevision revision, params string[] keys)
     {
         return cluster.Send(node, FrameType.Get,

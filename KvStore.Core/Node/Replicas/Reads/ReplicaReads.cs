@@ -103,9 +103,9 @@ internal sealed class ReplicaReads(PartitionId id, RaftNode raft, ReplicaWrites 
 
     private void EndWhenShown(ReadBarrier read)
     {
-        var entry = read.AtLeast;
-        if (Shows(entry)) End(read, BarrierVerdict.Ready);
-        else _unapplied.Enqueue(read, entry.Term < raft.Term ? LogIndex.Min(entry.Index, FirstOfTerm) : entry.Index);
+        var required = RequiredToShow(read.AtLeast);
+        if (raft.Applied >= required) End(read, BarrierVerdict.Ready);
+        else _unapplied.Enqueue(read, required);
     }
 
     /// <summary>See <see cref="ReplicaState.HoldsAllAcknowledged"/>.</summary>
@@ -118,14 +118,20 @@ internal sealed class ReplicaReads(PartitionId id, RaftNode raft, ReplicaWrites 
     private LogIndex FirstOfTerm => raft.Log.LastAtOrBelow(raft.Log.LastIndex, new Term(raft.Term.Value - 1)).Next;
 
     /// <summary>
-    /// Whether a read that is not a quorum read sees every acknowledged write up to an entry. The overlay has only fast writes. So it is enough only if no
-    /// other write above the applied index can have been acknowledged: at a leader that has applied an entry of its term, and for entries of this term. (A
-    /// deposed leader that does not know it still acknowledges fast writes. Their indexes say nothing about the later leader's entries at the same indexes.
-    /// So no read waits for these, either.)
+    /// The index that must be applied before a read that is not a quorum read sees every write up to an entry that a client can know of.
     /// </summary>
-    private bool Shows(in Primitives.Version entry) => raft.Applied >= entry.Index
-        || (HasAppliedInTerm && entry.Term < raft.Term)
-        || (HoldsAllAcknowledged && entry.Term == raft.Term && writes.NewestAcknowledged >= entry.Index);
+    /// <remarks>
+    /// Of an earlier term, only what precedes this term's first entry is in the log. A deposed leader that does not know it still acknowledges fast writes,
+    /// but their indexes say nothing about the entries here. In this term, the overlay has the acknowledged fast writes. It has no strong ones, and a
+    /// follower may have shown those as soon as they were committed.
+    /// </remarks>
+    private LogIndex RequiredToShow(in Primitives.Version entry)
+    {
+        if (raft.Applied >= entry.Index) return entry.Index;
+        if (entry.Term < raft.Term) return HasAppliedInTerm ? raft.Applied : LogIndex.Min(entry.Index, FirstOfTerm);
+        var isInOverlay = HoldsAllAcknowledged && entry.Term == raft.Term && writes.NewestAcknowledged >= entry.Index;
+        return isInOverlay ? LogIndex.Min(entry.Index, raft.Commit) : entry.Index;
+    }
 
     private void End(ReadBarrier read, BarrierVerdict verdict) =>
         read.Completion.OnBarrier(id, verdict, raft.Configuration.Find(raft.Leader)?.Node ?? default);
