@@ -14,8 +14,11 @@ internal sealed class ClusterRestore(KvClient client, VerifiedSnapshot snapshot,
     /// <summary>Whether the restore has passed its checks.</summary>
     public bool HasBegun { get; private set; }
 
-    /// <inheritdoc cref="BulkWriter.HasWritten"/>
+    /// <summary>Whether a record or a token has been written.</summary>
     public bool HasWritten { get; private set; }
+
+    /// <summary>Whether the snapshot has tokens that fit this cluster.</summary>
+    public bool HasTokens => snapshot.Tokens is { Tokens.Count: > 0 } saved && saved.Key == client.Credentials?.Cluster;
 
     /// <exception cref="KvException">The cluster holds data.</exception>
     public async Task RequireEmptyAsync()
@@ -25,7 +28,7 @@ internal sealed class ClusterRestore(KvClient client, VerifiedSnapshot snapshot,
         if (!await scan.AnyAsync(page => page.Records.Any(record => record.Lease == 0), context.Interrupted)) return;
         throw new KvException(KvError.NotEmpty, "the cluster holds data, and nothing was changed", Outcome.NotApplied)
         {
-            Advice = "to finish a restore that was interrupted, or to recover lost keys, add --merge: it writes only keys that do not exist",
+            Advice = "to recover lost keys, add --merge: it writes only keys that do not exist. To finish an interrupted restore, add --merge --tokens",
         };
     }
 
@@ -67,7 +70,7 @@ internal sealed class ClusterRestore(KvClient client, VerifiedSnapshot snapshot,
         if (snapshot.Tokens is not { Tokens.Count: > 0 } saved) return [];
 
         // The key may have been replaced because it was stolen with the tokens. A thief could write the new key into an old connection string.
-        if (saved.Key != client.Credentials?.Cluster)
+        if (!HasTokens)
         {
             context.Say("kvctl: the tokens of the snapshot are left out, because this cluster has another secret, or is open. Create new tokens");
             return [];
@@ -84,7 +87,11 @@ internal sealed class ClusterRestore(KvClient client, VerifiedSnapshot snapshot,
         }
 
         foreach (var change in missing.Select(token => new ChangeRequest.Admit(token)))
+        {
             await context.Retry.RunAsync(async _ => await client.Admin.ChangeAsync(change, cancellation: context.Interrupted), context.Interrupted);
+            HasWritten = true;
+        }
+
         await TokenSurvey.SpreadAsync(client, reply => reply.Tokens.Any(token => token.Name == names[^1]), context.Interrupted);
         return names;
     }

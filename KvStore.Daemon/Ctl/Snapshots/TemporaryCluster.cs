@@ -16,7 +16,7 @@ namespace KvStore.Daemon.Ctl.Snapshots;
 /// </summary>
 internal sealed class TemporaryCluster(string parent) : IDisposable
 {
-    private static readonly TimeSpan s_startTimeout = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan s_timeout = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(100);
 
     private readonly string _directory = Path.Combine(Path.GetFullPath(parent), $"kvd-drill-{Path.GetRandomFileName()}");
@@ -39,7 +39,7 @@ internal sealed class TemporaryCluster(string parent) : IDisposable
             foreach (var (process, lastLine) in _nodes)
                 if (process.HasExited) throw new IOException($"a node of the temporary cluster has exited: {await lastLine}");
             if (await ProblemAsync(temporary) is not { } problem) return temporary;
-            if (Stopwatch.GetElapsedTime(start) > s_startTimeout) throw new IOException($"the temporary cluster has not started: {problem}");
+            if (Stopwatch.GetElapsedTime(start) > s_timeout) throw new IOException($"the temporary cluster has not started: {problem}");
         }
     }
 
@@ -48,7 +48,7 @@ internal sealed class TemporaryCluster(string parent) : IDisposable
         foreach (var (process, _) in _nodes)
         {
             process.Kill();
-            process.WaitForExit();
+            process.WaitForExit(s_timeout);
             process.Dispose();
         }
 

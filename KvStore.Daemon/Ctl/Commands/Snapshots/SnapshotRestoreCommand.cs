@@ -60,7 +60,8 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
         }
         finally
         {
-            if (restore.HasBegun && !isFinished) context.Say("kvctl: the restore is not finished: repeat it with --merge to resume");
+            if (restore.HasBegun && !isFinished)
+                context.Say($"kvctl: the restore is not finished: repeat it with --merge{(withTokens && restore.HasTokens ? " --tokens" : "")} to resume");
         }
     }
 
