@@ -204,7 +204,7 @@ internal sealed class Election(RaftOptions options, RaftState state, ReplicaLog 
         state.Role = state.RoleAtRest;
     }
 
-    // Another election is under way. This replica waits for it once in each term, because a candidate with a hung disk never finishes.
+    // Another election is in progress. This replica waits for it once in each term, because a candidate with a hung disk never finishes.
     private void AwaitElection()
     {
         _awaitedElectionIn = state.Term;

@@ -14,9 +14,9 @@ internal static class Succession
     public static async Task<ClusterMember?> PredecessorOfAsync(JoinApplication applicant, Topology topology, Func<string, Task<bool>> answersAt)
     {
         if (!topology.IsSecured) throw NeedsInvitation("the cluster is open, so its secret admits no node");
-        var member = topology.Members.FirstOrDefault(other => other.Address.Equals(applicant.Address, StringComparison.OrdinalIgnoreCase))
-            ?? topology.Members.FirstOrDefault(other => other.Name == applicant.Name);
-        if (member is { IsVacant: false } && member.Address != applicant.Address && !await answersAt(member.Address)) member = null;
+        var atAddress = topology.Members.FirstOrDefault(other => other.Address.Equals(applicant.Address, StringComparison.OrdinalIgnoreCase));
+        var member = atAddress ?? topology.Members.FirstOrDefault(other => other.Name == applicant.Name);
+        if (atAddress is null && member is { IsVacant: false } && !await answersAt(member.Address)) member = null;
         var departure = member is null ? Change.DepartureOf(topology, applicant.Name)
             : topology.Operations.LastOrDefault(operation => operation.IsOpen && operation.Node == member.Id.Value);
         return departure is { Kind: OperationKind.Leave or OperationKind.Replace }
