@@ -147,16 +147,18 @@ internal static class DaemonCommands
         var directory = new Option<string>("--data-dir") { Description = "data directory (default: a temporary directory, removed at exit)", HelpName = "DIR" };
         var listen = new Option<string>("--listen")
         {
-            Description = "loopback address of the first node; each further node adds 10 to the port. Port 0 takes free ports (default 127.0.0.1:7400)",
+            Description = "address of the first node; each further node adds 10 to the port. Port 0 takes free ports (default 127.0.0.1:7400)",
             HelpName = "H:P",
             DefaultValueFactory = _ => "127.0.0.1:7400",
         };
+        var insecure = Parameters.Flag("--insecure", "allow an address other than loopback, although the cluster has no TLS and no tokens");
         var json = Parameters.Flag("--json", "when the cluster is ready, print its endpoints as one line of JSON, for test fixtures");
         var command = new ToolCommand("dev", "run a local development cluster in one process", "kvd dev\nkvd dev --listen 127.0.0.1:0 --json")
         {
-            nodes, directory, listen, json,
+            nodes, directory, listen, insecure, json,
         };
-        command.SetAction(result => DevCommand.Run(result.GetValue(nodes), result.GetValue(directory), result.GetValue(listen)!, result.GetValue(json)));
+        command.SetAction(result =>
+            DevCommand.Run(result.GetValue(nodes), result.GetValue(directory), result.GetValue(listen)!, result.GetValue(insecure), result.GetValue(json)));
         return command;
     }
 

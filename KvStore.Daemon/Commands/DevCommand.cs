@@ -25,12 +25,12 @@ internal static class DevCommand
     private const string TemporaryPrefix = "kvd-dev-";
     private static readonly TimeSpan ReadyWithin = TimeSpan.FromSeconds(20);
 
-    public static int Run(int nodes, string? directory, string listen, bool json)
+    public static int Run(int nodes, string? directory, string listen, bool isInsecure, bool json)
     {
         try
         {
             if (nodes is < 3 or > 100) throw new UsageException($"--nodes {nodes}: a cluster has 3 to 100 nodes");
-            var first = DevPorts.FirstOf(listen, nodes);
+            var first = DevPorts.FirstOf(listen, nodes, isInsecure);
             if (directory == "") throw new UsageException("--data-dir is empty: name a directory, or leave the option out");
             var temporary = directory is null;
             SweepTemporaries();
@@ -74,7 +74,7 @@ internal static class DevCommand
                 running[^1].Start();
             }
 
-            var endpoints = configs.Select(config => $"{config.Listen}").ToArray();
+            var endpoints = configs.Select(config => $"{config.Advertise}").ToArray();
             Form([.. configs.Select(config => config.LocalSocket)]).GetAwaiter().GetResult();
             AwaitPrimaries(endpoints).GetAwaiter().GetResult();
 
@@ -114,10 +114,14 @@ internal static class DevCommand
     private static KvdConfig ConfigOf(string directory, string name, (HostPort Listen, HostPort Http, HostPort Api) ports) => KvdConfig.Load(new ConfigSources
     {
         File = "/dev/null",
-        Environment = new Dictionary<string, string> { [Settings.MaxConnections.EnvironmentVariable] = DevConnections },
+        Environment = new Dictionary<string, string>
+        {
+            [Settings.MaxConnections.EnvironmentVariable] = DevConnections,
+            [Settings.Insecure.EnvironmentVariable] = ports.Listen.IsLoopback ? "false" : "true",
+        },
         Flags =
         [
-            new("--name", name), new("--data-dir", Path.Combine(directory, name)),
+            new("--name", name), new("--data-dir", Path.Combine(directory, name)), new("--advertise", $"{DevPorts.LocalOf(ports.Listen)}"),
             new("--listen", $"{ports.Listen}"), new("--http", $"{ports.Http}"), new("--api", $"{ports.Api}"),
         ],
     });

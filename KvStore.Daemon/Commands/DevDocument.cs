@@ -14,9 +14,9 @@ internal static class DevDocument
     public static string Json(string directory, IReadOnlyList<KvdConfig> nodes)
     {
         using var document = new DocumentWriter(Schema, ok: true)
-            .Texts("endpoints", nodes.Select(node => $"{node.Listen}"))
+            .Texts("endpoints", nodes.Select(node => $"{node.Advertise}"))
             .Texts("api", nodes.Select(ApiOf))
-            .Texts("http", nodes.Select(node => $"http://{node.Http}"))
+            .Texts("http", nodes.Select(node => $"http://{DevPorts.LocalOf(node.Http)}"))
             .Texts("sockets", nodes.Select(node => node.LocalSocket))
             .Text("directory", Path.GetFullPath(directory));
         return Encoding.UTF8.GetString(document.Finish().Span);
@@ -26,10 +26,12 @@ internal static class DevDocument
     {
         var text = new StringBuilder();
         text.AppendLine($"kvd {BuildInfo.Version}: {nodes.Count} nodes, ready");
-        foreach (var node in nodes) text.AppendLine($"  {node.NodeName}  {node.Listen}  status http://{node.Http}/  API {ApiOf(node)}");
+        foreach (var node in nodes)
+            text.AppendLine($"  {node.NodeName}  {node.Advertise}  status http://{DevPorts.LocalOf(node.Http)}/  API {ApiOf(node)}");
         var warning = IsMemory(directory) ? "; NOT DURABLE: this is an in-memory file system" : "";
         text.AppendLine($"  data in {directory}{(isTemporary ? ", removed at exit" : "")}{warning}");
-        var option = $"{nodes[0].Listen}" == OwnNode.Endpoint() ? "" : $" --endpoints {nodes[0].Listen}";
+        if (!nodes[0].Listen.IsLoopback) text.AppendLine($"  INSECURE: every client that reaches these ports at {nodes[0].Listen.Host} can read and write");
+        var option = $"{nodes[0].Advertise}" == OwnNode.Endpoint() ? "" : $" --endpoints {nodes[0].Advertise}";
         text.AppendLine($"try:    kvctl{option} put hello world && kvctl{option} get hello");
         text.AppendLine($"        curl {ApiOf(nodes[0])}/v1/keys/hello");
         text.AppendLine($"browse: {ApiOf(nodes[0])}/");
@@ -37,7 +39,7 @@ internal static class DevDocument
         return text.ToString();
     }
 
-    private static string ApiOf(KvdConfig node) => $"http://{node.Api}";
+    private static string ApiOf(KvdConfig node) => $"http://{DevPorts.LocalOf(node.Api!.Value)}";
 
     private static bool IsMemory(string directory) => HostFacts.FileSystemOf(directory, InputFile.ReadLines("/proc/mounts")) is "tmpfs" or "ramfs";
 }

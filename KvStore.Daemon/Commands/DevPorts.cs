@@ -15,25 +15,31 @@ internal sealed class DevPorts(HostPort first) : IDisposable
 
     private readonly List<Socket> _reserved = [];
 
-    /// <exception cref="UsageException">The text is not a loopback address with room for all ports.</exception>
-    public static HostPort FirstOf(string listen, int nodes)
+    /// <exception cref="UsageException">The text is no address with room for all ports, or is not loopback although it must be.</exception>
+    public static HostPort FirstOf(string listen, int nodes, bool isInsecure = false)
     {
         var takesFree = listen.EndsWith(":0", StringComparison.Ordinal);
         if (!HostPort.TryParse(takesFree ? $"{listen}1" : listen, out var first)) throw new UsageException($"--listen {listen} is not HOST:PORT");
         if (takesFree) first = first with { Port = 0 };
-        if (!first.IsLoopback)
-            throw new UsageException($"--listen {listen}: a development cluster is local only. Use a loopback address, such as 127.0.0.1:{first.Port}");
+        if (!first.IsLoopback && !isInsecure)
+            throw new UsageException(
+                $"--listen {listen}: a development cluster is local only, because it has no TLS and no tokens. "
+                + $"Use a loopback address, such as 127.0.0.1:{first.Port}. In a container, add --insecure");
         if (first.Port + (PortsPerNode * (nodes - 1)) + ApiOffset is > ushort.MaxValue and var last)
             throw new UsageException($"--listen {listen}: {nodes} nodes would need ports up to {last}. Use a lower port");
         return first;
     }
+
+    /// <summary>The address at which this host reaches a listener. For a wildcard it is loopback, which stays when a container gets another address.</summary>
+    public static HostPort LocalOf(HostPort listener) =>
+        listener with { Host = listener.Host switch { "0.0.0.0" => "127.0.0.1", "::" => "::1", var host => host } };
 
     /// <param name="number">Counts from 0.</param>
     /// <param name="known">The address of this node in an existing cluster. If all members took other free ports, none would find another.</param>
     /// <exception cref="AddressException">This host does not have the address.</exception>
     public (HostPort Listen, HostPort Http, HostPort Api) Of(int number, string? known)
     {
-        if (first.Port == 0) return (HostPort.TryParse(known ?? "", out var kept) && kept.IsLoopback ? kept : Reserve(), Reserve(), Reserve());
+        if (first.Port == 0) return (HostPort.TryParse(known ?? "", out var kept) ? first with { Port = kept.Port } : Reserve(), Reserve(), Reserve());
         var port = first.Port + (PortsPerNode * number);
         return (first with { Port = port }, first with { Port = port + HttpOffset }, first with { Port = port + ApiOffset });
     }
