@@ -219,9 +219,7 @@ public static class Change
         var others = (topology.Tokens ?? []).RemoveAll(other => other.Name == token.Name);
         if (others.Length == AccessToken.Most)
             throw new ChangeRefusedException($"the cluster has {AccessToken.Most} tokens, which is the limit: revoke one first");
-        if (token.Name.Length is 0 or > AccessToken.MostNameBytes
-            || !token.Name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-' or '_'))
-            throw new ChangeRefusedException($"the name of a token has 1 to {AccessToken.MostNameBytes} letters, digits, dots, hyphens or underscores");
+        if (AccessToken.FaultOfName(token.Name) is { } fault) throw new ChangeRefusedException(fault);
         if (token.Prefixes.Any(prefix => prefix.Length is 0 or > Limits.KeyBytes))
             throw new ChangeRefusedException($"a prefix has 1 to {Limits.KeyBytes} bytes: without one, a token allows all keys");
         return new ChangeResult(topology.Next(topology.Members, tokens: others.Add(token)), Operation: null);

@@ -34,7 +34,8 @@ public sealed record StaticCluster(IReadOnlyList<string> Members, string SecretP
         sources.Environment.TryGetValue(CredentialsVariable, out var directory) && Path.Combine(directory, SecretFile.CredentialName) is var path
         && File.Exists(path) ? path : null;
 
-    private static string[] AddressesOf(ConfigValue value, int port)
+    /// <exception cref="ConfigException">The value is no list of members.</exception>
+    internal static string[] AddressesOf(ConfigValue value, int port)
     {
         var addresses = new SortedSet<string>(StringComparer.Ordinal);
         foreach (var word in ConfigValues.ListOf(value))

@@ -85,6 +85,7 @@ internal sealed class CommandTree
     private static ToolCommand Tokens() => new("token", "manage client access tokens", "sudo kvctl token list")
     {
         new TokenCreateCommand(),
+        new TokenDeriveCommand(),
         new TokenListCommand(),
         new TokenRotateCommand(),
         new TokenRevokeCommand(),

@@ -28,6 +28,7 @@ internal static class StatusDocument
             .Flag("paused", cluster.Topology.IsPaused)
             .Number("feature_level", cluster.Topology.Level.Number)
             .Optional("upgrade", UpgradeNews.Of(cluster))
+            .Texts("shared_hosts", SharedHosts.Of(cluster.Topology))
             .List("nodes", cluster.Members, (item, member) => WriteMember(item, member, owns[member.Member.Node]))
             .Texts("operations", OpenOperations(cluster).Select(operation => operation.Id.ToString(CultureInfo.InvariantCulture)));
     }
@@ -69,6 +70,7 @@ internal static class StatusDocument
         new("paused", Shape.Flag, "whether 'op pause' has paused replica moves, including those away from a dead node"),
         new("feature_level", Shape.Integer, "the newest formats that nodes may write; rises some days after an upgrade"),
         new("upgrade", Shape.Text.OrNull(), "human-readable progress of an upgrade; null if there is none"),
+        new("shared_hosts", Shape.List(Shape.Text), "human-readable: the hosts with so many nodes that their failure costs a quorum"),
         new("nodes", Shape.List(Shape.Object(MemberFields())), "the members"),
         new("operations", Shape.List(Shape.Wide), "ids of operations in progress"),
     ];
@@ -114,6 +116,8 @@ internal static class StatusDocument
                     yield return ((int)finding.State, $"{member.Member.Name} {finding.What}{failure}. {finding.Advice}".TrimEnd());
             }
         }
+
+        foreach (var host in SharedHosts.Of(cluster.Topology)) yield return (0, $"{host}. {SharedHosts.Risk}");
     }
 
     private static Field[] MemberFields() =>

@@ -66,6 +66,13 @@ public sealed record AccessToken(string Name, AccessRole Role)
     /// <summary>Returns the token with only its second secret.</summary>
     public AccessToken Replaced() => this with { Hash = NextHash, NextHash = default };
 
+    /// <summary>Returns why no token can have this name, or null.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public static string? FaultOfName(string name) =>
+        name.Length is > 0 and <= MostNameBytes && name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-' or '_')
+            ? null
+            : $"the name of a token has 1 to {MostNameBytes} letters, digits, dots, hyphens or underscores";
+
     public static byte[] HashOf(ReadOnlySpan<byte> secret) => SHA256.HashData(secret);
 
     /// <param name="hash">From <see cref="HashOf"/>.</param>

@@ -73,6 +73,23 @@ internal sealed class ConfiguredClusterTests
     }
 
     [Test]
+    public void A_connection_string_is_derived_before_the_cluster_exists()
+    {
+        using var cluster = new ConfiguredCluster();
+        var (members, tokens) = (cluster.Variables[Settings.Members.EnvironmentVariable], cluster.NewSecret("tokens.secret"));
+        string[] files = ["--cluster-secret", cluster.SecretPath, "--secret-file", tokens];
+        var line = cluster.Done(["token", "derive", "shop", "--members", members, .. files]).Out.Trim();
+        cluster.Operate(["token", "derive", "shop", .. files]).Error.ShouldContain("--members is missing");
+        cluster.Operate(["token", "derive", "shop", "--members", "host1", .. files]).Error.ShouldContain("a list of 3 to");
+        cluster.Operate(["token", "derive", "a/b", "--members", members, .. files]).Error.ShouldContain("the name of a token has");
+
+        cluster.Start();
+        Kvctl.Run(line, "put", "shop/1", "book").ExitCode.ShouldBe(KvStore.Daemon.Ctl.ExitCode.Unauthorized);
+        cluster.Done("token", "create", "shop", "--prefix", "shop/", "--secret-file", tokens);
+        Kvctl.Run(line, "put", "shop/1", "book").ExitCode.ShouldBe(0);
+    }
+
+    [Test]
     public void A_repeated_command_changes_nothing_and_says_so()
     {
         using var cluster = new ConfiguredCluster().Start();

@@ -47,17 +47,23 @@ internal sealed class SystemdCluster : IDisposable
         }
     }
 
-    /// <summary>Boots the hosts, starts kvd.service on each, and waits until the cluster takes writes.</summary>
-    public void Form()
+    /// <summary>Boots the hosts, which know each other by name. No node runs.</summary>
+    public void Boot()
     {
         if (_switch.StandardOutput.ReadLine() is null) throw new InvalidOperationException("the bridge cannot be created");
         for (var number = 1; number <= Size; number++) _hosts.Add(new SystemdHost(number, _switch.Id));
         foreach (var host in _hosts)
         {
             Await($"{host.Name} has booted", () => host.Try("systemctl is-system-running").ExitCode == 0);
-            host.Run("systemctl start kvd");
+            host.Run("cat >> /etc/hosts", string.Concat(_hosts.Select(other => $"{other.Address} {other.Name}\n")));
         }
+    }
 
+    /// <summary>Boots the hosts, starts kvd.service on each, and waits until the cluster takes writes.</summary>
+    public void Form()
+    {
+        Boot();
+        foreach (var host in _hosts) host.Run("systemctl start kvd");
         var invitation = _hosts[0].Run("kvctl cluster init | grep kvd-join:");
         foreach (var host in _hosts.Skip(1)) host.Run("kvctl cluster join", invitation);
         foreach (var host in _hosts) Await($"{host.Name} finds all nodes up", () => KvdCluster.IsWritable(host.Try("kvctl cluster status --json")));

@@ -63,7 +63,7 @@ internal sealed class GlobalOptions
         if (consistency is not ("" or "fast" or "strong")) throw new UsageException($"{consistencySource}: '{consistency}' is neither fast nor strong");
         return new Settings
         {
-            Endpoints = cluster is null ? [isForOwnNode ? OwnNode.SocketPath : OwnNode.Endpoint()] : [.. cluster.Endpoints],
+            Endpoints = cluster is null ? [isForOwnNode ? OwnNode.Socket() : OwnNode.Endpoint()] : [.. cluster.Endpoints],
             Credentials = cluster?.Credentials,
             Json = parse.GetValue(_json),
             Timeout = parse.GetValue(_timeout) ?? s_defaultTimeout,

@@ -3,7 +3,6 @@ using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Doctor;
 
@@ -41,7 +40,8 @@ internal static class Diagnosis
                 : cluster.Members.All(member => member.Status is not null)
                     ? "Replication does not protect against accidental deletes. On one host, run 'sudo systemctl enable --now kvd-snapshot.timer'."
                     : "Check again when all nodes are back: the unreachable ones may have snapshots.");
-        foreach (var finding in SharedHosts(cluster.Topology)) yield return finding;
+        foreach (var host in SharedHosts.Of(cluster.Topology))
+            yield return new(host, $"{SharedHosts.Risk} Give each node a host of its own: see docs/how-to/run-on-one-host.md.");
         foreach (var member in cluster.Members)
             if (member.Status is { } status)
                 foreach (var finding in Of(member, status)) yield return finding;
@@ -104,7 +104,8 @@ internal static class Diagnosis
         if (CopyOnWrite.FindingOf(host) is { } copyOnWrite) yield return copyOnWrite;
         if (host.Node is not { } node)
         {
-            yield return new("kvd is not running on this host", "Run 'sudo systemctl start kvd'. If it exits again, 'sudo journalctl -u kvd' says why.");
+            yield return new(
+                "kvd is not running on this host", $"Run 'sudo systemctl start {host.Unit}'. If it exits again, 'sudo journalctl -u {host.Unit}' says why.");
             yield break;
         }
 
@@ -112,29 +113,18 @@ internal static class Diagnosis
         {
             yield return new(
                 $"The cgroup of kvd allows only {HumanText.Bytes((ulong)node.MemoryLimitBytes)} of memory",
-                "A node needs 2 GB. Raise MemoryMax and MemoryHigh ('sudo systemctl edit kvd'), or the limit of its slice or container.");
+                $"A node needs 2 GB. Raise MemoryMax and MemoryHigh ('sudo systemctl edit {host.Unit}'), or the limit of its slice or container.");
         }
 
         if (node.SwappedBytes > MuchSwapBytes)
             yield return new(
                 $"{HumanText.Bytes((ulong)node.SwappedBytes)} of kvd's memory are in swap, and requests wait for the disk",
-                "Run 'sudo systemctl edit kvd', add MemorySwapMax=0 below [Service], and restart kvd.");
+                $"Run 'sudo systemctl edit {host.Unit}', add MemorySwapMax=0 below [Service], and restart kvd.");
         if (node.MaxFiles < MinFiles)
             yield return new(
                 $"kvd may open only {HumanText.Count(node.MaxFiles)} files, and so accepts fewer clients",
-                $"Run 'sudo systemctl edit kvd', add LimitNOFILE={MinFiles} below [Service], and restart kvd.");
+                $"Run 'sudo systemctl edit {host.Unit}', add LimitNOFILE={MinFiles} below [Service], and restart kvd.");
     }
-
-    /// <summary>Replicas are spread over nodes and zones, not over hosts. All loopback addresses are one host.</summary>
-    private static IEnumerable<DoctorFinding> SharedHosts(TopologyReply topology) => topology.Members
-        .Where(member => member.State == MemberState.Active)
-        .GroupBy(
-            member => !HostPort.TryParse(member.Address, out var at) ? member.Address : at.IsLoopback ? "localhost" : at.Host, StringComparer.OrdinalIgnoreCase)
-        .Where(host => Enumerable.Range(0, topology.PartitionCount).Any(
-            partition => host.Count(member => topology.ReplicasOf(partition).Contains(member.Node)) * 2 > Limits.Replicas))
-        .Select(host => new DoctorFinding(
-            $"{string.Join(", ", host.Select(member => member.Name))} run on one host ({host.Key})",
-            "If that host fails, partitions lose their quorum. Give each node a host of its own: see 'Replace a node' in docs/operations.md."));
 
     private static IEnumerable<DoctorFinding> Of(MemberHealth member, StatusReply status)
     {

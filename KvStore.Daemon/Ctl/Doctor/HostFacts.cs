@@ -19,6 +19,9 @@ internal sealed partial record HostFacts
     /// <summary>The package is installed here.</summary>
     public bool HasService { get; init; } = true;
 
+    /// <summary>The first unit that is enabled: `kvd`, or an instance such as `kvd@1`.</summary>
+    public string Unit { get; init; } = "kvd";
+
     public bool StartsAtBoot { get; init; } = true;
 
     /// <summary>The service could start with its present configuration.</summary>
@@ -43,10 +46,12 @@ internal sealed partial record HostFacts
     public static HostFacts Read(string root = "/")
     {
         if (!Array.Exists(s_units, unit => File.Exists(Path.Combine(root, unit)))) return new HostFacts { HasService = false };
-        var config = Configuration(root);
+        var unit = EnabledUnit(Path.Combine(root, "etc/systemd/system/multi-user.target.wants"));
+        var config = Configuration(root, unit ?? "kvd");
         return new HostFacts
         {
-            StartsAtBoot = new FileInfo(Path.Combine(root, "etc/systemd/system/multi-user.target.wants/kvd.service")).LinkTarget is not null,
+            Unit = unit ?? "kvd",
+            StartsAtBoot = unit is not null,
             IsConfigurationValid = config is not null,
             DataDirectory = config?.DataDirectory ?? "",
             SecretPath = config?.Cluster?.SecretPath,
@@ -70,13 +75,25 @@ internal sealed partial record HostFacts
         lines.FirstOrDefault(line => line.StartsWith(name, StringComparison.Ordinal))?.Split(' ', StringSplitOptions.RemoveEmptyEntries) is [_, var number, ..]
             ? long.Parse(number, CultureInfo.InvariantCulture) * 1024 : null;
 
-    /// <summary>Null if it is wrong.</summary>
-    private static KvdConfig? Configuration(string root)
+    private static string? EnabledUnit(string wants) => !Directory.Exists(wants) ? null : new DirectoryInfo(wants).EnumerateFiles("kvd*.service")
+        .Where(link => link.LinkTarget is not null)
+        .Select(link => Path.GetFileNameWithoutExtension(link.Name))
+        .Where(name => name == "kvd" || name.StartsWith("kvd@", StringComparison.Ordinal))
+        .Order(StringComparer.Ordinal)
+        .FirstOrDefault();
+
+    /// <summary>Null if it is wrong. The instance kvd@1 has its files under the name kvd-1.</summary>
+    private static KvdConfig? Configuration(string root, string unit)
     {
+        var name = unit.Replace('@', '-');
         try
         {
-            return KvdConfig.Load(
-                new ConfigSources { DefaultFile = Path.Combine(root, "etc/kvd/kvd.conf"), EnvironmentFile = Path.Combine(root, "etc/default/kvd") });
+            return KvdConfig.Load(new ConfigSources
+            {
+                DefaultFile = Path.Combine(root, "etc/kvd/kvd.conf"),
+                EnvironmentFile = Path.Combine(root, "etc/default", name),
+                Flags = name == unit ? [] : [new(Settings.DataDirectory.Flag!, $"/var/lib/{name}")],
+            });
         }
         catch (Exception e) when (e is ConfigException or AddressException)
         {

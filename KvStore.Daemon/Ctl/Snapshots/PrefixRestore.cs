@@ -21,14 +21,14 @@ internal sealed class PrefixRestore(KvClient client, VerifiedSnapshot snapshot, 
     public bool HasWritten => _writer is { HasWritten: true };
 
     /// <param name="isPlan">Only counts.</param>
-    public async Task<RevertDocument> RunAsync(bool isPlan)
+    public async Task<PrefixRestoreDocument> RunAsync(bool isPlan)
     {
         var present = await ScanAsync();
         var partitions = client.KnownTopology!.PartitionCount;
         await using var writer = _writer = isPlan ? null
             : new BulkWriter(client, partitions, WriteMode.Strong, !overwrites, context.Retry, context.Interrupted);
         using var progress = new Progress(context, "restoring", () => snapshot.Done);
-        var (nowMs, result) = (BulkWriter.NowMs(client), new RevertDocument(prefix, isPlan));
+        var (nowMs, result) = (BulkWriter.NowMs(client), new PrefixRestoreDocument(prefix, isPlan));
         foreach (var put in snapshot.Records(prefix))
         {
             result.Saved++;

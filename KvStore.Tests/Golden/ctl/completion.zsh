@@ -12,7 +12,7 @@ _kvctl() {
     local -a offers
     for word in "${(@)words[2,CURRENT-1]}"; do
         case "${place:+$place }$word" in
-            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'token'|'token create'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
                 place="${place:+$place }$word" ;;
             'exec --'|'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ ${words[CURRENT-1]} == -- ]]; then _command_names -e; else _files; fi; return ;;
@@ -54,6 +54,8 @@ _kvctl() {
         --role) compadd -- monitor read write; return ;;
         --expires) return ;;
         --secret-file) return ;;
+        --members) return ;;
+        --cluster-secret) return ;;
         --snapshot-age) return ;;
         --clients) return ;;
         --depth) return ;;
@@ -801,6 +803,7 @@ _kvctl() {
             ) ;;
         'token') offers=(
             'create:create a token and print its connection string'
+            'derive:print a token'\''s connection string without a cluster'
             'list:list tokens with their roles and connections'
             'rotate:issue a new secret for a token'
             'revoke:revoke a token and close its connections'
@@ -818,6 +821,18 @@ _kvctl() {
             '--expires:expire the token after this duration'
             '--secret-file:derive the token'\''s secret from NAME and this file, such as the output of '\''kvctl cluster new-secret'\'', instead of drawing it'
             '--if-absent:succeed without a change if the token exists as asked'
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'token derive') offers=(
+            '--members:the nodes as HOST or HOST\:PORT, separated by commas, as in cluster.members'
+            '--cluster-secret:the file with the cluster'\''s secret'
+            '--secret-file:the file that '\''kvctl token create --secret-file'\'' gets'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -986,6 +1001,7 @@ _kvctl() {
             'kvd.ca/1'
             'kvd.change/1'
             'kvd.conflict/1'
+            'kvd.connect/1'
             'kvd.count/1'
             'kvd.delete/1'
             'kvd.doctor/1'
@@ -1001,6 +1017,7 @@ _kvctl() {
             'kvd.members/1'
             'kvd.op/1'
             'kvd.overview/1'
+            'kvd.prefix-restore/1'
             'kvd.prefix/1'
             'kvd.progress/1'
             'kvd.read/1'
@@ -1008,7 +1025,6 @@ _kvctl() {
             'kvd.recover/1'
             'kvd.repair/1'
             'kvd.restore/1'
-            'kvd.revert/1'
             'kvd.ring/1'
             'kvd.scan/1'
             'kvd.secret/1'

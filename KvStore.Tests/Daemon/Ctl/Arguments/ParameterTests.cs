@@ -47,6 +47,12 @@ public sealed class ParameterTests
         try
         {
             OwnNode.Endpoint(path).ShouldBe(path);
+            directory.CreateSubdirectory("1");
+            var instance = Path.Combine(directory.CreateSubdirectory("2").FullName, "kvd.sock");
+            File.WriteAllText(instance, "");
+            OwnNode.Endpoint(path).ShouldBe(instance, "only kvd@2 runs");
+            File.WriteAllText(path, "");
+            OwnNode.Endpoint(path).ShouldBe(path);
         }
         finally
         {

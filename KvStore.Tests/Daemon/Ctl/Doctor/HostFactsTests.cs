@@ -60,6 +60,17 @@ public sealed class HostFactsTests
     }
 
     [Test]
+    public void An_instance_of_the_template_unit_is_checked_with_its_own_files()
+    {
+        Write("etc/systemd/system/multi-user.target.wants/kvd-snapshot.service", "");
+        File.CreateSymbolicLink(Path.Combine(_root, "etc/systemd/system/multi-user.target.wants/kvd@2.service"), "/lib/systemd/system/kvd@.service");
+        var host = HostFacts.Read(_root);
+        (host.Unit, host.StartsAtBoot, host.DataDirectory, host.FileSystem).ShouldBe(("kvd@2", true, "/var/lib/kvd-2", "ext4"));
+        Write("etc/default/kvd-2", "KVD_NETWORK__LISTEN=nowhere\n");
+        HostFacts.Read(_root).IsConfigurationValid.ShouldBeFalse();
+    }
+
+    [Test]
     public void A_configuration_that_would_stop_the_next_start_is_noticed()
     {
         Write("etc/kvd/kvd.conf", "[node]\nnam = x\n");

@@ -3,9 +3,9 @@ using KvStore.Daemon.Reporting;
 namespace KvStore.Daemon.Ctl.Documents;
 
 /// <summary>What the restore of a prefix did, or would do.</summary>
-internal sealed class RevertDocument(byte[] prefix, bool isPlan)
+internal sealed class PrefixRestoreDocument(byte[] prefix, bool isPlan)
 {
-    public const string Schema = "kvd.revert/1";
+    public const string Schema = "kvd.prefix-restore/1";
 
     public long Saved { get; set; }
 
