@@ -9,7 +9,6 @@ here=$(cd "$(dirname "$0")/.." && pwd)
 binary=$1
 client=$(dirname "$binary")/kvctl
 output=$2
-runnable=$(realpath "${3:-$1}")
 maintainer=${DEBFULLNAME:-kvd maintainers}
 
 version=$("$here/packaging/version.sh")
@@ -25,41 +24,9 @@ libc=${libc#GLIBC_}
 
 root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT
-chmod 755 "$root"
+"$here/packaging/stage.sh" "$binary" "$root" "${3:-$binary}"
 
-share=$root/usr/share
-doc=$share/doc/kvd
-install -Dm755 "$binary" "$root/usr/bin/kvd"
-install -m755 "$client" "$root/usr/bin/kvctl"
-install -Dm644 "$here/systemd/kvd.service" "$root/usr/lib/systemd/system/kvd.service"
-install -m644 "$here"/systemd/kvd-snapshot.{service,timer} "$root/usr/lib/systemd/system/"
-install -Dm644 "$here/packaging/kvd.conf" "$root/etc/kvd/kvd.conf"
-install -Dm644 "$here/packaging/needrestart.conf" "$root/etc/needrestart/conf.d/kvd.conf"
-install -Dm644 -t "$share/kvd" "$here"/packaging/monitoring/{alerts.yml,board.json}
-
-# Manuals and completions say what this very program does.
-kvctl() { "$runnable" ctl "$@"; }
-mkdir -p "$share"/man/man{1,8} "$share"/bash-completion/completions "$share"/zsh/vendor-completions "$share"/fish/vendor_completions.d
-kvctl help --man | gzip -9n > "$share/man/man1/kvctl.1.gz"
-"$runnable" help --man | gzip -9n > "$share/man/man8/kvd.8.gz"
-kvctl completion bash > "$share/bash-completion/completions/kvctl"
-kvctl completion zsh > "$share/zsh/vendor-completions/_kvctl"
-kvctl completion fish > "$share/fish/vendor_completions.d/kvctl.fish"
-
-# The guides lie as they do in the sources, so that their links lead somewhere.
-mkdir -p "$doc/docs"
-cp -R "$here"/{README.md,CHANGELOG.md} "$doc"
-cp -R "$here"/docs/. "$doc/docs"
-# The examples are the blocks of the how-tos that begin with their file's name, which the tests run under systemd.
-mkdir "$doc/examples"
-awk -v examples="$doc/examples" '
-  /^```/ { file = ""; head = ""; opened = /^```(ini|sh)$/; next }
-  opened && /^#!/ { head = $0 "\n"; next }
-  opened && /^# ([a-z-]+\.(service|timer)|\/usr\/local\/bin\/[a-z-]+)$/ { name = $2; sub(/.*\//, "", name); file = examples "/" name; printf "%s", head > file }
-  { opened = 0 }
-  file { print > file }' "$here"/docs/how-to/*.md
-grep -l '^#!' "$doc"/examples/* | xargs chmod +x
-"$here"/packaging/components.sh --notices > "$doc/components"
+doc=$root/usr/share/doc/kvd
 released=${SOURCE_DATE_EPOCH:-$(stat -c %Y "$here/CHANGELOG.md")}
 gzip -9n > "$doc/changelog.gz" << EOF
 kvd ($version) unstable; urgency=medium
@@ -78,7 +45,7 @@ EOF
   echo 'License: Expat'
   sed '1,/^Copyright/d; s/^$/./; s/^/ /' "$here/LICENSE" | sed '1{/^ \.$/d}'
 } > "$doc/copyright"
-chmod -R u=rwX,go=rX "$share"
+chmod 644 "$doc"/{changelog.gz,copyright}
 
 control=$root/DEBIAN
 mkdir "$control"

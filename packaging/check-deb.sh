@@ -19,7 +19,7 @@ done
 [[ $(readelf -h usr/bin/kvctl | grep Machine:) == "$(readelf -h usr/bin/kvd | grep Machine:)" ]] || fail "kvctl and kvd are for different architectures"
 for file in usr/lib/systemd/system/kvd{,-snapshot}.service usr/lib/systemd/system/kvd-snapshot.timer etc/kvd/kvd.conf usr/share/kvd/{alerts.yml,board.json} \
   usr/share/doc/kvd/{copyright,components,changelog.gz,README.md,docs/operations.md} \
-  usr/share/doc/kvd/examples/{{backup,billing,shop,upstreams,web}.service,backup.timer,upstreams} \
+  usr/share/doc/kvd/examples/{{backup,billing,shop,upstreams,web}.service,backup.timer,upstreams,compose.yaml} \
   usr/share/man/man1/kvctl.1.gz usr/share/man/man8/kvd.8.gz usr/share/bash-completion/completions/kvctl \
   usr/share/zsh/vendor-completions/_kvctl usr/share/fish/vendor_completions.d/kvctl.fish; do
   [[ -s $file ]] || fail "$file is missing"
