@@ -37,7 +37,10 @@ for target in "${targets[@]}"; do
   package=$(packaging/build-deb.sh "out/$machine/kvd" "$output" "out/$here/kvd")
   packaging/check-deb.sh "$package" >&2
   packaging/build-tarball.sh "$package"
+  package=$(packaging/build-rpm.sh "out/$machine/kvd" "$output" "out/$here/kvd")
+  packaging/check-rpm.sh "$package" >&2
 done
+packaging/build-nuget.sh "$output" "-p:PathMap=$PWD=/kvd"
 packaging/components.sh > "$output/kvd_$version.cdx.json"
 cp CHANGELOG.md "$output"
 (cd "$output" && sha256sum -- * > ../SHA256SUMS && mv ../SHA256SUMS .)
