@@ -28,8 +28,9 @@ usage: ./build.sh VERB [arguments]
                       WHAT is micro, engine, peers, coordination, http, cluster, hostile, 'moves rate' or 'moves latency'; [--quick] [--json FILE]
   format [--verify]   put the sources into the house style, or only check them
   lint                check the shell scripts with shellcheck, and build the benchmarks with analyzers
-  package [--client]  out/kvd_VERSION_ARCHITECTURE.deb, and the client's NuGet packages in out/nuget; with --client, only those
-  release             out/release: packages, archives and a list of components for x86-64 and arm64, built twice and compared
+  package [--client]  a .deb and an rpm in out, and the client's NuGet packages in out/nuget; with --client, only those
+  image               out/kvd-VERSION-ARCHITECTURE.oci.tar: a container image from this machine's libraries, for podman and Docker
+  release             out/release: packages and archives for x86-64 and arm64, NuGet packages and a list of components, built twice and compared
   clean               remove everything that was built
 EOF
 }
@@ -90,6 +91,11 @@ need_package_tools() {
   need jq jq
 }
 
+need_rpm_tools() {
+  need rpmbuild rpm
+  need rpmlint rpmlint
+}
+
 # Without the optional tools, the tests of the alerts and of real processes under faults are skipped.
 need_test_tools() {
   need_package_tools
@@ -98,15 +104,18 @@ need_test_tools() {
   command -v promtool > /dev/null || apt_install_idle prometheus || say "going on without"
 }
 
-# Without Chromium, the tests of the status page are skipped; without systemd and nginx, those of the how-tos' units.
+# Without Chromium, the tests of the status page are skipped; without systemd and nginx, those of the how-tos' units; without podman, those of the image.
 need_slow_test_tools() {
   need apt-ftparchive apt-utils
   need gpg gpg
   need git git
+  need_rpm_tools
   if [[ $(id -u) != 0 ]]; then return; fi
   (need chromium chromium) || say "going on without"
   (need curl curl && need node nodejs && need python3 python3) || say "going on without"
   [[ -x /usr/lib/systemd/systemd && -x /usr/sbin/nginx ]] || apt_install_idle systemd nginx || say "going on without"
+  [[ -x /usr/bin/podman && -x /usr/bin/podman-compose && -x /usr/sbin/runc && -x /usr/lib/podman/aardvark-dns && -x /usr/sbin/iptables ]] ||
+    apt_install_idle --no-install-recommends podman podman-compose runc netavark aardvark-dns iptables || say "going on without"
 }
 
 need_peers() {
@@ -227,7 +236,7 @@ run_tests() {
   echo "== Took $((SECONDS / 60)) min $((SECONDS % 60)) s, build included"
   if [[ $tier != TestCategory=Slow ]]; then
     echo "Left out: most random seeds, long and loaded scenarios with real processes, upgrades, chaos, planted bugs, timed fuzzing, Chromium,"
-    echo "systemd and packaging. './build.sh test --slow' runs them."
+    echo "systemd, containers and packaging. './build.sh test --slow' runs them."
   fi
   print_failures "$results"
   passed=$(count "$results" succeeded)
@@ -325,11 +334,24 @@ package() {
   say "built KvStore.Client and KvStore.Client.Hosting in out/nuget"
   if [[ $* == --client ]]; then return; fi
   need_package_tools
+  need_rpm_tools
   build_if_older
   local file
   file=$(packaging/build-deb.sh out/kvd out)
   packaging/check-deb.sh "$file"
   say "built $file"
+  file=$(packaging/build-rpm.sh out/kvd out)
+  packaging/check-rpm.sh "$file"
+  say "built $file"
+}
+
+image() {
+  if [[ $# != 0 ]]; then usage >&2; exit 2; fi
+  need_package_tools
+  build_if_older
+  local file
+  file=$(packaging/build-image.sh out/kvd out)
+  say "built $file ($(stat -c %s "$file") bytes)"
 }
 
 # Builds a commit in two folders, and compares the results. A user can then verify a release by reproducing it.
@@ -337,6 +359,7 @@ release() {
   need_sdk
   need_linker
   need_package_tools
+  need_rpm_tools
   case $(uname -m) in
     x86_64) need aarch64-linux-gnu-gcc gcc-aarch64-linux-gnu libc6-dev-arm64-cross ;;
     aarch64) need x86_64-linux-gnu-gcc gcc-x86-64-linux-gnu libc6-dev-amd64-cross ;;
@@ -384,6 +407,7 @@ case $verb in
   format) format "$@" ;;
   lint) lint ;;
   package) package "$@" ;;
+  image) image "$@" ;;
   release) release ;;
   clean) clean ;;
   help | -h | --help) usage ;;
