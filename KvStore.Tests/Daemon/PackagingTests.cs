@@ -105,6 +105,10 @@ public sealed partial class PackagingTests
     }
 
     [Test]
+    public void Compose_runs_the_image_of_this_version() =>
+        File.ReadAllText(Path.Combine(Root, "packaging/compose.yaml")).ShouldContain($"localhost/kvd:${{KVD_VERSION:-{Run("packaging/version.sh").Trim()}}}\n");
+
+    [Test]
     public void The_unit_does_not_restart_what_would_fail_again()
     {
         var unit = File.ReadAllLines(Path.Combine(Root, "systemd/kvd.service"));
