@@ -93,10 +93,12 @@ internal sealed class ImageTests
     [Test]
     public void A_development_cluster_serves_the_host()
     {
-        Host.Run($"podman run -d --name dev --network host -e KVCTL_ENDPOINTS=127.0.0.1:7400 {_image} dev");
+        const string Ports = "-p 127.0.0.1:7400:7400 -p 127.0.0.1:7402:7402";
+        Host.Run($"podman run -d --name dev {Ports} -e KVCTL_ENDPOINTS=127.0.0.1:7400 {_image} dev --listen 0.0.0.0:7400 --insecure");
         Host.Run("podman exec dev kvctl cluster status --wait 60s");
         Host.Run($"'{KvdBinary.Ctl}' put hello world");
         Host.Run("podman exec dev kvctl get hello").ShouldBe("world");
+        Host.Run("curl -fsS --noproxy '*' http://127.0.0.1:7402/v1/keys/hello").ShouldBe("world");
         Host.Run("podman healthcheck run dev");
     }
 }

@@ -99,16 +99,6 @@ internal sealed class SystemdTests
     }
 
     [Test]
-    public void An_insecure_development_cluster_serves_other_hosts()
-    {
-        var (server, client) = (Hosts[0], Hosts[1]);
-        server.Install($"{Units}/dev.service", "[Service]\nExecStart=/usr/bin/kvd dev --listen 0.0.0.0:7500 --insecure\n");
-        server.Run("systemctl start dev");
-        Await("the development cluster takes a write", () => client.Try($"kvctl --endpoints {server.Address}:7500 put greeting hello").ExitCode == 0);
-        client.Run($"curl -fsS http://{server.Address}:7502/v1/keys/greeting").ShouldBe("hello");
-    }
-
-    [Test]
     public void The_API_has_valid_certificates_under_the_restrictions_of_the_unit()
     {
         var (server, client) = (Hosts[0], Hosts[1]);

@@ -45,7 +45,7 @@ done
 # An upgrade leaves the running daemon alone.
 [ "$1" = 0 ] || exit 0
 if [ -d /run/systemd/system ]; then
-  systemctl stop kvd-snapshot.timer kvd-snapshot.service kvd.service > /dev/null || true
+  systemctl stop kvd-snapshot.timer kvd-snapshot.service kvd.service 'kvd@*.service' > /dev/null || true
 fi
 if command -v systemctl > /dev/null; then
   systemctl --quiet --no-reload disable kvd.service kvd-snapshot.timer || true
@@ -58,7 +58,7 @@ if [ -d /run/systemd/system ]; then
 fi
 rm -rf /run/kvd
 # The user stays, because files may still belong to it. The data stays, because a typing error must not delete a replica.
-for data in /var/lib/kvd /var/lib/kvd-snapshots; do
+for data in /var/lib/kvd /var/lib/kvd-[1-9] /var/lib/kvd-snapshots; do
   if [ -d "$data" ]; then
     rmdir "$data" 2> /dev/null || echo "kvd: the data in $data is kept; delete it with: rm -r $data"
   fi
