@@ -33,6 +33,14 @@ internal static class SnapshotDirectory
     public static string? NewestPath(string directory, DateTime nowUtc) =>
         Newest(directory, nowUtc) is { } begun ? Path.Combine(directory, NameAt(begun)) : null;
 
+    /// <summary>Returns the newest snapshot beside this one that another cluster has saved, or null. That cluster may be the one to restore.</summary>
+    public static string? NewestOfAnotherCluster(string snapshot) => ClusterOf(snapshot, warn: _ => { }) is not { } cluster
+        ? null
+        : Directory.GetFiles(Path.GetDirectoryName(snapshot)!)
+            .Where(path => TimeOf(Path.GetFileName(path)) is not null)
+            .OrderDescending(StringComparer.Ordinal)
+            .FirstOrDefault(path => ClusterOf(path, warn: _ => { }) is { } other && other != cluster);
+
     /// <summary>Deletes what is left of attempts that were killed, because the next one needs the space.</summary>
     /// <param name="warn">Gets what cannot be deleted, and why.</param>
     public static void DeleteLeftovers(string directory, Action<string> warn)

@@ -1,4 +1,5 @@
 using System.Numerics;
+using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Wire;
 
@@ -14,7 +15,7 @@ public sealed record StaticCluster(IReadOnlyList<string> Members, string SecretP
     private const string CredentialsVariable = "CREDENTIALS_DIRECTORY";
 
     /// <summary>Returns null if no members are set.</summary>
-    /// <param name="port">The port of members that name none.</param>
+    /// <param name="port">The port of all members, if the list names none.</param>
     /// <exception cref="ConfigException">A value is wrong, or lacks another one.</exception>
     internal static StaticCluster? Read(ConfigReader reader, ConfigSources sources, int port)
     {
@@ -38,7 +39,11 @@ public sealed record StaticCluster(IReadOnlyList<string> Members, string SecretP
     internal static string[] AddressesOf(ConfigValue value, int port)
     {
         var addresses = new SortedSet<string>(StringComparer.Ordinal);
-        foreach (var word in ConfigValues.ListOf(value))
+        var words = ConfigValues.ListOf(value);
+
+        // If the list names ports, the nodes may listen on different ones. Each would then read another list.
+        if (Array.Exists(words, word => HostPort.TryParse(word, out _))) port = ConnectionString.UsualPort;
+        foreach (var word in words)
         {
             if (!ListenAddress.TryParse(word.ToLowerInvariant(), port, out var address) || !IsReachable(address.Host))
                 throw ConfigValues.Refuse(value, $"HOST or HOST:PORT of each node, separated by commas, and '{ConfigText.Excerpt(word)}' is neither");

@@ -53,6 +53,25 @@ internal sealed class DisasterRecoveryTests
     }
 
     [Test]
+    public void The_empty_snapshot_of_a_new_cluster_is_not_restored_in_place_of_the_old_one()
+    {
+        using var cluster = new ConfiguredCluster().Start();
+        var directory = Directory.CreateDirectory(cluster.PathOf("snapshots")).FullName;
+        var old = Path.Combine(directory, "kvd-20200101T000000Z.snapshot");
+        cluster.Done("put", "k", "v");
+        cluster.Done("snapshot", "save", old);
+        cluster.Destroy();
+        cluster.Start().Done("snapshot", "save", directory);
+
+        var refused = cluster.Operate("snapshot", "restore", directory);
+        refused.ExitCode.ShouldBe(2);
+        refused.Error.ShouldContain(old);
+        cluster.Done("snapshot", "verify", directory).Error.ShouldContain(old);
+        cluster.Done("snapshot", "restore", old);
+        cluster.Done("get", "k", "--quorum").Out.ShouldBe("v\n");
+    }
+
+    [Test]
     public async Task A_prefix_returns_to_its_state_in_the_newest_snapshot_of_a_directory()
     {
         using var cluster = new ConfiguredCluster().Start();

@@ -36,7 +36,7 @@ internal sealed class TemplateUnitTests
             host.Run("install -g kvd -m 640 /dev/stdin /etc/kvd/cluster.secret", secret);
         }
 
-        first.Run("systemctl enable --now kvd@1 kvd@2 kvd@3");
+        first.Run("systemctl mask kvd; systemctl enable --now kvd@1 kvd@2 kvd@3");
         Await("the instances are a cluster", () => KvdCluster.IsWritable(first.Try("kvctl cluster status --json")));
         first.Try("kvctl cluster status").Out.ShouldContain("run on one host (host1)");
         first.Try("kvctl doctor").Out.ShouldNotContain("does not start when this host boots");

@@ -30,8 +30,9 @@ internal sealed class VerifiedSnapshot(string name, Stream input, SnapshotReader
     public (long Bytes, double? Share) Done => (Interlocked.Read(ref _position), (double)Interlocked.Read(ref _position) / Bytes);
 
     /// <summary>Returns the name and the content of what an <see cref="Argument"/> names.</summary>
+    /// <param name="needsOneCluster">Whether a directory with snapshots of several clusters is an error, and not only worth a warning.</param>
     /// <exception cref="UsageException">It cannot be opened.</exception>
-    public static (string Name, Stream Input) Open(string argument, CtlContext context)
+    public static (string Name, Stream Input) Open(string argument, CtlContext context, bool needsOneCluster = false)
     {
         if (SnapshotPath.Of(argument) == "-")
         {
@@ -39,17 +40,23 @@ internal sealed class VerifiedSnapshot(string name, Stream input, SnapshotReader
             return (argument, context.Streams.OpenInput());
         }
 
-        var path = !Directory.Exists(argument) ? argument : SnapshotDirectory.NewestPath(argument, DateTime.UtcNow)
+        if (!Directory.Exists(argument)) return (argument, SnapshotPath.Open(argument));
+        var path = SnapshotDirectory.NewestPath(argument, DateTime.UtcNow)
             ?? throw new UsageException($"'{argument}' has no snapshot that 'kvctl snapshot save' has named, or you may not list it: name a file");
-        if (path != argument && !context.Settings.Json) context.Say($"kvctl: the newest snapshot is {path}");
+
+        // After a disaster, the timer of the new cluster may have saved an empty snapshot already.
+        var other = SnapshotDirectory.NewestOfAnotherCluster(path);
+        var choice = $"the newest snapshot is {path}{(other is null ? "" : $", but the directory also has snapshots of another cluster, up to {other}")}";
+        if (other is not null && needsOneCluster) throw new UsageException($"{choice}. Name the file to restore; 'kvctl snapshot info' describes each");
+        if (!context.Settings.Json) context.Say($"kvctl: {choice}");
         return (path, SnapshotPath.Open(path));
     }
 
     /// <summary>Reads a snapshot to its end, for a command that needs its records.</summary>
     /// <exception cref="KvException">The snapshot is corrupt or incomplete.</exception>
-    public static async Task<VerifiedSnapshot> OfAsync(string argument, CtlContext context)
+    public static async Task<VerifiedSnapshot> OfAsync(string argument, CtlContext context, bool needsOneCluster = false)
     {
-        var (name, input) = Open(argument, context);
+        var (name, input) = Open(argument, context, needsOneCluster);
         try
         {
             // Standard input may be a file whose offset is not 0.

@@ -30,6 +30,13 @@ internal sealed class StaticClusterTests
         Load("a b c", ("KVD_NETWORK__LISTEN", "0.0.0.0:7500")).Members[0].ShouldBe("a:7500");
     }
 
+    [Test]
+    public void Nodes_on_different_ports_read_the_same_list([Values(7400, 7410)] int port)
+    {
+        Load("a:7410, b, c", ("KVD_NETWORK__LISTEN", $"0.0.0.0:{port}")).Members.ShouldBe(["a:7410", "b:7400", "c:7400"]);
+        Load("fd00::1, fd00::2, c", ("KVD_NETWORK__LISTEN", $"0.0.0.0:{port}")).Members[0].ShouldBe($"[fd00::1]:{port}", "an IPv6 address is no port");
+    }
+
     [TestCase("a, b", "a list of 3 to 100 nodes")]
     [TestCase("a, b, A:7400", "it has a:7400 twice")]
     [TestCase("a, b, http://c:7400", "'http://c:7400' is neither")]

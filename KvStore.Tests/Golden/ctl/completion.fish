@@ -245,7 +245,7 @@ complete -c kvctl -n '__fish_seen_subcommand_from token; and __fish_seen_subcomm
 complete -c kvctl -n '__fish_seen_subcommand_from token; and __fish_seen_subcommand_from create' -l expires -x -d 'expire the token after this duration'
 complete -c kvctl -n '__fish_seen_subcommand_from token; and __fish_seen_subcommand_from create' -l secret-file -x -d 'derive the token\'s secret from NAME and this file, such as the output of \'kvctl cluster new-secret\', instead of drawing it'
 complete -c kvctl -n '__fish_seen_subcommand_from token; and __fish_seen_subcommand_from create' -l if-absent -d 'succeed without a change if the token exists as asked'
-complete -c kvctl -n '__fish_seen_subcommand_from token; and __fish_seen_subcommand_from derive' -l members -x -d 'the nodes as HOST or HOST:PORT, separated by commas, as in cluster.members'
+complete -c kvctl -n '__fish_seen_subcommand_from token; and __fish_seen_subcommand_from derive' -l members -x -d 'the nodes as HOST:PORT, or as HOST for port 7400, separated by commas'
 complete -c kvctl -n '__fish_seen_subcommand_from token; and __fish_seen_subcommand_from derive' -l cluster-secret -x -d 'the file with the cluster\'s secret'
 complete -c kvctl -n '__fish_seen_subcommand_from token; and __fish_seen_subcommand_from derive' -l secret-file -x -d 'the file that \'kvctl token create --secret-file\' gets'
 complete -c kvctl -n '__fish_seen_subcommand_from token; and __fish_seen_subcommand_from rotate' -l finish -d 'retire the old secret, once all clients have the new connection string'

@@ -830,7 +830,7 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'token derive') offers=(
-            '--members:the nodes as HOST or HOST\:PORT, separated by commas, as in cluster.members'
+            '--members:the nodes as HOST\:PORT, or as HOST for port 7400, separated by commas'
             '--cluster-secret:the file with the cluster'\''s secret'
             '--secret-file:the file that '\''kvctl token create --secret-file'\'' gets'
             '--help:show help'

@@ -36,7 +36,7 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
         var prefix = PrefixOf(parse);
         var (merges, tokens) = (parse.GetValue(_merge), parse.GetValue(_tokens));
         if (tokens && !merges) throw new UsageException("--tokens needs --merge: without it, the tokens are restored anyway");
-        using var snapshot = await VerifiedSnapshot.OfAsync(parse.GetRequiredValue(_file), context);
+        using var snapshot = await VerifiedSnapshot.OfAsync(parse.GetRequiredValue(_file), context, needsOneCluster: prefix is null);
         await using var client = await context.ConnectToAllAsync();
         return prefix is null
             ? await RestoreAsync(new ClusterRestore(client, snapshot, context), merges, tokens || !merges, context)

@@ -13,7 +13,7 @@ internal sealed class TokenDeriveCommand : CtlCommand
 {
     private readonly Argument<string> _name = Parameters.Operand("NAME", "name of the token");
     private readonly Option<string?> _members =
-        Parameters.Text("--members", "LIST", "the nodes as HOST or HOST:PORT, separated by commas, as in cluster.members");
+        Parameters.Text("--members", "LIST", "the nodes as HOST:PORT, or as HOST for port 7400, separated by commas");
     private readonly Option<string?> _clusterSecret = Parameters.Text("--cluster-secret", "FILE", "the file with the cluster's secret");
     private readonly Option<string?> _secretFile = Parameters.Text("--secret-file", "FILE", "the file that 'kvctl token create --secret-file' gets");
 
