@@ -75,6 +75,7 @@ internal sealed class ApiAccess(IListenerHost host, HostCheck hosts, bool mayBeO
     private static KvException Refusal(LoginFailure failure) => failure switch
     {
         LoginFailure.NoToken => new(KvError.Unauthorized, "this cluster needs a token") { Advice = SendToken },
+        LoginFailure.NoTokensYet => new(KvError.Unavailable, Login.NoTokensYet) { Retryable = true },
         LoginFailure.InvalidToken => new(KvError.Unauthorized, "the token is malformed, unknown, revoked or expired") { Advice = SendToken },
         _ => new(KvError.Unauthorized, "the token was sent without TLS")
         {

@@ -4,6 +4,7 @@ using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Requests.Admin;
 using KvStore.Core.Node.Runtime;
+using KvStore.Core.Ring;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Diagnostics;
@@ -222,6 +223,8 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         else if (Node is { } node) request.SubmitTo(node.Coordinator);
         else Refuse(request);
     }
+
+    public bool AwaitsTokens => _config.Cluster is not null && Cluster?.Topology is { Version: Topology.FirstVersion, Tokens.Length: 0 };
 
     public void NoteOverload(string reason) => Node?.Coordinator.NoteOverload(reason);
 

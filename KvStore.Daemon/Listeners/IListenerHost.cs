@@ -15,6 +15,9 @@ internal interface IListenerHost
     /// <summary>Null until the node is a member of a cluster.</summary>
     ClusterFile? Cluster { get; }
 
+    /// <summary>Whether the cluster was bootstrapped from a secret file, and has not changed since. Clients may have tokens that it is about to get.</summary>
+    bool AwaitsTokens { get; }
+
     /// <summary>0 while the store is closed.</summary>
     ulong TopologyVersion { get; }
 

@@ -16,6 +16,9 @@ internal enum LoginFailure
     /// <summary>The token is unknown, revoked or expired.</summary>
     InvalidToken,
 
+    /// <summary>The cluster is new, and a restore or `token create` may still bring the token. The caller should try again.</summary>
+    NoTokensYet,
+
     /// <summary>The secret is valid, but came without encryption.</summary>
     PlainText,
 }
@@ -26,6 +29,8 @@ internal enum LoginFailure
 /// </summary>
 internal sealed class Login
 {
+    public const string NoTokensYet = "this cluster is new, and has no tokens yet: an operator must restore its snapshot, or create the token";
+
     private readonly IListenerHost _host;
     private readonly ReadOnlyMemory<byte> _secret;
     private readonly KeyPin? _key;
@@ -52,7 +57,8 @@ internal sealed class Login
     public static Login? Authenticate(
         IListenerHost host, string origin, ReadOnlyMemory<byte> secret, KeyPin? key, ILogger log, out LoginFailure failure, bool isPrivate = false)
     {
-        failure = secret.IsEmpty ? LoginFailure.NoToken : LoginFailure.InvalidToken;
+        // The topology may change between these two reads. In this order, a token that arrives meanwhile is not called invalid.
+        failure = secret.IsEmpty ? LoginFailure.NoToken : host.AwaitsTokens ? LoginFailure.NoTokensYet : LoginFailure.InvalidToken;
         if (PrincipalOf(host.Cluster, secret.Span, host.TimeMs, origin) is not { } principal)
         {
             host.NoteRefusal(origin, secret.IsEmpty ? "it has no token" : "its token is unknown, revoked or expired");

@@ -20,6 +20,9 @@ internal sealed class WatchState
     /// <summary>How long a node may hold the first poll of a waiter, while it hands the lock to an earlier one.</summary>
     private const uint HandoverMs = 100;
 
+    /// <summary>A restored cluster is unavailable until it has its first token. The others follow one by one.</summary>
+    private const long TokenGraceMs = 10_000;
+
     private const long ShortestPauseMs = 10;
     private const long LongestPauseMs = 1_000;
 
@@ -29,6 +32,7 @@ internal sealed class WatchState
     private readonly Followed[] _partitions;
     private readonly Dictionary<ushort, ChangesRequest> _polls = [];
     private int _refusalsInARow;
+    private long _tokenGraceEndsMs = long.MinValue;
     private bool _isStale;
 
     /// <summary>Whether an update is due although the copy has not changed.</summary>
@@ -127,9 +131,12 @@ internal sealed class WatchState
     {
         if (!TryEnd(poll)) return;
 
+        if (failure.Code == KvError.Unavailable) _tokenGraceEndsMs = nowMs + TokenGraceMs;
+        var isRefusal = failure.Code is KvError.InvalidRequest or KvError.WrongCluster or KvError.UnsupportedVersion
+            || (failure.Code == KvError.Unauthorized && nowMs >= _tokenGraceEndsMs);
+
         // A node that has been down does not know new tokens yet.
-        if (failure.Code is KvError.Unauthorized or KvError.InvalidRequest or KvError.WrongCluster or KvError.UnsupportedVersion
-            && ++_refusalsInARow > RetryPolicy.SecondOpinions) throw failure;
+        if (isRefusal && ++_refusalsInARow > RetryPolicy.SecondOpinions) throw failure;
         foreach (var partition in _partitions.Where(partition => ReferenceEquals(partition.Poll, poll))) Lose(partition, 0, failure, nowMs);
     }
 

@@ -84,9 +84,13 @@ internal sealed class ConfiguredClusterTests
         cluster.Operate(["token", "derive", "a/b", "--members", members, .. files]).Error.ShouldContain("the name of a token has");
 
         cluster.Start();
-        Kvctl.Run(line, "put", "shop/1", "book").ExitCode.ShouldBe(KvStore.Daemon.Ctl.ExitCode.Unauthorized);
+        var early = Kvctl.Run(line, "put", "shop/1", "book", "--json").Json;
+        (early.GetProperty("error").GetString(), early.GetProperty("retryable").GetBoolean()).ShouldBe(("unavailable", true));
+        early.GetProperty("message").GetString()!.ShouldContain("has no tokens yet");
         cluster.Done("token", "create", "shop", "--prefix", "shop/", "--secret-file", tokens);
         Kvctl.Run(line, "put", "shop/1", "book").ExitCode.ShouldBe(0);
+        cluster.Done("token", "revoke", "shop");
+        Kvctl.Run(line, "get", "shop/1", "--json").Json.GetProperty("error").GetString().ShouldBe("unauthorized");
     }
 
     [Test]

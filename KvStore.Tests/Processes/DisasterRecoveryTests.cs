@@ -20,10 +20,22 @@ internal sealed class DisasterRecoveryTests
         var (exported, snapshot) = (cluster.Done("export").Out, cluster.PathOf("last.snapshot"));
         cluster.Done("snapshot", "save", snapshot);
 
+        var hasBegun = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var seesPen = client.WatchAsync("shop/").AnyAsync(update =>
+        {
+            hasBegun.TrySetResult();
+            return update.Records.ContainsKey("shop/2"u8.ToArray());
+        }).AsTask();
+        await hasBegun.Task.WaitAsync(TimeSpan.FromSeconds(60));
+
         cluster.Destroy();
         await Should.ThrowAsync<KvException>(async () => await client.GetAsync("shop/1", ReadOptions.Quorum));
         cluster.Start();
         await Should.ThrowAsync<KvException>(async () => await client.GetAsync("shop/1", ReadOptions.Quorum), "an empty cluster must not answer");
+
+        // The watch must outlast more refusals than it allows for a revoked token.
+        var before = Refusals(cluster);
+        KvdCluster.Within(60, () => Refusals(cluster), count => seesPen.IsCompleted || count > before + (3 * RetryPolicy.SecondOpinions));
         var restored = Kvctl.RunWithInput(cluster.Nodes[0].LocalSocket, await File.ReadAllBytesAsync(snapshot), "snapshot", "restore", "-");
         restored.Out.ShouldContain("Tokens restored: shop.", customMessage: restored.ToString());
         cluster.Done("export").Out.ShouldBe(exported);
@@ -31,6 +43,7 @@ internal sealed class DisasterRecoveryTests
         KvdCluster.Within(30, () => Read(client), value => value == "book");
         await client.PutAsync("shop/2", "pen", WriteOptions.Strong);
         Kvctl.Run(connection, "get", "shop/2", "--quorum").Out.ShouldBe("pen\n");
+        (await seesPen.WaitAsync(TimeSpan.FromSeconds(60))).ShouldBeTrue();
     }
 
     [Test]
@@ -105,6 +118,9 @@ internal sealed class DisasterRecoveryTests
         (drill.GetProperty("equal").GetBoolean(), drill.GetProperty("written").GetString()).ShouldBe((true, "5"));
         cluster.Done("get", "b/other", "--quorum").Out.ShouldBe("new\n");
     }
+
+    private static double Refusals(ConfiguredCluster cluster) =>
+        cluster.Nodes.Sum(node => node.MetricAsync("kvd_access_refusals_total").GetAwaiter().GetResult());
 
     private static string Read(KvClient client)
     {

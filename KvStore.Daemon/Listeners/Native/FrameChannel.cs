@@ -39,6 +39,7 @@ internal sealed class NativeChannel(FrameConnection connection) : FrameChannel(c
         LoginFailure.NoToken => "this cluster needs a token: use the connection string that 'sudo kvctl token create NAME' prints on the host of a node. "
             + "On that host, 'sudo kvctl' needs no token",
         LoginFailure.InvalidToken => "this token is unknown, revoked or expired",
+        LoginFailure.NoTokensYet => Login.NoTokensYet,
         _ => "this secret came without encryption, so treat it as leaked. Rotate it, and use the whole kvd:// connection string",
     };
 

@@ -147,7 +147,7 @@ internal sealed class HelloHandler(IListenerHost host, ConnectionLimits limits, 
     {
         var connection = channel.Connection;
         var login = Login.Authenticate(host, connection.RemoteName, hello.AuthProof, connection.IsEncrypted ? connection.Key : null, log, out var failure);
-        if (login is null) channel.SendError(0, KvError.Unauthorized, channel.MessageFor(failure));
+        if (login is null) channel.SendError(0, failure == LoginFailure.NoTokensYet ? KvError.Unavailable : KvError.Unauthorized, channel.MessageFor(failure));
         return login;
     }
 

@@ -51,6 +51,8 @@ internal sealed class StubHost : IListenerHost
 
     public void Handle(in RequestFrame request) => Requests.Enqueue((request.Type, request.Body.ToArray(), request.Context));
 
+    public bool AwaitsTokens => false;
+
     public void NoteOverload(string reason) => Notes.Enqueue(reason);
 
     public void NoteRefusal(string origin, string reason) => Notes.Enqueue(reason);
