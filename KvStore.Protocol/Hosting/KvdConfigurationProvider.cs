@@ -53,7 +53,9 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source) : 
             catch (Exception failure)
             {
                 // A watch survives outages. It ends if it cannot begin, or if its token is refused.
-                var isLoaded = !_firstAttempt.Task.IsCompleted && failure is KvException { Retryable: true, Code: not KvError.Unreachable }
+                // The last failure may come from a dead node, although another one has answered.
+                var isLoaded = !_firstAttempt.Task.IsCompleted && failure is KvException { Retryable: true, Code: var code }
+                    && (code != KvError.Unreachable || _client.KnownTopology is not null)
                     && await TryLoadFromAnyReplicaAsync().ConfigureAwait(false);
                 if (!_stopping.IsCancellationRequested) Report(isLoaded ? null : failure, failure.Message);
             }

@@ -65,7 +65,7 @@ public sealed class StatusPageTests
         return VisitAsync(() => Overview(cluster), async tab =>
         {
             await tab.ShowsAsync("tbody b", "n3", "n1", "n2");
-            (await tab.TextsAsync("#remarks li")).Select(remark => remark.Split(' ')[0]).ShouldBe(["n3", "n1", "Replica"]);
+            (await tab.TextsAsync("#remarks li")).Select(remark => remark.Split(' ')[0]).ShouldBe(["n3", "n1", "Replica", "n1,"]);
             (await tab.EvaluateAsync<string[]>("[...document.querySelectorAll('.badge')].map(badge => getComputedStyle(badge).backgroundColor)"))
                 .ShouldBeUnique();
         });
