@@ -234,6 +234,9 @@ public sealed class KvNode : IPeerListener, IDisposable
     /// <summary>The condition that a node reports about itself. The node may be this one. Any thread.</summary>
     public NodeCondition ConditionOf(NodeId node) => _heartbeats.ConditionOf(node);
 
+    /// <inheritdoc cref="StatusReply.EtcdListen"/>
+    public string EtcdListenOf(NodeId node) => node == Self ? _context.Options.EtcdListen : _heartbeats.Find(node)?.EtcdListen ?? "";
+
     public NodeId LeaderOf(PartitionId partition) => _heartbeats.LeaderHint(partition);
 
     /// <summary>The state of a partition for other threads. Null if this node does not hold it.</summary>

@@ -253,6 +253,9 @@ public sealed class PartitionStore
     /// <summary>As <see cref="Pin"/>, for the system records. They have no overlay.</summary>
     public ReadView PinSystem() => new(ReadContext.Begin(this, StorageKey.SystemSpace));
 
+    /// <summary>As <see cref="Pin"/>, for both kinds of records.</summary>
+    public PartitionView PinBoth() => new(this);
+
     /// <summary>Pins the applied state for a later read. Any thread, but not within an entry.</summary>
     public PinnedState PinState()
     {

@@ -39,18 +39,27 @@ internal sealed unsafe class ReadContext
     /// </remarks>
     public static ReadContext Begin(PartitionStore store, byte space)
     {
-        var context = _free ?? new ReadContext();
-        _free = context._nextFree;
-        context._nextFree = null;
-        context._view = store.AcquireView();
-        context._store = store;
-        var overlays = context._view.Overlays;
+        var context = Rent(store, store.AcquireView(), space);
+        var overlays = context._view!.Overlays;
         context._overlayThrough = overlays.Length > 0 ? overlays[0].Published.Index : LogIndex.Zero;
         context._detachedThrough = context._view.Detached?.Published.Index ?? LogIndex.Zero;
         context._state = context._view.Active.Published.Get();
-        StorageKey.WritePrefix(context._storageKey, store.Id, context._view.Generation, space);
-        context._space = space;
         return context;
+    }
+
+    /// <summary>Pins the same applied state again, to read the records of another space without the overlay.</summary>
+    public ReadContext Beside(byte space)
+    {
+        Invariant.Check(_view!.TryAcquire());
+        var context = Rent(_store!, _view, space);
+        context._state = _state;
+        return context;
+    }
+
+    public void EndScans()
+    {
+        foreach (var cursor in _cursors) cursor.Dispose();
+        _cursors.Clear();
     }
 
     public void End(int lease)
@@ -58,8 +67,7 @@ internal sealed unsafe class ReadContext
         if (lease != Lease) return;
         Lease++;
         ReleaseHeld();
-        foreach (var cursor in _cursors) cursor.Dispose();
-        _cursors.Clear();
+        EndScans();
         _view!.Release();
         _view = null;
         _store = null;
@@ -197,6 +205,15 @@ internal sealed unsafe class ReadContext
             cursor.Dispose();
             throw;
         }
+    }
+
+    private static ReadContext Rent(PartitionStore store, View view, byte space)
+    {
+        var context = _free ?? new ReadContext();
+        _free = context._nextFree;
+        (context._nextFree, context._view, context._store, context._space) = (null, view, store, space);
+        StorageKey.WritePrefix(context._storageKey, store.Id, view.Generation, space);
+        return context;
     }
 
     private Lookup Find(ReadOnlySpan<byte> key, bool includeOverlay, BlockAccess access, int maxValueBytes, out RecordInfo info, out ReadOnlySpan<byte> value)

@@ -10,7 +10,7 @@ namespace KvStore.Core.Storage;
 /// </summary>
 internal static class RecordHeader
 {
-    public const int MaxBytes = 1 + (5 * Varint.MaxBytes) + sizeof(ulong) + 1 + LeaseFieldBytes;
+    public const int MaxBytes = 1 + (5 * Varint.MaxBytes) + sizeof(ulong) + 1 + LeaseFieldBytes + 2 + (3 * Varint.MaxBytes);
 
     private const byte Tombstone = 1;
     private const byte Expires = 2;
@@ -20,6 +20,7 @@ internal static class RecordHeader
     // More fields follow the rest of the header. Fields with a tag below this one change what the record means.
     private const byte Extension = 16;
     private const byte FirstOptionalTag = 128;
+    private const byte RevisionsTag = 1;
     private const byte LeaseTag = 3;
     private const byte LeaseFieldBytes = 2 + sizeof(ulong);
 
@@ -39,7 +40,7 @@ internal static class RecordHeader
         if (info.ExpiresAtMs != 0) flags |= Expires;
         if (info.IsFast) flags |= Fast;
         if (info.IsMerged) flags |= Merged;
-        if (info.Lease != 0) flags |= Extension;
+        if (info.Lease != 0 || !info.Revisions.IsNone) flags |= Extension;
         destination[0] = flags;
         var at = 1;
         at += Varint.Write(destination[at..], index.Value);
@@ -49,12 +50,7 @@ internal static class RecordHeader
         at += Varint.Write(destination[at..], info.Revision.Timestamp.Node.Value);
         if (info.ExpiresAtMs != 0) at += Varint.Write(destination[at..], (ulong)info.ExpiresAtMs);
         if (info.IsMerged) at += Varint.Write(destination[at..], info.Base.Value);
-        if (info.Lease == 0) return at;
-        destination[at++] = LeaseFieldBytes;
-        destination[at++] = LeaseTag;
-        destination[at++] = sizeof(ulong);
-        BinaryPrimitives.WriteUInt64LittleEndian(destination[at..], info.Lease);
-        return at + sizeof(ulong);
+        return (flags & Extension) == 0 ? at : at + WriteExtension(destination[at..], info);
     }
 
     /// <summary>Changes a written header: the address of the value follows, not the value.</summary>
@@ -83,17 +79,49 @@ internal static class RecordHeader
         if ((flags & Expires) != 0 && !Varint.TryRead(bytes, ref at, out expiry)) return false;
         ulong beneath = 0;
         if ((flags & Merged) != 0 && !Varint.TryRead(bytes, ref at, out beneath)) return false;
-        ulong lease = 0;
-        if ((flags & Extension) != 0 && !TryReadExtension(bytes, ref at, ref lease)) return false;
         index = new LogIndex(entry);
         var revision = new Revision(new Primitives.Version(new Term(term), index), new HybridTimestamp(ticks, new NodeId((ushort)node)));
-        info = new RecordInfo(revision, (long)expiry, (flags & Tombstone) != 0) { IsFast = (flags & Fast) != 0, Lease = lease };
+        info = new RecordInfo(revision, (long)expiry, (flags & Tombstone) != 0) { IsFast = (flags & Fast) != 0 };
         if ((flags & Merged) != 0) info = info.MergedOver(new LogIndex(beneath));
-        return true;
+        return (flags & Extension) == 0 || TryReadExtension(bytes, ref at, ref info);
     }
 
-    /// <summary>Reads the lease, and skips fields that need not be understood. False if there is another one.</summary>
-    private static bool TryReadExtension(ReadOnlySpan<byte> bytes, ref int at, ref ulong lease)
+    /// <summary>All lengths are below 128, so each takes one byte.</summary>
+    private static int WriteExtension(Span<byte> destination, in RecordInfo info)
+    {
+        var at = 1;
+        if (!info.Revisions.IsNone)
+        {
+            at += 2;
+            at += Varint.Write(destination[at..], (ulong)info.Revisions.Create);
+            at += Varint.Write(destination[at..], (ulong)info.Revisions.Mod);
+            at += Varint.Write(destination[at..], (ulong)info.Revisions.Version);
+            (destination[1], destination[2]) = (RevisionsTag, (byte)(at - 3));
+        }
+
+        if (info.Lease != 0)
+        {
+            (destination[at], destination[at + 1]) = (LeaseTag, sizeof(ulong));
+            BinaryPrimitives.WriteUInt64LittleEndian(destination[(at + 2)..], info.Lease);
+            at += LeaseFieldBytes;
+        }
+
+        destination[0] = (byte)(at - 1);
+        return at;
+    }
+
+    private static bool TryReadRevisions(ReadOnlySpan<byte> field, out KeyRevisions revisions)
+    {
+        var at = 0;
+        revisions = Varint.TryRead(field, ref at, out var create) && Varint.TryRead(field, ref at, out var mod)
+            && Varint.TryRead(field, ref at, out var version)
+            ? new KeyRevisions((long)create, (long)mod, (long)version)
+            : default;
+        return at == field.Length && !revisions.IsNone;
+    }
+
+    /// <summary>Reads the known fields, and skips fields that need not be understood. False if there is another one.</summary>
+    private static bool TryReadExtension(ReadOnlySpan<byte> bytes, ref int at, ref RecordInfo info)
     {
         if (!Varint.TryReadLength(bytes, ref at, bytes.Length, out var length) || at + length > bytes.Length) return false;
         var fields = bytes.Slice(at, length);
@@ -102,7 +130,8 @@ internal static class RecordHeader
         {
             var tag = fields[field++];
             if (!Varint.TryReadLength(fields, ref field, fields.Length, out var size) || field + size > fields.Length) return false;
-            if (tag == LeaseTag && size == sizeof(ulong)) lease = BinaryPrimitives.ReadUInt64LittleEndian(fields[field..]);
+            if (tag == LeaseTag && size == sizeof(ulong)) info = info with { Lease = BinaryPrimitives.ReadUInt64LittleEndian(fields[field..]) };
+            else if (tag == RevisionsTag && TryReadRevisions(fields.Slice(field, size), out var revisions)) info = info with { Revisions = revisions };
             else if (tag < FirstOptionalTag) return false;
             field += size;
         }

@@ -14,6 +14,8 @@ public readonly record struct RecordInfo(Revision Revision, long ExpiresAtMs, bo
     /// <summary>The lease whose end deletes the record, or 0.</summary>
     public ulong Lease { get; init; }
 
+    public KeyRevisions Revisions { get; init; }
+
     /// <summary>The write came into the log long after it was acknowledged, by a merge.</summary>
     public bool IsMerged { get; private init; }
 

@@ -17,8 +17,8 @@ internal static class StorageKey
     public const byte UserSpace = 0;
 
     /// <summary>
-    /// System records, such as idempotency ids. An expired one is gone whatever the GC horizon, because no request needs it any more, and its key had no record
-    /// before.
+    /// System records, such as idempotency ids. An expired one is gone whatever the GC horizon, because no request needs it any more, and any earlier record
+    /// of its key has expired before it.
     /// </summary>
     public const byte SystemSpace = 1;
 

@@ -10,13 +10,9 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Daemon.Api;
 
 /// <summary>Decides who has sent a request. What that caller may do is the matter of <see cref="Listeners.Authorization"/>.</summary>
-/// <param name="mayBeOpen">Whether other hosts may use this listener while the cluster is open.</param>
-internal sealed class ApiAccess(IListenerHost host, HostCheck hosts, bool mayBeOpen, ILogger log)
+internal sealed class ApiAccess(IListenerHost host, ILogger log)
 {
     private const string SendToken = "send 'Authorization: Bearer SECRET', with the SECRET of a kvd://NAME:SECRET@... string from 'sudo kvctl token create'";
-
-    /// <summary>Whether the caller has shown no secret.</summary>
-    public static bool IsAnonymous(Principal principal) => principal.Identity == Identity.Anonymous || principal.Token?.Name == AccessToken.Anybody;
 
     /// <summary>Returns the secret of an Authorization field. A malformed field counts as a wrong secret, which an open cluster ignores.</summary>
     public static byte[] ParseSecret(string field)
@@ -41,35 +37,17 @@ internal sealed class ApiAccess(IListenerHost host, HostCheck hosts, bool mayBeO
         }
     }
 
-    /// <summary>A connection keeps its login while its requests have the same Authorization field. A proxy may change it with each request.</summary>
+    /// <summary>A connection keeps its login while its requests have the same Authorization field.</summary>
     /// <exception cref="KvException">The caller is not admitted, or the node has no connection slot.</exception>
     public Principal Authenticate(HttpExchange exchange, ApiConnection connection)
     {
         var field = exchange.Header("Authorization");
-        if (connection.HasSlot && field == connection.Authorization && connection.Login.Principal is { } known) return known;
+        if (connection.LoginOf(field)?.Principal is { } known) return known;
         var secret = field is null ? [] : ParseSecret(field);
         var login = Login.Authenticate(host, connection.Origin, secret, key: null, log, out var failure, connection.IsEncrypted || connection.IsLoopback);
         if (login?.Principal is not { } principal) throw Refusal(failure);
         return connection.TryAdmit(login, field) ? principal
             : throw new KvException(KvError.Overloaded, "this node has as many clients as network.max_connections allows");
-    }
-
-    /// <summary>
-    /// Returns why a request without a secret is refused, or null. Any web page can make an operator's browser send one: to this address with the page's
-    /// Origin, or to the page's own name, which it has pointed here (DNS rebinding).
-    /// </summary>
-    /// <param name="principal">Null for a route that needs none.</param>
-    public async ValueTask<(int Status, string Message)?> RefusalOfAsync(HttpExchange exchange, ApiConnection connection, Principal? principal, string path)
-    {
-        if (principal is null ? host.Cluster is { Topology.IsSecured: true } : !IsAnonymous(principal)) return null;
-        if (principal?.Identity == Identity.Anonymous && host.Cluster is not null && !mayBeOpen && !connection.IsLoopback)
-            return (403, "this cluster is open, so the HTTP API admits only this host. Secure the cluster, or accept the risk with network.insecure = true");
-        var authority = exchange.Authority;
-        if (!await hosts.AllowsAsync(path, authority, exchange.Connection.LocalAddress)) return (421, HttpPages.UnknownHost);
-        var isForeign = exchange.Header("Origin") is { } origin
-            ? !origin.EndsWith($"://{authority}", StringComparison.OrdinalIgnoreCase)
-            : principal is not null && exchange.Header("Sec-Fetch-Site") is "cross-site" or "same-site";
-        return isForeign ? (403, "a web page of another origin has sent this request") : null;
     }
 
     private static KvException Refusal(LoginFailure failure) => failure switch

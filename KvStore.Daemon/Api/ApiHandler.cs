@@ -8,8 +8,20 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Daemon.Api;
 
 /// <summary>Answers each request of the API listener: by a route under <c>/v1</c>, or by one of the pages.</summary>
+/// <remarks>
+/// A request takes this path:
+/// <list type="number">
+/// <item>An accepted connection counts against <see cref="Listeners.HandshakeLimits"/> until a request on it is authenticated. An event loop
+/// serves it, and Kestrel runs on that loop, so a small request changes no thread.</item>
+/// <item><see cref="ApiHandler"/> finds the route, authenticates the caller, and reads the body within the memory of its <see cref="ApiConnection"/>.</item>
+/// <item>The route sends requests of the binary protocol through <see cref="NodeCalls"/> to the host. So authorization, limits and
+/// outcomes are those of every other client.</item>
+/// <item>The route renders one of kvctl's documents. Work that grows with its input moves to the worker of <see cref="ApiNode"/> first.</item>
+/// </list>
+/// </remarks>
 /// <param name="publicPages">The pages that need no token, because they say nothing about the cluster or its data.</param>
-internal sealed class ApiHandler(ApiNode node, ApiAccess access, HttpPages pages, IReadOnlySet<string> publicPages, ILogger log)
+internal sealed class ApiHandler(
+    ApiNode node, ApiAccess access, AnonymousAccess anonymous, HttpPages pages, IReadOnlySet<string> publicPages, ILogger log)
 {
     public async Task RespondAsync(HttpExchange exchange)
     {
@@ -47,7 +59,7 @@ internal sealed class ApiHandler(ApiNode node, ApiAccess access, HttpPages pages
         try
         {
             if (!(route?.IsPublic ?? publicPages.Contains(path))) principal = access.Authenticate(exchange, connection);
-            if (await access.RefusalOfAsync(exchange, connection, principal, path) is var (status, message))
+            if (await anonymous.RefusalOfAsync(exchange, connection, principal, path) is var (status, message))
                 return Failure(exchange, new KvException(KvError.Unauthorized, message), status: status);
             if (route is null) return path.StartsWith(RouteTable.Root, StringComparison.Ordinal) ? NoRoute(exchange, path) : await PageAsync(exchange, path);
             request = new ApiRequest(route, exchange, node, principal);
@@ -57,7 +69,7 @@ internal sealed class ApiHandler(ApiNode node, ApiAccess access, HttpPages pages
         catch (KvException failure)
         {
             if (failure.Code == KvError.Overloaded) node.Host.NoteOverload("the HTTP API has answered with 429");
-            var needsToken = failure.Code == KvError.Unauthorized && (principal is null || ApiAccess.IsAnonymous(principal));
+            var needsToken = failure.Code == KvError.Unauthorized && (principal is null || AnonymousAccess.IsAnonymous(principal));
             return Failure(exchange, failure, request?.Subject, needsToken ? 401 : 0);
         }
         catch (Exception bug)

@@ -21,7 +21,7 @@ internal static class DaemonCommands
     public const int ExitReplaced = 75;
 
     private static readonly Setting[] Flags =
-        [Settings.DataDirectory, Settings.Listen, Settings.Advertise, Settings.Http, Settings.Api, Settings.NodeName, Settings.Zone];
+        [Settings.DataDirectory, Settings.Listen, Settings.Advertise, Settings.Http, Settings.Api, Settings.Etcd, Settings.NodeName, Settings.Zone];
 
     private static readonly HelpSection ExitStatus = new(
         "Exit status",
@@ -153,12 +153,14 @@ internal static class DaemonCommands
         };
         var insecure = Parameters.Flag("--insecure", "allow an address other than loopback, although the cluster has no TLS and no tokens");
         var json = Parameters.Flag("--json", "when the cluster is ready, print its endpoints as one line of JSON, for test fixtures");
+        var etcd = Parameters.Flag("--etcd", "also serve etcd's API, 3 ports above each node's address");
         var command = new ToolCommand("dev", "run a local development cluster in one process", "kvd dev\nkvd dev --listen 127.0.0.1:0 --json")
         {
-            nodes, directory, listen, insecure, json,
+            nodes, directory, listen, insecure, etcd, json,
         };
-        command.SetAction(result =>
-            DevCommand.Run(result.GetValue(nodes), result.GetValue(directory), result.GetValue(listen)!, result.GetValue(insecure), result.GetValue(json)));
+        command.SetAction(result => DevCommand.Run(
+            result.GetValue(nodes), result.GetValue(directory), result.GetValue(listen)!, result.GetValue(insecure), result.GetValue(json),
+            result.GetValue(etcd)));
         return command;
     }
 

@@ -25,7 +25,7 @@ internal static class DevCommand
     private const string TemporaryPrefix = "kvd-dev-";
     private static readonly TimeSpan ReadyWithin = TimeSpan.FromSeconds(20);
 
-    public static int Run(int nodes, string? directory, string listen, bool isInsecure, bool json)
+    public static int Run(int nodes, string? directory, string listen, bool isInsecure, bool json, bool hasEtcd = false)
     {
         try
         {
@@ -37,7 +37,7 @@ internal static class DevCommand
             directory ??= Directory.CreateTempSubdirectory(TemporaryPrefix + Environment.ProcessId + "-").FullName;
             try
             {
-                return RunIn(directory, nodes, first, temporary, json);
+                return RunIn(directory, nodes, first, temporary, json, hasEtcd);
             }
             finally
             {
@@ -55,7 +55,7 @@ internal static class DevCommand
         }
     }
 
-    private static int RunIn(string directory, int nodes, HostPort first, bool temporary, bool json)
+    private static int RunIn(string directory, int nodes, HostPort first, bool temporary, bool json, bool hasEtcd)
     {
         using var ports = new DevPorts(first);
         using var host = ServiceHost.Build(LogLevel.Warning);
@@ -67,7 +67,9 @@ internal static class DevCommand
             foreach (var name in NamesOf(nodes)) ConvertCommand.RequireCurrentFormat(Path.GetFullPath(Path.Combine(directory, name)));
             var known = MembersIn(directory, nodes);
             var configs = NamesOf(nodes)
-                .Select((name, i) => ConfigOf(directory, name, ports.Of(i, known.FirstOrDefault(m => m.Name == name)?.Address))).ToList();
+                .Select((name, i) => ConfigOf(
+                    directory, name, ports.Of(i, known.FirstOrDefault(m => m.Name == name)?.Address), hasEtcd ? ports.EtcdOf(i) : null))
+                .ToList();
             foreach (var config in configs)
             {
                 running.Add(new NodeHost(config, OptionsOf(config, nodes), log, failure.Report));
@@ -111,20 +113,22 @@ internal static class DevCommand
 
     private static IEnumerable<string> NamesOf(int nodes) => Enumerable.Range(1, nodes).Select(number => $"n{number}");
 
-    private static KvdConfig ConfigOf(string directory, string name, (HostPort Listen, HostPort Http, HostPort Api) ports) => KvdConfig.Load(new ConfigSources
-    {
-        File = "/dev/null",
-        Environment = new Dictionary<string, string>
+    private static KvdConfig ConfigOf(string directory, string name, (HostPort Listen, HostPort Http, HostPort Api) ports, HostPort? etcd) =>
+        KvdConfig.Load(new ConfigSources
         {
-            [Settings.MaxConnections.EnvironmentVariable] = DevConnections,
-            [Settings.Insecure.EnvironmentVariable] = ports.Listen.IsLoopback ? "false" : "true",
-        },
-        Flags =
-        [
-            new("--name", name), new("--data-dir", Path.Combine(directory, name)), new("--advertise", $"{DevPorts.LocalOf(ports.Listen)}"),
-            new("--listen", $"{ports.Listen}"), new("--http", $"{ports.Http}"), new("--api", $"{ports.Api}"),
-        ],
-    });
+            File = "/dev/null",
+            Environment = new Dictionary<string, string>
+            {
+                [Settings.MaxConnections.EnvironmentVariable] = DevConnections,
+                [Settings.Insecure.EnvironmentVariable] = ports.Listen.IsLoopback ? "false" : "true",
+                [Settings.Etcd.EnvironmentVariable] = $"{etcd}",
+            },
+            Flags =
+            [
+                new("--name", name), new("--data-dir", Path.Combine(directory, name)), new("--advertise", $"{DevPorts.LocalOf(ports.Listen)}"),
+                new("--listen", $"{ports.Listen}"), new("--http", $"{ports.Http}"), new("--api", $"{ports.Api}"),
+            ],
+        });
 
     /// <summary>The nodes share this process and this disk: so they share the budgets.</summary>
     private static NodeOptions OptionsOf(KvdConfig config, int nodes)

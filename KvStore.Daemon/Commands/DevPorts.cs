@@ -12,6 +12,7 @@ internal sealed class DevPorts(HostPort first) : IDisposable
     private const int PortsPerNode = 10;
     private const int HttpOffset = 1;
     private const int ApiOffset = 2;
+    private const int EtcdOffset = 3;
 
     private readonly List<Socket> _reserved = [];
 
@@ -25,7 +26,7 @@ internal sealed class DevPorts(HostPort first) : IDisposable
             throw new UsageException(
                 $"--listen {listen}: a development cluster is local only, because it has no TLS and no tokens. "
                 + $"Use a loopback address, such as 127.0.0.1:{first.Port}. In a container, add --insecure");
-        if (first.Port + (PortsPerNode * (nodes - 1)) + ApiOffset is > ushort.MaxValue and var last)
+        if (first.Port + (PortsPerNode * (nodes - 1)) + EtcdOffset is > ushort.MaxValue and var last)
             throw new UsageException($"--listen {listen}: {nodes} nodes would need ports up to {last}. Use a lower port");
         return first;
     }
@@ -43,6 +44,9 @@ internal sealed class DevPorts(HostPort first) : IDisposable
         var port = first.Port + (PortsPerNode * number);
         return (first with { Port = port }, first with { Port = port + HttpOffset }, first with { Port = port + ApiOffset });
     }
+
+    /// <summary>The address of a node's etcd listener.</summary>
+    public HostPort EtcdOf(int number) => first.Port == 0 ? Reserve() : first with { Port = first.Port + (PortsPerNode * number) + EtcdOffset };
 
     public void Dispose()
     {

@@ -90,6 +90,7 @@ internal static class RunCommand
         ScrubIntervalMs = config.ScrubIntervalMs,
         ScrubRate = config.ScrubRate,
         SlowRequestMs = config.SlowRequestMs,
+        EtcdListen = $"{config.Etcd}",
     };
 }
 

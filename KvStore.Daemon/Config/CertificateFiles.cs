@@ -28,7 +28,7 @@ internal sealed record CertificateFiles(string CertificatePath, string KeyPath)
     public static string[] WarningsOf(KvdConfig config)
     {
         if (config is not { TlsCertFile: { } certificatePath, TlsKeyFile: { } keyPath }) return [];
-        if (config.Api is null) return ["tls.cert_file has no effect, because api.listen is not set"];
+        if (config is { Api: null, Etcd: null }) return ["tls.cert_file has no effect, because neither api.listen nor etcd.listen is set"];
         var files = Read(certificatePath, keyPath);
         using var certificate = files.Parse().Certificate;
         return files.ValidityProblem(certificate, DateTime.UtcNow) is { } problem ? [problem] : [];

@@ -20,6 +20,7 @@ public static class ConfigReport
         if (value.Setting == Settings.Listen) return Resolved(value.Text, config.ListenOn);
         if (value.Setting == Settings.Http) return Resolved(value.Text, config.HttpOn);
         if (value.Setting == Settings.Api) return config.ApiOn is { } api ? Resolved(value.Text, api) : "(off)";
+        if (value.Setting == Settings.Etcd) return config.EtcdOn is { } etcd ? Resolved(value.Text, etcd) : "(off)";
         if (value.Setting == Settings.TlsCertFile) return config.TlsCertFile ?? "";
         if (value.Setting == Settings.TlsKeyFile) return config.TlsKeyFile ?? "";
         if (value.Setting == Settings.Snapshots) return config.SnapshotDirectory;

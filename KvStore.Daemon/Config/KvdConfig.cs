@@ -66,6 +66,14 @@ public sealed record KvdConfig
     /// <summary>The rule of <see cref="MayBeOpen"/> for the API listener. True if the listener is off.</summary>
     public bool ApiMayBeOpen => Insecure || ApiOn is null || IPAddress.IsLoopback(ApiOn.Address);
 
+    /// <summary>As it was written; <see cref="EtcdOn"/> is the address behind it. Null: the etcd listener is off.</summary>
+    public HostPort? Etcd { get; init; }
+
+    public IPEndPoint? EtcdOn { get; init; }
+
+    /// <summary>The rule of <see cref="MayBeOpen"/> for the etcd listener. True if the listener is off.</summary>
+    public bool EtcdMayBeOpen => Insecure || EtcdOn is null || IPAddress.IsLoopback(EtcdOn.Address);
+
     /// <summary>Further host names and IP addresses for the server certificate that the node issues to itself.</summary>
     public IReadOnlyList<string> TlsNames { get; init; } = [];
 
@@ -117,7 +125,8 @@ public sealed record KvdConfig
         var reader = ConfigReader.Read(sources);
         var (listen, http) = (ConfigValues.Address(reader[Settings.Listen]), ConfigValues.Address(reader[Settings.Http]));
         var listenOn = ListenAddress.Of(reader[Settings.Listen], listen, sources.Resolve);
-        var api = reader[Settings.Api].Text.Length == 0 ? (HostPort?)null : ConfigValues.Address(reader[Settings.Api]);
+        var (api, apiOn) = ReadListener(reader[Settings.Api], sources);
+        var (etcd, etcdOn) = ReadListener(reader[Settings.Etcd], sources);
         var dataDirectory = ConfigPath.Of(reader[Settings.DataDirectory]);
         var config = new KvdConfig
         {
@@ -137,7 +146,9 @@ public sealed record KvdConfig
             MaxConnections = ConfigValues.Count(reader[Settings.MaxConnections], 16, 1_000_000),
             Insecure = ConfigValues.Switch(reader[Settings.Insecure]),
             Api = api,
-            ApiOn = api is { } written ? ListenAddress.Of(reader[Settings.Api], written, sources.Resolve) : null,
+            ApiOn = apiOn,
+            Etcd = etcd,
+            EtcdOn = etcdOn,
             TlsNames = ConfigValues.CertificateNames(reader[Settings.TlsNames]),
             TlsCertFile = ConfigPath.OptionalFile(reader[Settings.TlsCertFile]),
             TlsKeyFile = ConfigPath.OptionalFile(reader[Settings.TlsKeyFile]),
@@ -163,6 +174,13 @@ public sealed record KvdConfig
         return config;
     }
 
+    private static (HostPort?, IPEndPoint?) ReadListener(ConfigValue value, ConfigSources sources)
+    {
+        if (value.Text.Length == 0) return default;
+        var written = ConfigValues.Address(value);
+        return (written, ListenAddress.Of(value, written, sources.Resolve));
+    }
+
     private static HostPort? ReadAdvertise(ConfigValue value, HostPort listen, IPEndPoint listenOn)
     {
         if (value.Text.Length == 0) return IsAny(listenOn.Address) ? null : listen;
@@ -175,9 +193,17 @@ public sealed record KvdConfig
     /// <summary>Checks the constraints between settings.</summary>
     private static void CheckTogether(KvdConfig config, ConfigReader reader)
     {
-        if (Overlap(config.HttpOn, config.ListenOn)) throw ConfigValues.Refuse(reader[Settings.Http], $"another address than network.listen ({config.Listen})");
-        if (Overlap(config.ApiOn, config.ListenOn)) throw ConfigValues.Refuse(reader[Settings.Api], $"another address than network.listen ({config.Listen})");
-        if (Overlap(config.ApiOn, config.HttpOn)) throw ConfigValues.Refuse(reader[Settings.Api], $"another address than network.http ({config.Http})");
+        (Setting Setting, HostPort? Written, IPEndPoint? On)[] listeners =
+        [
+            (Settings.Listen, config.Listen, config.ListenOn), (Settings.Http, config.Http, config.HttpOn), (Settings.Api, config.Api, config.ApiOn),
+            (Settings.Etcd, config.Etcd, config.EtcdOn),
+        ];
+        for (var i = 0; i < listeners.Length; i++)
+        {
+            foreach (var (setting, written, _) in listeners[..i].Where(earlier => earlier.On is not null && Overlap(listeners[i].On, earlier.On)))
+                throw ConfigValues.Refuse(reader[listeners[i].Setting], $"another address than {setting.Key} ({written})");
+        }
+
         if (config is { TlsCertFile: not null, TlsKeyFile: null })
             throw ConfigValues.Refuse(reader[Settings.TlsCertFile], "set together with tls.key_file. Both may name the same file");
         if (config is { TlsCertFile: null, TlsKeyFile: not null })

@@ -32,6 +32,8 @@ public static class Settings
 
     public static readonly Setting Api = new("api", "listen", "", "listen address for the HTTP API and the key browser (default: off)", "--api");
 
+    public static readonly Setting Etcd = new("etcd", "listen", "", "listen address for clients of etcd (default: off)", "--etcd");
+
     public static readonly Setting TlsNames = new("tls", "names", "");
     public static readonly Setting TlsCertFile = new("tls", "cert_file", "");
     public static readonly Setting TlsKeyFile = new("tls", "key_file", "");
@@ -61,6 +63,7 @@ public static class Settings
         Members, SecretFile, Partitions,
         Listen, Advertise, Http, HttpHosts, MaxConnections, Insecure,
         Api,
+        Etcd,
         TlsNames, TlsCertFile, TlsKeyFile,
         MemTable, BlockCache, WalRetention, WalSegment, ScrubInterval, ScrubRate,
         Heartbeat, Timeout, MaxClockSkew, DeadNodeTimeout, TombstoneDays, MoveRate,

@@ -4,6 +4,7 @@ using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Node.Requests.Admin;
 using KvStore.Core.Node.Runtime;
+using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Config;
@@ -55,7 +56,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     private ConnectionLimits? _limits;
     private Listener? _listener;
     private HttpEndpoint? _http;
-    private ApiHost? _api;
+    private HttpListeners? _listeners;
     private long _accessRefusals;
     private long _framesReceived;
     private long _framesSent;
@@ -103,6 +104,8 @@ internal sealed class NodeHost : IListenerHost, IDisposable
 
     public ClusterFile? Cluster => Lifecycle.Cluster;
 
+    public NodeId Self => Lifecycle.Self;
+
     public ulong TopologyVersion => Lifecycle.TopologyVersion;
 
     public ulong TimeMs => Node?.Coordinator.TimeMs ?? 0;
@@ -143,13 +146,14 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         var isOpen = isMember && !Lifecycle.Cluster!.Topology.IsSecured;
         if (isOpen && !_config.MayBeOpen) throw Exposed(Settings.Listen, _config.Listen);
         if (isOpen && !_config.ApiMayBeOpen) throw Exposed(Settings.Api, _config.Api!.Value);
+        if (isOpen && !_config.EtcdMayBeOpen) throw Exposed(Settings.Etcd, _config.Etcd!.Value);
         _membershipHandler.Start();
         lock (_opening)
         {
             _limits = new ConnectionLimits(this, connections, _clock, _log);
             _listener = Binding.Listen(_config.Listen, _config.ListenOn, Settings.Listen, address =>
                 new Listener(address, _config.LocalSocket, this, _limits, _clock, new ThreadPoolScheduler(_fatal), _loops, _log));
-            if (_config.Api is not null) _api = new ApiHost(this, _config, pages, _limits, _clock, new ThreadPoolScheduler(_fatal), _loops, _log);
+            _listeners = new HttpListeners(this, _config, pages, _limits, _clock, new ThreadPoolScheduler(_fatal), _loops, _log);
         }
 
         if (isMember)
@@ -175,6 +179,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
 
         _log.LogInformation("node {Name} listens on {Listen} and {Socket}, HTTP on {Http}", Name, _config.Listen, _config.LocalSocket, _config.Http);
         if (_config.Api is { } api) _log.LogInformation("the HTTP API listens on {Api}", api);
+        if (_config.Etcd is { } etcd) _log.LogInformation("the etcd listener listens on {Etcd}", etcd);
     }
 
     /// <summary>
@@ -226,6 +231,8 @@ internal sealed class NodeHost : IListenerHost, IDisposable
 
     public bool AwaitsTokens => _config.Cluster is not null && Cluster?.Topology is { Version: Topology.FirstVersion, Tokens.Length: 0 };
 
+    public string EtcdListenOf(NodeId member) => Node?.EtcdListenOf(member) ?? "";
+
     public void NoteOverload(string reason) => Node?.Coordinator.NoteOverload(reason);
 
     public void NoteRefusal(string origin, string reason)
@@ -264,7 +271,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         }
 
         _listener!.StopAccepting();
-        _api?.StopAccepting();
+        _listeners?.StopAccepting();
         var answered = _limits!.DrainAsync();
         if (!answered.Wait(AnswerTimeout))
             _log.LogInformation("some requests did not finish within {Timeout} s of the shutdown; their outcome is unknown", AnswerTimeout.TotalSeconds);
@@ -285,9 +292,9 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _addressMonitor.Dispose();
         _keyCheck.Dispose();
         _listener?.StopAccepting();
-        _api?.StopAccepting();
+        _listeners?.StopAccepting();
         _limits?.Dispose();
-        _api?.Dispose();
+        _listeners?.Dispose();
         _listener?.Dispose();
         Lifecycle.Dispose();
         _loops.Dispose();

@@ -22,6 +22,8 @@ internal static class Authorization
             var refusal = principal switch
             {
                 _ when type == FrameType.ChangeTopology && ChangeRequest.IsForMembers(body) => "secrets change only through 'kvctl cluster rotate-key'",
+                { Identity: Identity.Listener } => null,
+                _ when type is FrameType.EtcdRead or FrameType.EtcdWrite => "etcd calls come only through the etcd listener",
                 { Identity: Identity.Anonymous or Identity.Operator or Identity.Member } => null,
                 { Identity: Identity.Joining } when (PeerFrame)type == PeerFrame.JoinApplication => null,
                 { Token: { } token } => RefusalOf(token, type, body),
@@ -33,6 +35,14 @@ internal static class Authorization
         {
             return new RequestFault(KvError.InvalidRequest, malformed.Message);
         }
+    }
+
+    /// <summary>Whether one prefix of the token has the whole range.</summary>
+    public static bool Covers(AccessToken token, KeyRange keys)
+    {
+        for (var i = 0; i < token.Prefixes.Count; i++)
+            if (keys.HasPrefix(token.Prefixes[i].Span)) return true;
+        return token.Prefixes.Count == 0;
     }
 
     private static string? RefusalOf(AccessToken token, FrameType type, ReadOnlySpan<byte> body)
@@ -48,6 +58,7 @@ internal static class Authorization
             FrameType.Scan => reads && Covers(token, ScanRequest.Decode(body).Prefix.Span),
             FrameType.Changes => reads && Covers(token, ChangesRequest.Decode(body).Prefix.Span),
             FrameType.Leases => reads && Covers(token, LeasesRequest.Decode(body).Prefix.Span),
+            FrameType.History => reads && Covers(token, HistoryRequest.Decode(body).Keys),
             FrameType.Explain => reads && Covers(token, ExplainRequest.Decode(body).Key.Span),
             FrameType.Write => token.Role >= AccessRole.Write && Covers(token, WriteRequestView.Decode(body)),
             _ => null,

@@ -1,5 +1,6 @@
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Node.Requests;
+using KvStore.Core.Primitives;
 using KvStore.Daemon.Peers;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
@@ -14,6 +15,9 @@ internal interface IListenerHost
 {
     /// <summary>Null until the node is a member of a cluster.</summary>
     ClusterFile? Cluster { get; }
+
+    /// <summary>None until the node is a member.</summary>
+    NodeId Self { get; }
 
     /// <summary>Whether the cluster was bootstrapped from a secret file, and has not changed since. Clients may have tokens that it is about to get.</summary>
     bool AwaitsTokens { get; }
@@ -32,6 +36,9 @@ internal interface IListenerHost
 
     /// <summary>The error that clients and peers get while the store is closed.</summary>
     (KvError Code, string Message) WhyNot { get; }
+
+    /// <summary>Returns the <see cref="StatusReply.EtcdListen"/> that a member has last reported since this node's start.</summary>
+    string EtcdListenOf(NodeId member);
 
     /// <summary>This node's side of a client handshake.</summary>
     HelloAck Introduce();

@@ -33,12 +33,13 @@ internal sealed class Login
 
     private readonly IListenerHost _host;
     private readonly ReadOnlyMemory<byte> _secret;
+    private readonly byte[] _hash;
     private readonly KeyPin? _key;
     private Principal _principal;
     private Topology? _validated;
 
-    private Login(IListenerHost host, Principal principal, ReadOnlyMemory<byte> secret, KeyPin? key) =>
-        (_host, _principal, _secret, _key) = (host, principal, secret, key);
+    private Login(IListenerHost host, Principal principal, ReadOnlyMemory<byte> secret, KeyPin? key, byte[]? hash = null) =>
+        (_host, _principal, _secret, _key, _hash) = (host, principal, secret, key, hash ?? AccessToken.HashOf(secret.Span));
 
     public AccessToken? Token => _principal.Token;
 
@@ -50,6 +51,10 @@ internal sealed class Login
     /// <param name="identity"><see cref="Identity.Operator"/>, <see cref="Identity.Joining"/> or <see cref="Identity.Probe"/>.</param>
     public static Login Fixed(IListenerHost host, Identity identity, string origin) => new(host, new Principal(identity, origin), default, null);
 
+    /// <summary>The login of a caller that has proved in another way that it knows a secret of a token. Null if that secret is no longer valid.</summary>
+    public static Login? OfHash(IListenerHost host, string origin, byte[] hash) =>
+        PrincipalOf(host.Cluster, default, hash, host.TimeMs, origin) is { } principal ? new Login(host, principal, default, null, hash) : null;
+
     /// <summary>Authenticates a caller from the network. A failure is logged, and returns null.</summary>
     /// <param name="secret">Empty if the caller has sent none.</param>
     /// <param name="key">The cluster key that encrypts the connection. Null if there is none.</param>
@@ -59,7 +64,7 @@ internal sealed class Login
     {
         // The topology may change between these two reads. In this order, a token that arrives meanwhile is not called invalid.
         failure = secret.IsEmpty ? LoginFailure.NoToken : host.AwaitsTokens ? LoginFailure.NoTokensYet : LoginFailure.InvalidToken;
-        if (PrincipalOf(host.Cluster, secret.Span, host.TimeMs, origin) is not { } principal)
+        if (PrincipalOf(host.Cluster, secret.Span, AccessToken.HashOf(secret.Span), host.TimeMs, origin) is not { } principal)
         {
             host.NoteRefusal(origin, secret.IsEmpty ? "it has no token" : "its token is unknown, revoked or expired");
             return null;
@@ -78,7 +83,7 @@ internal sealed class Login
         var current = _principal;
         if (current.Identity is Identity.Operator or Identity.Joining or Identity.Probe || _host.Cluster is not { } cluster) return true;
         if (ReferenceEquals(cluster.Topology, _validated)) return current.Token is not { } token || !IsExpired(token, _host.TimeMs);
-        if (PrincipalOf(cluster, _secret.Span, _host.TimeMs, current.Origin) is not { } principal) return false;
+        if (PrincipalOf(cluster, _secret.Span, _hash, _host.TimeMs, current.Origin) is not { } principal) return false;
 
         // A key may have been retired because it was stolen. The thief could read every connection that was made with it.
         if (principal.Token is not null && _key is { } pin && !cluster.Keys.Any(key => key.Pin == pin)) return false;
@@ -87,20 +92,16 @@ internal sealed class Login
     }
 
     /// <summary>Whether the connection uses a secret or a key that is being rotated out.</summary>
-    public bool IsOutdated(ClusterFile cluster)
-    {
-        var hash = AccessToken.HashOf(_secret.Span);
-        return (cluster.Topology.Tokens ?? []).Any(token => token.IsBeingReplaced && token.Hash.Span.SequenceEqual(hash))
-            || (_key is { } pin && pin != cluster.Keys[^1].Pin);
-    }
+    public bool IsOutdated(ClusterFile cluster) =>
+        (cluster.Topology.Tokens ?? []).Any(token => token.IsBeingReplaced && token.Hash.Span.SequenceEqual(_hash))
+        || (_key is { } pin && pin != cluster.Keys[^1].Pin);
 
     /// <summary>Null if the cluster is secured, and the secret is neither its own nor that of a valid token.</summary>
-    private static Principal? PrincipalOf(ClusterFile? cluster, ReadOnlySpan<byte> secret, ulong nowMs, string origin)
+    private static Principal? PrincipalOf(ClusterFile? cluster, ReadOnlySpan<byte> secret, byte[] hash, ulong nowMs, string origin)
     {
         if (cluster is not { Topology.IsSecured: true }) return new Principal(Identity.Anonymous, origin);
         for (var member = cluster.Credentials; member is not null; member = member.Older)
             if (CryptographicOperations.FixedTimeEquals(member.Secret.Span, secret)) return new Principal(Identity.Member, origin);
-        var hash = AccessToken.HashOf(secret);
         foreach (var token in cluster.Topology.Tokens!)
             if (token.Has(hash) && !IsExpired(token, nowMs)) return new Principal(Identity.Token, origin, token);
         return null;

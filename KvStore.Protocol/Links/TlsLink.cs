@@ -62,9 +62,8 @@ public sealed class TlsLink : ILink
     /// <summary>Performs the server side of the handshake, for a caller that verifies a certificate instead of a key. <see cref="Key"/> is not set.</summary>
     /// <remarks>The certificate is chosen on the thread of the handshake, because issuing a new one takes milliseconds.</remarks>
     internal static Task<TlsLink> AnswerAsync(
-        ILink below, Func<SslStreamCertificateContext> certificate, Func<Task> takeTurn, CancellationToken cancellation) => HandshakeAsync(
-            below, tls => tls.AuthenticateAsServerAsync((_, _, _, _) => new(TlsKey.ForAnswers(certificate())), state: null, cancellation), () => default,
-            takeTurn);
+        ILink below, Func<SslServerAuthenticationOptions> options, Func<Task> takeTurn, CancellationToken cancellation) =>
+        HandshakeAsync(below, tls => tls.AuthenticateAsServerAsync((_, _, _, _) => new(options()), state: null, cancellation), () => default, takeTurn);
 
     /// <summary>Performs the client side of the handshake.</summary>
     /// <param name="below">The underlying link, which the result owns unless this fails.</param>

@@ -55,7 +55,8 @@ public enum NodeState : byte
 /// u8 feature level of its program,
 /// <see cref="RequestCounts"/>, u64 begin of the newest nightly snapshot on its host,
 /// u8 1 = it waits for its turn to restart,
-/// list of strings: the members that ran on an old copy of their data, u32 largest staleness bound in ms, u32 watchers, u32 leases
+/// list of strings: the members that ran on an old copy of their data, u32 largest staleness bound in ms, u32 watchers, u32 leases,
+/// string address of its etcd listener
 /// </code>
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -166,6 +167,9 @@ public sealed partial record StatusReply
     /// <summary>The leases of the partitions that it leads, including those of locks.</summary>
     public uint Leases { get; init; }
 
+    /// <summary>"host:port" on which its etcd listener listens, as it was configured. Empty if that is off.</summary>
+    public string EtcdListen { get; init; } = "";
+
     /// <summary>How many partitions it is the primary of.</summary>
     public int PrimaryCount => Leaders.Count(leader => leader == Node && leader != 0);
 
@@ -216,6 +220,7 @@ public sealed partial record StatusReply
         writer.UInt32(LagMs);
         writer.UInt32(Watchers);
         writer.UInt32(Leases);
+        writer.String(EtcdListen);
         writer.Complete();
     }
 
@@ -266,6 +271,7 @@ public sealed partial record StatusReply
             LagMs = reader.ReadUInt32(),
             Watchers = reader.ReadUInt32(),
             Leases = reader.ReadUInt32(),
+            EtcdListen = reader.ReadString(),
         };
     }
 }

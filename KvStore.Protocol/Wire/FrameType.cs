@@ -35,6 +35,10 @@ public enum FrameType : byte
     Secret = 0x0c,
     SecretReply = 0x0d,
 
+    /// <summary>Reads past changes and records of the <see cref="EtcdKeys"/>.</summary>
+    History = 0x0e,
+    HistoryReply = 0x0f,
+
     Write = 0x10,
     WriteReply = 0x11,
     Get = 0x12,
@@ -45,6 +49,10 @@ public enum FrameType : byte
     /// <summary>The long poll of a watch.</summary>
     Changes = 0x16,
     ChangesReply = 0x17,
+
+    /// <summary>A call of the etcd listener that may write. Only nodes send it.</summary>
+    EtcdWrite = 0x18,
+    EtcdWriteReply = 0x19,
     Export = 0x1a,
     ExportReply = 0x1b,
 
@@ -105,6 +113,10 @@ public enum FrameType : byte
     /// <summary>The last of them.</summary>
     [EditorBrowsable(EditorBrowsableState.Never)]
     LastPeer = 0x7f,
+
+    /// <summary>A call of the etcd listener that only reads. Only nodes send it.</summary>
+    EtcdRead = 0x80,
+    EtcdReadReply = 0x81,
 }
 
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -112,13 +124,13 @@ public static class FrameTypes
 {
     /// <summary>Whether a request may leave an effect behind. An error then says what is known of that.</summary>
     public static bool HasEffect(this FrameType type) => type is FrameType.Write or FrameType.EndConflict
-        or FrameType.Bootstrap
+        or FrameType.Bootstrap or FrameType.EtcdWrite
         or FrameType.Init or FrameType.Join or FrameType.ChangeTopology or FrameType.Drain or FrameType.Recover or FrameType.ChangeKey or FrameType.Accept;
 
     /// <summary>Whether a reply may be large, and may be replaced by a refusal because its request had no effect.</summary>
     public static bool IsReadReply(this FrameType type) =>
         type is FrameType.GetReply or FrameType.ScanReply or FrameType.ChangesReply or FrameType.ExportReply or FrameType.ConflictsReply
-            or FrameType.LeasesReply;
+            or FrameType.LeasesReply or FrameType.HistoryReply or FrameType.EtcdReadReply;
 }
 
 /// <summary>Optional parts of a frame. A receiver refuses unknown bits, because they may change the layout.</summary>

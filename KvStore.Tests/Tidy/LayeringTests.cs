@@ -34,13 +34,14 @@ public sealed partial class LayeringTests
         ("Core.Node.Runtime", NodeLayers()),
         ("Core.Node.DataDirectory", NodeLayers("Runtime")),
         ("Core.Node.StateMachine", NodeLayers("Runtime")),
+        ("Core.Node.Etcd", NodeLayers("Runtime", "StateMachine")),
         ("Core.Node.Replicas", NodeLayers("Runtime", "StateMachine")),
         ("Core.Node.Snapshots", NodeLayers("Runtime", "StateMachine", "Replicas")),
         ("Core.Node.Scrub", NodeLayers("Runtime", "StateMachine", "Replicas")),
         ("Core.Node.Recovery", NodeLayers("Runtime", "DataDirectory", "StateMachine", "Replicas")),
         ("Core.Node.Cluster", NodeLayers("Runtime", "DataDirectory", "Replicas", "Snapshots")),
         ("Core.Node.Gc", NodeLayers("Runtime", "Replicas", "Cluster")),
-        ("Core.Node.Requests", NodeLayers("Runtime", "StateMachine", "Replicas", "Cluster", "Gc", "Scrub")),
+        ("Core.Node.Requests", NodeLayers("Runtime", "StateMachine", "Etcd", "Replicas", "Cluster", "Gc", "Scrub")),
         ("Core.Node", AllNodeLayers),
         ("Core.Legacy", NodeLayers("DataDirectory")),
         ("Daemon.Notation", []),
@@ -55,7 +56,8 @@ public sealed partial class LayeringTests
         ("Daemon.Listeners", ServerLayers("Reporting", "Framing", "Peers")),
         ("Daemon.Membership", ServerLayers("Reporting", "Diagnostics", "Peers")),
         ("Daemon.Api", [.. ServerLayers("Reporting", "Ctl", "Listeners"), "Protocol.Checksums"]),
-        ("Daemon.Hosting", ServerLayers("Reporting", "Backup", "Diagnostics", "Framing", "Peers", "Listeners", "Api", "Membership")),
+        ("Daemon.Etcd", ServerLayers("Listeners")),
+        ("Daemon.Hosting", ServerLayers("Reporting", "Backup", "Diagnostics", "Framing", "Peers", "Listeners", "Api", "Etcd", "Membership")),
         ("Daemon.Commands", ServerLayers("Reporting", "Backup", "Ctl", "Diagnostics", "Membership", "Hosting")),
         ("Daemon", ["Daemon.Ctl", "Daemon.Commands"]),
     ];
@@ -71,7 +73,7 @@ public sealed partial class LayeringTests
     private static readonly string[] WithoutAsync = ["KvStore.Core/Raft/", "KvStore.Core/Ring/", "KvStore.Core/Storage/"];
 
     private static string[] AllNodeLayers =>
-        NodeLayers("Runtime", "DataDirectory", "StateMachine", "Replicas", "Snapshots", "Scrub", "Recovery", "Cluster", "Gc", "Requests");
+        NodeLayers("Runtime", "DataDirectory", "StateMachine", "Etcd", "Replicas", "Snapshots", "Scrub", "Recovery", "Cluster", "Gc", "Requests");
 
     [Test]
     public void The_layers_form_no_cycle() =>

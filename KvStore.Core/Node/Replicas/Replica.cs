@@ -59,13 +59,14 @@ internal sealed class Replica : IDisposable
         Applies = new ApplyQueue(shard, raft, log, store, status, Writes, Feeds);
         _flowControl = new AppendFlowControl(shard, raft, Applies);
         Detached = new DetachedWrites(shard, this, raft, _flowControl);
-        _admission = new WriteAdmission(shard, raft, Applies, _followers, _flowControl, Detached);
+        _admission = new WriteAdmission(shard, raft, store, Applies, _followers, _flowControl, Detached);
         Merges = new MergeReceiver(shard, this, raft, _admission, Applies);
         Leases = new LeaseTimers(shard, this, _admission);
         Applies.LeaseChanged = Leases.OnApplied;
         PinnedLog = new PinnedLog(shard, this, raft, _flowControl);
         _sender = new RaftSender(shard, id, raft, log, wal);
         _fastDeletes = new FastDeletes(shard, store);
+        Latches = new Latches(shard, raft, log, Propose);
         PublishStatus();
     }
 
@@ -93,6 +94,8 @@ internal sealed class Replica : IDisposable
 
     public LeaseTimers Leases { get; }
 
+    public Latches Latches { get; }
+
     public PinnedLog PinnedLog { get; }
 
     public LeaderTracker Leader { get; }
@@ -105,7 +108,7 @@ internal sealed class Replica : IDisposable
     /// <summary>Whether <see cref="Tick"/> has nothing to do until the next event.</summary>
     public bool IsAtRest =>
         NextDeadlineMs == long.MaxValue && Writes.IsEmpty && Reads.IsEmpty && !Detached.HasUnsynced && !_fastDeletes.IsReading && !Applies.IsStalled
-        && !Status.HasCorruption && _raft.Configuration.Learners.IsEmpty && Status.Members.Length == 0 && Leases.IsAtRest;
+        && !Status.HasCorruption && _raft.Configuration.Learners.IsEmpty && Status.Members.Length == 0 && Leases.IsAtRest && Latches.IsEmpty;
 
     /// <summary>The last entry handed to the WAL in this slice, and Raft's term at that time. The index is 0 if there is none.</summary>
     public (Term Term, LogIndex Index) LastLogged { get; set; }
@@ -126,6 +129,11 @@ internal sealed class Replica : IDisposable
     internal NodeContext Context => _shard.Context;
 
     public void OnWrite(PendingWrite write)
+    {
+        if (Latches.Pass(write)) Propose(write);
+    }
+
+    private void Propose(PendingWrite write)
     {
         if ((_admission.RefusalOf(write) ?? Leases.RefusalOf(write)) is { } refusal)
         {
@@ -269,7 +277,7 @@ internal sealed class Replica : IDisposable
             return true;
         }
 
-        if (_raft.NextDeadlineMs > _shard.NowMs) return false;
+        if (_raft.NextDeadlineMs > _shard.NowMs) return !Latches.IsEmpty;
         Leader.TellRaft();
         _raft.Tick(_shard.NowMs);
         return true;
@@ -279,6 +287,7 @@ internal sealed class Replica : IDisposable
     public void Drain()
     {
         Reads.StartRounds();
+        Latches.Advance();
         while (_raft.HasReady)
         {
             var ready = _shard.Ready;
@@ -293,29 +302,13 @@ internal sealed class Replica : IDisposable
             Apply(ready.CommitThrough);
             Reads.OnApplied();
             Reads.StartRounds();
+            Latches.Advance();
         }
 
         Feeds.Publish();
         if (_shard.MergeQueues.Find(Id) is { } queue) Detached.Advance(queue, _sender.NodeOf(_raft.Leader));
         ReportUncommitted(_raft.UncommittedBytes);
         PublishStatus();
-    }
-
-    /// <summary>
-    /// Logs the commit index, if it has advanced. Called once a second. After a crash of all nodes, a node that starts alone can then apply what it had
-    /// applied before. Without this, it would have only what had reached its tables.
-    /// </summary>
-    public void LogCommit()
-    {
-        if (_raft.Commit != LoggedCommit) LogHardState();
-    }
-
-    /// <summary>Logs term, vote and commit index, if there is disk space. Logging them again is harmless.</summary>
-    public void LogHardState()
-    {
-        if (!_shard.Log.HasCapacityFor(0)) return;
-        _shard.MarkDirty(this);
-        _shard.Log.AddHardState(this, _raft.HardState);
     }
 
     /// <summary>How far the voters on other nodes are behind. Empty if this replica does not lead.</summary>
@@ -333,6 +326,7 @@ internal sealed class Replica : IDisposable
     public void Stop()
     {
         Writes.OnStopped();
+        Latches.OnStopped();
         Detached.Expire(long.MaxValue);
         _fastDeletes.End(WriteVerdict.NotPrimary, long.MaxValue);
         Reads.OnLost();

@@ -292,7 +292,7 @@ public sealed class Shard : IWorkItem
         if (!_replicas.Remove(id, out var replica)) return;
         replica.Detached.SalvageAll();
         MergeQueues.PublishLeftBehind();
-        replica.LogCommit();
+        LogCommit(replica);
         Log.Submit();
         Log.Forget(replica);
         _dirty.Remove(replica);
@@ -408,16 +408,33 @@ public sealed class Shard : IWorkItem
     {
         _nextLagNs = NowNs + 1_000_000_000;
         var lags = new Dictionary<NodeId, ReplicationLag>();
-        if (Log.NeedsProbe(NowNs)) _replicas.Values.FirstOrDefault()?.LogHardState();
+        if (Log.NeedsProbe(NowNs) && _replicas.Values.FirstOrDefault() is { } any) LogHardState(any);
         foreach (var replica in _replicas.Values)
         {
-            replica.LogCommit();
+            LogCommit(replica);
             replica.Status.Hold = LogIndex.Min(replica.Store.Durable.Index, MergeQueues.Find(replica.Id)?.Writes.LeastSeen ?? replica.Store.Durable.Index);
             foreach (var (node, lag) in replica.MeasureLag(NowNs)) lags[node] = lags.GetValueOrDefault(node).With(lag);
         }
 
         Volatile.Write(ref _lags, lags);
         MergeQueues.PublishLeftBehind();
+    }
+
+    /// <summary>
+    /// Logs the commit index, if it has advanced. Called once a second. After a crash of all nodes, a node that starts alone can then apply what it had
+    /// applied before. Without this, it would have only what had reached its tables.
+    /// </summary>
+    private void LogCommit(Replica replica)
+    {
+        if (replica.Raft.Commit != replica.LoggedCommit) LogHardState(replica);
+    }
+
+    /// <summary>Logs term, vote and commit index, if there is disk space. Logging them again is harmless.</summary>
+    private void LogHardState(Replica replica)
+    {
+        if (!Log.HasCapacityFor(0)) return;
+        MarkDirty(replica);
+        Log.AddHardState(replica, replica.Raft.HardState);
     }
 
     private void EndSlice()

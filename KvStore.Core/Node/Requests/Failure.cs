@@ -17,6 +17,7 @@ internal static class Failure
     public const string AnswersWait = "too many large answers wait to be read: read them as they come, or ask for fewer at a time";
     public const string ReplyIsFull = "its value does not fit into this reply: ask for the key alone";
     public const string ClientHasLeft = "the client has disconnected";
+    public const string ExpiryInHistory = "a key under {etcd} has no time to live, because etcd's watchers would miss its expiry: attach it to a lease";
     public const string TooMuchWaits = "unanswered requests and unread answers take too much of this node's memory";
 
     /// <summary><see cref="ErrorReply.Refusal"/> with what the node knows.</summary>

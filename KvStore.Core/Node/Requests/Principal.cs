@@ -25,6 +25,9 @@ public enum Identity : byte
 
     /// <summary>A node that only asks which node listens at this address.</summary>
     Probe = 6,
+
+    /// <summary>The etcd listener of this node. It authorizes its callers by etcd's rules, and shares one poll among all their watches.</summary>
+    Listener = 7,
 }
 
 /// <summary>The authenticated caller of a request. A listener creates it once for a connection.</summary>

@@ -1,5 +1,6 @@
 using KvStore.Core.Node.Requests.Admin;
 using KvStore.Core.Node.Requests.Data;
+using KvStore.Core.Node.Requests.Etcd;
 using KvStore.Core.Node.Requests.Watch;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -24,6 +25,8 @@ public readonly ref struct RequestFrame
             case FrameType.Write: Submit<WriteKeys>(coordinator); break;
             case FrameType.Scan: Submit<ScanKeys>(coordinator); break;
             case FrameType.Changes: Submit<WatchKeys>(coordinator); break;
+            case FrameType.History: Submit<ReadHistory>(coordinator); break;
+            case FrameType.EtcdRead or FrameType.EtcdWrite: Submit<EtcdRequest>(coordinator); break;
             case FrameType.Export: Submit<ExportPartition>(coordinator); break;
             case FrameType.Conflicts: Submit<ListConflicts>(coordinator); break;
             case FrameType.Leases: Submit<ListLeases>(coordinator); break;

@@ -85,6 +85,9 @@ public sealed record NodeOptions
     /// <summary>The size of the reply to a poll, unless one entry or record is larger.</summary>
     public int PollReplyBytes { get; init; } = 1 << 20;
 
+    /// <inheritdoc cref="StatusReply.EtcdListen"/>
+    public string EtcdListen { get; init; } = "";
+
     /// <summary>How long an hour of a trial takes (<see cref="KvStore.Core.Ring.Upgrade"/>). In simulations it is shorter.</summary>
     public long TrialHourMs { get; init; } = 3_600_000;
 

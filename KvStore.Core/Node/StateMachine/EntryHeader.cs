@@ -86,9 +86,15 @@ public static class EntryOperations
     {
         if (payload.Length < start) return false;
         var rest = payload[start..];
+        var changesLease = false;
         for (var left = CountIn(payload, start); left > 0; left--)
+        {
             if (!WriteOperationView.TryTake(ref rest, out var operation) || (operation.IsKnown && !IsValid(operation, isDetached))) return false;
-        return rest.IsEmpty && !In(payload, start).MixLeases;
+            changesLease |= operation.IsOnLease;
+        }
+
+        // An etcd transaction may attach its keys to several leases.
+        return rest.IsEmpty && !(changesLease && In(payload, start).MixLeases);
     }
 
     /// <summary>Names what only a newer release knows of the operations, or returns null.</summary>

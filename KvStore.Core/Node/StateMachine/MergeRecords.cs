@@ -1,3 +1,4 @@
+using KvStore.Core.Node.StateMachine.History;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Wire;
@@ -31,6 +32,9 @@ internal sealed class MergeRecords : EntryRecords
     /// its batch may be small while each of these values is large.
     /// </summary>
     public bool ReplacesTooMuch { get; private set; }
+
+    /// <summary>It is set when the records have been read.</summary>
+    public PlannedHistory History { get; private set; } = null!;
 
     /// <summary>Returns null if the records are not all in memory.</summary>
     public static MergeRecords? FromMemory(PartitionStore store, LogIndex index, ReadOnlySpan<byte> payload)
@@ -67,7 +71,10 @@ internal sealed class MergeRecords : EntryRecords
             _values[i] = ReplacesTooMuch ? null : value.ToArray();
         }
 
-        return true;
+        var planned = new PlannedRecords(store, nowMs, mayWait);
+        History = planned.History;
+        _keys.ForEach(History.Read);
+        return !planned.NeedsDisk;
     }
 
     /// <summary>Returns the record with the key of an operation, which may be a tombstone, or null.</summary>

@@ -22,6 +22,9 @@ public static class PartitionStateMachine
         /// <summary>The sums and previous values of a write. Null if it has none.</summary>
         public ReturnedValues[]? Results { get; init; }
 
+        /// <summary>The etcd revision after the entry. 0 if the entry names no key with a history, and for the repeat of a write.</summary>
+        public long EtcdRevision { get; init; }
+
         /// <summary>What the entry did to a lease. Null for the repeat of a write.</summary>
         internal LeaseChange? Lease { get; init; }
     }

@@ -5,7 +5,7 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.StateMachine;
 
-/// <summary>The one lease of a <see cref="WritePlan"/>, after the operations so far. Each operation returns why it fails, or null.</summary>
+/// <summary>A lease of a <see cref="WritePlan"/>, after the operations so far. Each operation returns why it fails, or null.</summary>
 internal sealed class PlannedLease
 {
     private readonly PlannedRecords _records;
@@ -22,6 +22,8 @@ internal sealed class PlannedLease
         Before = stored.Revision;
         _lease = LeaseRecords.LeaseIn(id, stored.Value, stored.Revision.Version);
     }
+
+    public ulong Id => _id;
 
     /// <summary>The revision of the lease before the entry. None if there was no lease.</summary>
     public Revision Before { get; }

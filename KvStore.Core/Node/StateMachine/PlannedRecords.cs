@@ -1,3 +1,4 @@
+using KvStore.Core.Node.StateMachine.History;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Wire;
@@ -6,7 +7,7 @@ namespace KvStore.Core.Node.StateMachine;
 
 /// <summary>A live record, as a <see cref="WritePlan"/> sees it.</summary>
 /// <param name="Value">Null if it is larger than the reader has asked for.</param>
-internal sealed record PlannedRecord(byte[]? Value, long ExpiresAtMs = 0, ulong Lease = 0, Revision Revision = default);
+internal sealed record PlannedRecord(byte[]? Value, long ExpiresAtMs = 0, ulong Lease = 0, Revision Revision = default, KeyRevisions Revisions = default);
 
 /// <summary>The records of a partition after the operations that a <see cref="WritePlan"/> has run so far. The store does not change until the end.</summary>
 /// <param name="nowMs">Log time.</param>
@@ -19,11 +20,19 @@ internal sealed class PlannedRecords(PartitionStore store, long nowMs, bool mayW
     /// <summary>Whether a record was not in memory. It was taken for absent, so the plan is worthless.</summary>
     public bool NeedsDisk { get; private set; }
 
+    public PlannedHistory History => field ??= new PlannedHistory(this);
+
     /// <summary>Returns the live record of a user's key, or null.</summary>
     /// <param name="maxValueBytes">0 if the value does not matter.</param>
     public PlannedRecord? Find(byte[] key, int maxValueBytes)
     {
         if (_written.TryGetValue(key, out var record)) return record?.Value?.Length > maxValueBytes ? record with { Value = null } : record;
+        return FindStored(key, maxValueBytes);
+    }
+
+    /// <summary>As <see cref="Find(byte[], int)"/>, in the state before the entry.</summary>
+    public PlannedRecord? FindStored(byte[] key, int maxValueBytes)
+    {
         using var view = store.Pin();
         return Find(view, key, maxValueBytes);
     }
@@ -42,15 +51,19 @@ internal sealed class PlannedRecords(PartitionStore store, long nowMs, bool mayW
         // A record that is put with an expiry in the past is absent for the next operation, as it is for the next entry.
         _written[key] = record is { ExpiresAtMs: > 0 } && record.ExpiresAtMs <= nowMs ? null : record;
         _writes.Add((key, record, byLease));
+        History.Read(key);
     }
 
-    public void Apply(in CommittedEntry entry)
+    /// <inheritdoc cref="PlannedHistory.Apply"/>
+    public long Apply(in CommittedEntry entry)
     {
         foreach (var (key, record, byLease) in _writes)
         {
             var info = new RecordInfo(entry.Revision, record?.ExpiresAtMs ?? 0, IsTombstone: record is null) { Lease = record?.Lease ?? 0 };
-            entry.Put(store, key, record?.Value, info, byLease);
+            History.Put(store, entry, key, record?.Value, info with { IsFast = entry.Header.Fast }, byLease);
         }
+
+        return History.Apply(store, entry);
     }
 
     /// <summary>The result must not depend on what is in memory. So a value above the size is left out, even if it could be had.</summary>
@@ -61,6 +74,6 @@ internal sealed class PlannedRecords(PartitionStore store, long nowMs, bool mayW
             : view.FindInMemory(key, includeOverlay: false, maxValueBytes, out info, out value);
         NeedsDisk |= lookup == Lookup.NeedsDisk;
         if (lookup is Lookup.Absent or Lookup.NeedsDisk || info.IsDead(nowMs)) return null;
-        return new PlannedRecord(lookup == Lookup.Found ? value.ToArray() : null, info.ExpiresAtMs, info.Lease, info.Revision);
+        return new PlannedRecord(lookup == Lookup.Found ? value.ToArray() : null, info.ExpiresAtMs, info.Lease, info.Revision, info.Revisions);
     }
 }

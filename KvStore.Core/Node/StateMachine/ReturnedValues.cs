@@ -13,6 +13,7 @@ public enum OperationFailure : byte
     NotANumber = 4,
     Overflow = 5,
     PreviousTooLarge = 6,
+    ExpiryInHistory = 7,
 }
 
 /// <summary>What one operation of a write returns. It is stored with the idempotency id: u16 position, u8 flags (1 sum, 2 previous), those fields.</summary>

@@ -2,6 +2,7 @@ using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.StateMachine;
 
@@ -14,7 +15,7 @@ internal sealed class WriteEntry : EntryHandler
     public override bool IsWellFormed(ReadOnlySpan<byte> payload) =>
         EntryId.IsWellFormed(payload) && !(EntryHeader.MarksId(payload) && (payload[1] & EntryHeader.FastFlag) != 0)
         && EntryOperations.AreWellFormed(payload, EntryOperations.StartOf(payload), isDetached: false)
-        && !((payload[1] & (EntryHeader.FastFlag | EntryHeader.SystemFlag)) != 0 && WritePlan.IsNeededBy(payload));
+        && !((payload[1] & (EntryHeader.FastFlag | EntryHeader.SystemFlag)) != 0 && WritePlan.ReadsState(payload));
 
     public override string? UnknownOf(ReadOnlySpan<byte> payload) => EntryOperations.UnknownIn(EntryOperations.Of(payload));
 
@@ -22,11 +23,13 @@ internal sealed class WriteEntry : EntryHandler
     {
         var hasId = EntryHeader.MarksId(payload);
         if (hasId && IdempotencyTable.NeedsDisk(store, payload)) return true;
-        if (!DependsOnRecords(payload, isAwaited || hasId)) return false;
-        using var view = ViewFor(payload, store);
         foreach (var operation in EntryOperations.Of(payload))
-            if (DependsOnRecord(operation, isAwaited || hasId) && view.FindInMemory(operation.Key, includeOverlay: false, out _) == Lookup.NeedsDisk)
-                return true;
+        {
+            if (!DependsOnRecord(operation, isAwaited || hasId) && !EtcdKeys.Contains(operation.Key)) continue;
+            using var view = ViewFor(payload, store);
+            if (view.FindInMemory(operation.Key, includeOverlay: false, out _) == Lookup.NeedsDisk) return true;
+        }
+
         return false;
     }
 

@@ -9,8 +9,8 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.StateMachine;
 
 /// <summary>
-/// The effects and results of a write whose operations read stored values or a lease. The operations run in order, and each sees those before it. If one
-/// fails, the write has no effect. The conditions on records are not part of this: they are judged first, on the state before the write.
+/// The effects and results of a write whose operations read stored values or a lease, or may have a history. The operations run in order, and each
+/// sees those before it. If one fails, the write has no effect. The conditions on records are judged first, on the state before the write.
 /// </summary>
 /// <remarks>
 /// A plan depends only on the entry and the applied state. So if a record is not in memory, a thread that may read from the disk makes the same plan.
@@ -22,13 +22,26 @@ internal sealed class WritePlan
 
     private readonly PlannedRecords _records;
     private readonly List<ReturnedValues> _results = [];
+    private readonly List<PlannedLease> _leases = [];
+    private readonly bool _isFast;
+
+    /// <summary>The lease of the last operation that has named one.</summary>
     private PlannedLease? _lease;
     private (int Position, OperationFailure Reason)? _failure;
     private int _previousBytes;
 
-    private WritePlan(PlannedRecords records) => _records = records;
+    private WritePlan(PlannedRecords records, bool isFast) => (_records, _isFast) = (records, isFast);
 
+    /// <summary>The key of a system record never begins with a hash tag.</summary>
     public static bool IsNeededBy(ReadOnlySpan<byte> payload)
+    {
+        foreach (var operation in EntryOperations.Of(payload))
+            if (operation.ReadsState || EtcdKeys.Contains(operation.Key)) return true;
+        return false;
+    }
+
+    /// <summary>Whether an operation can fail, or has a result.</summary>
+    public static bool ReadsState(ReadOnlySpan<byte> payload)
     {
         foreach (var operation in EntryOperations.Of(payload))
             if (operation.IsKnown && operation.ReadsState) return true;
@@ -38,8 +51,9 @@ internal sealed class WritePlan
     /// <summary>Plans the entry after the applied one. Returns null if that needs the disk, and the caller may not wait.</summary>
     public static WritePlan? Make(PartitionStore store, ReadOnlySpan<byte> payload, bool mayWait)
     {
-        var nowMs = (long)(Math.Max(store.Applied.LogTime, EntryHeader.Read(payload).Ticks) >> 16);
-        var plan = new WritePlan(new PlannedRecords(store, nowMs, mayWait));
+        var header = EntryHeader.Read(payload);
+        var nowMs = (long)(Math.Max(store.Applied.LogTime, header.Ticks) >> 16);
+        var plan = new WritePlan(new PlannedRecords(store, nowMs, mayWait), header.Fast);
         var position = 0;
         foreach (var operation in EntryOperations.Of(payload))
         {
@@ -63,18 +77,21 @@ internal sealed class WritePlan
             return new PartitionStateMachine.Outcome(false, existed, current, position) { Failure = reason };
         }
 
-        _records.Apply(entry);
+        var etcdRevision = _records.Apply(entry);
+        LeaseChange? change = null;
+        foreach (var lease in _leases) change = lease.Apply(store, entry) ?? change;
         return new PartitionStateMachine.Outcome(true, existed, entry.Revision)
         {
             Results = _results.Count == 0 ? null : [.. _results],
-            Lease = _lease?.Apply(store, entry),
+            Lease = change,
+            EtcdRevision = etcdRevision,
         };
     }
 
     private OperationFailure? Run(in WriteOperationView operation, int position)
     {
         var key = operation.Key.ToArray();
-        if (operation.Lease != 0) _lease ??= new PlannedLease(_records, operation.Lease);
+        if (operation.Lease != 0) _lease = LeaseOf(operation.Lease);
         byte[]? previous = null;
         if (operation.ReturnsPrevious && _records.Find(key, Limits.PreviousBytes - _previousBytes) is { } before)
         {
@@ -95,7 +112,17 @@ internal sealed class WritePlan
             _ => null,
         };
         if (sum is not null || previous is not null) _results.Add(new ReturnedValues(position, sum, previous));
-        return failure;
+
+        // A fast write has been acknowledged, so it cannot fail.
+        var expiresInHistory = operation.ExpiryMs != 0 && !_isFast && EtcdKeys.Contains(key) && _records.History.IsEnabled;
+        return failure ?? (expiresInHistory ? OperationFailure.ExpiryInHistory : null);
+    }
+
+    private PlannedLease LeaseOf(ulong id)
+    {
+        if (_leases.Find(lease => lease.Id == id) is { } known) return known;
+        _leases.Add(new PlannedLease(_records, id));
+        return _leases[^1];
     }
 
     private OperationFailure? Put(in WriteOperationView operation, byte[] key)

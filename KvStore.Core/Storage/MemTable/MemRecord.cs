@@ -6,7 +6,8 @@ using KvStore.Core.Primitives;
 namespace KvStore.Core.Storage.MemTable;
 
 /// <summary>
-/// A record of a key in an arena: this header, what only some records have (8 bytes each, in the order of their flags), the value. It is immutable.
+/// A record of a key in an arena: this header, what only some records have (8 bytes each, in the order of their flags), its
+/// <see cref="KeyRevisions"/> if it has any, the value. It is immutable.
 /// </summary>
 [StructLayout(LayoutKind.Sequential, Pack = 1)]
 internal unsafe struct MemRecord
@@ -23,6 +24,7 @@ internal unsafe struct MemRecord
 
     private const byte TombstoneFlag = 32;
     private const byte FastFlag = 64;
+    private const byte RevisionsFlag = 128;
 
     /// <summary>The log entry that wrote it.</summary>
     public ulong Index;
@@ -38,7 +40,7 @@ internal unsafe struct MemRecord
     public static ReadOnlySpan<byte> Value(MemRecord* record)
     {
         var address = Get(record, AddressFlag);
-        return new(address == 0 ? Place(record, TombstoneFlag) : (byte*)address, record->_valueLength);
+        return new(address == 0 ? EndOf(record) : (byte*)address, record->_valueLength);
     }
 
     public static RecordInfo Info(MemRecord* record)
@@ -49,6 +51,7 @@ internal unsafe struct MemRecord
                 new HybridTimestamp(record->_ticks, new NodeId(record->_node))),
             (long)Get(record, ExpiryFlag), (record->_flags & TombstoneFlag) != 0)
         { IsFast = (record->_flags & FastFlag) != 0, Lease = Get(record, LeaseFlag) };
+        if ((record->_flags & RevisionsFlag) != 0) info = info with { Revisions = Unsafe.ReadUnaligned<KeyRevisions>(Place(record, TombstoneFlag)) };
         return (record->_flags & BaseFlag) == 0 ? info : info.MergedOver(new LogIndex(Get(record, BaseFlag)));
     }
 
@@ -71,9 +74,9 @@ internal unsafe struct MemRecord
             _node = info.Revision.Timestamp.Node.Value,
             _flags = (byte)((older == null ? 0 : OlderFlag) | (info.IsMerged ? BaseFlag : 0) | (info.ExpiresAtMs == 0 ? 0 : ExpiryFlag)
                 | (lent == null ? 0 : AddressFlag) | (info.Lease == 0 ? 0 : LeaseFlag) | (info.IsTombstone ? TombstoneFlag : 0)
-                | (info.IsFast ? FastFlag : 0)),
+                | (info.IsFast ? FastFlag : 0) | (info.Revisions.IsNone ? 0 : RevisionsFlag)),
         };
-        var size = (int)(Place(&header, TombstoneFlag) - (byte*)&header);
+        var size = (int)(EndOf(&header) - (byte*)&header);
         var record = (MemRecord*)(arena.Allocate(before + size + (lent == null ? value.Length : 0)) + before);
         *record = header;
         Set(record, OlderFlag, (ulong)older);
@@ -81,7 +84,8 @@ internal unsafe struct MemRecord
         Set(record, ExpiryFlag, (ulong)info.ExpiresAtMs);
         Set(record, AddressFlag, (ulong)lent);
         Set(record, LeaseFlag, info.Lease);
-        if (lent == null) value.CopyTo(new Span<byte>(Place(record, TombstoneFlag), value.Length));
+        if (!info.Revisions.IsNone) Unsafe.WriteUnaligned(Place(record, TombstoneFlag), info.Revisions);
+        if (lent == null) value.CopyTo(new Span<byte>(EndOf(record), value.Length));
         return record;
     }
 
@@ -92,7 +96,10 @@ internal unsafe struct MemRecord
         if ((record->_flags & flag) != 0) Unsafe.WriteUnaligned(Place(record, flag), content);
     }
 
-    /// <summary>Behind the header and what belongs to lower flags. The value is behind them all.</summary>
+    /// <summary>Where the value begins.</summary>
+    private static byte* EndOf(MemRecord* record) => Place(record, TombstoneFlag) + ((record->_flags & RevisionsFlag) == 0 ? 0 : sizeof(KeyRevisions));
+
+    /// <summary>Behind the header and what belongs to lower flags.</summary>
     private static byte* Place(MemRecord* record, byte flag) =>
         (byte*)(record + 1) + (sizeof(ulong) * BitOperations.PopCount((uint)record->_flags & (flag - 1u)));
 }

@@ -66,7 +66,8 @@ internal sealed class IssuedCertificate(KvdConfig config, Func<ClusterFile?> clu
     private string[] NamesOf(ClusterFile? file, string[] hostNames)
     {
         List<string> names =
-            ["localhost", "127.0.0.1", "::1", config.NodeName, config.Listen.Host, config.Advertise?.Host ?? "", config.Api?.Host ?? "", .. hostNames];
+            ["localhost", "127.0.0.1", "::1", config.NodeName, config.Listen.Host, config.Advertise?.Host ?? "", config.Api?.Host ?? "",
+                config.Etcd?.Host ?? "", .. hostNames];
         foreach (var member in file?.Topology.Members ?? [])
         {
             names.Add(member.Name);

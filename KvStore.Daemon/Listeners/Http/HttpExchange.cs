@@ -18,6 +18,8 @@ internal sealed class HttpExchange(IFeatureCollection features)
 
     public string Method => _request.Method;
 
+    public bool IsHttp2 => HttpProtocol.IsHttp2(_request.Protocol);
+
     /// <summary>The path as it was sent. Kestrel's own is decoded and normalised, which would change keys.</summary>
     public ReadOnlySpan<char> Path
     {

@@ -10,7 +10,7 @@ using Microsoft.Extensions.Options;
 namespace KvStore.Daemon.Listeners.Http;
 
 /// <summary>
-/// Kestrel as an HTTP/1.1 engine, without hosting, routing or sockets. Its owner accepts connections, does TLS and enforces the node's limits, and then hands
+/// Kestrel as an HTTP engine, without hosting, routing or sockets. Its owner accepts connections, does TLS and enforces the node's limits, and then hands
 /// each connection over.
 /// </summary>
 internal sealed class HttpServer : IAsyncDisposable
@@ -19,11 +19,12 @@ internal sealed class HttpServer : IAsyncDisposable
     private readonly KestrelServer _kestrel;
 
     /// <param name="respond">Answers one request.</param>
-    public HttpServer(Action<KestrelServerLimits> limit, Func<HttpExchange, Task> respond)
+    public HttpServer(Action<KestrelServerLimits> limit, Func<HttpExchange, Task> respond, HttpProtocols protocol = HttpProtocols.Http1)
     {
         var options = new KestrelServerOptions { AddServerHeader = false, AllowHostHeaderOverride = true, AllowAlternateSchemes = true };
+        if (protocol == HttpProtocols.Http2) options.RequestHeaderEncodingSelector = AuthorityEncoding.Select;
         limit(options.Limits);
-        options.Listen(_handover.EndPoint, listener => listener.Protocols = HttpProtocols.Http1);
+        options.Listen(_handover.EndPoint, listener => listener.Protocols = protocol);
         _kestrel = new KestrelServer(Options.Create(options), _handover, NullLoggerFactory.Instance);
         _kestrel.StartAsync(new Application(respond), default).GetAwaiter().GetResult();
     }

@@ -39,10 +39,12 @@ internal sealed class ApiListenerTests
         var (clock, log, scheduler, port) = (new SystemClock(), NullLogger.Instance, new ThreadPoolScheduler(Fail), KvdBinary.FreePort());
         _host = new StubHost().Secure(new AccessToken("shop", AccessRole.Write) { Hash = AccessToken.HashOf(s_secret) });
         (_loops, _limits) = (Own(new EventLoops(1, Fail)), Own(new ConnectionLimits(_host, Slots, clock, log)));
-        _access = new ApiAccess(_host, HostCheck.Default, mayBeOpen: false, log);
+        _access = new ApiAccess(_host, log);
         var pages = new HttpPages(new Dictionary<string, Func<HttpResponse>>(), log);
-        var handler = new ApiHandler(Own(new ApiNode("n1", _host, clock, scheduler)), _access, pages, new HashSet<string>(), log);
-        Own(new ApiListener(new IPEndPoint(IPAddress.Loopback, port), handler, () => throw new NotSupportedException(), _limits, scheduler, _loops, log));
+        var anonymous = new AnonymousAccess(_host, HostCheck.Default, mayBeOpen: false);
+        var handler = new ApiHandler(Own(new ApiNode("n1", _host, clock, scheduler)), _access, anonymous, pages, new HashSet<string>(), log);
+        var service = new HttpService(ApiConnection.Limit, accepted => new ApiConnection(accepted), handler.RespondAsync);
+        Own(new HttpAcceptor(new IPEndPoint(IPAddress.Loopback, port), service, () => throw new NotSupportedException(), _limits, scheduler, _loops, log));
         _api = new ApiClient($"http://127.0.0.1:{port}", Convert.ToHexString(s_secret));
 
         static void Fail(Exception cause) => Environment.FailFast(cause.ToString());
@@ -159,7 +161,7 @@ internal sealed class ApiListenerTests
         using var client = await new ApiClient($"http://{listener.LocalEndPoint}").BeginAsync($"GET /v1/whoami {s_head}\r\n");
         LoopLink link = _loops.Serve(await listener.AcceptAsync());
         var http = new HttpConnection(link, (IPEndPoint)listener.LocalEndPoint!);
-        using var connection = new ApiConnection(link, http, new IPEndPoint(IPAddress.Parse(remote), 1), isEncrypted, _limits);
+        using var connection = new ApiConnection(new AcceptedConnection(link, http, new IPEndPoint(IPAddress.Parse(remote), 1), isEncrypted, _limits));
         var verdict = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
         await using var server = new HttpServer(_ => { }, async exchange =>
         {

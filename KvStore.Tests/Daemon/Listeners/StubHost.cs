@@ -53,6 +53,10 @@ internal sealed class StubHost : IListenerHost
 
     public bool AwaitsTokens => false;
 
+    public Core.Primitives.NodeId Self => new(1);
+
+    public string EtcdListenOf(Core.Primitives.NodeId member) => "";
+
     public void NoteOverload(string reason) => Notes.Enqueue(reason);
 
     public void NoteRefusal(string origin, string reason) => Notes.Enqueue(reason);

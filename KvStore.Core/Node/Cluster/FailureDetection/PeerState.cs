@@ -99,6 +99,9 @@ internal sealed class PeerState(NodeId id, int partitionCount)
     /// <summary>Its last report about itself and the others. Null while it counts as down. Any thread.</summary>
     public StatusReply? Report => Volatile.Read(ref _report);
 
+    /// <summary>The <see cref="StatusReply.EtcdListen"/> of its last report, also while it is down. Any thread.</summary>
+    public string EtcdListen { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); } = "";
+
     public long LastContactNs => Volatile.Read(ref _lastContactNs);
 
     /// <summary>When its last new echo arrived (ns since boot), which shows that it receives this node's heartbeats. Any thread.</summary>
@@ -133,6 +136,7 @@ internal sealed class PeerState(NodeId id, int partitionCount)
     public void TakeReport(StatusReply? report, long nowNs)
     {
         Volatile.Write(ref _report, report);
+        if (report is not null) EtcdListen = report.EtcdListen;
         Volatile.Write(ref _reportedNs, nowNs);
     }
 

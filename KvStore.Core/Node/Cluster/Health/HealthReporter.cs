@@ -96,6 +96,7 @@ internal sealed class HealthReporter(
             ExpiryDelayMs = ExpiryDelayMs(),
             Watchers = (uint)context.Counters.Watchers,
             Leases = (uint)context.Counters.Leases,
+            EtcdListen = context.Options.EtcdListen,
             AddressObstacle = context.AddressBlockedReason,
             FeatureLevel = context.Options.FeatureLevel,
             AwaitsRestart = context.AwaitsRestart,

@@ -44,6 +44,7 @@ internal sealed class MergeReceiver
             if (_raft.Propose(payload.Length, out var index) != ProposeResult.Accepted) break;
             _logged[from] = time;
             _replica.Append(index, payload);
+            _replica.Latches.OnMerge();
             _applies.Prefetch(index, payload, isAwaited: false);
         }
 

@@ -49,6 +49,9 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission a
         return _timers.ToDictionary(timer => timer.Key, timer => Math.Max(0, timer.Value.DueNs - nowNs) / 1_000_000);
     }
 
+    /// <summary>Returns the time until a lease expires, or null if this replica does not time it yet.</summary>
+    public long? RemainingMs(ulong id) => _timers.TryGetValue(id, out var timer) ? Math.Max(0, timer.DueNs - shard.Context.NowNs) / 1_000_000 : null;
+
     /// <summary>Refuses a grant in a partition that is full. Grants that are not applied yet do not count.</summary>
     public WriteVerdict? RefusalOf(PendingWrite write)
     {
@@ -116,7 +119,7 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission a
         var operation = WriteOperation.Revoke(name, id) with { Condition = WriteCondition.IfVersion(version.Term.Value, version.Index.Value) };
         timer.RetryAtNs = nowNs + GraceNs;
         shard.MarkDirty(replica);
-        replica.OnWrite(PendingWrite.Of(operation, replica.Id, isSystem: false, timer.RetryAtNs, timer));
+        replica.OnWrite(PendingWrite.Of([operation], replica.Id, isSystem: false, timer.RetryAtNs, timer));
     }
 
     private void Scan()

@@ -32,6 +32,9 @@ public enum WriteVerdict : byte
     /// <summary>Refused before it had an index: it grants a lease, and the partition has as many as it may.</summary>
     TooManyLeases,
 
+    /// <summary>Refused before it had an index: it has a time to live, and its key has a history.</summary>
+    ExpiryInHistory,
+
     /// <summary>Refused before it had an index: no space.</summary>
     DiskFull,
 
@@ -77,6 +80,9 @@ public readonly record struct WriteEnd(WriteVerdict Verdict, Revision Revision, 
 
     /// <inheritdoc cref="PartitionStateMachine.Outcome.Results"/>
     public ReturnedValues[]? Results { get; init; }
+
+    /// <inheritdoc cref="PartitionStateMachine.Outcome.EtcdRevision"/>
+    public long EtcdRevision { get; init; }
 
     public static WriteEnd Refused(WriteVerdict verdict, NodeId leader = default) => new(verdict, Revision.None, false, default, leader);
 }
@@ -145,6 +151,9 @@ public sealed class PendingWrite
     /// <summary>Whether a fast delete found a record when the leader accepted it.</summary>
     public bool Existed { get; internal set; }
 
+    /// <summary>The granted latch under which the write was computed, if it was.</summary>
+    internal Latch? Latch { get; set; }
+
     /// <summary>The records of the deleted keys, if the tables had to be read for <see cref="Existed"/>.</summary>
     internal WriteRecords? Records { get; set; }
 
@@ -160,22 +169,24 @@ public sealed class PendingWrite
     /// <summary>The array around a large payload; null if it is rented.</summary>
     internal byte[]? OwnArray => _isRented ? null : _array;
 
-    /// <summary>Creates a strong write of one operation, which this node makes itself.</summary>
-    internal static PendingWrite Of(in WriteOperation operation, PartitionId partition, bool isSystem, long deadlineNs, IWriteCompletion completion)
+    /// <summary>Creates a strong write that this node makes itself.</summary>
+    internal static PendingWrite Of(ReadOnlySpan<WriteOperation> operations, PartitionId partition, bool isSystem, long deadlineNs, IWriteCompletion completion)
     {
-        var request = new ByteBuffer();
-        WriteRequest.Encode(request, WriteMode.Strong, [operation]);
+        var request = SpareBuffers.Rent();
+        WriteRequest.Encode(request, WriteMode.Strong, operations);
         var encoded = WriteRequestView.Decode(request.Written).Operations;
         var write = new PendingWrite(EntryOperations.Start + encoded.Length)
         {
             Partition = partition,
             Fast = false,
             IsSystem = isSystem,
+            IsRenewal = operations is [{ Kind: WriteKind.Renew }],
             DeadlineNs = deadlineNs,
             Completion = completion,
         };
-        BinaryPrimitives.WriteUInt16LittleEndian(write.Payload[EntryHeader.Size..], 1);
+        BinaryPrimitives.WriteUInt16LittleEndian(write.Payload[EntryHeader.Size..], (ushort)operations.Length);
         encoded.CopyTo(write.Payload[EntryOperations.Start..]);
+        SpareBuffers.Return(request);
         return write;
     }
 

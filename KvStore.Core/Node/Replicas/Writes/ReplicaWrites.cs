@@ -101,6 +101,7 @@ internal sealed class ReplicaWrites(NodeContext context)
                 {
                     Failure = outcome.Failure,
                     Results = outcome.Results,
+                    EtcdRevision = outcome.EtcdRevision,
                 });
             }
         }

@@ -2,14 +2,16 @@ using KvStore.Core.Node.Replicas.Detached;
 using KvStore.Core.Node.Replicas.Replication;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.StateMachine.History;
 using KvStore.Core.Raft;
 using KvStore.Core.Storage;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Replicas.Writes;
 
 /// <summary>Decides whether a replica admits a write. A refused write has no index, and never has an effect.</summary>
 internal sealed class WriteAdmission(
-    Shard shard, RaftNode raft, ApplyQueue applies, FollowerTracker followers, AppendFlowControl flowControl, DetachedWrites detached)
+    Shard shard, RaftNode raft, PartitionStore store, ApplyQueue applies, FollowerTracker followers, AppendFlowControl flowControl, DetachedWrites detached)
 {
     /// <summary>The memory limit for the detached writes of all partitions. They are in memory because local reads must see them.</summary>
     private const long MaxDetachedBytes = 256L << 20;
@@ -34,6 +36,7 @@ internal sealed class WriteAdmission(
     {
         // If its handover is slow, a stopping node would take such a write along, and hide it until its next start.
         if (write.Fast && Context.Leaving) return WriteVerdict.NotPrimary;
+        if (write.Fast && ExpiresInHistory(write)) return WriteVerdict.ExpiryInHistory;
         if (write.IsDetached) return DetachedRefusalOf(write);
         if (raft.Role != RaftRole.Leader || applies.IsHalted || !Context.Clock.IsKnown) return WriteVerdict.NotPrimary;
         if (shard.NowNs >= write.DeadlineNs) return WriteVerdict.Expired;
@@ -70,6 +73,19 @@ internal sealed class WriteAdmission(
     {
         foreach (var operation in EntryOperations.Of(write.Payload))
             if (operation.ExpiryMs != 0) return true;
+        return false;
+    }
+
+    /// <summary>It misses a write if the newest row is not in memory. etcd's clients then take the record for absent.</summary>
+    private bool ExpiresInHistory(PendingWrite write)
+    {
+        foreach (var operation in EntryOperations.Of(write.Payload))
+        {
+            if (operation.ExpiryMs == 0 || !EtcdKeys.Contains(operation.Key)) continue;
+            using var system = store.PinSystem();
+            return system.FindInMemory(HistoryRow.NewestKey, includeOverlay: false, out _) == Lookup.Found;
+        }
+
         return false;
     }
 

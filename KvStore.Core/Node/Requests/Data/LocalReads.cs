@@ -53,6 +53,13 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
         return replicaMap.StillHeld(held, held.Store.PinSystem());
     }
 
+    /// <summary>Pins the user and the system records. Throws as <see cref="ReplicaMap.Readable"/>.</summary>
+    public PartitionView PinBoth(PartitionId partition)
+    {
+        var held = replicaMap.Readable(partition);
+        return replicaMap.StillHeld(held, held.Store.PinBoth());
+    }
+
     /// <summary>
     /// Whether this node may answer a read at once. A local one needs a leader that knows of everything acknowledged before it was elected:
     /// until then it may be as old as any replica.

@@ -73,6 +73,7 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
             OperationFailure.LeaseFull => (KvError.TooLarge,
                 $"a lease has at most {Limits.LeaseKeys} keys, of {Limits.LeaseKeyBytes} bytes together: grant another lease"),
             OperationFailure.NotANumber => (KvError.NotANumber, "the value is not a decimal 64-bit integer"),
+            OperationFailure.ExpiryInHistory => (KvError.InvalidRequest, Failure.ExpiryInHistory),
             OperationFailure.Overflow => (KvError.NotANumber, "the sum would overflow a 64-bit integer"),
             OperationFailure.PreviousTooLarge => (KvError.TooLarge,
                 $"the previous values are larger than {Limits.PreviousBytes} bytes: read them first, and write on the condition of their revisions"),

@@ -13,7 +13,7 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
     private string NodeName => Coordinator.ThisNode.Member.Name;
 
     /// <summary>Called on the shard's thread, so a failure must not escape.</summary>
-    public void Complete(PendingWrite write, in WriteEnd end)
+    public virtual void Complete(PendingWrite write, in WriteEnd end)
     {
         write.Release();
         (BegunNs, ConfirmedNs) = (write.LoggedNs, write.ConfirmedNs);
@@ -29,14 +29,15 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
 
     /// <summary>Creates a strong write of a system record, which completes this request.</summary>
     protected PendingWrite SystemWrite(WriteKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in WriteCondition condition) =>
-        PendingWrite.Of(new WriteOperation(kind, key.ToArray(), value.ToArray(), Condition: condition), Partition, isSystem: true, DeadlineNs, this);
+        PendingWrite.Of([new WriteOperation(kind, key.ToArray(), value.ToArray(), Condition: condition)], Partition, isSystem: true, DeadlineNs, this);
 
     protected abstract void OnApplied(in WriteEnd end);
 
     /// <summary>The entry is in the log, and has no effect.</summary>
     protected abstract void OnConditionFailed(in WriteEnd end);
 
-    private void Take(PendingWrite write, in WriteEnd end)
+    /// <param name="write">Null if the request was refused before it had made one.</param>
+    protected void Take(PendingWrite? write, in WriteEnd end)
     {
         switch (end.Verdict)
         {
@@ -67,12 +68,15 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
                 break;
             case WriteVerdict.Overloaded:
                 EndWithError(KvError.Overloaded,
-                    write.IsDetached ? $"too many fast writes on {NodeName} wait to be applied or merged" : "too many writes are queued");
+                    write is { IsDetached: true } ? $"too many fast writes on {NodeName} wait to be applied or merged" : "too many writes are queued");
                 break;
             case WriteVerdict.TooManyLeases:
                 End(Failure.Refusal(KvError.TooLarge, $"partition {Partition.Value} has {Limits.LeasesPerPartition} leases, which is its limit",
                     isWrite: true, Partition) with
                 { Advice = "attach several keys to one lease, or give the leases different hash tags" });
+                break;
+            case WriteVerdict.ExpiryInHistory:
+                EndWithError(KvError.InvalidRequest, Failure.ExpiryInHistory);
                 break;
             case WriteVerdict.NoMajority:
                 EndWithError(KvError.NoQuorum, "fewer than two of the partition's replicas can store writes");
@@ -82,10 +86,10 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
                     $"{NodeName} has not reached its peers since it started, so it cannot trust its clock, and refuses writes with a time to live");
                 break;
             case WriteVerdict.DiskFull:
-                EndWithError(KvError.DiskFull, write.IsDetached ? $"the disk of {NodeName} is full" : "the primary's disk is full");
+                EndWithError(KvError.DiskFull, write is { IsDetached: true } ? $"the disk of {NodeName} is full" : "the primary's disk is full");
                 break;
             case WriteVerdict.Corrupt:
-                EndWithError(KvError.Internal, write.Records!.Corruption!.Message);
+                EndWithError(KvError.Internal, write!.Records!.Corruption!.Message);
                 break;
             case WriteVerdict.ShuttingDown:
                 EndWithError(KvError.ShuttingDown, "the primary is stopping");
@@ -102,7 +106,7 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
             case WriteVerdict.Unknown when Coordinator.ThisNode.NowNs < DeadlineNs:
                 OnLost(KvError.DeadlineExceeded, "the primary logged the write, but lost the partition before it could confirm the write");
                 break;
-            case WriteVerdict.Unknown when write.Fast:
+            case WriteVerdict.Unknown when write is { Fast: true }:
                 OnLost(KvError.DeadlineExceeded, $"the disk of {NodeName} did not sync the write in time");
                 break;
             default:

@@ -95,7 +95,7 @@ internal abstract class RoutedRequest
     public bool Forwarded { get; }
 
     /// <summary>Puts and deletes. Only one that <see cref="HasId"/> may be sent twice.</summary>
-    public bool IsWrite => Type == FrameType.Write;
+    public bool IsWrite => Type is FrameType.Write or FrameType.EtcdWrite;
 
     /// <summary>Whether the write has an idempotency id, by which the next leader knows its outcome.</summary>
     public virtual bool HasId => false;

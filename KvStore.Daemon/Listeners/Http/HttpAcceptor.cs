@@ -1,57 +1,55 @@
+using System.Buffers;
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using KvStore.Core.Io;
 using KvStore.Core.Io.Loops;
-using KvStore.Daemon.Listeners;
-using KvStore.Daemon.Listeners.Http;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Wire;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging;
 
-namespace KvStore.Daemon.Api;
+namespace KvStore.Daemon.Listeners.Http;
 
-/// <summary>The listener of <c>api.listen</c>: HTTP/1.1, in plain text or with TLS on the same port.</summary>
-/// <remarks>
-/// A request takes this path:
-/// <list type="number">
-/// <item>An accepted connection counts against <see cref="HandshakeLimits"/> until a request on it is authenticated. An event loop serves it, and Kestrel runs
-/// on that loop, so a small request changes no thread.</item>
-/// <item><see cref="ApiHandler"/> finds the route, authenticates the caller, and reads the body within the memory of its <see cref="ApiConnection"/>.</item>
-/// <item>The route sends requests of the binary protocol through <see cref="NodeCalls"/> to <see cref="IListenerHost.Handle"/>. So authorization, limits and
-/// outcomes are those of every other client.</item>
-/// <item>The route renders one of kvctl's documents. Work that grows with its input moves to the worker of <see cref="ApiNode"/> first.</item>
-/// </list>
-/// </remarks>
-internal sealed class ApiListener : IDisposable
+/// <summary>What a listener does with its connections.</summary>
+/// <param name="HasHttp2">Whether it speaks HTTP/2 beside HTTP/1.1.</param>
+internal sealed record HttpService(
+    Action<KestrelServerLimits> Limit, Func<AcceptedConnection, ClientConnection> Connect, Func<HttpExchange, Task> Respond, bool HasHttp2 = false);
+
+/// <summary>
+/// Accepts HTTP connections, in plain text or with TLS on the same port. Kestrel cannot tell HTTP/1.1 from HTTP/2 without its own TLS, so each has a server,
+/// and the first bytes choose.
+/// </summary>
+internal sealed class HttpAcceptor : IDisposable
 {
     /// <summary>The first byte of a TLS handshake. No HTTP method begins with it.</summary>
-    private const byte TlsHandshake = 0x16;
+    private static readonly byte[] s_tls = [0x16];
 
-    /// <summary>Enough for a prefix, a first key and a cursor of the largest size, with every byte percent-encoded.</summary>
-    private const int MaxRequestLineBytes = 32 << 10;
+    private static readonly byte[] s_http2 = "PRI "u8.ToArray();
 
     private readonly Socket _socket;
     private readonly ConnectionLimits _limits;
     private readonly EventLoops _loops;
     private readonly Func<SslStreamCertificateContext> _certificate;
     private readonly TlsHandshakePool _tlsPool;
-    private readonly HttpServer _server;
+    private readonly HttpService _service;
+    private readonly HttpServer _http1;
+    private readonly HttpServer? _http2;
     private readonly ILogger _log;
     private readonly CancellationTokenSource _stop = new();
 
     /// <param name="certificate">Returns the certificate for a new connection.</param>
     /// <exception cref="SocketException">The address cannot be bound.</exception>
-    public ApiListener(
-        IPEndPoint address, ApiHandler handler, Func<SslStreamCertificateContext> certificate, ConnectionLimits limits, IScheduler scheduler, EventLoops loops,
+    public HttpAcceptor(
+        IPEndPoint address, HttpService service, Func<SslStreamCertificateContext> certificate, ConnectionLimits limits, IScheduler scheduler, EventLoops loops,
         ILogger log)
     {
-        (_certificate, _limits, _loops, _log) = (certificate, limits, loops, log);
+        (_service, _certificate, _limits, _loops, _log) = (service, certificate, limits, loops, log);
         _socket = Binding.Open(address, backlog: 4096);
         _tlsPool = new TlsHandshakePool(scheduler, TlsHandshakePool.DefaultThreads);
-        _server = new HttpServer(Limit, handler.RespondAsync);
+        _http1 = new HttpServer(service.Limit, service.Respond);
+        _http2 = service.HasHttp2 ? new HttpServer(service.Limit, service.Respond, HttpProtocols.Http2) : null;
         _ = AcceptLoop.RunAsync(_socket, OnAccepted, log, _stop.Token);
     }
 
@@ -65,18 +63,23 @@ internal sealed class ApiListener : IDisposable
     public void Dispose()
     {
         StopAccepting();
-        _server.DisposeAsync().AsTask().GetAwaiter().GetResult();
+        _http1.DisposeAsync().AsTask().GetAwaiter().GetResult();
+        _http2?.DisposeAsync().AsTask().GetAwaiter().GetResult();
         _tlsPool.Dispose();
         _stop.Dispose();
     }
 
-    /// <summary>Each route limits its body, and <see cref="ApiConnection.Tick"/> closes a connection whose client does not read.</summary>
-    private static void Limit(KestrelServerLimits limits)
+    /// <summary>Waits for enough bytes, and consumes none.</summary>
+    private static async Task<bool> BeginsWithAsync(ILink link, byte[] start)
     {
-        (limits.MaxRequestLineSize, limits.MaxRequestHeadersTotalSize) = (MaxRequestLineBytes, 16 << 10);
-        (limits.RequestHeadersTimeout, limits.KeepAliveTimeout) = (TimeSpan.FromSeconds(10), TimeSpan.FromMinutes(2));
-        (limits.MaxRequestBodySize, limits.MinResponseDataRate) = (null, null);
-        limits.MinRequestBodyDataRate = new MinDataRate(bytesPerSecond: 4 << 10, gracePeriod: TimeSpan.FromSeconds(10));
+        while (true)
+        {
+            var read = await link.Input.ReadAsync();
+            var isKnown = read.Buffer.Length >= start.Length || read.IsCompleted || read.IsCanceled;
+            var begins = new SequenceReader<byte>(read.Buffer).IsNext(start);
+            link.Input.AdvanceTo(read.Buffer.Start, isKnown ? read.Buffer.Start : read.Buffer.End);
+            if (isKnown) return begins;
+        }
     }
 
     private void OnAccepted(Socket socket)
@@ -87,6 +90,9 @@ internal sealed class ApiListener : IDisposable
             if (_limits.Handshakes.MayConnect(remote))
             {
                 socket.NoDelay = true;
+
+                // A watch over HTTP/1.1 sends nothing that would show that its client has vanished.
+                socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
                 _ = ServeAsync(_loops.Serve(socket), remote, local);
                 return;
             }
@@ -104,12 +110,12 @@ internal sealed class ApiListener : IDisposable
         _limits.Handshakes.Begin(plain, remote);
         try
         {
-            var read = await plain.Input.ReadAsync();
-            var isTls = read.Buffer.FirstSpan is [TlsHandshake, ..];
-            plain.Input.AdvanceTo(read.Buffer.Start);
+            var isTls = await BeginsWithAsync(plain, s_tls);
             if ((isTls ? await SecureAsync(plain, remote) : plain) is not { } link) return;
-            using var connection = new ApiConnection(plain, new HttpConnection(link, local), remote, isTls, _limits);
-            await _server.ServeAsync(connection.Http);
+            using var owned = link;
+            var server = _http2 is not null && await BeginsWithAsync(link, s_http2) ? _http2 : _http1;
+            using var connection = _service.Connect(new AcceptedConnection(plain, new HttpConnection(link, local), remote, isTls, _limits));
+            await server.ServeAsync(connection.Http);
         }
         catch (Exception e) when (e is IOException or SocketException or InvalidOperationException or OperationCanceledException or AuthenticationException)
         {
@@ -132,9 +138,16 @@ internal sealed class ApiListener : IDisposable
         var (host, isMember) = _limits.Handshakes.CallerAt(remote);
         if (!_limits.Handshakes.TryBeginTls(plain, host, remote.Address.ToString())) return null;
         using var timeout = new CancellationTokenSource(Limits.HandshakeTimeoutMs);
-        var encrypted = await TlsLink.AnswerAsync(plain, _certificate, () => _tlsPool.TurnAsync(remote, isMember, () => plain.HasEnded), timeout.Token);
+        var encrypted = await TlsLink.AnswerAsync(plain, TlsOptions, () => _tlsPool.TurnAsync(remote, isMember, () => plain.HasEnded), timeout.Token);
         if (_limits.Handshakes.TryFinishTls(plain, plain, host)) return encrypted;
         encrypted.Dispose();
         return null;
+    }
+
+    private SslServerAuthenticationOptions TlsOptions()
+    {
+        var options = TlsKey.ForAnswers(_certificate());
+        if (_http2 is not null) options.ApplicationProtocols = [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11];
+        return options;
     }
 }

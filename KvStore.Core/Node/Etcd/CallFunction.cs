@@ -1,0 +1,87 @@
+using System.Buffers.Binary;
+using Google.Protobuf;
+using KvStore.Core.Node.Etcd.Messages;
+using KvStore.Core.Node.StateMachine.History;
+using KvStore.Core.Node.Transport;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Etcd;
+
+/// <summary>
+/// An etcd call as a pure function from a pinned state to a plain batch and a response. It runs only at the primary, and may run twice. So etcd's rules are
+/// no part of the log's format, and a fault in them fails one request instead of every replica.
+/// </summary>
+internal static class CallFunction
+{
+    /// <summary>Returns the result of a call that depends on no stored state, or null.</summary>
+    public static CallResult? WithoutState(EtcdCall call) => call.Put is { PrevKv: false, IgnoreValue: false, IgnoreLease: false, Lease: 0 } put
+        ? new CallResult(static header => new PutResponse { Header = header })
+        {
+            Writes = [new WriteOperation(WriteKind.Put, EtcdKeys.RangeOf(put.Key.Span).Start, put.Value.Memory)],
+        }
+        : null;
+
+    /// <param name="call">It has passed <see cref="CallCheck"/>.</param>
+    /// <exception cref="EtcdException">The call fails, and has no effect.</exception>
+    public static CallResult Run(EtcdCall call, HistoryView history, CallInputs inputs)
+    {
+        var leases = new LeaseCalls(history, call.Prefixes);
+        var transaction = new Transaction(new Keyspace(history, inputs.IsLate), leases);
+        return call.RequestCase switch
+        {
+            EtcdCall.RequestOneofCase.Range => ResultOf(transaction, transaction.Run(call.Range), static (response, header) => response.Header = header),
+            EtcdCall.RequestOneofCase.Put => ResultOf(transaction, transaction.Run(call.Put), static (response, header) => response.Header = header),
+            EtcdCall.RequestOneofCase.DeleteRange =>
+                ResultOf(transaction, transaction.Run(call.DeleteRange), static (response, header) => response.Header = header),
+            EtcdCall.RequestOneofCase.Txn => ResultOf(transaction, transaction.Run(call.Txn), static (response, header) => response.Header = header),
+            EtcdCall.RequestOneofCase.Compact => Compact(call.Compact.Revision, history),
+            EtcdCall.RequestOneofCase.LeaseGrant => LeaseCalls.Grant(call.LeaseGrant),
+            EtcdCall.RequestOneofCase.LeaseRevoke => leases.Revoke(call.LeaseRevoke.ID),
+            EtcdCall.RequestOneofCase.LeaseKeepAlive => leases.KeepAlive(call.LeaseKeepAlive.ID),
+            EtcdCall.RequestOneofCase.LeaseTimeToLive => leases.TimeToLive(call.LeaseTimeToLive, inputs.LeaseRemainingMs),
+            EtcdCall.RequestOneofCase.LeaseLeases => leases.List(inputs.IsLate),
+            EtcdCall.RequestOneofCase.Status => new CallResult(header => new StatusResponse(inputs.Status!) { Header = header }),
+            _ => Enable(history),
+        };
+    }
+
+    private static CallResult ResultOf<T>(Transaction transaction, T response, Action<T, ResponseHeader> setHeader)
+        where T : IMessage => new(header =>
+        {
+            if (transaction.Writes.Count > 0) transaction.SetRevision(header.Revision);
+            setHeader(response, header);
+            return response;
+        })
+        {
+            Writes = [.. transaction.Writes],
+        };
+
+    private static CallResult Enable(HistoryView history)
+    {
+        var row = new ByteBuffer();
+        HistoryRow.First.Encode(row);
+        return history.Revision > 0 ? new CallResult(Empty) : SystemPut(HistoryRow.NewestKey, row.Written.ToArray());
+    }
+
+    /// <summary>It frees nothing, because rows expire by themselves.</summary>
+    private static CallResult Compact(long revision, HistoryView history)
+    {
+        if (revision > history.Revision) throw EtcdException.FutureRevision;
+        if (revision == 0 && history.Compacted == 0) return new CallResult(Empty);
+        if (revision <= history.Compacted) throw EtcdException.Compacted;
+        var value = new byte[sizeof(long)];
+        BinaryPrimitives.WriteInt64LittleEndian(value, revision);
+        return SystemPut(HistoryRow.CompactedKey, value);
+    }
+
+    private static CallResult SystemPut(byte[] key, byte[] value) => new(Empty) { Writes = [new WriteOperation(WriteKind.Put, key, value)], IsSystem = true };
+
+    private static EmptyResponse Empty(ResponseHeader header) => new() { Header = header };
+}
+
+/// <summary>What a call needs of the primary, beside its state.</summary>
+/// <param name="IsLate">Whether the deadline has passed.</param>
+/// <param name="LeaseRemainingMs">Only for LeaseTimeToLive.</param>
+/// <param name="Status">Only for Status.</param>
+internal readonly record struct CallInputs(Func<bool> IsLate, long? LeaseRemainingMs = null, StatusResponse? Status = null);

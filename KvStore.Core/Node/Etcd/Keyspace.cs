@@ -1,0 +1,102 @@
+using KvStore.Core.Node.Etcd.Messages;
+using KvStore.Core.Node.StateMachine.History;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Etcd;
+
+/// <summary>The keys as one call sees them: a pinned state with the call's own writes on top, or that state with later revisions undone.</summary>
+/// <param name="isLate">Whether the call's deadline has passed. A call may name thousands of ranges, and each may hold millions of keys.</param>
+internal sealed class Keyspace(HistoryView history, Func<bool> isLate)
+{
+    /// <summary>A response must fit into a frame.</summary>
+    public const int MaxResponseBytes = 15 << 20;
+
+    /// <summary>The memory for the records that a read at a past revision restores.</summary>
+    private const int MaxUndoneBytes = 64 << 20;
+
+    private const int StepsPerClockReading = 256;
+
+    /// <summary>Null stands for a deletion.</summary>
+    private readonly SortedList<ReadOnlyMemory<byte>, HistoryRecord?> _written = new(KeyComparer.Instance);
+
+    private int _steps;
+
+    /// <summary>Takes a record, and returns whether the next one is wanted.</summary>
+    public delegate bool Visitor(ReadOnlySpan<byte> key, HistoryRecord record);
+
+    public HistoryView History => history;
+
+    /// <param name="record">Null deletes the key.</param>
+    public void Write(ReadOnlyMemory<byte> key, HistoryRecord? record) => _written[key] = record;
+
+    public HistoryRecord? Find(ReadOnlyMemory<byte> key, bool withValue) => _written.TryGetValue(key, out var own) ? own : history.Find(key.Span, withValue);
+
+    /// <summary>Visits the records of a range in the order of their keys.</summary>
+    /// <param name="revision">0 for the current state.</param>
+    /// <param name="wantsValue">Asked before each record.</param>
+    /// <exception cref="EtcdException">The history does not reach back to the revision, or the call is late.</exception>
+    public void Visit(KeyRange keys, long revision, Func<bool> wantsValue, Visitor visit)
+    {
+        if (keys.IsEmpty) return;
+        if (keys.IsKey && revision <= 0)
+        {
+            if (Find(keys.Start, wantsValue()) is { } record) visit(keys.Start.Span, record);
+            return;
+        }
+
+        if (history.ForLongWork() is not { } view) return;
+        using var above = (revision <= 0 ? _written.Where(own => keys.Contains(own.Key.Span)) : Undo(keys, revision)).GetEnumerator();
+        var stored = view.Scan(keys.Start.Span, keys.End.Span);
+        for (var (hasStored, hasAbove) = (stored.MoveNext(), above.MoveNext()); hasStored || hasAbove;)
+        {
+            Step();
+            var order = !hasAbove ? 1 : !hasStored ? -1 : above.Current.Key.Span.SequenceCompareTo(stored.Key);
+            if (order <= 0)
+            {
+                if (above.Current.Value is { } own && !visit(above.Current.Key.Span, own)) return;
+                hasAbove = above.MoveNext();
+            }
+            else if (stored.Info is { IsPerishable: false } info)
+            {
+                var value = wantsValue() ? stored.Value.ToArray() : null;
+                if (!visit(stored.Key, HistoryRow.RecordOf(info.Revision, 0, info.Revisions, info.Lease, value)!)) return;
+            }
+
+            if (order >= 0) hasStored = stored.MoveNext();
+        }
+    }
+
+    /// <exception cref="EtcdException">The revision cannot be read.</exception>
+    public void Require(RangeRequest range)
+    {
+        if (range.Revision > history.Revision) throw EtcdException.FutureRevision;
+        if (range.Revision > 0 && range.Revision < history.Compacted) throw EtcdException.Compacted;
+    }
+
+    /// <summary>Returns what the keys that have changed since a revision were at that revision.</summary>
+    private SortedDictionary<ReadOnlyMemory<byte>, HistoryRecord?> Undo(KeyRange keys, long revision)
+    {
+        var undone = new SortedDictionary<ReadOnlyMemory<byte>, HistoryRecord?>(KeyComparer.Instance);
+        if (keys.IsKey && history.Find(keys.Start.Span, withValue: false)?.ModRevision <= revision) return undone;
+        var bytes = 0L;
+        for (var later = revision + 1; later <= history.Revision && !(keys.IsKey && undone.Count > 0); later++)
+        {
+            Step();
+            foreach (var change in history.RowOf(later)?.Changes ?? throw EtcdException.Compacted)
+            {
+                if (!keys.Contains(change.Key) || !undone.TryAdd(change.Key, change.Previous)) continue;
+                if (change.Previous is { Value: null }) throw EtcdException.Compacted;
+                bytes += change.Size - (change.Record.Value?.Length ?? 0);
+                if (bytes > MaxUndoneBytes) throw EtcdException.Compacted;
+            }
+        }
+
+        return undone;
+    }
+
+    private void Step()
+    {
+        if (++_steps % StepsPerClockReading == 0 && isLate()) throw EtcdException.TimedOut;
+    }
+}

@@ -1,0 +1,54 @@
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Replicas.Writes;
+
+/// <summary>The claim of a computed write on the keys that it reads or writes. <see cref="Latches"/> explains it. Only the shard changes it.</summary>
+/// <param name="ranges">Null for all keys.</param>
+internal sealed class Latch(IReadOnlyList<KeyRange>? ranges, long deadlineNs)
+{
+    public IReadOnlyList<KeyRange>? Ranges => ranges;
+
+    public long DeadlineNs => deadlineNs;
+
+    /// <summary>Runs on the shard's thread. The owner must then post a write that names the latch, or release it.</summary>
+    public Action<Latch>? Granted { get; init; }
+
+    /// <summary>Runs instead of <see cref="Granted"/>.</summary>
+    public Action<WriteVerdict>? Refused { get; init; }
+
+    /// <summary>Set if this is only the place of a plain write that waits behind a latch.</summary>
+    public PendingWrite? Waiting { get; init; }
+
+    public Term Term { get; set; }
+
+    public bool IsGranted { get; set; }
+
+    public bool IsReleased { get; set; }
+
+    /// <summary>An earlier latch on the same keys, as of the last look.</summary>
+    public Latch? Blocker { get; set; }
+
+    /// <summary>The last entry that writes one of the keys. Null until there is no earlier latch.</summary>
+    public LogIndex? LastConflict { get; set; }
+
+    public bool Overlaps(Latch other)
+    {
+        if (Ranges is null || other.Ranges is null) return true;
+        for (var i = 0; i < Ranges.Count; i++)
+            for (var j = 0; j < other.Ranges.Count; j++)
+                if (Ranges[i].Overlaps(other.Ranges[j])) return true;
+        return false;
+    }
+
+    public bool Contains(ReadOnlySpan<byte> key)
+    {
+        for (var i = 0; i < Ranges?.Count; i++)
+            if (Ranges[i].Contains(key)) return true;
+        return Ranges is null;
+    }
+
+    /// <summary>Replaces many ranges by one around them all, because latches are compared in pairs.</summary>
+    public static IReadOnlyList<KeyRange> Bounded(List<KeyRange> ranges) => ranges.Count <= 8 ? ranges
+        : [new KeyRange(ranges.Select(range => range.Start).Min(KeyComparer.Instance), ranges.Select(range => range.End).Max(KeyComparer.Instance))];
+}

@@ -1,0 +1,152 @@
+using KvStore.Core.Node.Replicas.Log;
+using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Primitives;
+using KvStore.Core.Raft;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Replicas.Writes;
+
+/// <summary>
+/// Isolates the computed writes of one leader. Such a write reads the applied state, perhaps on another thread, and then enters the log as a plain batch.
+/// Only the shard uses this.
+/// </summary>
+/// <remarks>
+/// <para>
+/// A latch is granted when every entry in the log that writes one of its keys is applied. From then until its own entry is in the log, no other write to
+/// these keys enters: they wait here, in the order of their arrival. So what it has read is still true at its index. That holds without a condition in the
+/// entry, because an entry is only ever committed behind the entries that its leader had before it. Writes to other keys pass, so computed writes on
+/// different keys share their syncs.
+/// </para>
+/// <para>
+/// The end of a lease counts as a write to all keys. A merge does too, but it does not wait: it voids the granted latches, whose requests begin again.
+/// </para>
+/// </remarks>
+/// <param name="propose">Continues with a plain write that has waited.</param>
+internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action<PendingWrite> propose)
+{
+    private const int MaxWaiting = 4096;
+
+    private readonly List<Latch> _queue = [];
+
+    public bool IsEmpty => _queue.Count == 0;
+
+    /// <summary>Queues a latch. <see cref="Advance"/> decides about it.</summary>
+    public void Acquire(Latch latch)
+    {
+        latch.Term = raft.Term;
+        if (_queue.Count < MaxWaiting) _queue.Add(latch);
+        else Refuse(latch, WriteVerdict.Overloaded);
+    }
+
+    /// <summary>Returns true if the write may be proposed now. Otherwise it waits here, or has been refused.</summary>
+    public bool Pass(PendingWrite write)
+    {
+        if (write.Latch is { } own)
+        {
+            var isHeld = !own.IsReleased && own.Term == raft.Term;
+            own.IsReleased = true;
+            if (!isHeld) write.Completion.Complete(write, WriteEnd.Refused(WriteVerdict.NotPrimary));
+            return isHeld;
+        }
+
+        if (IsEmpty || write.IsSystem || write.IsDetached || !_queue.Exists(latch => !latch.IsReleased && Conflicts(write.Payload, latch))) return true;
+        Acquire(new Latch(RangesOf(write), write.DeadlineNs) { Waiting = write });
+        return false;
+    }
+
+    /// <summary>A merge has entered the log.</summary>
+    public void OnMerge()
+    {
+        foreach (var latch in _queue) (latch.IsReleased, latch.LastConflict) = (latch.IsReleased || latch.IsGranted, null);
+    }
+
+    /// <summary>Grants latches and proposes writes as far as possible, and ends those that have expired or lost their leader.</summary>
+    public void Advance()
+    {
+        if (IsEmpty) return;
+        for (var at = 0; at < _queue.Count; at++)
+        {
+            var latch = _queue[at];
+            if (raft.Role != RaftRole.Leader || latch.Term != raft.Term) Refuse(latch, WriteVerdict.NotPrimary);
+            else if (shard.NowNs >= latch.DeadlineNs) Refuse(latch, WriteVerdict.Expired);
+            else if (!latch.IsReleased && !latch.IsGranted && !IsBlocked(at)) Continue(latch);
+        }
+
+        _queue.RemoveAll(static latch => latch.IsReleased);
+    }
+
+    public void OnStopped()
+    {
+        foreach (var latch in _queue) Refuse(latch, WriteVerdict.NotPrimary);
+        _queue.Clear();
+    }
+
+    private static void Refuse(Latch latch, WriteVerdict verdict)
+    {
+        var waits = !latch.IsReleased && !latch.IsGranted;
+        latch.IsReleased = true;
+        if (!waits) return;
+        if (latch.Waiting is { } write) write.Completion.Complete(write, WriteEnd.Refused(verdict));
+        else latch.Refused!(verdict);
+    }
+
+    private static bool Conflicts(ReadOnlySpan<byte> write, Latch latch)
+    {
+        foreach (var operation in EntryOperations.Of(write))
+            if (operation.Kind == WriteKind.Revoke || (ChangesKey(operation) && latch.Contains(operation.Key))) return true;
+        return false;
+    }
+
+    private static bool ChangesKey(in WriteOperationView operation) => operation.Kind != WriteKind.Check && !operation.IsOnLease;
+
+    private static IReadOnlyList<KeyRange>? RangesOf(PendingWrite write)
+    {
+        var ranges = new List<KeyRange>();
+        foreach (var operation in EntryOperations.Of(write.Payload))
+        {
+            if (operation.Kind == WriteKind.Revoke) return null;
+            if (ChangesKey(operation)) ranges.Add(KeyRange.OfKey(operation.Key));
+        }
+
+        return Latch.Bounded(ranges);
+    }
+
+    /// <summary>The search goes backwards and is remembered, so many writes that wait for one key cost one comparison each.</summary>
+    private bool IsBlocked(int at)
+    {
+        var latch = _queue[at];
+        if (latch.Blocker is { IsReleased: false }) return true;
+        latch.Blocker = null;
+        while (latch.Blocker is null && --at >= 0)
+            if (!_queue[at].IsReleased && _queue[at].Overlaps(latch)) latch.Blocker = _queue[at];
+        return latch.Blocker is not null;
+    }
+
+    private void Continue(Latch latch)
+    {
+        if (latch.Waiting is { } write)
+        {
+            latch.IsReleased = true;
+            propose(write);
+        }
+        else if (raft.Applied >= (latch.LastConflict ??= LastConflictOf(latch)))
+        {
+            latch.IsGranted = true;
+            latch.Granted!(latch);
+        }
+    }
+
+    private LogIndex LastConflictOf(Latch latch)
+    {
+        var index = raft.Log.LastIndex;
+        for (; index > raft.Applied; index = index.Previous)
+        {
+            Invariant.Check(log.TryGet(index, out var payload)); // An entry stays in memory until it is applied.
+            var header = EntryHeader.Read(payload);
+            if (header.Kind == EntryKind.Merge || (header.Kind == EntryKind.Write && Conflicts(payload, latch))) break;
+        }
+
+        return index;
+    }
+}

@@ -1,0 +1,228 @@
+using KvStore.Core.Node.Etcd;
+using KvStore.Core.Node.Etcd.Messages;
+using KvStore.Core.Node.Replicas;
+using KvStore.Core.Node.Replicas.Reads;
+using KvStore.Core.Node.Replicas.Writes;
+using KvStore.Core.Node.Requests.Routing;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.StateMachine.History;
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Requests.Etcd;
+
+/// <summary>Runs a <see cref="CallFunction"/> at the primary, and logs its writes. A call that writes is a computed write.</summary>
+/// <remarks>
+/// <list type="number">
+/// <item>A read barrier confirms the primary. That makes the call linearizable even if it turns out to write nothing.</item>
+/// <item>A call that may change keys takes a <see cref="Latch"/> on all that it names.</item>
+/// <item>The function runs on the shard's thread if it needs only a few records that are in memory. Otherwise it runs again, on a worker.</item>
+/// <item>Its batch enters the log as any strong write does, and the response follows when that is applied.</item>
+/// </list>
+/// A plain put reads nothing, and begins at the last step.
+/// </remarks>
+internal sealed class RoutedCall(Coordinator coordinator, in RequestContext context, ReadOnlySpan<byte> body, EtcdCall call, CallCheck check)
+    : RoutedEntry(
+        coordinator, context, check.MayWrite ? FrameType.EtcdWrite : FrameType.EtcdRead, body, coordinator.ThisNode.Topology.PartitionOf(EtcdKeys.Prefix)),
+        IBarrierCompletion
+{
+    /// <summary>A call with more ranges is too much work for the shard's thread.</summary>
+    private const int MaxRangesNow = 16;
+
+    private CallInputs _inputs;
+    private CallResult? _result;
+
+    /// <summary>The etcd revision of the state that the function has read.</summary>
+    private long _revision;
+
+    public override RequestKind Kind => call.RequestCase switch
+    {
+        EtcdCall.RequestOneofCase.Put => RequestKind.Put,
+        EtcdCall.RequestOneofCase.DeleteRange => RequestKind.Delete,
+        EtcdCall.RequestOneofCase.Range => call.Range.RangeEnd.IsEmpty ? RequestKind.Get : RequestKind.Scan,
+        _ => check.MayWrite ? RequestKind.Batch : RequestKind.MultiGet,
+    };
+
+    public override bool NeedsMajority => true;
+
+    /// <summary>The primary answers if there is one, because an etcd member always shows the writes that it has acknowledged.</summary>
+    public override bool MayServeWithoutLeader => call.Range is { Serializable: true } && Coordinator.Reads.Holds(Partition);
+
+    bool IBarrierCompletion.IsPointless => IsPointless;
+
+    protected override bool IsObserved => call.RequestCase is not (EtcdCall.RequestOneofCase.LeaseKeepAlive or EtcdCall.RequestOneofCase.Status
+        or EtcdCall.RequestOneofCase.Enable);
+
+    private Shard Shard => Coordinator.ShardOf(Partition);
+
+    public override void ServeWithoutLeader()
+    {
+        _inputs = new CallInputs(IsLate);
+        ComputeOnWorker(null);
+    }
+
+    public void OnBarrier(PartitionId partition, BarrierVerdict verdict, NodeId leader)
+    {
+        if (verdict == BarrierVerdict.NotPrimary) OnNotPrimary(leader);
+        else if (verdict == BarrierVerdict.Expired) EndWithError(KvError.DeadlineExceeded, "a majority did not confirm the primary in time");
+        else OnConfirmed(Shard.ReplicaOf(Partition));
+    }
+
+    public override void Complete(PendingWrite write, in WriteEnd end)
+    {
+        Release(write.Latch);
+        base.Complete(write, end);
+    }
+
+    protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body) => CallFunction.WithoutState(call) is { } result
+        ? TryLog(result, null)
+        : shard.TryPostRead(new ReadBarrier { Partition = Partition, DeadlineNs = DeadlineNs, Completion = this });
+
+    protected override void OnApplied(in WriteEnd end) => Respond(_result!, end.EtcdRevision > 0 ? end.EtcdRevision : _revision);
+
+    protected override void OnConditionFailed(in WriteEnd end)
+    {
+        if (end.Failure == OperationFailure.LeaseGone && _result!.IfLeaseIsGone is { } gone)
+        {
+            Respond(gone, _revision);
+            return;
+        }
+
+        Refuse(end.Failure switch
+        {
+            OperationFailure.LeaseGone => EtcdException.LeaseNotFound,
+            OperationFailure.LeaseExists => EtcdException.Of(GrpcCode.FailedPrecondition, "lease already exists"),
+            OperationFailure.LeaseFull => new EtcdException(
+                GrpcCode.ResourceExhausted, $"kvd: a lease has at most {Limits.LeaseKeys} keys, of {Limits.LeaseKeyBytes} bytes together: grant another lease"),
+            _ => throw new InvalidOperationException($"the batch of an etcd call cannot fail with {end.Failure}"),
+        });
+    }
+
+    private bool IsLate() => Coordinator.ThisNode.NowNs >= DeadlineNs || IsPointless;
+
+    private void OnConfirmed(Replica replica)
+    {
+        _inputs = new CallInputs(
+            IsLate, call.LeaseTimeToLive is { } lease ? replica.Leases.RemainingMs((ulong)lease.ID) : null, call.Status is null ? null : StatusOf(replica));
+        if (!check.MayWrite || call.LeaseGrant is not null || call.LeaseKeepAlive is not null)
+        {
+            Compute(null, mayWait: false);
+            return;
+        }
+
+        var keys = check.Accesses.Count == 0 ? null : Latch.Bounded(check.Accesses.ConvertAll(access => access.Keys));
+        replica.Latches.Acquire(new Latch(keys, DeadlineNs)
+        {
+            Granted = latch => Compute(latch, mayWait: false),
+            Refused = verdict => Take(null, WriteEnd.Refused(verdict)),
+        });
+    }
+
+    /// <summary>The leader is a node id here. The listener replaces it by a member id.</summary>
+    private StatusResponse StatusOf(Replica replica) => new()
+    {
+        DbSize = replica.Store.EstimateBytes(),
+        Leader = Coordinator.ThisNode.Self.Value,
+        RaftIndex = replica.Raft.Commit.Value,
+        RaftTerm = replica.Raft.Term.Value,
+        RaftAppliedIndex = replica.Raft.Applied.Value,
+    };
+
+    private void ComputeOnWorker(Latch? latch)
+    {
+        if (Coordinator.ThisNode.Scans.TryPost(Client, 0, () => Compute(latch, mayWait: true), DeadlineNs)) return;
+        Release(latch);
+        EndWithError(KvError.Overloaded, Failure.DiskIsBusy);
+    }
+
+    private void Compute(Latch? latch, bool mayWait)
+    {
+        try
+        {
+            var result = mayWait || check.Accesses.Count <= MaxRangesNow ? Evaluate(mayWait) : null;
+            if (result is null)
+            {
+                ComputeOnWorker(latch);
+                return;
+            }
+
+            if (result.Writes.Length == 0) Respond(result, _revision);
+            else if (TryLog(result, latch)) return;
+            else EndWithError(KvError.Overloaded, "too many requests are waiting on this node");
+        }
+        catch (EtcdException failure)
+        {
+            Refuse(failure);
+        }
+        catch (Exception cause)
+        {
+            Fail(cause);
+        }
+
+        Release(latch);
+    }
+
+    /// <summary>Returns null if a worker must do it.</summary>
+    private CallResult? Evaluate(bool mayWait)
+    {
+        if (mayWait && IsLate()) throw EtcdException.TimedOut;
+        using var view = Coordinator.Reads.PinBoth(Partition);
+        var history = new HistoryView(view, mayWait);
+        _revision = history.Revision;
+        try
+        {
+            if (history.Revision == 0 && call.Enable is null) throw EtcdException.HistoryIsOff;
+            var result = CallFunction.Run(call, history, _inputs);
+            return history.NeedsWorker ? null : result;
+        }
+        catch (EtcdException) when (history.NeedsWorker)
+        {
+            return null;
+        }
+    }
+
+    private bool TryLog(CallResult result, Latch? latch)
+    {
+        _result = result;
+        var write = PendingWrite.Of(result.Writes, Partition, result.IsSystem, DeadlineNs, this);
+        write.Latch = latch;
+        if (Shard.TryPostWrite(write)) return true;
+        write.Release();
+        return false;
+    }
+
+    private void Release(Latch? latch)
+    {
+        if (latch is { IsReleased: false }) Shard.Post(ShardEvent.ForReplica(Partition, _ => latch.IsReleased = true));
+    }
+
+    private void Respond(CallResult result, long revision)
+    {
+        var term = Coordinator.Reads.Status(Partition)?.Read().Term.Value ?? 0;
+        var reply = SpareBuffers.Rent();
+        CallReply.Encode(reply, result.Respond(new ResponseHeader
+        {
+            ClusterId = call.ClusterId,
+            MemberId = call.MemberId,
+            Revision = Math.Max(revision, HistoryRow.FirstRevision),
+            RaftTerm = term,
+        }));
+        Send(reply, KvError.None, result.Writes.Length > 0 ? Outcome.Applied : Outcome.None);
+    }
+
+    private void Refuse(EtcdException failure)
+    {
+        var reply = SpareBuffers.Rent();
+        CallReply.Encode(reply, failure);
+        Send(reply, KvError.ConditionFailed, Outcome.NotApplied);
+    }
+
+    private void Send(ByteBuffer reply, KvError error, Outcome outcome)
+    {
+        End(new Answer(check.MayWrite ? FrameType.EtcdWriteReply : FrameType.EtcdReadReply, reply.Written), error, outcome);
+        SpareBuffers.Return(reply);
+    }
+}

@@ -1,0 +1,115 @@
+using System.Buffers.Text;
+using System.Security.Cryptography;
+using System.Text;
+using KvStore.Core.Node.Etcd;
+using KvStore.Core.Node.Etcd.Messages;
+using KvStore.Daemon.Etcd.Transport;
+using KvStore.Daemon.Listeners;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+using Microsoft.Extensions.Logging;
+
+namespace KvStore.Daemon.Etcd;
+
+/// <summary>Authenticates and authorizes etcd's clients. The user is the name of a token, and the password is its secret.</summary>
+/// <remarks>
+/// Authenticate returns NAME.MAC, where MAC is an HMAC of the secret's hash under the cluster's secret. So every node accepts it without any state, for as
+/// long as both secrets are valid. It is not the token's secret itself, because clients write it into their logs.
+/// </remarks>
+internal sealed class EtcdAccess(IListenerHost host, ILogger log)
+{
+    private static readonly byte[] s_noSecret = AccessToken.HashOf([]);
+
+    public static EtcdException InvalidToken => EtcdException.Of(GrpcCode.Unauthenticated, "invalid auth token");
+
+    private bool IsSecured => host.Cluster is { Topology.IsSecured: true };
+
+    /// <summary>Sets the login of a call. An open cluster ignores a token.</summary>
+    /// <param name="isPublic">Whether the method needs none. Clients send an expired token along when they ask for a new one.</param>
+    /// <exception cref="EtcdException">The caller is not admitted, or the node has no connection slot.</exception>
+    public void Admit(EtcdExchange exchange, bool isPublic)
+    {
+        var (http, connection) = (exchange.Http, exchange.Connection);
+        var shown = http.Header("token") ?? http.Header("Authorization") ?? http.Header("Grpc-Metadata-token");
+        if (connection.LoginOf(shown) is { } known && known.Revalidate())
+        {
+            exchange.Login = known;
+            return;
+        }
+
+        var hash = string.IsNullOrEmpty(shown) || !IsSecured ? s_noSecret : HashOf(shown);
+        if (hash is not null && Login.OfHash(host, connection.Origin, hash) is { } login) Take(exchange, login, shown, hash != s_noSecret);
+        else if (!isPublic) throw Refusal(connection, hash == s_noSecret ? EtcdException.Invalid("user name is empty") : InvalidToken);
+    }
+
+    /// <summary>Returns the session token.</summary>
+    public string Authenticate(EtcdExchange exchange, AuthenticateRequest request)
+    {
+        if (host.Cluster is not { } cluster) throw new EtcdException(GrpcCode.Unavailable, $"kvd: {host.WhyNot.Message}");
+        if (!cluster.Topology.IsSecured) throw EtcdException.Of(GrpcCode.FailedPrecondition, "authentication is not enabled");
+        var secret = new byte[AccessToken.SecretBytes];
+        var isSecret = Convert.FromHexString(request.Password.Trim(), secret, out _, out var length) == System.Buffers.OperationStatus.Done && length > 0;
+        var hash = AccessToken.HashOf(secret.AsSpan(0, length));
+        if (!isSecret || Login.OfHash(host, exchange.Connection.Origin, hash) is not { } login || login.Token?.Name != request.Name)
+            throw Refusal(exchange.Connection, EtcdException.Invalid("authentication failed, invalid user ID or password"));
+        var session = $"{request.Name}.{MacOf(cluster.Secret.Span, hash)}";
+        Take(exchange, login, session, hasSecret: true);
+        return session;
+    }
+
+    /// <summary>Checks a call against the caller's token, and gives it the token's prefixes.</summary>
+    /// <exception cref="EtcdException">The token does not allow the call.</exception>
+    public void Authorize(EtcdExchange exchange, EtcdCall call, CallCheck check)
+    {
+        if (exchange.Principal.Token is not { } token) return;
+
+        // A lease call names no key. It needs a token that has any of etcd's.
+        var isAllowed = token.Role >= (check.MayWrite ? AccessRole.Write : AccessRole.Read)
+            && check.Accesses.TrueForAll(access => Authorization.Covers(token, access.Keys))
+            && (token.Prefixes.Count == 0 || token.Prefixes.Any(prefix => prefix.Span.StartsWith(EtcdKeys.Prefix) || EtcdKeys.Prefix.StartsWith(prefix.Span)));
+        if (!isAllowed) throw Refusal(exchange.Connection, EtcdException.PermissionDenied);
+        if (!Authorization.Covers(token, EtcdKeys.All)) call.Prefixes.AddRange(token.Prefixes.Select(Google.Protobuf.UnsafeByteOperations.UnsafeWrap));
+    }
+
+    public static bool MayRead(EtcdExchange exchange, KeyRange keys) =>
+        exchange.Principal.Token is not { } token || (token.Role >= AccessRole.Read && Authorization.Covers(token, keys));
+
+    private static string MacOf(ReadOnlySpan<byte> clusterSecret, ReadOnlySpan<byte> hash) =>
+        Base64Url.EncodeToString(HMACSHA256.HashData(clusterSecret, [.. "kvd etcd session"u8, .. hash]));
+
+    /// <summary>Returns the hash of the secret for which Authenticate has issued a session token, or null.</summary>
+    private byte[]? HashOf(string session)
+    {
+        var dot = session.LastIndexOf('.');
+        if (dot < 0 || host.Cluster is not { } cluster || cluster.Topology.Tokens?.FirstOrDefault(known => known.Name == session[..dot]) is not { } token)
+            return null;
+        var shown = Encoding.UTF8.GetBytes(session[(dot + 1)..]);
+        foreach (var hash in (ReadOnlyMemory<byte>[])[token.Hash, token.NextHash])
+        {
+            var issued = cluster.Secrets.Select(secret => Encoding.UTF8.GetBytes(MacOf(secret.Span, hash.Span)));
+            if (!hash.IsEmpty && issued.Any(mac => CryptographicOperations.FixedTimeEquals(mac, shown))) return hash.ToArray();
+        }
+
+        return null;
+    }
+
+    private void Take(EtcdExchange exchange, Login login, string? session, bool hasSecret)
+    {
+        var connection = exchange.Connection;
+        if (hasSecret && !connection.IsEncrypted && !connection.IsLoopback)
+        {
+            log.LogWarning("{Remote} has used the token {Token} without encryption: treat it as leaked, and rotate it", connection.Origin, login.Token?.Name);
+            throw new EtcdException(
+                GrpcCode.PermissionDenied, "kvd: the token was sent without TLS: use https:// on the same port, with the CA from 'sudo kvctl cluster ca'");
+        }
+
+        exchange.Login = connection.TryAdmit(login, session) ? login : throw EtcdException.TooManyRequests;
+    }
+
+    /// <summary>A new cluster may be about to get the token, so its clients should try again.</summary>
+    private EtcdException Refusal(EtcdConnection connection, EtcdException refusal)
+    {
+        host.NoteRefusal(connection.Origin, refusal.Message);
+        return host.AwaitsTokens ? new EtcdException(GrpcCode.Unavailable, $"kvd: {Login.NoTokensYet}") : refusal;
+    }
+}

@@ -1,0 +1,48 @@
+using KvStore.Daemon.Listeners.Http;
+using KvStore.Protocol.Wire;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+
+namespace KvStore.Daemon.Etcd;
+
+/// <summary>One connection of the etcd listener. With HTTP/2 it has many calls at a time, and each may show another token.</summary>
+internal sealed class EtcdConnection : ClientConnection
+{
+    /// <summary>About the memory of an open stream. The connection's memory is what limits their number.</summary>
+    private const int StreamBytes = 16 << 10;
+
+    private int _calls;
+
+    public EtcdConnection(AcceptedConnection accepted)
+        : base(accepted) => Http.Features.Set(this);
+
+    public override int Pending => Volatile.Read(ref _calls);
+
+    /// <summary>Watches and keep-alives are requests that never end. Pings find a client that has vanished.</summary>
+    public static void Limit(KestrelServerLimits limits)
+    {
+        (limits.MaxRequestHeadersTotalSize, limits.RequestHeadersTimeout, limits.KeepAliveTimeout) =
+            (16 << 10, TimeSpan.FromSeconds(10), TimeSpan.FromHours(1));
+        (limits.MaxRequestBodySize, limits.MinRequestBodyDataRate) = (null, null);
+        limits.MinResponseDataRate = new MinDataRate(bytesPerSecond: 1 << 10, TimeSpan.FromMilliseconds(Limits.StalledConnectionMs));
+
+        // A client that has reached this limit waits without an error. So it lies above what the memory allows.
+        limits.Http2.MaxStreamsPerConnection = 2 * Limits.ConnectionBytes / StreamBytes;
+        (limits.Http2.InitialConnectionWindowSize, limits.Http2.InitialStreamWindowSize) = (256 << 10, 128 << 10);
+        (limits.Http2.KeepAlivePingDelay, limits.Http2.KeepAlivePingTimeout) = (TimeSpan.FromMinutes(1), TimeSpan.FromSeconds(30));
+    }
+
+    /// <summary>Returns false if there is no memory for another call.</summary>
+    public bool TryBeginCall()
+    {
+        OnRequest();
+        if (!Memory.TryKeep(StreamBytes)) return false;
+        Interlocked.Increment(ref _calls);
+        return true;
+    }
+
+    public void EndCall()
+    {
+        Interlocked.Decrement(ref _calls);
+        Memory.Forget(StreamBytes);
+    }
+}

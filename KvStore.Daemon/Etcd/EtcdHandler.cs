@@ -1,0 +1,92 @@
+using KvStore.Core.Node.Etcd;
+using KvStore.Daemon.Etcd.Transport;
+using KvStore.Daemon.Listeners.Http;
+using Microsoft.Extensions.Logging;
+
+namespace KvStore.Daemon.Etcd;
+
+/// <summary>Answers each request of the etcd listener: gRPC, the JSON gateway, and the pages /version and /health.</summary>
+/// <remarks>
+/// The listener is an adapter. It decodes a call, authorizes it (<see cref="EtcdAccess"/>), and hands it to the node, which routes it to the primary of etcd's
+/// keys. etcd's rules run there, on every node alike. Only watches have state here (<see cref="Watching.WatchHub"/>).
+/// </remarks>
+internal sealed class EtcdHandler(EtcdNode node, AnonymousAccess anonymous, ILogger log)
+{
+    public async Task RespondAsync(HttpExchange http)
+    {
+        var isGrpc = http.IsHttp2 && http.Header("Content-Type")?.StartsWith(GrpcExchange.ContentType, StringComparison.Ordinal) == true;
+        var method = EtcdMethods.Find(http.Path);
+        if (!isGrpc && (http.Method != "POST" || !EtcdMethods.IsGateway(http.Path)) && !http.Path.StartsWith("/v2/"))
+        {
+            await SendPageAsync(http, isMethod: method is not null);
+            return;
+        }
+
+        using EtcdExchange exchange = isGrpc ? new GrpcExchange(http) : new GatewayExchange(http);
+        exchange.IsStream = method is { IsStream: true };
+        try
+        {
+            await exchange.EndAsync(await ServeAsync(exchange, method));
+        }
+        catch (OperationCanceledException)
+        {
+            // The client has left.
+        }
+
+        // A call that was refused at once has not left the event loop, and a client that pipelines would keep it.
+        if (!http.IsHttp2 && !Thread.CurrentThread.IsThreadPoolThread) await Task.Yield();
+    }
+
+    /// <summary>Returns why the call has failed, or null.</summary>
+    private async Task<EtcdException?> ServeAsync(EtcdExchange exchange, EtcdMethod? method)
+    {
+        var connection = exchange.Connection;
+        if (method is null) return EtcdMethods.Unimplemented(exchange.Http.Path.ToString());
+        if (!connection.TryBeginCall()) return Overloaded(EtcdException.TooManyRequests);
+        try
+        {
+            node.Access.Admit(exchange, method.IsPublic);
+            if (await anonymous.RefusalOfAsync(exchange.Http, connection, exchange.Login?.Principal, method.Path) is var (_, refusal))
+                return new EtcdException(GrpcCode.PermissionDenied, $"kvd: {refusal}");
+            await method.Serve(node, exchange);
+            return null;
+        }
+        catch (EtcdException failure)
+        {
+            return failure.Message == EtcdException.TooManyRequests.Message ? Overloaded(failure) : failure;
+        }
+        catch (Exception end) when (end is OperationCanceledException or IOException)
+        {
+            return EtcdException.Stopped;
+        }
+        catch (Exception bug)
+        {
+            log.LogError(bug, "the etcd call {Method} failed", method.Name);
+            return new EtcdException(GrpcCode.Internal, "kvd: the call failed by a bug: see the node's log");
+        }
+        finally
+        {
+            connection.EndCall();
+        }
+    }
+
+    private EtcdException Overloaded(EtcdException refusal)
+    {
+        node.Host.NoteOverload("the etcd listener has answered with 'too many requests'");
+        return refusal;
+    }
+
+    private async Task SendPageAsync(HttpExchange http, bool isMethod)
+    {
+        var response = http.Path switch
+        {
+            "/version" => ClusterMethods.VersionPage,
+            "/health" => await ClusterMethods.HealthPageAsync(node),
+            "/metrics" => HttpResponse.Text(404, "the metrics of kvd are on network.http and api.listen\n"),
+            _ when isMethod => HttpResponse.Text(405, "Method Not Allowed\n") with { Headers = [("Allow", "POST")] },
+            _ => HttpResponse.Text(404, "Not Found\n"),
+        };
+        await http.SendAsync(response, isLast: !http.IsHttp2 && !http.Feature<EtcdConnection>().HasSlot);
+        await Task.Yield();
+    }
+}

@@ -1,0 +1,155 @@
+using System.Buffers.Binary;
+using Google.Protobuf;
+using KvStore.Core.Io;
+using KvStore.Core.Node.Etcd;
+using KvStore.Core.Node.Etcd.Messages;
+using KvStore.Core.Node.Requests;
+using KvStore.Core.Primitives;
+using KvStore.Daemon.Etcd.Transport;
+using KvStore.Daemon.Etcd.Watching;
+using KvStore.Daemon.Listeners;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+using Microsoft.Extensions.Logging;
+
+namespace KvStore.Daemon.Etcd;
+
+/// <summary>The way of the etcd listener's calls to the node. Each request fails only with an <see cref="EtcdException"/>. Any thread.</summary>
+internal sealed class EtcdNode : IDisposable
+{
+    /// <summary>How long a call waits for a primary and for its answer.</summary>
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(5);
+
+    private static readonly Principal s_listener = new(Identity.Listener, "the etcd listener");
+
+    private readonly IClock _clock;
+    private readonly PeriodicTimer _enabling = new(TimeSpan.FromMilliseconds(250));
+    private volatile bool _isEnabled;
+
+    public EtcdNode(IListenerHost host, IClock clock, ILogger log)
+    {
+        (Host, _clock, Access) = (host, clock, new EtcdAccess(host, log));
+        Watches = new WatchHub(request => HistoryAsync(null, request), log);
+        _ = EnableAtStartAsync();
+    }
+
+    public IListenerHost Host { get; }
+
+    public EtcdAccess Access { get; }
+
+    public WatchHub Watches { get; }
+
+    /// <summary>Returns the id by which etcd's clients know a node. That of no node is the cluster's.</summary>
+    public ulong IdOf(NodeId node)
+    {
+        Span<byte> cluster = stackalloc byte[16];
+        BinaryPrimitives.WriteUInt128LittleEndian(cluster, Host.Cluster?.Topology.ClusterId ?? 0);
+        return StableHash.Of(cluster, node.Value);
+    }
+
+    public ResponseHeader Header(long revision = 0, ulong term = 0) =>
+        new() { ClusterId = IdOf(default), MemberId = IdOf(Host.Self), Revision = revision, RaftTerm = term };
+
+    /// <summary>Checks and authorizes a client's call, and runs it at the primary.</summary>
+    /// <param name="take">Gets the encoded response, whose memory is reserved until it returns.</param>
+    public async Task CallAsync(EtcdExchange exchange, EtcdCall call, Func<ReadOnlyMemory<byte>, ValueTask> take)
+    {
+        var check = CallCheck.Of(call);
+        if (call.CalculateSize() > CallCheck.MaxRequestBytes && check.MayWrite) throw EtcdException.TooLarge;
+        Access.Authorize(exchange, call, check);
+        var timeout = exchange.Timeout < s_timeout ? exchange.Timeout.Value : s_timeout;
+        var deadlineNs = DeadlineOf(timeout);
+        for (var isRepeat = false; ; isRepeat = true)
+        {
+            var reply = new NodeReply(exchange);
+            try
+            {
+                // A plain put does not look whether history is on.
+                if (isRepeat || (check.MayWrite && !_isEnabled)) await EnableAsync(deadlineNs);
+                await take(CallReply.Decode(await Submit(reply, exchange, call, check.MayWrite, deadlineNs)));
+                return;
+            }
+            catch (EtcdException failure) when (!isRepeat && failure.Message == EtcdException.HistoryIsOff.Message)
+            {
+                // Nothing has happened, and the loop turns history on.
+            }
+            catch (EtcdException failure) when (failure.Code == GrpcCode.Unavailable && timeout < s_timeout && _clock.BootTimeNs >= deadlineNs)
+            {
+                throw new EtcdException(GrpcCode.DeadlineExceeded, "context deadline exceeded");
+            }
+            finally
+            {
+                exchange.Release(reply.ReservedBytes);
+            }
+        }
+    }
+
+    /// <summary>Asks the primary for its state. The leader in it is a member id.</summary>
+    public async Task<StatusResponse> StatusAsync(TimeSpan timeout)
+    {
+        var deadlineNs = DeadlineOf(timeout);
+        if (!_isEnabled) await EnableAsync(deadlineNs);
+        var reply = await Submit(new NodeReply(null), null, new EtcdCall { Status = new EmptyRequest() }, mayWrite: false, deadlineNs);
+        var status = StatusResponse.Parser.ParseFrom(CallReply.Decode(reply).Span);
+        status.Leader = IdOf(new NodeId((ushort)status.Leader));
+        return status;
+    }
+
+    /// <summary>Reads history. The caller has authorized that.</summary>
+    /// <param name="exchange">It keeps the memory of the reply, which <paramref name="reserved"/> receives.</param>
+    public async Task<HistoryReply> HistoryAsync(EtcdExchange? exchange, HistoryRequest request, Action<int>? reserved = null)
+    {
+        var deadlineNs = DeadlineOf(WatchHub.LeaderTimeout + TimeSpan.FromMilliseconds(request.WaitMs));
+        if (!_isEnabled) await EnableAsync(deadlineNs);
+        var reply = new NodeReply(exchange);
+        using (var body = new FrameBuffer())
+        {
+            request.Encode(body);
+            Submit(reply, exchange, FrameType.History, body.Written, deadlineNs);
+        }
+
+        var answer = await reply.Body;
+        reserved?.Invoke(reply.ReservedBytes);
+        return HistoryReply.Decode(answer);
+    }
+
+    public void Dispose() => _enabling.Dispose();
+
+    private long DeadlineOf(TimeSpan timeout) => _clock.BootTimeNs + (long)timeout.TotalNanoseconds;
+
+    /// <summary>History begins when the listener is first configured, not with its first client.</summary>
+    private async Task EnableAtStartAsync()
+    {
+        while (!_isEnabled && await _enabling.WaitForNextTickAsync())
+            await EnableAsync(DeadlineOf(s_timeout)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private async Task EnableAsync(long deadlineNs)
+    {
+        CallReply.Decode(await Submit(new NodeReply(null), null, new EtcdCall { Enable = new EmptyRequest() }, mayWrite: true, deadlineNs));
+        _isEnabled = true;
+    }
+
+    private Task<byte[]> Submit(NodeReply reply, EtcdExchange? exchange, EtcdCall call, bool mayWrite, long deadlineNs)
+    {
+        (call.ClusterId, call.MemberId) = (IdOf(default), IdOf(Host.Self));
+        using var body = new FrameBuffer();
+        call.WriteTo(body);
+        Submit(reply, exchange, mayWrite ? FrameType.EtcdWrite : FrameType.EtcdRead, body.Written, deadlineNs);
+        return reply.Body;
+    }
+
+    private void Submit(NodeReply reply, EtcdExchange? exchange, FrameType type, ReadOnlySpan<byte> body, long deadlineNs) => Host.Handle(new RequestFrame
+    {
+        Type = type,
+        Body = body,
+        Context = new RequestContext
+        {
+            Sink = reply,
+            Id = 1,
+            DeadlineNs = deadlineNs,
+            Principal = s_listener,
+            Client = exchange?.Connection.Address ?? default,
+        },
+    });
+}

@@ -1,0 +1,73 @@
+using System.Threading.Channels;
+using KvStore.Core.Node.Etcd.Messages;
+using KvStore.Daemon.Etcd.Transport;
+
+namespace KvStore.Daemon.Etcd;
+
+/// <summary>
+/// The method LeaseKeepAlive. A client renews all its leases on one stream, and the primary holds a renewal for up to 250 ms. So many run at a time, and are
+/// answered in order.
+/// </summary>
+internal static class KeepAliveStream
+{
+    private const int MaxInFlight = 1024;
+
+    public static async Task ServeAsync(EtcdNode node, EtcdExchange exchange)
+    {
+        using var end = exchange.LinkEnd();
+        var renewals = Channel.CreateBounded<Task<byte[]>>(MaxInFlight);
+        var started = new Queue<Task>();
+        var reading = ReadAsync();
+        try
+        {
+            while (await renewals.Reader.WaitToReadAsync(end.Token))
+            {
+                while (renewals.Reader.TryRead(out var renewal))
+                {
+                    if (!renewal.IsCompleted) await exchange.FlushAsync();
+                    await exchange.WriteAsync(await renewal, LeaseResponse.Parser);
+                }
+
+                await exchange.FlushAsync();
+            }
+        }
+        finally
+        {
+            // Renewals use the exchange's memory, so none may outlive it.
+            await end.CancelAsync();
+            await reading;
+            await Task.WhenAll(started).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        async Task ReadAsync()
+        {
+            try
+            {
+                while (await renewals.Writer.WaitToWriteAsync(end.Token) && await exchange.ReadAsync<LeaseId>(end.Token) is { } request)
+                {
+                    while (started.TryPeek(out var oldest) && oldest.IsCompleted) _ = started.Dequeue();
+                    var renewal = RenewAsync(node, exchange, request);
+                    started.Enqueue(renewal);
+                    renewals.Writer.TryWrite(renewal);
+                }
+
+                renewals.Writer.Complete();
+            }
+            catch (Exception failure)
+            {
+                renewals.Writer.Complete(failure);
+            }
+        }
+    }
+
+    private static async Task<byte[]> RenewAsync(EtcdNode node, EtcdExchange exchange, LeaseId request)
+    {
+        byte[] response = [];
+        await node.CallAsync(exchange, new EtcdCall { LeaseKeepAlive = request }, encoded =>
+        {
+            response = encoded.ToArray();
+            return default;
+        });
+        return response;
+    }
+}

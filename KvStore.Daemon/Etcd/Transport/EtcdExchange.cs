@@ -1,0 +1,148 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using Google.Protobuf;
+using KvStore.Core.Node.Etcd;
+using KvStore.Core.Node.Requests;
+using KvStore.Daemon.Listeners;
+using KvStore.Daemon.Listeners.Http;
+using KvStore.Protocol.Wire;
+using Microsoft.AspNetCore.Http.Features;
+
+namespace KvStore.Daemon.Etcd.Transport;
+
+/// <summary>One call as its method sees it, whether it came by gRPC or through the JSON gateway: messages in, messages out, and a status.</summary>
+internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing) : IDisposable
+{
+    /// <summary>Output leaves in parts of this size, so that no second copy of it waits for a slow client. An event loop parses no more than this.</summary>
+    protected const int PartBytes = 64 << 10;
+
+    private long _reserved;
+    private int _unflushed;
+
+    public EtcdConnection Connection { get; } = http.Feature<EtcdConnection>();
+
+    public HttpExchange Http => http;
+
+    /// <summary>Null if the method needs no token, and the caller has shown none.</summary>
+    public Login? Login { get; set; }
+
+    /// <summary>The caller as of now. A stream asks for each message, because its token may have been changed or revoked.</summary>
+    /// <exception cref="EtcdException">The token is no longer valid.</exception>
+    public Principal Principal => Login is { } login && login.Revalidate() && login.Principal is { } principal ? principal : throw EtcdAccess.InvalidToken;
+
+    /// <summary>The client's own time limit, if it has one.</summary>
+    public TimeSpan? Timeout { get; } = GrpcTimeout.Parse(http.Header("grpc-timeout"));
+
+    /// <summary>Whether the client wants its stream to fail without a leader, instead of trying another node.</summary>
+    public bool RequiresLeader => (http.Header("hasleader") ?? http.Header("Grpc-Metadata-hasleader")) == "true";
+
+    /// <summary>Whether the client takes the end of the stream as the end of its last watch.</summary>
+    public virtual bool EndsWithLastWatch => false;
+
+    /// <summary>Whether the method's response is a stream of messages.</summary>
+    public bool IsStream { get; set; }
+
+    protected IHttpResponseFeature Response { get; } = http.Feature<IHttpResponseFeature>();
+
+    protected PipeWriter Output => field ??= http.Feature<IHttpResponseBodyFeature>().Writer;
+
+    /// <summary>Returns a token that is cancelled when the client has left, or the node ends the connection.</summary>
+    public CancellationTokenSource LinkEnd() =>
+        CancellationTokenSource.CreateLinkedTokenSource(http.Feature<IHttpRequestLifetimeFeature>().RequestAborted, Connection.Closing);
+
+    /// <summary>Reserves memory until the call has ended, or until <see cref="Release"/>. Any thread.</summary>
+    public bool TryReserve(long bytes)
+    {
+        if (!Connection.Memory.TryKeep(bytes)) return false;
+        Interlocked.Add(ref _reserved, bytes);
+        return true;
+    }
+
+    public void Release(long bytes)
+    {
+        Interlocked.Add(ref _reserved, -bytes);
+        Connection.Memory.Forget(bytes);
+    }
+
+    /// <summary>Returns the next message of the request, or null after the last one.</summary>
+    /// <exception cref="EtcdException">The message is malformed or too large, or there is no memory for it.</exception>
+    public async ValueTask<T?> ReadAsync<T>(CancellationToken cancellation = default)
+        where T : class, IMessage<T>, new()
+    {
+        using var message = new FrameBuffer();
+        try
+        {
+            while (true)
+            {
+                var read = await http.Body.ReadAsync(cancellation);
+                if (Take(read.Buffer, message)) break;
+                if (!read.IsCompleted) continue;
+                return framing.IsBetweenMessages ? null : throw new EtcdException(GrpcCode.InvalidArgument, "kvd: the request ends within a message");
+            }
+
+            if (message.Length > PartBytes) await Task.Yield();
+            return framing.Parse<T>(message.Written);
+        }
+        finally
+        {
+            Release(message.Length);
+        }
+    }
+
+    /// <summary>Queues a message of the response. It leaves with <see cref="FlushAsync"/>, or at the end of the call.</summary>
+    /// <exception cref="OperationCanceledException">The client has left.</exception>
+    public abstract ValueTask WriteAsync(IMessage message);
+
+    /// <inheritdoc cref="WriteAsync(IMessage)"/>
+    public abstract ValueTask WriteAsync(ReadOnlyMemory<byte> encoded, MessageParser parser);
+
+    /// <summary>Sets the status of the call.</summary>
+    /// <param name="failure">Null for success.</param>
+    public abstract ValueTask EndAsync(EtcdException? failure);
+
+    /// <exception cref="OperationCanceledException">The client has left.</exception>
+    public async ValueTask FlushAsync()
+    {
+        if (_unflushed == 0) return;
+        _unflushed = 0;
+        if ((await Output.FlushAsync()).IsCompleted) throw new OperationCanceledException();
+    }
+
+    public void Dispose() => Release(Interlocked.Read(ref _reserved));
+
+    protected async ValueTask SendAsync(ReadOnlyMemory<byte> bytes)
+    {
+        while (!bytes.IsEmpty)
+        {
+            // Without a size, Kestrel may return an empty span.
+            var room = Output.GetSpan(1);
+            var length = Math.Min(bytes.Length, room.Length);
+            bytes.Span[..length].CopyTo(room);
+            Output.Advance(length);
+            bytes = bytes[length..];
+            if ((_unflushed += length) >= PartBytes) await FlushAsync();
+        }
+    }
+
+    /// <summary>Copies what belongs to the current message, and returns whether that is complete.</summary>
+    private bool Take(ReadOnlySequence<byte> received, FrameBuffer message)
+    {
+        var before = message.Length;
+        try
+        {
+            foreach (var segment in received)
+            {
+                var length = framing.Take(segment.Span, out var isComplete);
+                if (!TryReserve(length)) throw EtcdException.TooManyRequests;
+                message.Write(segment.Span[..length]);
+                if (isComplete) return true;
+            }
+
+            return false;
+        }
+        finally
+        {
+            http.Body.AdvanceTo(received.GetPosition(message.Length - before));
+        }
+    }
+}

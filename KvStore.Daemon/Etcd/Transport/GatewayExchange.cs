@@ -1,0 +1,73 @@
+using System.Text;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using Google.Protobuf;
+using KvStore.Core.Node.Etcd;
+using KvStore.Daemon.Listeners.Http;
+using Microsoft.AspNetCore.WebUtilities;
+
+namespace KvStore.Daemon.Etcd.Transport;
+
+/// <summary>A call through the JSON gateway, in the format of grpc-gateway 1. A stream has one line for each message, in a chunk of its own.</summary>
+internal sealed class GatewayExchange : EtcdExchange
+{
+    /// <summary>The memory that formatting takes, in sizes of the encoded message: objects, a builder, a string and its bytes.</summary>
+    private const int FormattingFactor = 5;
+
+    private bool _hasMessages;
+
+    public GatewayExchange(HttpExchange http)
+        : base(http, new JsonFraming()) => (Response.Headers.ContentType, Response.Headers.XContentTypeOptions) = ("application/json", "nosniff");
+
+    /// <summary>Patroni 3.0 ignores the message that cancels a watch, and would keep a stale cache.</summary>
+    public override bool EndsWithLastWatch => true;
+
+    public override ValueTask WriteAsync(IMessage message) =>
+        SendDocumentAsync(IsStream ? (byte[])[.. "{\"result\":"u8, .. JsonFraming.Format(message).Span, .. "}\n"u8] : JsonFraming.Format(message));
+
+    public override async ValueTask WriteAsync(ReadOnlyMemory<byte> encoded, MessageParser parser)
+    {
+        // The reply to a write must not become a refusal, so a large one is formatted even without a reservation.
+        if (encoded.Length > PartBytes) TryReserve((long)FormattingFactor * encoded.Length);
+        await WriteAsync(parser.ParseFrom(encoded.Span));
+    }
+
+    public override ValueTask EndAsync(EtcdException? failure)
+    {
+        if (failure is null) return default;
+        var (code, status) = ((int)failure.Code, StatusOf(failure.Code));
+        var (text, phrase) = (JsonEncodedText.Encode(failure.Message, JavaScriptEncoder.UnsafeRelaxedJsonEscaping), ReasonPhrases.GetReasonPhrase(status));
+        if (!_hasMessages) Response.StatusCode = status;
+        return SendDocumentAsync(Encoding.UTF8.GetBytes(IsStream
+            ? $$$"""{"error":{"grpc_code":{{{code}}},"http_code":{{{status}}},"message":"{{{text}}}","http_status":"{{{phrase}}}"}}""" + "\n"
+            : $$"""{"error":"{{text}}","code":{{code}},"message":"{{text}}"}"""));
+    }
+
+    private static int StatusOf(GrpcCode code) => code switch
+    {
+        GrpcCode.InvalidArgument or GrpcCode.OutOfRange or GrpcCode.FailedPrecondition => 400,
+        GrpcCode.Unauthenticated => 401,
+        GrpcCode.PermissionDenied => 403,
+        GrpcCode.NotFound => 404,
+        GrpcCode.ResourceExhausted => 429,
+        GrpcCode.Unimplemented => 501,
+        GrpcCode.Unavailable => 503,
+        GrpcCode.DeadlineExceeded => 504,
+        _ => 500,
+    };
+
+    private async ValueTask SendDocumentAsync(ReadOnlyMemory<byte> document)
+    {
+        if (!_hasMessages)
+        {
+            if (!IsStream) Response.Headers.ContentLength = document.Length;
+
+            // A connection without a slot would be closed at its handshake timeout, perhaps under a later request.
+            if (!Connection.HasSlot && !Http.IsHttp2) Response.Headers.Connection = "close";
+        }
+
+        _hasMessages = true;
+        if (!IsStream) await SendAsync(document);
+        else if ((await Output.WriteAsync(document)).IsCompleted) throw new OperationCanceledException();
+    }
+}

@@ -1,0 +1,53 @@
+using Google.Protobuf;
+using KvStore.Core.Node.Etcd;
+
+namespace KvStore.Daemon.Etcd.Transport;
+
+/// <summary>gRPC's messages: u8 1 = compressed, u32 length (big-endian), the bytes.</summary>
+internal sealed class GrpcFraming : IMessageFraming
+{
+    public const int HeadBytes = 5;
+
+    /// <summary>etcd's limit: that of a request, and half a MiB.</summary>
+    private const int MaxMessageBytes = 2 << 20;
+
+    private int _headRead;
+    private uint _left;
+
+    public bool IsBetweenMessages => _headRead == 0;
+
+    public int Take(ReadOnlySpan<byte> next, out bool isComplete)
+    {
+        var taken = 0;
+        for (; _headRead < HeadBytes && taken < next.Length; _headRead++, taken++)
+        {
+            if (_headRead > 0) _left = (_left << 8) | next[taken];
+            else if (next[taken] != 0) throw new EtcdException(GrpcCode.Unimplemented, "grpc: compressed messages are not supported");
+        }
+
+        isComplete = false;
+        if (_headRead < HeadBytes) return taken;
+        if (_left > MaxMessageBytes)
+            throw new EtcdException(GrpcCode.ResourceExhausted, $"grpc: received message larger than max ({_left} vs. {MaxMessageBytes})");
+        var body = (int)Math.Min(_left, next.Length - taken);
+        _left -= (uint)body;
+        isComplete = _left == 0;
+        if (isComplete) _headRead = 0;
+        return taken + body;
+    }
+
+    public T Parse<T>(ReadOnlySpan<byte> message)
+        where T : IMessage<T>, new()
+    {
+        try
+        {
+            var parsed = new T();
+            parsed.MergeFrom(message[HeadBytes..]);
+            return parsed;
+        }
+        catch (InvalidProtocolBufferException malformed)
+        {
+            throw new EtcdException(GrpcCode.Internal, $"grpc: error unmarshalling request: {malformed.Message}");
+        }
+    }
+}

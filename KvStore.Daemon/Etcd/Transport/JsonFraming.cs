@@ -1,0 +1,90 @@
+using System.Text;
+using Google.Protobuf;
+using KvStore.Core.Node.Etcd;
+
+namespace KvStore.Daemon.Etcd.Transport;
+
+/// <summary>The messages of the JSON gateway: objects, one after the other. Fields have the names of the .proto file, and 64-bit numbers are strings.</summary>
+internal sealed class JsonFraming : IMessageFraming
+{
+    /// <summary>The largest request in base64, and room for its syntax.</summary>
+    private const int MaxMessageBytes = 3 << 20;
+
+    /// <summary>Each level of a transaction has three.</summary>
+    private const int MaxDepth = 160;
+
+    private static readonly JsonParser s_strict = new(JsonParser.Settings.Default);
+    private static readonly JsonParser s_lenient = new(JsonParser.Settings.Default.WithIgnoreUnknownFields(true));
+    private static readonly JsonFormatter s_formatter = new(JsonFormatter.Settings.Default.WithPreserveProtoFieldNames(true));
+
+    private StringState _strings;
+    private int _depth;
+    private int _bytes;
+
+    public bool IsBetweenMessages => _depth == 0;
+
+    /// <summary>Returns a message without spaces, as etcd does, because scripts search the text.</summary>
+    public static Memory<byte> Format(IMessage message)
+    {
+        var text = Encoding.UTF8.GetBytes(s_formatter.Format(message));
+        var (strings, length) = (default(StringState), 0);
+        foreach (var letter in text)
+            if (strings.Take(letter) || letter != ' ') text[length++] = letter;
+        return text.AsMemory(0, length);
+    }
+
+    public int Take(ReadOnlySpan<byte> next, out bool isComplete)
+    {
+        var taken = 0;
+        for (isComplete = false; !isComplete && taken < next.Length; taken++)
+        {
+            var letter = next[taken];
+            if (_depth == 0 && letter != '{' && !" \t\r\n"u8.Contains(letter)) throw Malformed("a request is a JSON object");
+            if (_strings.Take(letter)) continue;
+            if (letter is (byte)'{' or (byte)'[' && ++_depth > MaxDepth) throw Malformed("the request is nested too deeply");
+            isComplete = letter is (byte)'}' or (byte)']' && --_depth == 0;
+        }
+
+        if ((_bytes += taken) > MaxMessageBytes) throw EtcdException.TooLarge;
+        if (isComplete) _bytes = 0;
+        return taken;
+    }
+
+    /// <summary>Unknown fields are ignored, as in etcd. The parser would then ignore a misspelt enum value too, so it is strict at first.</summary>
+    public T Parse<T>(ReadOnlySpan<byte> message)
+        where T : IMessage<T>, new()
+    {
+        var text = Encoding.UTF8.GetString(message);
+        try
+        {
+            try
+            {
+                return s_strict.Parse<T>(text);
+            }
+            catch (InvalidProtocolBufferException unknown) when (unknown.Message.StartsWith("Unknown field", StringComparison.Ordinal))
+            {
+                return s_lenient.Parse<T>(text);
+            }
+        }
+        catch (Exception malformed) when (malformed is InvalidProtocolBufferException or InvalidJsonException or FormatException or OverflowException)
+        {
+            throw Malformed(malformed.Message);
+        }
+    }
+
+    private static EtcdException Malformed(string reason) => new(GrpcCode.InvalidArgument, reason.Length > 200 ? $"{reason[..200]}..." : reason);
+
+    private struct StringState
+    {
+        private bool _isInside;
+        private bool _isEscaped;
+
+        /// <summary>Takes the next byte of a JSON text, and returns whether it lies in a string.</summary>
+        public bool Take(byte letter)
+        {
+            if (!_isEscaped && letter == '"') _isInside = !_isInside;
+            _isEscaped = _isInside && !_isEscaped && letter == '\\';
+            return _isInside;
+        }
+    }
+}
