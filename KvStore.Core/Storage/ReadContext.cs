@@ -25,12 +25,15 @@ internal sealed unsafe class ReadContext
     private readonly byte[] _storageKey = new byte[StorageKey.PrefixBytes + StorageKey.MaxKeyBytes];
     private byte _space;
     private BlockRef _held;
+    private int _unreadBytes;
 
     public int Lease { get; private set; }
 
     public AppliedState State => _state;
 
     public bool ShowsDetached => _view!.Detached is not null;
+
+    public int UnreadBytes => _unreadBytes;
 
     /// <summary>Pins a partition's current View, to read the records of one space.</summary>
     /// <remarks>
@@ -229,6 +232,7 @@ internal sealed unsafe class ReadContext
         value = MemRecord.Value(record);
         if (IsGone(info, new LogIndex(record->Index))) return Lookup.Absent;
         if (value.Length <= maxValueBytes) return Lookup.Found;
+        _unreadBytes = value.Length;
         value = default;
         return Lookup.ValueTooLarge;
     }
@@ -244,7 +248,7 @@ internal sealed unsafe class ReadContext
 
         key.CopyTo(_storageKey.AsSpan(StorageKey.PrefixBytes));
         var storageKey = _storageKey.AsSpan(0, StorageKey.PrefixBytes + key.Length);
-        var lookup = view.Tables.Find(storageKey, access, maxValueBytes, out var index, out info, out value, out _held);
+        var lookup = view.Tables.Find(storageKey, access, maxValueBytes, out var index, out info, out value, out _unreadBytes, out _held);
         return lookup is Lookup.Found or Lookup.ValueTooLarge && IsGone(info, index) ? Lookup.Absent : lookup;
     }
 

@@ -26,6 +26,9 @@ public readonly ref struct ReadView : IDisposable
     /// <summary>See <see cref="PartitionStore.ShowsDetached"/>. Only reads with the overlay see them.</summary>
     public bool ShowsDetached => _context.ShowsDetached;
 
+    /// <summary>The size of the value that the last search did not read. Valid only after <see cref="Lookup.ValueTooLarge"/>.</summary>
+    public int UnreadBytes => _context.UnreadBytes;
+
     /// <summary>
     /// Finds the newest record of a key. This may be a tombstone or an expired record, which the caller must judge. The value is valid until the next
     /// call on this view, or until its end.

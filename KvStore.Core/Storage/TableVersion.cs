@@ -53,17 +53,18 @@ internal sealed class TableVersion
     /// <summary>Finds the newest record of a key. Its value is in <paramref name="held"/>, which the caller releases.</summary>
     /// <param name="access">Through the cache, or from it alone.</param>
     /// <param name="maxValueBytes">A larger value is not read.</param>
+    /// <param name="valueBytes">The size of the value, also of one that is not read.</param>
     /// <exception cref="CorruptionException">A table that might hold the key is corrupt. The key never counts as absent because of that.</exception>
     public Lookup Find(
         ReadOnlySpan<byte> storageKey, BlockAccess access, int maxValueBytes, out LogIndex index, out RecordInfo info, out ReadOnlySpan<byte> value,
-        out BlockRef held)
+        out int valueBytes, out BlockRef held)
     {
         var hash = StableHash.Of(storageKey);
         Lookup lookup;
         foreach (var table in _levels[0])
         {
             if (!table.Covers(storageKey)) continue;
-            lookup = FindIn(table, storageKey, hash, access, maxValueBytes, out index, out info, out value, out held);
+            lookup = FindIn(table, storageKey, hash, access, maxValueBytes, out index, out info, out value, out valueBytes, out held);
             if (lookup != Lookup.Absent) return lookup;
         }
 
@@ -73,13 +74,14 @@ internal sealed class TableVersion
             if (tables.Length == 0) continue;
             var at = LevelCursor.FirstEndingAtOrAfter(tables, storageKey);
             if (at >= tables.Length || !tables[at].Covers(storageKey)) continue;
-            lookup = FindIn(tables[at], storageKey, hash, access, maxValueBytes, out index, out info, out value, out held);
+            lookup = FindIn(tables[at], storageKey, hash, access, maxValueBytes, out index, out info, out value, out valueBytes, out held);
             if (lookup != Lookup.Absent) return lookup;
         }
 
         index = default;
         info = default;
         value = default;
+        valueBytes = 0;
         held = default;
         return Lookup.Absent;
     }
@@ -113,13 +115,14 @@ internal sealed class TableVersion
     /// <summary>Opening a table reads the disk.</summary>
     private static Lookup FindIn(
         TableFile table, ReadOnlySpan<byte> storageKey, ulong hash, BlockAccess access, int maxValueBytes, out LogIndex index, out RecordInfo info,
-        out ReadOnlySpan<byte> value, out BlockRef held)
+        out ReadOnlySpan<byte> value, out int valueBytes, out BlockRef held)
     {
         var reader = access == BlockAccess.InMemory ? table.ReaderIfOpen : table.Reader;
-        if (reader is not null) return reader.Find(storageKey, hash, access, maxValueBytes, out index, out info, out value, out held);
+        if (reader is not null) return reader.Find(storageKey, hash, access, maxValueBytes, out index, out info, out value, out valueBytes, out held);
         index = default;
         info = default;
         value = default;
+        valueBytes = 0;
         held = default;
         return Lookup.NeedsDisk;
     }

@@ -52,7 +52,7 @@ internal sealed class TableCheck(IFileSystem fs, string directory, TableInfo tab
     {
         try
         {
-            var lookup = reader.Find(key, StableHash.Of(key), BlockAccess.Cached, maxValueBytes: 0, out var index, out _, out _, out var held);
+            var lookup = reader.Find(key, StableHash.Of(key), BlockAccess.Cached, maxValueBytes: 0, out var index, out _, out _, out _, out var held);
             held.Release();
             return lookup != Lookup.Absent && index == written;
         }

@@ -93,13 +93,15 @@ internal sealed unsafe class TableReader : IDisposable
     /// <param name="hash">XXH3-64 of the key.</param>
     /// <param name="access">Through the cache, or from it alone.</param>
     /// <param name="maxValueBytes">A larger value is not read.</param>
+    /// <param name="valueBytes">The size of the value, also of one that is not read.</param>
     public Lookup Find(
         ReadOnlySpan<byte> key, ulong hash, BlockAccess access, int maxValueBytes, out LogIndex index, out RecordInfo info, out ReadOnlySpan<byte> value,
-        out BlockRef held)
+        out int valueBytes, out BlockRef held)
     {
         index = default;
         info = default;
         value = default;
+        valueBytes = 0;
         held = default;
         var lookup = _isFilterCorrupt ? Lookup.Found : AskFilter(hash, access);
         if (lookup != Lookup.Found) return lookup;
@@ -111,7 +113,7 @@ internal sealed unsafe class TableReader : IDisposable
             if (new BlockReader(held.Content).TryFind(key, out var payload))
             {
                 var record = StoredRecord.Read(payload);
-                (index, info) = (record.Index, record.Info);
+                (index, info, valueBytes) = (record.Index, record.Info, record.ValueBytes);
                 if (record.ValueBytes > maxValueBytes) return Lookup.ValueTooLarge;
                 if (record.ValueBlock is not null) return FindValue(record, access, ref held, out value);
                 value = payload[record.ValueAt..];

@@ -146,7 +146,7 @@ internal static class TableTargets
         for (var number = 0; number < 1000; number += 97)
         {
             var key = KeyOf(number);
-            var lookup = table.Find(key, StableHash.Of(key), BlockAccess.Cached, int.MaxValue, out var index, out _, out var value, out var held);
+            var lookup = table.Find(key, StableHash.Of(key), BlockAccess.Cached, int.MaxValue, out var index, out _, out var value, out _, out var held);
             digest.Add((ulong)lookup).Add(index.Value).Add(value);
             if (lookup == Lookup.Found) held.Release();
         }

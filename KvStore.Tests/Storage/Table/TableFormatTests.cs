@@ -29,7 +29,8 @@ public sealed class TableFormatTests
         using var cache = new BlockCache(1 << 20, poison: true);
         using var reader = TableReader.Open(disk, Path, table, cache);
         var key = Key('b');
-        reader.Find(key, StableHash.Of(key), BlockAccess.Cached, int.MaxValue, out var index, out _, out var value, out var held).ShouldBe(Lookup.Found);
+        reader.Find(key, StableHash.Of(key), BlockAccess.Cached, int.MaxValue, out var index, out _, out var value, out _, out var held)
+            .ShouldBe(Lookup.Found);
         index.ShouldBe(new LogIndex(6));
         value.SequenceEqual("hello"u8).ShouldBeTrue();
         held.Release();

@@ -149,7 +149,8 @@ public sealed class TableTests
 
     private static void CheckFound(TableReader table, byte[] key, (RecordInfo Info, byte[] Value) record)
     {
-        table.Find(key, StableHash.Of(key), BlockAccess.Cached, int.MaxValue, out var index, out var info, out var value, out var held).ShouldBe(Lookup.Found);
+        table.Find(key, StableHash.Of(key), BlockAccess.Cached, int.MaxValue, out var index, out var info, out var value, out _, out var held)
+            .ShouldBe(Lookup.Found);
         index.ShouldBe(record.Info.Revision.Version.Index);
         info.ShouldBe(record.Info);
         value.SequenceEqual(record.Value).ShouldBeTrue();
@@ -158,7 +159,7 @@ public sealed class TableTests
 
     private static bool IsFound(TableReader table, byte[] key)
     {
-        var found = table.Find(key, StableHash.Of(key), BlockAccess.Cached, maxValueBytes: 0, out _, out _, out _, out var held) != Lookup.Absent;
+        var found = table.Find(key, StableHash.Of(key), BlockAccess.Cached, maxValueBytes: 0, out _, out _, out _, out _, out var held) != Lookup.Absent;
         held.Release();
         return found;
     }
