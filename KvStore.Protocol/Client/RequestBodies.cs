@@ -58,7 +58,7 @@ internal readonly struct EncodedWrite(WriteBatch batch, WriteMode mode, Idempote
 }
 
 /// <summary>A get of one key.</summary>
-internal readonly struct SingleGet(ReadOnlyMemory<byte> key, ReadConsistency consistency, WireRevision atLeast) : IRequestBody
+internal readonly struct SingleGet(ReadOnlyMemory<byte> key, ReadConsistency consistency, WireRevision atLeast, bool sizesOnly = false) : IRequestBody
 {
     public FrameType Type => FrameType.Get;
 
@@ -66,7 +66,7 @@ internal readonly struct SingleGet(ReadOnlyMemory<byte> key, ReadConsistency con
 
     public bool IsRepeatable => true;
 
-    public void Encode(IBufferWriter<byte> output) => GetRequest.Encode(output, consistency, key.Span, atLeast);
+    public void Encode(IBufferWriter<byte> output) => GetRequest.Encode(output, consistency, key.Span, atLeast, sizesOnly);
 }
 
 /// <summary>A get of several keys.</summary>

@@ -10,8 +10,9 @@ namespace KvStore.Protocol.Messages;
 /// list of answers, each: u16 error (0 none),
 ///       u8 flags (1 found, 2 detached, 4 a staleness bound is known, 8 from the primary, 16 expires, 32 the error is retryable),
 ///       u8 achieved consistency, u16 served by, u16 partition, revision, u64 expires at ms, u64 staleness ms,
-///       u32 n + n bytes value (with an error: its message in UTF-8), u64 lease or nothing
+///       u32 n + n bytes value (with an error: its message in UTF-8), u64 lease, u32 size of an omitted value
 /// </code>
+/// The last two fields are left out as far as they are 0.
 /// When the values together pass <see cref="Limits.ReplyBytes"/>, the keys that no longer fit are answered <c>too_large</c>. Those for which the
 /// node has no memory now are answered <c>overloaded</c>.
 /// </summary>
@@ -34,7 +35,8 @@ public static class GetReply
     /// <summary>Adds one answer. Its value is <paramref name="value"/>, and <see cref="ReadResult.Value"/> is ignored.</summary>
     public static void Append(ref WireWriter writer, in ReadResult result, ReadOnlySpan<byte> value)
     {
-        writer.UInt32((uint)(FixedSize + value.Length + (result.Lease == 0 ? 0 : sizeof(ulong))));
+        var tailBytes = result.OmittedBytes != 0 ? sizeof(ulong) + sizeof(uint) : result.Lease != 0 ? sizeof(ulong) : 0;
+        writer.UInt32((uint)(FixedSize + value.Length + tailBytes));
         writer.UInt16((ushort)result.Error);
         writer.UInt8(FlagsOf(result));
         writer.UInt8((byte)result.Achieved);
@@ -44,7 +46,9 @@ public static class GetReply
         writer.UInt64(result.ExpiresAtMs ?? 0);
         writer.UInt64(result.StalenessMs ?? 0);
         writer.Bytes32(value);
-        if (result.Lease != 0) writer.UInt64(result.Lease);
+        if (tailBytes == 0) return;
+        writer.UInt64(result.Lease);
+        if (result.OmittedBytes != 0) writer.UInt32(result.OmittedBytes);
     }
 
     public static void Encode(IBufferWriter<byte> output, ReadOnlySpan<ReadResult> results)
@@ -108,6 +112,7 @@ public static class GetReply
             Revision = revision,
             Value = reader.ReadBytes32().ToArray(),
             Lease = reader.ReadUInt64(),
+            OmittedBytes = reader.ReadUInt32(),
         };
     }
 }

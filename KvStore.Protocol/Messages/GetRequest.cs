@@ -14,7 +14,7 @@ public readonly record struct GetKey(ReadOnlyMemory<byte> Key, WireRevision AtLe
 /// <summary>
 /// The body of a get.
 /// <code>
-/// u8 consistency, u8 flags (none yet), u16 count (1 to 1,000)
+/// u8 consistency, u8 flags (1 sizes only: no values), u16 count (1 to 1,000)
 /// each: u16 key length, u8 flags (1 a revision follows), [revision at least], key
 /// </code>
 /// </summary>
@@ -22,19 +22,28 @@ public readonly record struct GetKey(ReadOnlyMemory<byte> Key, WireRevision AtLe
 public static class GetRequest
 {
     internal const int KeyMinSize = 3;
+    internal const byte SizesOnlyFlag = 1;
 
-    public static void Encode(IBufferWriter<byte> output, ReadConsistency consistency, ReadOnlySpan<byte> key, WireRevision atLeast = default)
+    public static void Encode(IBufferWriter<byte> output, ReadConsistency consistency, ReadOnlySpan<byte> key, WireRevision atLeast = default) =>
+        Encode(output, consistency, key, atLeast, sizesOnly: false);
+
+    /// <param name="sizesOnly">See <see cref="GetRequestView.SizesOnly"/>.</param>
+    public static void Encode(IBufferWriter<byte> output, ReadConsistency consistency, ReadOnlySpan<byte> key, WireRevision atLeast, bool sizesOnly)
     {
         var writer = new WireWriter(output);
-        Begin(ref writer, consistency, 1);
+        Begin(ref writer, consistency, sizesOnly, 1);
         Append(ref writer, key, atLeast);
         writer.Complete();
     }
 
-    public static void Encode(IBufferWriter<byte> output, ReadConsistency consistency, ReadOnlySpan<GetKey> keys)
+    public static void Encode(IBufferWriter<byte> output, ReadConsistency consistency, ReadOnlySpan<GetKey> keys) =>
+        Encode(output, consistency, keys, sizesOnly: false);
+
+    /// <param name="sizesOnly">See <see cref="GetRequestView.SizesOnly"/>.</param>
+    public static void Encode(IBufferWriter<byte> output, ReadConsistency consistency, ReadOnlySpan<GetKey> keys, bool sizesOnly)
     {
         var writer = new WireWriter(output);
-        Begin(ref writer, consistency, keys.Length);
+        Begin(ref writer, consistency, sizesOnly, keys.Length);
         foreach (ref readonly var key in keys) Append(ref writer, key.Key.Span, key.AtLeast);
         writer.Complete();
     }
@@ -44,7 +53,7 @@ public static class GetRequest
     public static void Encode(IBufferWriter<byte> output, in GetRequestView view, IReadOnlyList<int> places)
     {
         var writer = new WireWriter(output);
-        Begin(ref writer, view.Consistency, places.Count);
+        Begin(ref writer, view.Consistency, view.SizesOnly, places.Count);
         var (position, next) = (0, 0);
         foreach (var key in view)
         {
@@ -57,10 +66,10 @@ public static class GetRequest
         writer.Complete();
     }
 
-    private static void Begin(ref WireWriter writer, ReadConsistency consistency, int count)
+    private static void Begin(ref WireWriter writer, ReadConsistency consistency, bool sizesOnly, int count)
     {
         writer.UInt8((byte)(consistency == default ? ReadConsistency.Local : consistency));
-        writer.UInt8(0);
+        writer.UInt8(sizesOnly ? SizesOnlyFlag : (byte)0);
         writer.Count(count);
     }
 

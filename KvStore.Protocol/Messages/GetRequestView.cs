@@ -19,10 +19,11 @@ public readonly ref partial struct GetRequestView
 {
     private readonly ReadOnlySpan<byte> _keys;
 
-    private GetRequestView(ReadOnlySpan<byte> encoded, ReadConsistency consistency, int count, ReadOnlySpan<byte> keys)
+    private GetRequestView(ReadOnlySpan<byte> encoded, ReadConsistency consistency, bool sizesOnly, int count, ReadOnlySpan<byte> keys)
     {
         Encoded = encoded;
         Consistency = consistency;
+        SizesOnly = sizesOnly;
         Count = count;
         _keys = keys;
     }
@@ -31,6 +32,11 @@ public readonly ref partial struct GetRequestView
     public ReadOnlySpan<byte> Encoded { get; }
 
     public ReadConsistency Consistency { get; }
+
+    /// <summary>
+    /// The answers have <see cref="ReadResult.OmittedBytes"/> instead of values. Nodes below <see cref="FeatureLevel.Coordination"/> refuse such a get.
+    /// </summary>
+    public bool SizesOnly { get; }
 
     public int Count { get; }
 
@@ -49,13 +55,13 @@ public readonly ref partial struct GetRequestView
     {
         var reader = new WireReader(body);
         var consistency = reader.ReadReadConsistency();
-        reader.ReadFlags(known: 0);
+        var sizesOnly = reader.ReadFlags(known: GetRequest.SizesOnlyFlag) != 0;
         var count = reader.ReadCount(GetRequest.KeyMinSize);
         if (count == 0) throw new WireException(WireError.Malformed, "a get without a key");
         var start = reader.Position;
         for (var i = 0; i < count; i++) ReadKey(ref reader);
         reader.End();
-        return new GetRequestView(body, consistency, count, body[start..]);
+        return new GetRequestView(body, consistency, sizesOnly, count, body[start..]);
     }
 
     /// <summary>Checks the request against the contract's limits. Null if nothing is wrong.</summary>

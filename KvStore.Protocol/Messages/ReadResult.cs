@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Text;
 using System.Text.Json.Serialization;
 using KvStore.Protocol.Client;
@@ -54,6 +55,11 @@ public readonly record struct ReadResult
 
     /// <summary>The staleness bound of the result, in milliseconds. Null = there is no bound.</summary>
     public ulong? StalenessMs { get; init; }
+
+    /// <summary>The size of the value, if the get has asked for sizes only. 0 = <see cref="Value"/> is complete.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    [JsonIgnore]
+    public uint OmittedBytes { get; init; }
 
     /// <summary>The message, if there is an error.</summary>
     public string ErrorMessage => Error == KvError.None ? "" : Encoding.UTF8.GetString(_bytes.Span);

@@ -55,7 +55,9 @@ public sealed class LaterReleaseTests
     private static byte[] LongerAnswer(byte[] value, ushort servedBy)
     {
         var output = new ArrayBufferWriter<byte>();
-        GetReply.Encode(output, [new ReadResult { Found = true, Lease = 1, Value = value, ServedBy = servedBy, Achieved = ReadConsistency.Local }]);
+
+        // With its last optional field, the answer has all fields of this release.
+        GetReply.Encode(output, [new ReadResult { Found = true, OmittedBytes = 1, Value = value, ServedBy = servedBy, Achieved = ReadConsistency.Local }]);
         byte[] reply = [.. output.WrittenSpan, 9, 9, 9];
         reply[2] += 3; // the length of the answer
         reply[8] |= 128; // its flags

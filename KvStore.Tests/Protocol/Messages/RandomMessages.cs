@@ -22,7 +22,7 @@ internal static class RandomMessages
         new("Write", r => Bytes(o => EncodeWrite(o, r)), b => Bytes(o => Reencode(o, WriteRequestView.Decode(b.Span)))),
         new("WriteReply", r => Bytes(o => WriteReply.Encode(o, Mode(r), RandomList(r, 4, RandomWriteResult))),
             b => Bytes(o => Reencode(o, WriteReply.Decode(b.Span), b.Span[0]))),
-        new("Get", r => Bytes(o => GetRequest.Encode(o, Reads(r), RandomList(r, 5, RandomGetKey, 1))),
+        new("Get", r => Bytes(o => GetRequest.Encode(o, Reads(r), RandomList(r, 5, RandomGetKey, 1), sizesOnly: r.Next(2) == 0)),
             b => Bytes(o => Reencode(o, GetRequestView.Decode(b.Span)))),
         new("GetReply", r => Bytes(o => GetReply.Encode(o, RandomList(r, 4, RandomReadResult))), b => Bytes(o => GetReply.Encode(o, GetReply.Decode(b.Span)))),
         new("Changes", r => Bytes(RandomPoll(r).Encode), b => Bytes(ChangesRequest.Decode(b.Span).Encode)),
@@ -154,6 +154,7 @@ internal static class RandomMessages
         Partition = U16(r),
         FromPrimary = r.Next(2) == 0,
         Detached = r.Next(2) == 0,
+        OmittedBytes = r.Next(2) == 0 ? 0 : (uint)r.Next(),
     };
 
     public static TopologyReply RandomTopology(Random r)
@@ -189,7 +190,7 @@ internal static class RandomMessages
     {
         var keys = new List<GetKey>();
         foreach (var key in view) keys.Add(new GetKey(key.Key.ToArray(), key.AtLeast));
-        GetRequest.Encode(output, view.Consistency, keys.ToArray());
+        GetRequest.Encode(output, view.Consistency, keys.ToArray(), view.SizesOnly);
     }
 
     private static void Reencode(IBufferWriter<byte> output, WriteResult[] results, byte mode) => WriteReply.Encode(output, (WriteMode)mode, results);

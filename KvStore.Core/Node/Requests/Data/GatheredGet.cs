@@ -157,7 +157,7 @@ internal sealed class GatheredGet : ScatterGather
         foreach (var key in view)
         {
             if (position++ != place) continue;
-            GetRequest.Encode(body, isPrimaryMissing ? ReadConsistency.Nearest : view.Consistency, key.Key, key.AtLeast);
+            GetRequest.Encode(body, isPrimaryMissing ? ReadConsistency.Nearest : view.Consistency, key.Key, key.AtLeast, view.SizesOnly);
             break;
         }
 

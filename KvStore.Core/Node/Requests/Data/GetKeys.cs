@@ -51,7 +51,7 @@ public readonly ref struct GetKeys(GetRequestView view) : IRequest<GetKeys>
         var buffer = SpareBuffers.Rent();
         try
         {
-            if (coordinator.Reads.TryGetFromMemory(buffer, partition, key.Key, _view.Consistency, key.AtLeast, out var largeBytes))
+            if (coordinator.Reads.TryGetFromMemory(buffer, partition, key.Key, _view.Consistency, key.AtLeast, _view.SizesOnly, out var largeBytes))
             {
                 context.Reply(FrameType.GetReply, buffer.Written);
                 coordinator.ThisNode.Observe(RequestKind.Get, false, KvError.None, Outcome.None, started);

@@ -135,7 +135,7 @@ internal sealed class GetShare
         foreach (var key in view)
         {
             var partition = ThisNode.Topology.PartitionOf(key.Key);
-            var fault = _isRefused[position++] ? s_notHere : ReadOne(ref writer, partition, key.Key, view.Consistency, key.AtLeast, ref capacity, doesNotFit);
+            var fault = _isRefused[position++] ? s_notHere : ReadOne(ref writer, partition, view, key, ref capacity, doesNotFit);
             if (fault is { } reason) AppendError(ref writer, partition, reason);
         }
 
@@ -144,12 +144,11 @@ internal sealed class GetShare
 
     /// <summary>Adds the answer for a key, or says why there is none. A corrupt record must not fail the other keys.</summary>
     private RequestFault? ReadOne(
-        ref WireWriter writer, PartitionId partition, ReadOnlySpan<byte> key, ReadConsistency consistency, in WireRevision atLeast, ref int capacity,
-        in RequestFault doesNotFit)
+        ref WireWriter writer, PartitionId partition, scoped in GetRequestView view, scoped in GetKeyView key, ref int capacity, in RequestFault doesNotFit)
     {
         try
         {
-            var end = _coordinator.Reads.Append(ref writer, partition, key, consistency, atLeast, capacity, out var valueBytes);
+            var end = _coordinator.Reads.Append(ref writer, partition, key.Key, view.Consistency, key.AtLeast, view.SizesOnly, capacity, out var valueBytes);
             capacity -= valueBytes;
             return end switch
             {

@@ -94,10 +94,12 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
     public long BaseNs(PartitionId partition) => Status(partition)?.BaseNs() ?? 0;
 
     /// <summary>Writes the reply to a get of one key. There is none if the read did not end with <see cref="ReadEnd.Answered"/>.</summary>
-    public ReadEnd Get(ByteBuffer reply, PartitionId partition, ReadOnlySpan<byte> key, ReadConsistency consistency, in WireRevision atLeast, int capacityBytes)
+    public ReadEnd Get(
+        ByteBuffer reply, PartitionId partition, ReadOnlySpan<byte> key, ReadConsistency consistency, in WireRevision atLeast, bool sizesOnly,
+        int capacityBytes)
     {
         var writer = GetReply.Begin(reply, 1);
-        var end = Append(ref writer, partition, key, consistency, atLeast, capacityBytes, out _);
+        var end = Append(ref writer, partition, key, consistency, atLeast, sizesOnly, capacityBytes, out _);
         if (end == ReadEnd.Answered) writer.Complete();
         return end;
     }
@@ -107,45 +109,51 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
     /// </summary>
     /// <param name="largeBytes">The size of the value, if that is the reason.</param>
     public bool TryGetFromMemory(
-        ByteBuffer reply, PartitionId partition, ReadOnlySpan<byte> key, ReadConsistency consistency, in WireRevision atLeast, out int largeBytes)
+        ByteBuffer reply, PartitionId partition, ReadOnlySpan<byte> key, ReadConsistency consistency, in WireRevision atLeast, bool sizesOnly,
+        out int largeBytes)
     {
         var writer = GetReply.Begin(reply, 1);
-        if (!TryAppendFromMemory(ref writer, partition, key, consistency, atLeast, out largeBytes)) return false;
+        if (!TryAppendFromMemory(ref writer, partition, key, consistency, atLeast, sizesOnly, out largeBytes)) return false;
         writer.Complete();
         return true;
     }
 
     /// <summary>Reads one key, and adds the answer to a reply if there is one. May wait for the disk.</summary>
     /// <param name="atLeast">Checked here if it is that of a write without a leader. For others, <see cref="CanAnswer"/> is enough.</param>
+    /// <param name="sizesOnly">The answer has the size of the value, which is not read.</param>
     /// <param name="capacityBytes">A larger value is not read.</param>
     /// <param name="valueBytes">The size of the value that was read.</param>
     public ReadEnd Append(
-        ref WireWriter writer, PartitionId partition, ReadOnlySpan<byte> key, ReadConsistency consistency, in WireRevision atLeast, int capacityBytes,
-            out int valueBytes)
+        ref WireWriter writer, PartitionId partition, ReadOnlySpan<byte> key, ReadConsistency consistency, in WireRevision atLeast, bool sizesOnly,
+        int capacityBytes, out int valueBytes)
     {
         valueBytes = 0;
         var isMerged = !MustShow(atLeast, consistency) || IsMerged(partition, atLeast);
         var baseNs = BaseNs(partition);
         using var view = Pin(replicaMap.Readable(partition));
         if (!isMerged && !Shows(view, atLeast)) return ReadEnd.NotReached;
-        var lookup = view.Find(key, ShowsOverlay(consistency), capacityBytes, out var info, out var value);
-        return Append(ref writer, partition, consistency, baseNs, view.LogTime, lookup, info, value, out valueBytes);
+        var lookup = view.Find(key, ShowsOverlay(consistency), sizesOnly ? 0 : capacityBytes, out var info, out var value);
+        return Append(ref writer, partition, consistency, baseNs, view.LogTime, lookup, info, value, OmittedBytes(view, lookup, sizesOnly), out valueBytes);
     }
 
     /// <summary>As <see cref="Append"/>, for one key and a thread that must not block. Returns false and adds nothing if the read would take long.</summary>
     private bool TryAppendFromMemory(
-        ref WireWriter writer, PartitionId partition, ReadOnlySpan<byte> key, ReadConsistency consistency, in WireRevision atLeast, out int largeBytes)
+        ref WireWriter writer, PartitionId partition, ReadOnlySpan<byte> key, ReadConsistency consistency, in WireRevision atLeast, bool sizesOnly,
+        out int largeBytes)
     {
         largeBytes = 0;
         var baseNs = BaseNs(partition);
         using var view = Pin(replicaMap.Readable(partition));
         if (MustShow(atLeast, consistency) && !Shows(view, atLeast)) return false;
-        var lookup = view.FindInMemory(key, ShowsOverlay(consistency), out var info, out var value);
+        var lookup = view.FindInMemory(key, ShowsOverlay(consistency), sizesOnly ? 0 : int.MaxValue, out var info, out var value);
         if (value.Length > NodeContext.MaxBytesNow) largeBytes = value.Length;
         if (lookup == Lookup.NeedsDisk || largeBytes > 0) return false;
-        Append(ref writer, partition, consistency, baseNs, view.LogTime, lookup, info, value, out _);
+        Append(ref writer, partition, consistency, baseNs, view.LogTime, lookup, info, value, OmittedBytes(view, lookup, sizesOnly), out _);
         return true;
     }
+
+    private static uint OmittedBytes(in ReadView view, Lookup lookup, bool sizesOnly) =>
+        sizesOnly && lookup == Lookup.ValueTooLarge ? (uint)view.UnreadBytes : 0;
 
     /// <summary>Whether a read must see a write without a leader, or what beat it. A quorum read sees what the leader has.</summary>
     private static bool MustShow(in WireRevision atLeast, ReadConsistency consistency) => IsDetached(atLeast) && consistency != ReadConsistency.Quorum;
@@ -164,14 +172,14 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
 
     private ReadEnd Append(
         ref WireWriter writer, PartitionId partition, ReadConsistency consistency, long baseNs, ulong logTime, Lookup lookup, in RecordInfo info,
-        ReadOnlySpan<byte> value, out int valueBytes)
+        ReadOnlySpan<byte> value, uint omittedBytes, out int valueBytes)
     {
         valueBytes = 0;
         var found = lookup != Lookup.Absent;
 
         // Most records do not expire, and need no clock reading.
         var live = found && !info.IsTombstone && (info.ExpiresAtMs == 0 || !info.IsDead(context.Clock.ExpiryNowMs(logTime)));
-        if (live && lookup == Lookup.ValueTooLarge) return ReadEnd.DoesNotFit;
+        if (live && lookup == Lookup.ValueTooLarge && omittedBytes == 0) return ReadEnd.DoesNotFit;
         var (boundMs, detached, isPrimary) = Origin(partition, baseNs);
         var result = new ReadResult
         {
@@ -179,6 +187,7 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
             Revision = found ? info.Revision.ToWire() : WireRevision.None,
             ExpiresAtMs = live && info.ExpiresAtMs != 0 ? (ulong)info.ExpiresAtMs : null,
             Lease = live ? info.Lease : 0,
+            OmittedBytes = live ? omittedBytes : 0,
             Achieved = consistency,
             ServedBy = context.Self.Value,
             Partition = partition.Value,

@@ -24,6 +24,7 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
     private readonly byte[] _key;
     private readonly WireRevision _atLeast;
     private readonly ReadConsistency _consistency;
+    private readonly bool _sizesOnly;
     private volatile bool _hasMetCorruption;
 
     public RoutedGet(Coordinator coordinator, in RequestContext context, PartitionId partition, in GetRequestView view)
@@ -33,6 +34,7 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
         _key = key.Key.ToArray();
         _atLeast = key.AtLeast;
         _consistency = view.Consistency;
+        _sizesOnly = view.SizesOnly;
     }
 
     public override RequestKind Kind => RequestKind.Get;
@@ -64,7 +66,7 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
         }
 
         var body = SpareBuffers.Rent();
-        GetRequest.Encode(body, ReadConsistency.Nearest, _key, _atLeast);
+        GetRequest.Encode(body, ReadConsistency.Nearest, _key, _atLeast, _sizesOnly);
         var context = new RequestContext { Sink = this, Id = 0, DeadlineNs = DeadlineNs, Client = Client };
         Coordinator.Route(
             new RequestToNode(Coordinator, context, FrameType.Get, body.Written, Coordinator.Reads.NearestHolder(Partition), isReplaceable: true));
@@ -175,8 +177,8 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
         try
         {
             var end = ReadEnd.Answered;
-            if (maxBytes is { } most) end = Coordinator.Reads.Get(buffer, partition, _key, consistency, _atLeast, most);
-            else answered = Coordinator.Reads.TryGetFromMemory(buffer, partition, _key, consistency, _atLeast, out _);
+            if (maxBytes is { } most) end = Coordinator.Reads.Get(buffer, partition, _key, consistency, _atLeast, _sizesOnly, most);
+            else answered = Coordinator.Reads.TryGetFromMemory(buffer, partition, _key, consistency, _atLeast, _sizesOnly, out _);
             if (maxBytes is not null && Coordinator.IsStopping) EndWithError(KvError.ShuttingDown, Failure.IsStopping);
             else if (end == ReadEnd.NotReached) RetryLater(); // The write is on its way from the node that took it. Most come soon, and some never do.
             else if (end == ReadEnd.DoesNotFit) answered = false;
