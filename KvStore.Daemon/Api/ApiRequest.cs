@@ -47,6 +47,9 @@ internal sealed class ApiRequest : IDisposable
 
     public NodeCalls Calls { get; }
 
+    /// <summary>Whether the client gets no body.</summary>
+    public bool IsHead => _exchange.Method == "HEAD";
+
     /// <summary>The key in the URL. Only routes that have one may read it.</summary>
     public byte[] Key => Subject!;
 

@@ -20,10 +20,21 @@ internal sealed class NodeCalls(ApiNode node, ApiConnection connection, Principa
 
     public NodeCalls WithDefaultTimeout() => new(node, connection, principal, DefaultTimeout);
 
-    public async ValueTask<ReadResult> GetAsync(ReadOnlyMemory<byte> key, ReadConsistency consistency)
+    public ValueTask<ReadResult> GetAsync(ReadOnlyMemory<byte> key, ReadConsistency consistency) => GetAsync(new SingleGet(key, consistency, default));
+
+    /// <summary>Reads a record without its value, if the cluster can. <see cref="ReadResult.OmittedBytes"/> tells whether the value is missing.</summary>
+    public async ValueTask<ReadResult> GetSizeAsync(ReadOnlyMemory<byte> key, ReadConsistency consistency)
     {
-        var result = await Send(new SingleGet(key, consistency, default), FrameType.GetReply, GetReply.DecodeSingle);
-        return result.Error == KvError.None ? result : throw new KvException(result.Error, result.ErrorMessage) { Retryable = result.Retryable };
+        try
+        {
+            if (Topology.Level.Trial >= FeatureLevel.Coordination) return await GetAsync(new SingleGet(key, consistency, default, sizesOnly: true));
+        }
+        catch (KvException e) when (e.Code == KvError.InvalidRequest)
+        {
+            // During the trial a node may go back to the older release, which refuses the flag. The topology says so only later.
+        }
+
+        return await GetAsync(key, consistency);
     }
 
     public Task<ScanPage> ScanAsync(ScanRequest scan) => Send(new OtherRequest(FrameType.Scan, scan.Encode), FrameType.ScanReply, ScanReply.Decode);
@@ -50,6 +61,12 @@ internal sealed class NodeCalls(ApiNode node, ApiConnection connection, Principa
 
     ValueTask<ChangesReply> IPollTransport.PollAsync(ChangesRequest poll) =>
         new(Send(new OtherRequest(FrameType.Changes, poll.Encode), FrameType.ChangesReply, ChangesReply.Decode, poll.WaitMs));
+
+    private async ValueTask<ReadResult> GetAsync(SingleGet get)
+    {
+        var result = await Send(get, FrameType.GetReply, GetReply.DecodeSingle);
+        return result.Error == KvError.None ? result : throw new KvException(result.Error, result.ErrorMessage) { Retryable = result.Retryable };
+    }
 
     private Task<T> Send<TBody, T>(TBody request, FrameType due, Func<ReadOnlySpan<byte>, T> decode, uint waitMs = 0)
         where TBody : struct, IRequestBody

@@ -25,6 +25,11 @@ internal sealed class ConditionalRead(ApiRequest request, byte[] prefix, bool is
 
     private readonly string? _known = request.Text(Parameters.IfNoneMatch);
 
+    /// <summary>
+    /// A cheaper read, which comes first if the client may have the reading already. Its <see cref="Reading.Render"/> is null if it has only found the tag.
+    /// </summary>
+    public Func<ReadConsistency, ValueTask<Reading>>? Peek { get; init; }
+
     public async ValueTask<HttpResponse> RespondAsync()
     {
         var (consistency, wait) = (request.Get(Parameters.Read), request.Get(Parameters.Wait));
@@ -32,7 +37,7 @@ internal sealed class ConditionalRead(ApiRequest request, byte[] prefix, bool is
             throw ApiErrors.Invalid("a request that waits reads with a quorum", "leave out the parameter read");
         var untilMs = Environment.TickCount64 + (long)(wait?.TotalMilliseconds ?? 0);
         var waits = _known is not null && wait > TimeSpan.Zero;
-        var reading = waits && isKey ? await WatchKeyAsync(untilMs) : await ReadAsync(wait is null ? consistency : ReadConsistency.Quorum);
+        var reading = waits && isKey ? await WatchKeyAsync(untilMs) : await ReadAsync(wait is null ? consistency : ReadConsistency.Quorum, Peek);
         while (waits && !isKey && reading.Render is null && Environment.TickCount64 < untilMs) reading = await WatchPageAsync(reading, untilMs);
         return reading.Render is { } render ? await render() : new HttpResponse(304, "", default) { Headers = [EntityTag.Header(reading.Tag)] };
     }
@@ -40,9 +45,12 @@ internal sealed class ConditionalRead(ApiRequest request, byte[] prefix, bool is
     private bool IsKnown(string tag) => _known is not null && EntityTag.IsIn(tag, _known);
 
     /// <summary>Drops the records if the client has them, so that a request holds no memory while it waits.</summary>
-    private async ValueTask<Reading> ReadAsync(ReadConsistency? consistency)
+    private async ValueTask<Reading> ReadAsync(ReadConsistency? consistency, Func<ReadConsistency, ValueTask<Reading>>? peek = null)
     {
-        var reading = await read(consistency ?? ReadConsistency.Local);
+        var reading = await (peek ?? read)(consistency ?? ReadConsistency.Local);
+
+        // The record may change between the two reads. So the second decides alone, with its own tag.
+        if (reading.Render is null && !IsKnown(reading.Tag)) reading = await read(consistency ?? ReadConsistency.Local);
         if (!IsKnown(reading.Tag)) return reading;
         request.Connection.Release();
         return reading with { Render = null };

@@ -34,17 +34,34 @@ internal static class GetRoute
     private static ValueTask<HttpResponse> ServeAsync(ApiRequest request)
     {
         var isJson = request.Get(s_isJson) ?? false;
-        return new ConditionalRead(request, request.Key, isKey: true, async consistency =>
+        return new ConditionalRead(request, request.Key, isKey: true, consistency => ReadAsync(request, consistency, isJson, sizeOnly: request.IsHead))
         {
-            var result = await request.Calls.GetAsync(request.Key, consistency);
-            var tag = result.Found ? result.Revision.ToString() : EntityTag.Absent;
-            return new Reading(tag, Render: async () =>
-            {
-                if (isJson) await request.ReserveJsonAsync([result.Value], otherBytes: 0, copies: 1);
-                return BodyOf(request, result, consistency, isJson) with { Headers = HeadersOf(result, tag) };
-            });
-        }).RespondAsync();
+            Peek = MayHaveValue(request) ? consistency => ReadAsync(request, consistency, isJson, sizeOnly: true) : null,
+        }.RespondAsync();
     }
+
+    /// <summary>A client that knows the key only as absent needs any value that there is.</summary>
+    private static bool MayHaveValue(ApiRequest request) => request.Text(Parameters.IfNoneMatch) is { } known && EntityTag.Unquoted(known) != EntityTag.Absent;
+
+    private static async ValueTask<Reading> ReadAsync(ApiRequest request, ReadConsistency consistency, bool isJson, bool sizeOnly)
+    {
+        var result = await (sizeOnly ? request.Calls.GetSizeAsync(request.Key, consistency) : request.Calls.GetAsync(request.Key, consistency));
+        var tag = result.Found ? result.Revision.ToString() : EntityTag.Absent;
+        if (result.Found && request.IsHead) return new Reading(tag, Render: () => new(HeadOf(result, tag, isJson)));
+        if (result.OmittedBytes > 0) return new Reading(tag);
+        return new Reading(tag, Render: async () =>
+        {
+            if (isJson) await request.ReserveJsonAsync([result.Value], otherBytes: 0, copies: 1);
+            return BodyOf(request, result, consistency, isJson) with { Headers = HeadersOf(result, tag) };
+        });
+    }
+
+    /// <summary>The length of a JSON document depends on the bytes of the value, so it is left out (RFC 9110, section 9.3.2).</summary>
+    private static HttpResponse HeadOf(in ReadResult result, string tag, bool isJson) => new(200, isJson ? Success.Json : Success.Bytes, default)
+    {
+        IsBodyOmitted = true,
+        Headers = [.. HeadersOf(result, tag), ("Content-Length", isJson ? null : $"{result.OmittedBytes + result.Value.Length}")],
+    };
 
     private static HttpResponse BodyOf(ApiRequest request, in ReadResult result, ReadConsistency consistency, bool isJson)
     {

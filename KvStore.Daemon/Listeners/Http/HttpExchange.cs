@@ -81,7 +81,8 @@ internal sealed class HttpExchange(IFeatureCollection features)
         var head = features.GetRequiredFeature<IHttpResponseFeature>();
         var fields = head.Headers;
         head.StatusCode = response.Status;
-        if (response.Status != StatusCodes.Status304NotModified) (fields.ContentType, fields.ContentLength) = (response.ContentType, response.Body.Length);
+        if (response.Status != StatusCodes.Status304NotModified)
+            (fields.ContentType, fields.ContentLength) = (response.ContentType, response.IsBodyOmitted ? null : response.Body.Length);
         (fields.CacheControl, fields.XContentTypeOptions) = ("no-store", "nosniff");
         if (response.ContentType.StartsWith("text/html", StringComparison.Ordinal)) fields.ContentSecurityPolicy = Policy;
         if (isLast) fields.Connection = "close";

@@ -3,11 +3,13 @@ using System.Net.Sockets;
 using System.Text;
 using KvStore.Core.Io;
 using KvStore.Core.Io.Loops;
+using KvStore.Core.Node.Requests;
 using KvStore.Daemon.Api;
 using KvStore.Daemon.Listeners;
 using KvStore.Daemon.Listeners.Http;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
+using KvStore.Tests.Daemon.Ctl.Documents;
 using KvStore.Tests.Daemon.Listeners;
 using KvStore.Tests.Processes;
 using KvStore.Tests.Processes.Api;
@@ -130,6 +132,56 @@ internal sealed class ApiListenerTests
         ChangesRequest.Decode(_host.Requests.Single().Body).KeysOnly.ShouldBeTrue();
     }
 
+    [TestCase("", "application/octet-stream", "5000000")]
+    [TestCase("?format=json", "application/json", null)]
+    public async Task HEAD_asks_for_no_value(string query, string type, string? length)
+    {
+        var head = _api.SendAsync($"HEAD /v1/keys/k{query}");
+        await AnswerGetAsync(sizesOnly: true, Record(1) with { OmittedBytes = 5_000_000 });
+        var headers = (await head).Expect(200).Headers;
+        (headers["ETag"], headers["Content-Type"], headers.GetValueOrDefault("Content-Length")).ShouldBe((TagOf(1), type, length));
+    }
+
+    [Test]
+    public async Task A_get_that_ends_in_304_asks_for_no_value()
+    {
+        var get = _api.SendAsync("GET /v1/keys/k", null, $"If-None-Match: {TagOf(1)}");
+        await AnswerGetAsync(sizesOnly: true, Record(1) with { OmittedBytes = 3 });
+        (await get).Expect(304).ETag.ShouldBe(TagOf(1));
+    }
+
+    [TestCase(3UL, 200, "third")]
+    [TestCase(1UL, 304, "")]
+    public async Task The_read_of_the_value_decides_if_the_record_changes_after_that_of_its_size(ulong index, int status, string text)
+    {
+        var get = _api.SendAsync("GET /v1/keys/k?read=nearest", null, $"If-None-Match: {TagOf(1)}");
+        await AnswerGetAsync(sizesOnly: true, Record(2) with { OmittedBytes = 3 });
+        await AnswerGetAsync(sizesOnly: false, Record(index, "third"));
+        var reply = (await get).Expect(status);
+        (reply.ETag, reply.Text).ShouldBe((TagOf(index), text));
+    }
+
+    [TestCase("HEAD", "x", 1, 1, false)]
+    [TestCase("GET", "x", 1, 1, false)]
+    [TestCase("HEAD", "x", 1, 2, true)]
+    [TestCase("GET", "absent", 2, 2, false)]
+    public async Task One_read_is_enough_with_older_nodes_and_for_a_key_that_was_absent(string method, string known, byte level, byte trial, bool sizesOnly)
+    {
+        _host.SetLevel(FeatureLevel.Of(level) with { Trial = trial });
+        var get = _api.SendAsync($"{method} /v1/keys/k", null, $"If-None-Match: \"{known}\"");
+        await AnswerGetAsync(sizesOnly, sizesOnly ? Record(1) with { OmittedBytes = 5 } : Record(1, "value"));
+        (await get).Expect(200).Headers["Content-Length"].ShouldBe("5");
+    }
+
+    [Test]
+    public async Task A_node_that_has_gone_back_to_the_older_release_is_asked_for_the_value()
+    {
+        var head = _api.SendAsync("HEAD /v1/keys/k");
+        (await NextGetAsync(sizesOnly: true)).Reply(ErrorReply.Refusal(KvError.InvalidRequest, "unknown flags", isWrite: false));
+        await AnswerGetAsync(sizesOnly: false, Record(1, "value"));
+        (await head).Expect(200).Headers["Content-Length"].ShouldBe("5");
+    }
+
     [TestCase('a', Limits.ValueBytes, 200)]
     [TestCase('\0', Limits.ValueBytes / 4, 200)]
     [TestCase('\0', Limits.ValueBytes, 413)]
@@ -179,6 +231,27 @@ internal sealed class ApiListenerTests
         await socket.ReceiveAsync(buffer).WaitAsync(TimeSpan.FromSeconds(20));
         return Encoding.ASCII.GetString(buffer, 0, "HTTP/1.1 200".Length);
     }
+
+    private static ReadResult Record(ulong index, string value = "") => new()
+    {
+        Found = true,
+        Revision = Samples.Revision with { Index = index },
+        Value = Encoding.UTF8.GetBytes(value),
+        Achieved = ReadConsistency.Local,
+    };
+
+    private static string TagOf(ulong index) => $"\"{Record(index).Revision}\"";
+
+    private async Task<RequestContext> NextGetAsync(bool sizesOnly)
+    {
+        await Eventually.HoldsAsync(() => !_host.Requests.IsEmpty);
+        _host.Requests.TryDequeue(out var request);
+        GetRequestView.Decode(request.Body).SizesOnly.ShouldBe(sizesOnly);
+        return request.Context;
+    }
+
+    private async Task AnswerGetAsync(bool sizesOnly, ReadResult result) =>
+        (await NextGetAsync(sizesOnly)).Reply(FrameType.GetReply, output => GetReply.Encode(output, [result]));
 
     private T Own<T>(T disposable)
         where T : IDisposable

@@ -47,6 +47,9 @@ internal sealed class StubHost : IListenerHost
         return this;
     }
 
+    /// <summary>Call it after <see cref="Secure"/>.</summary>
+    public void SetLevel(FeatureLevel level) => Cluster = new ClusterFile(Cluster!.Topology.Next(Cluster.Topology.Members, level: level), _clusterSecret);
+
     public HelloAck Introduce() => new() { Node = 1, ClusterId = 1 };
 
     public void Handle(in RequestFrame request) => Requests.Enqueue((request.Type, request.Body.ToArray(), request.Context));

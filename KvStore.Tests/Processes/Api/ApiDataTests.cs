@@ -39,6 +39,27 @@ internal sealed class ApiDataTests
         (await _api.SendAsync("GET /v1/keys/shop/motd")).Expect(404).ETag.ShouldBe("\"absent\"");
     }
 
+    [Test]
+    public async Task HEAD_and_conditional_gets_agree_with_a_plain_get_on_every_node([Values(0, 5, 300_000)] int bytes)
+    {
+        var (key, value) = ($"/v1/keys/sized/{bytes}", new string('v', bytes));
+        var old = (await _api.SendAsync($"PUT {key}", "old")).Expect(200).ETag;
+        var tag = (await _api.SendAsync($"PUT {key}?ttl=1h", value)).Expect(200).ETag;
+        for (var node = 0; node < 3; node++)
+        {
+            using var api = _cluster.Client(node);
+            var got = (await api.SendAsync($"GET {key}", null, $"If-None-Match: {old}")).Expect(200);
+            (got.Text, got.ETag).ShouldBe((value, tag));
+            var head = (await api.SendAsync($"HEAD {key}")).Expect(200);
+            foreach (var name in (string[])["ETag", "Content-Length", "Content-Type", "Kvd-Expires-At"]) head.Headers[name].ShouldBe(got.Headers[name]);
+            (await api.SendAsync($"HEAD {key}?wait=1m", null, $"If-None-Match: {old}")).Expect(200).Headers["Content-Length"].ShouldBe($"{bytes}");
+            (await api.SendAsync($"GET {key}", null, $"If-None-Match: {tag}")).Expect(304);
+            (await api.SendAsync($"HEAD {key}", null, $"If-None-Match: {tag}")).Expect(304);
+            (await api.SendAsync($"HEAD {key}/none")).Expect(404).ETag.ShouldBe("\"absent\"");
+            (await api.SendAsync($"GET {key}/none", null, $"If-None-Match: {tag}")).Expect(404);
+        }
+    }
+
     [TestCase("odd/a/../b//c/./", "odd/a/../b//c/./")]
     [TestCase("odd/a+b%20c%25%3F%23", "odd/a+b c%?#")]
     [TestCase("odd/%C3%A4%0A%E6%97%A5", "odd/ä\n日")]
