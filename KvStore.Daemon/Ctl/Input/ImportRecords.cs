@@ -51,6 +51,9 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
     /// <summary>Whether there were several records of etcd and none had a value, as after `etcdctl get --keys-only`.</summary>
     public bool LacksEtcdValues => _etcdRecords > 1 && !_hasEtcdValue;
 
+    /// <summary>The tools of etcd and Consul print JSON even for an empty store. When they fail they print nothing, and a pipe hides their exit code.</summary>
+    public bool NeedsInput => stated is ImportFormat.Etcd or ImportFormat.Consul;
+
     public static string NameOf(ImportFormat format) => format.ToString().ToLowerInvariant();
 
     public JsonRecordReader ReaderOf(Stream input) =>

@@ -47,7 +47,7 @@ internal sealed class ImportCommand : CtlCommand
         var (format, prefix) = (parse.GetValue(_format), RawArguments.ToBytes(parse.GetValue(_prefix) ?? ""));
         if (format == ImportFormat.Env && parse.GetValue(_offset) is not null)
             throw new UsageException("--offset does not work with --format env: import the whole file again");
-        var advice = format is null && path.Contains(".env", StringComparison.Ordinal) ? "for NAME=VALUE lines, give --format env" : "";
+        var advice = AdviceFor(format, path);
         context = _mode.OutputOf(parse, context);
         await using var input = path == "-" ? context.Streams.OpenInput() : SnapshotPath.Open(path);
         BulkWriter? writer = null;
@@ -67,6 +67,14 @@ internal sealed class ImportCommand : CtlCommand
             return context.Fail(CtlError.Of(e, isHalfDone: writer is { HasWritten: true }));
         }
     }
+
+    private static string AdviceFor(ImportFormat? format, string path) => format switch
+    {
+        ImportFormat.Etcd => "the input must be the output of 'etcdctl get -w json'",
+        ImportFormat.Consul => "the input must be the output of 'consul kv export'",
+        null when path.Contains(".env", StringComparison.Ordinal) => "for NAME=VALUE lines, give --format env",
+        _ => "",
+    };
 
     private static async Task<int> ImportVariablesAsync(Stream input, byte[] prefix, BulkWriter writer, CtlContext context)
     {
@@ -105,6 +113,7 @@ internal sealed class ImportCommand : CtlCommand
             canContinue = false;
             if (reader.Position < offset)
                 throw new UsageException($"--offset {offset}: the input has only {reader.Position} bytes, so it is not the one whose import stopped there");
+            if (reader.Position == 0 && records.NeedsInput) throw new FormatException("the input is empty, so the export has probably failed");
             if (reader.IsEtcdResponsePartial) context.Say("kvctl: etcd has more keys than the input holds (\"more\": true): export them again without --limit");
             if (records.LacksEtcdValues) context.Say("kvctl: all values were empty: if that is wrong, export the keys from etcd again without --keys-only");
             var result = new ImportDocument(writer.Written, writer.Kept, records.Expired, records.Leased, records.Flagged);

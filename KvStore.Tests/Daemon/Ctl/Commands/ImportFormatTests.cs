@@ -28,6 +28,8 @@ internal sealed class ImportFormatTests
     [TestCase("{'key':'YQ==','value':null}", "--format etcd", "a\t\n", "Records written: 1.\n")]
     [TestCase("[{'key':'YQ==','value':'eA=='}]", "", "YQ==\teA==\n", "Records written: 1.\n")]
     [TestCase("{'header':{'revision':1}}", "", "", "Records written: 0.\n")]
+    [TestCase("[]", "--format consul", "", "Records written: 0.\n")]
+    [TestCase("", "", "", "Records written: 0.\n")]
     public async Task Each_format_is_decoded(string input, string options, string stored, string said)
     {
         await using var node = ScriptedNode.Whole();
@@ -42,6 +44,10 @@ internal sealed class ImportFormatTests
     [TestCase("{'key':'a','flags':0,'value':''}\n{'key':'b','value':'abcd'}", "", "line 2: this record has the format kvd, but those before it have consul")]
     [TestCase("{'schema':'kvd.scan/1','key':'a','value':null}", "", "line 1: \"value\" is null: repeat the scan without --keys-only")]
     [TestCase("{'key':'a','value':'1','version':'7.3'}", "", "line 1: unknown field \"version\"")]
+    [TestCase("", "--format etcd", "the input is empty")]
+    [TestCase("", "--format consul", "the input is empty")]
+    [TestCase("/app/greeting\nhello\n", "--format etcd", "etcdctl get -w json")]
+    [TestCase("app/greeting:hello\n", "--format consul", "consul kv export")]
     public async Task What_does_not_fit_its_format_is_refused(string input, string options, string message)
     {
         await using var node = ScriptedNode.Whole();
@@ -56,6 +62,19 @@ internal sealed class ImportFormatTests
     {
         await using var node = ScriptedNode.Whole();
         (await ImportAsync(node, input)).Error.ShouldContain(warning);
+    }
+
+    [TestCase(Etcd, "--format etcd")]
+    [TestCase(Consul, "--format consul")]
+    public async Task No_truncated_export_passes_for_a_whole_one(string input, string options)
+    {
+        await using var node = ScriptedNode.Whole();
+        for (var length = input.Length - 1; length > 0; length -= 7)
+        {
+            var run = await ImportAsync(node, input[..length], options);
+            run.Code.ShouldNotBe(ExitCode.Done);
+            run.Error.ShouldContain("it may be truncated", customMessage: input[..length]);
+        }
     }
 
     [Test]
