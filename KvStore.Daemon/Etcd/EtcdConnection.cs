@@ -8,7 +8,7 @@ namespace KvStore.Daemon.Etcd;
 internal sealed class EtcdConnection : ClientConnection
 {
     /// <summary>About the memory of an open stream. The connection's memory is what limits their number.</summary>
-    private const int StreamBytes = 16 << 10;
+    public const int StreamBytes = 16 << 10;
 
     private int _calls;
 

@@ -57,6 +57,7 @@ internal sealed class EtcdNode : IDisposable
         var check = CallCheck.Of(call);
         if (call.CalculateSize() > CallCheck.MaxRequestBytes && check.MayWrite) throw EtcdException.TooLarge;
         Access.Authorize(exchange, call, check);
+        exchange.MayHaveWritten = check.MayWrite;
         var timeout = exchange.Timeout < s_timeout ? exchange.Timeout.Value : s_timeout;
         var deadlineNs = DeadlineOf(timeout);
         for (var isRepeat = false; ; isRepeat = true)

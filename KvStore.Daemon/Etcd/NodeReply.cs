@@ -44,11 +44,16 @@ internal sealed class NodeReply(EtcdExchange? exchange) : IReplySink
             return;
         }
 
-        // The answer to a write must not become a refusal.
-        var isReserved = exchange?.TryReserve(answer.Body.Length);
-        if (isReserved == true) ReservedBytes = answer.Body.Length;
-        if (isReserved == false && answer.Type.IsReadReply()) _body.SetException(EtcdException.TooManyRequests);
-        else _body.SetResult(answer.Body.ToArray());
+        // A small answer fits into the memory that each call has.
+        var bytes = answer.Body.Length > EtcdConnection.StreamBytes / 4 ? answer.Body.Length : 0;
+        if (bytes > 0 && exchange?.ReserveResponse(bytes) is { } failure)
+        {
+            _body.SetException(failure);
+            return;
+        }
+
+        ReservedBytes = bytes;
+        _body.SetResult(answer.Body.ToArray());
     }
 
     public bool TryKeep(int bytes) => exchange?.Connection.Memory.TryKeep(bytes) ?? true;

@@ -16,9 +16,6 @@ public sealed class CallCheck
     /// <summary>etcd's default for --max-txn-ops. A nested transaction has what its parents leave over.</summary>
     private const int MaxOperations = 128;
 
-    /// <summary>The comparisons and operations of all levels together.</summary>
-    private const int MaxTotalOperations = 4096;
-
     private CallCheck()
     {
     }
@@ -92,7 +89,7 @@ public sealed class CallCheck
     {
         var count = Math.Max(txn.Compare.Count, Math.Max(txn.Success.Count, txn.Failure.Count));
         Operations += txn.Compare.Count + txn.Success.Count + txn.Failure.Count;
-        if (count > allowed || Operations > MaxTotalOperations) throw EtcdException.TooManyOperations;
+        if (count > allowed || Operations > TxnSize.MaxOperations) throw EtcdException.TooManyOperations;
         foreach (var compare in txn.Compare) Add(compare.Key, compare.RangeEnd, writes: false);
         foreach (var operation in txn.Success.Concat(txn.Failure))
         {

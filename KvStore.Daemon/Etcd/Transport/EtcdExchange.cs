@@ -42,6 +42,9 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
     /// <summary>Whether the method's response is a stream of messages.</summary>
     public bool IsStream { get; set; }
 
+    /// <summary>Whether the call may have had an effect. Its failure must then say "outcome unknown", and not "refused".</summary>
+    public bool MayHaveWritten { get; set; }
+
     protected IHttpResponseFeature Response { get; } = http.Feature<IHttpResponseFeature>();
 
     protected PipeWriter Output => field ??= http.Feature<IHttpResponseBodyFeature>().Writer;
@@ -57,6 +60,9 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
         Interlocked.Add(ref _reserved, bytes);
         return true;
     }
+
+    /// <summary>As <see cref="TryReserve"/>, for a response. Returns the failure that the client gets instead, or null.</summary>
+    public EtcdException? ReserveResponse(long bytes) => TryReserve(bytes) ? null : MayHaveWritten ? EtcdException.TimedOut : EtcdException.TooManyRequests;
 
     public void Release(long bytes)
     {

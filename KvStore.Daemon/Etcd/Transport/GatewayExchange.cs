@@ -27,8 +27,7 @@ internal sealed class GatewayExchange : EtcdExchange
 
     public override async ValueTask WriteAsync(ReadOnlyMemory<byte> encoded, MessageParser parser)
     {
-        // The reply to a write must not become a refusal, so a large one is formatted even without a reservation.
-        if (encoded.Length > PartBytes) TryReserve((long)FormattingFactor * encoded.Length);
+        if (encoded.Length > PartBytes && ReserveResponse((long)FormattingFactor * encoded.Length) is { } failure) throw failure;
         await WriteAsync(parser.ParseFrom(encoded.Span));
     }
 

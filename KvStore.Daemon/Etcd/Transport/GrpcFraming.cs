@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using KvStore.Core.Node.Etcd;
+using KvStore.Core.Node.Etcd.Messages;
 
 namespace KvStore.Daemon.Etcd.Transport;
 
@@ -39,15 +40,21 @@ internal sealed class GrpcFraming : IMessageFraming
     public T Parse<T>(ReadOnlySpan<byte> message)
         where T : IMessage<T>, new()
     {
+        if (typeof(T) == typeof(TxnRequest)) TxnSize.Check(message[HeadBytes..]);
         try
         {
-            var parsed = new T();
-            parsed.MergeFrom(message[HeadBytes..]);
-            return parsed;
+            return Known<T>.Parser.ParseFrom(message[HeadBytes..]);
         }
         catch (InvalidProtocolBufferException malformed)
         {
             throw new EtcdException(GrpcCode.Internal, $"grpc: error unmarshalling request: {malformed.Message}");
         }
+    }
+
+    /// <summary>Unknown fields would take many times their size in memory.</summary>
+    private static class Known<T>
+        where T : IMessage<T>, new()
+    {
+        public static readonly MessageParser<T> Parser = new MessageParser<T>(() => new T()).WithDiscardUnknownFields(true);
     }
 }

@@ -11,7 +11,10 @@ internal sealed class JsonFraming : IMessageFraming
     private const int MaxMessageBytes = 3 << 20;
 
     /// <summary>Each level of a transaction has three.</summary>
-    private const int MaxDepth = 160;
+    private const int MaxDepth = 100;
+
+    /// <summary>Each operation of a transaction has two. A decoded object takes many times the size of its text.</summary>
+    private const int MaxObjects = (2 * TxnSize.MaxOperations) + 1;
 
     private static readonly JsonParser s_strict = new(JsonParser.Settings.Default);
     private static readonly JsonParser s_lenient = new(JsonParser.Settings.Default.WithIgnoreUnknownFields(true));
@@ -20,6 +23,7 @@ internal sealed class JsonFraming : IMessageFraming
     private StringState _strings;
     private int _depth;
     private int _bytes;
+    private int _objects;
 
     public bool IsBetweenMessages => _depth == 0;
 
@@ -42,11 +46,12 @@ internal sealed class JsonFraming : IMessageFraming
             if (_depth == 0 && letter != '{' && !" \t\r\n"u8.Contains(letter)) throw Malformed("a request is a JSON object");
             if (_strings.Take(letter)) continue;
             if (letter is (byte)'{' or (byte)'[' && ++_depth > MaxDepth) throw Malformed("the request is nested too deeply");
+            if (letter == '{' && ++_objects > MaxObjects) throw EtcdException.TooManyOperations;
             isComplete = letter is (byte)'}' or (byte)']' && --_depth == 0;
         }
 
         if ((_bytes += taken) > MaxMessageBytes) throw EtcdException.TooLarge;
-        if (isComplete) _bytes = 0;
+        if (isComplete) _bytes = _objects = 0;
         return taken;
     }
 

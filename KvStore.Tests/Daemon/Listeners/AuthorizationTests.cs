@@ -43,6 +43,19 @@ internal sealed partial class AuthorizationTests
         RefusalOf((FrameType.Explain, RandomMessages.Bytes(new ExplainRequest("b"u8.ToArray()).Encode)), AccessRole.Read, "shop/").ShouldBe(OnlyReadsShop);
     }
 
+    [TestCase("{etcd}a/", "{etcd}a0", true)]
+    [TestCase("{etcd}a/", "{etcd}a1", false)]
+    [TestCase("{etcd}a", "{etcd}a0", false)]
+    public void History_needs_one_prefix_with_the_whole_range(string start, string end, bool isAllowed)
+    {
+        var request = new HistoryRequest(new KeyRange(Encoding.UTF8.GetBytes(start), Encoding.UTF8.GetBytes(end)), 1);
+        (RefusalOf((FrameType.History, RandomMessages.Bytes(request.Encode)), AccessRole.Read, "{etcd}a/") == "").ShouldBe(isAllowed);
+    }
+
+    [Test]
+    public void No_client_sends_the_calls_that_the_etcd_listener_has_authorized([Values(FrameType.EtcdRead, FrameType.EtcdWrite)] FrameType type) =>
+        RefusalOf((type, []), AccessRole.Write).ShouldBe("etcd calls come only through the etcd listener");
+
     [Test]
     public void Everything_else_is_for_operators(
         [Values(FrameType.ChangeTopology, FrameType.Export, FrameType.Repair, FrameType.EndConflict, FrameType.Tokens, FrameType.Drain)] FrameType type) =>
@@ -56,9 +69,10 @@ internal sealed partial class AuthorizationTests
     public void No_client_changes_the_secrets([Values(Identity.Anonymous, Identity.Operator, Identity.Member)] Identity identity) =>
         Authorization.FaultOf(new Principal(identity, "test"), FrameType.ChangeTopology, [14, 0]).ShouldNotBeNull().Code.ShouldBe(KvError.Unauthorized);
 
-    [TestCase(Identity.Anonymous, 256)]
-    [TestCase(Identity.Operator, 256)]
-    [TestCase(Identity.Member, 256)]
+    [TestCase(Identity.Anonymous, 254)]
+    [TestCase(Identity.Operator, 254)]
+    [TestCase(Identity.Member, 254)]
+    [TestCase(Identity.Listener, 256)]
     [TestCase(Identity.Probe, 0)]
     [TestCase(Identity.Token, 0)]
     [TestCase(Identity.Node, 0, Description = "peers forward on their own links, so a listener cannot claim to be one")]

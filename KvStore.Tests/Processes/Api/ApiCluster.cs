@@ -1,17 +1,20 @@
+using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Protocol.Client;
+using KvStore.Tests.Processes.Etcd;
 using Shouldly;
 
 namespace KvStore.Tests.Processes.Api;
 
-/// <summary>Three processes with the HTTP API.</summary>
+/// <summary>Three processes with the HTTP API, and perhaps the etcd listener.</summary>
 internal sealed class ApiCluster : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("kvd-test-").FullName;
 
-    public ApiCluster(bool isSecured, IReadOnlyDictionary<string, string>? environment = null)
+    public ApiCluster(bool isSecured, IReadOnlyDictionary<string, string>? environment = null, bool hasEtcd = false)
     {
         Nodes = [.. Enumerable.Range(1, 3).Select(i => new KvdProcess($"n{i}", _directory, environment ?? KvdCluster.PatientNodes))];
         Ports = [.. Nodes.Select(_ => KvdBinary.FreePort())];
+        EtcdPorts = hasEtcd ? [.. Nodes.Select(_ => KvdBinary.FreePort())] : null;
         try
         {
             for (var i = 0; i < Nodes.Length; i++) Start(i);
@@ -29,7 +32,28 @@ internal sealed class ApiCluster : IDisposable
 
     public int[] Ports { get; }
 
-    public void Start(int node) => Nodes[node].Start("--api", $"127.0.0.1:{Ports[node]}");
+    public int[]? EtcdPorts { get; }
+
+    public void Start(int node) =>
+        Nodes[node].Start(["--api", $"127.0.0.1:{Ports[node]}", .. EtcdPorts is null ? [] : (string[])["--etcd", $"127.0.0.1:{EtcdPorts[node]}"]]);
+
+    public string EtcdUrl(int node, string scheme = "http") => $"{scheme}://127.0.0.1:{EtcdPorts![node]}";
+
+    public EtcdClient Etcd(int node = 0) => new(EtcdUrl(node));
+
+    /// <summary>Returns the node that is the primary of etcd's keys.</summary>
+    public async Task<int> EtcdPrimaryAsync(string? token = null)
+    {
+        var node = -1;
+        await Eventually.HoldsAsync(async () =>
+        {
+            using var etcd = Etcd(node = (node + 1) % Nodes.Length);
+            etcd.Token = token;
+            var status = etcd.CallAsync<StatusResponse>("Maintenance/Status", new EmptyRequest());
+            return await EtcdClient.SucceedsAsync(status) && (await status).Leader == (await status).Header.MemberId;
+        });
+        return node;
+    }
 
     /// <summary>Runs kvctl as root on the first host would, and returns what it prints.</summary>
     public string Operate(params string[] words)

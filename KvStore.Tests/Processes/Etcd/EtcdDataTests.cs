@@ -1,0 +1,186 @@
+using System.Net;
+using System.Text.Json;
+using KvStore.Core.Node.Etcd.Messages;
+using KvStore.Tests.Processes.Api;
+using NUnit.Framework;
+using Shouldly;
+using static KvStore.Tests.Processes.Etcd.EtcdClient;
+
+namespace KvStore.Tests.Processes.Etcd;
+
+/// <summary>What <see cref="EtcdComparisonTests"/> cannot compare: kvd's own clients on the same keys, time, streams, and the gateway's format.</summary>
+[TestFixture]
+[Parallelizable]
+internal sealed class EtcdDataTests
+{
+    private ApiCluster _cluster = null!;
+    private EtcdClient _etcd = null!;
+
+    [OneTimeSetUp]
+    public async Task Start() => await (_etcd = (_cluster = new ApiCluster(isSecured: false, hasEtcd: true)).Etcd()).PutAsync("up");
+
+    [OneTimeTearDown]
+    public void Stop()
+    {
+        _etcd.Dispose();
+        _cluster.Dispose();
+    }
+
+    [Test]
+    public async Task Both_kinds_of_client_share_the_records_and_their_history()
+    {
+        var first = await _etcd.PutAsync("shared", "1");
+        _cluster.Operate("get", "{etcd}shared").ShouldBe("1");
+        _cluster.Operate("put", "{etcd}shared", "2");
+        _cluster.Operate("put", "{etcd}shared", "3", "--fast");
+        _cluster.Operate("delete", "{etcd}shared");
+        using var stream = (await _etcd.WatchAsync(Watch("shared", first))).Stream;
+        var events = await stream.EventsAsync(4);
+        events.Texts().ShouldBe(["shared=1", "shared=2", "shared=3", "-shared"]);
+        events.Select(change => (change.Kv.ModRevision - first, change.Kv.Version)).ShouldBe([(0, 1), (1, 2), (2, 3), (3, 0)]);
+        (await _etcd.GetAsync("shared", first + 1)).ShouldBe("2");
+    }
+
+    [Test]
+    public void A_time_to_live_is_refused_under_the_prefix([Values("strong", "fast")] string mode)
+    {
+        var result = Kvctl.Run(_cluster.Nodes[1].Endpoint, "put", "{etcd}expiring", "1", "--ttl", "1h", "--consistency", mode);
+        result.ExitCode.ShouldNotBe(0);
+        result.Error.ShouldContain("lease");
+        Kvctl.Run(_cluster.Nodes[1].Endpoint, "get", "{etcd}expiring").Out.ShouldBeEmpty();
+    }
+
+    [Test]
+    public async Task The_expiry_of_a_lease_deletes_its_keys_in_one_revision()
+    {
+        using var stream = (await _etcd.WatchAsync(Watch("leased/*"))).Stream;
+        var lease = await _etcd.GrantAsync(ttl: 5);
+        await _etcd.SendAsync(new TxnRequest { Success = { Op(Put("leased/a", "1", lease)), Op(Put("leased/b", "2", lease)) } });
+        var events = await stream.EventsAsync(4);
+        events.Texts().ShouldBe(["leased/a=1", "leased/b=2", "-leased/a", "-leased/b"]);
+        events[3].Kv.ModRevision.ShouldBe(events[2].Kv.ModRevision);
+        (await _etcd.RenewAsync(lease)).ShouldBe(0);
+    }
+
+    [Test]
+    public async Task Concurrent_transactions_through_all_nodes_lose_no_update()
+    {
+        await _etcd.PutAsync("counter", "0");
+        await Task.WhenAll(Enumerable.Range(0, 9).Select(async worker =>
+        {
+            using var etcd = _cluster.Etcd(worker % 3);
+            for (var added = 0; added < 20;)
+            {
+                var seen = (await etcd.SendAsync(Range("counter"))).Kvs[0];
+                var unchanged = new Compare { Key = seen.Key, Target = Compare.Types.Target.Mod, ModRevision = seen.ModRevision };
+                var next = Put("counter", $"{int.Parse(seen.Value.Span, provider: null) + 1}");
+                if ((await etcd.SendAsync(new TxnRequest { Compare = { unchanged }, Success = { Op(next) } })).Succeeded) added++;
+            }
+        }));
+        (await _etcd.GetAsync("counter")).ShouldBe("180");
+    }
+
+    [Test]
+    public async Task A_stream_filters_reports_progress_and_cancels()
+    {
+        var deletions = Watch("filtered");
+        (deletions.WatchId, deletions.PrevKv) = (7, true);
+        deletions.Filters.Add(WatchCreateRequest.Types.Filter.Noput);
+        using var stream = (await _etcd.WatchAsync(deletions)).Stream;
+        await _etcd.PutAsync("filtered", "1");
+        await _etcd.SendAsync(Delete("filtered"));
+        var response = await stream.NextAsync();
+        (response.WatchId, response.Events.Texts().Single(), response.Events[0].PrevKv.Value).ShouldBe((7, "-filtered", Bytes("1")));
+
+        var revision = await _etcd.PutAsync("elsewhere");
+        await stream.SendAsync(new WatchRequest { ProgressRequest = new EmptyRequest() });
+        response = await stream.NextAsync();
+        (response.WatchId, response.Header.Revision, response.Events.Count).ShouldBe((-1, revision, 0));
+
+        await stream.SendAsync(new WatchRequest { CreateRequest = deletions });
+        (await stream.NextAsync()).CancelReason.ShouldContain("duplicate watch ID");
+        await stream.SendAsync(new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = 7 } });
+        response = await stream.NextAsync();
+        (response.WatchId, response.Canceled).ShouldBe((7, true));
+    }
+
+    [Test]
+    public async Task A_watcher_that_stops_reading_misses_and_repeats_nothing()
+    {
+        const int puts = 200;
+        using var watcher = _cluster.Etcd(1);
+        var (opened, created) = await watcher.WatchAsync(Watch("large"));
+        using var stream = opened;
+        for (var i = 0; i < puts; i++) await _etcd.PutAsync("large", new string('x', 128 << 10));
+        (await stream.EventsAsync(puts)).Select(change => change.Kv.ModRevision - created.Header.Revision).ShouldBe(Enumerable.Range(1, puts).Select(n => (long)n));
+    }
+
+    [Test]
+    public async Task The_gateway_has_the_format_of_etcd()
+    {
+        using var http = new ApiClient(_cluster.EtcdUrl(2));
+        var revision = (await http.SendAsync("POST /v3/kv/put", """{"key":"Z3c=","value":"dg==","unknown":1}""")).Expect(200).Lines[0]
+            .GetProperty("header").GetProperty("revision").GetString();
+        (await http.SendAsync("POST /v3beta/kv/range", """{"key":"Z3c="}""")).Text.ShouldEndWith(
+            $$"""},"kvs":[{"key":"Z3c=","create_revision":"{{revision}}","mod_revision":"{{revision}}","version":"1","value":"dg=="}],"count":"1"}""");
+        (await http.SendAsync("POST /v3/kv/range", "{}")).Expect(400).Text.ShouldBe(
+            """{"error":"etcdserver: key is not provided","code":3,"message":"etcdserver: key is not provided"}""");
+        (await http.SendAsync("POST /v3/kv/range", """{"key":"Z3c=","sort_order":"UP"}""")).Expect(400);
+        (await http.SendAsync("GET /version")).Expect(200)["etcdserver"].ShouldBe("3.5.16");
+        (await http.SendAsync("GET /health")).Expect(200)["health"].ShouldBe("true");
+        (await http.SendAsync("POST /v3/kv/put", """{"key":"Z3c="}""", "Origin: http://example.org")).Expect(403);
+    }
+
+    [Test]
+    public async Task A_watch_of_the_gateway_ends_after_its_cancellation()
+    {
+        using var http = new ApiClient(_cluster.EtcdUrl(2));
+        await _etcd.SendAsync(Delete("up"));
+        await _etcd.PutAsync("up");
+        await _etcd.CallAsync<EmptyResponse>("KV/Compact", new CompactionRequest { Revision = 3 });
+        var lines = (await http.SendAsync("POST /v3/watch", """{"create_request":{"key":"dXA=","start_revision":2}}""")).Expect(200).Lines;
+        lines.Length.ShouldBe(2);
+        lines[1].GetProperty("result").GetProperty("compact_revision").GetString().ShouldBe("3");
+        lines[1].GetProperty("result").GetProperty("canceled").ValueKind.ShouldBe(JsonValueKind.True);
+    }
+
+    [Test]
+    public async Task Each_member_lists_all_and_names_the_same_leader()
+    {
+        var leaders = new List<ulong>();
+        for (var node = 0; node < 3; node++)
+        {
+            using var etcd = _cluster.Etcd(node);
+            var members = (await etcd.CallAsync<MemberListResponse>("Cluster/MemberList", new EmptyRequest())).Members;
+            members.SelectMany(member => member.ClientURLs).ShouldBe([_cluster.EtcdUrl(0), _cluster.EtcdUrl(1), _cluster.EtcdUrl(2)], ignoreOrder: true);
+            leaders.Add((await etcd.CallAsync<StatusResponse>("Maintenance/Status", new EmptyRequest())).Leader);
+            members.Select(member => member.ID).ShouldContain(leaders[^1]);
+        }
+
+        leaders.Distinct().ShouldHaveSingleItem();
+    }
+
+    [TestCase("Auth/UserAdd", "kvctl token")]
+    [TestCase("Cluster/MemberRemove", "kvctl cluster")]
+    [TestCase("Maintenance/Snapshot", "kvctl snapshot save")]
+    public async Task A_call_that_is_left_out_names_its_replacement(string method, string advice) =>
+        (await RefusalOf(_etcd.CallAsync<EmptyResponse>(method, new EmptyRequest()))).ShouldMatch($"^Unimplemented: .*{advice}");
+
+    [TestCase("http://127.0.0.1:2379")]
+    [TestCase("#initially=[127.0.0.1:2379;127.0.0.2:2379]")]
+    [TestCase("127.0.0.1:2379%2C127.0.0.2:2379")]
+    public async Task The_target_of_a_client_passes_as_its_authority(string target)
+    {
+        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
+        using var request = new HttpRequestMessage(HttpMethod.Post, $"{_cluster.EtcdUrl(0)}/etcdserverpb.Maintenance/Status")
+        {
+            Version = HttpVersion.Version20,
+            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+            Content = new ByteArrayContent(new byte[5]) { Headers = { ContentType = new("application/grpc") } },
+            Headers = { TE = { new("trailers") } },
+        };
+        request.Headers.TryAddWithoutValidation("Host", target);
+        using var response = await http.SendAsync(request);
+        response.TrailingHeaders.GetValues("grpc-status").ShouldBe(["0"]);
+    }
+}

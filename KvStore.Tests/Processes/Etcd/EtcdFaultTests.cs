@@ -1,0 +1,78 @@
+using Grpc.Core;
+using KvStore.Core.Node.Etcd.Messages;
+using KvStore.Tests.Processes.Api;
+using NUnit.Framework;
+using Shouldly;
+using static KvStore.Tests.Processes.Etcd.EtcdClient;
+
+namespace KvStore.Tests.Processes.Etcd;
+
+[TestFixture]
+[Slow]
+internal sealed class EtcdFaultTests
+{
+    private ApiCluster _cluster = null!;
+
+    [SetUp]
+    public void Start() => _cluster = new ApiCluster(isSecured: false, new Dictionary<string, string>(), hasEtcd: true);
+
+    [TearDown]
+    public void Stop() => _cluster.Dispose();
+
+    [Test]
+    public async Task A_watch_and_a_lease_outlive_the_primary()
+    {
+        var primary = await _cluster.EtcdPrimaryAsync();
+        using var etcd = _cluster.Etcd((primary + 1) % 3);
+        using var stream = (await etcd.WatchAsync(Watch("k"))).Stream;
+        var lease = await etcd.GrantAsync();
+        var first = await etcd.PutAsync("k", "1", lease);
+        _cluster.Nodes[primary].Kill();
+        await Eventually.HoldsAsync(() => SucceedsAsync(etcd.RenewAsync(lease)));
+        await etcd.RevokeAsync(lease);
+        var events = await stream.EventsAsync(2);
+        events.Texts().ShouldBe(["k=1", "-k"]);
+        events[1].Kv.ModRevision.ShouldBe(first + 1);
+    }
+
+    [Test]
+    public async Task A_node_without_a_majority_ends_its_watches_and_serves_only_serializable_reads()
+    {
+        var primary = await _cluster.EtcdPrimaryAsync();
+        using var etcd = _cluster.Etcd(primary);
+        using var http = new ApiClient(_cluster.EtcdUrl(primary));
+        await etcd.PutAsync("k", "1");
+        using var stream = (await etcd.WatchAsync(Watch("k"))).Stream;
+        foreach (var other in _cluster.Nodes.Where((_, node) => node != primary)) other.Kill();
+        (await RefusalOf(stream.NextAsync())).ShouldStartWith($"{StatusCode.Unavailable}");
+        foreach (var refusal in await Task.WhenAll(RefusalOf(etcd.GetAsync("k")), RefusalOf(etcd.PutAsync("k", "2"))))
+            refusal.ShouldBe("Unavailable: etcdserver: no leader");
+        (await etcd.SendAsync(new RangeRequest(Range("k")) { Serializable = true })).Kvs.Single().Value.ShouldBe(Bytes("1"));
+        (await http.SendAsync("GET /health")).Expect(503);
+    }
+
+    [Test]
+    public async Task Revisions_history_and_leases_survive_the_end_of_all_nodes([Values] bool isKilled)
+    {
+        long first, lease;
+        using (var before = _cluster.Etcd())
+        {
+            (first, lease) = (await before.PutAsync("k", "1"), await before.GrantAsync());
+            await before.PutAsync("k", "2", lease);
+        }
+
+        foreach (var node in _cluster.Nodes)
+        {
+            if (isKilled) node.Kill();
+            else node.Stop();
+        }
+
+        for (var node = 0; node < 3; node++) _cluster.Start(node);
+        using var etcd = _cluster.Etcd(1);
+        await Eventually.HoldsAsync(() => SucceedsAsync(etcd.GetAsync("k")));
+        var record = (await etcd.SendAsync(Range("k"))).Kvs.Single();
+        (record.CreateRevision, record.ModRevision, record.Version, record.Lease).ShouldBe((first, first + 1, 2, lease));
+        (await etcd.GetAsync("k", first)).ShouldBe("1");
+        (await etcd.PutAsync("k", "3")).ShouldBe(first + 2);
+    }
+}

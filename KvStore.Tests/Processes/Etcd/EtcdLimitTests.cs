@@ -1,0 +1,130 @@
+using Google.Protobuf;
+using Grpc.Core;
+using KvStore.Core.Node.Etcd.Messages;
+using KvStore.Tests.Processes.Api;
+using NUnit.Framework;
+using Shouldly;
+using static KvStore.Tests.Processes.Etcd.EtcdClient;
+
+namespace KvStore.Tests.Processes.Etcd;
+
+/// <summary>Requests past the limits, against nodes whose heap has 512 MiB. Each is refused, changes nothing, and leaves the nodes running.</summary>
+[TestFixture]
+[NonParallelizable]
+[Slow]
+internal sealed class EtcdLimitTests
+{
+    private ApiCluster _cluster = null!;
+    private EtcdClient _etcd = null!;
+
+    [OneTimeSetUp]
+    public void Start() => _cluster = new ApiCluster(
+        isSecured: false, new Dictionary<string, string>(KvdCluster.PatientNodes) { ["DOTNET_GCHeapHardLimit"] = "0x20000000" }, hasEtcd: true);
+
+    [OneTimeTearDown]
+    public void Stop() => _cluster.Dispose();
+
+    [SetUp]
+    public Task Connect() => (_etcd = _cluster.Etcd()).PutAsync("up");
+
+    [TearDown]
+    public async Task TheNodesGoOn()
+    {
+        _etcd.Dispose();
+        using var other = _cluster.Etcd();
+        (await other.GetAsync("refused")).ShouldBeNull();
+        _cluster.Nodes.ShouldAllBe(node => node.IsRunning && !node.Log.Contains("OutOfMemory"));
+    }
+
+    [TestCase(1_600_000, "InvalidArgument: etcdserver: request is too large")]
+    [TestCase(100_000_000, "ResourceExhausted: grpc: received message larger than max")]
+    public async Task A_large_request(int bytes, string refusal) =>
+        (await RefusalOf(_etcd.SendAsync(new PutRequest { Key = Bytes("refused"), Value = ByteString.CopyFrom(new byte[bytes]) }))).ShouldStartWith(refusal);
+
+    [Test]
+    public async Task Many_large_requests_at_once()
+    {
+        var empties = new TxnRequest { Compare = { Enumerable.Repeat(new Compare(), 1_000_000) } };
+        var refusals = await Task.WhenAll(Enumerable.Range(0, 100).Select(_ => RefusalOf(_etcd.SendAsync(empties))));
+        refusals.ShouldAllBe(refusal => refusal.Contains("too many"));
+        using var http = new ApiClient(_cluster.EtcdUrl(0));
+        (await http.SendAsync("POST /v3/kv/txn", JsonFormatter.Default.Format(new TxnRequest { Compare = { empties.Compare.Take(10_000) } }))).Expect(400);
+    }
+
+    [Test]
+    public async Task Many_large_responses_at_once()
+    {
+        for (var i = 0; i < 20; i++) await _etcd.PutAsync($"large/{i:D2}", new string('x', 1 << 20));
+        (await RefusalOf(_etcd.SendAsync(Range("large/*")))).ShouldContain("read the range in pages");
+        using var http = new ApiClient(_cluster.EtcdUrl(0));
+        var json = JsonFormatter.Default.Format(Range("large/0*"));
+        var replies = await Task.WhenAll(Enumerable.Range(0, 60).Select(async _ => (await http.SendAsync("POST /v3/kv/range", json)).Status));
+        replies.ShouldAllBe(status => status == 200 || status == 429 || status == 503);
+        replies.ShouldContain(200);
+    }
+
+    [Test]
+    public async Task Deep_nesting([Values(40, 1000)] int depth)
+    {
+        var txn = new TxnRequest { Success = { Op(Put("refused")) } };
+        for (var i = 0; i < depth; i++) txn = new TxnRequest { Success = { Op(txn) } };
+        (await RefusalOf(_etcd.SendAsync(txn))).ShouldEndWith("too many operations in txn request");
+        using var http = new ApiClient(_cluster.EtcdUrl(0));
+        (await http.SendAsync("POST /v3/kv/txn", string.Concat(Enumerable.Repeat("""{"success":[{"request_txn":""", depth * 10)))).Expect(400);
+    }
+
+    [Test]
+    public async Task Many_operations()
+    {
+        var wide = new TxnRequest { Success = { Enumerable.Repeat(Op(Range("refused")), 60) } };
+        foreach (var operations in new[] { Enumerable.Repeat(Op(Range("refused")), 129), Enumerable.Repeat(Op(wide), 68) })
+            (await RefusalOf(_etcd.SendAsync(new TxnRequest { Success = { operations } }))).ShouldEndWith("too many operations in txn request");
+    }
+
+    [Test]
+    public async Task A_deletion_of_too_many_keys()
+    {
+        for (var i = 0; i < 11; i++) await _etcd.SendAsync(new TxnRequest { Success = { Enumerable.Range(0, 100).Select(n => Op(Put($"many/{i:x}/{n}"))) } });
+        (await RefusalOf(_etcd.SendAsync(Delete("many/*")))).ShouldContain("request is too large");
+        (await _etcd.SendAsync(Range("many/*"))).Count.ShouldBe(1100);
+    }
+
+    [Test]
+    public async Task Many_watches_on_one_stream()
+    {
+        using var stream = _etcd.Open<WatchResponse>("Watch/Watch");
+        var request = new WatchRequest { CreateRequest = Watch(new string('k', 4000)) };
+        WatchResponse response;
+        do
+        {
+            await stream.SendAsync(request);
+            response = await stream.NextAsync();
+        }
+        while (!response.Canceled && response.WatchId < 20_000);
+        response.CancelReason.ShouldEndWith("too many requests");
+    }
+
+    [Test]
+    public async Task Many_streams_on_one_connection()
+    {
+        var streams = new List<IDisposable>();
+        try
+        {
+            (await RefusalOf(OpenAsync())).ShouldEndWith("too many requests");
+        }
+        finally
+        {
+            streams.ForEach(stream => stream.Dispose());
+        }
+
+        async Task OpenAsync()
+        {
+            while (streams.Count < 10_000)
+            {
+                var (stream, created) = await _etcd.WatchAsync(Watch("refused"));
+                streams.Add(stream);
+                if (created.Canceled) throw new RpcException(new Status(StatusCode.ResourceExhausted, created.CancelReason));
+            }
+        }
+    }
+}
