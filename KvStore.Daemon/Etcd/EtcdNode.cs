@@ -111,7 +111,7 @@ internal sealed class EtcdNode : IDisposable
 
         var answer = await reply.Body;
         reserved?.Invoke(reply.ReservedBytes);
-        return HistoryReply.Decode(answer);
+        return WatchResponses.AsEvents(HistoryReply.Decode(answer));
     }
 
     public void Dispose() => _enabling.Dispose();

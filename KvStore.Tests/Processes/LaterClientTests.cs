@@ -28,7 +28,7 @@ internal sealed class LaterClientTests
 
         await IsRefused(FrameType.Write, [.. Put(), 1]);
         await IsRefused(FrameType.Write, Changed(Put(), at: 1, to: 0x80));
-        await IsRefused(FrameType.Get, Changed(Get(), at: 1, to: 1));
+        await IsRefused(FrameType.Get, Changed(Get(), at: 1, to: 0x80));
         await IsRefused(FrameType.Get, Changed(Get(), at: 6, to: 2));
         await IsRefused(FrameType.Topology, [0]);
         await IsRefused(FrameType.Status, [0]);

@@ -49,7 +49,7 @@ internal sealed class PlannedLease
     {
         if (Renew(operation.Key) is { } failure) return failure;
         if (!WriteEntry.Holds(operation, !Before.IsNone, Before)) return OperationFailure.Condition;
-        foreach (var key in Keys.Where(IsAttached)) _records.Set(key, null, byLease: true);
+        foreach (var key in Keys.Where(IsAttached).OrderBy(key => (ReadOnlyMemory<byte>)key, KeyComparer.Instance)) _records.Set(key, null, byLease: true);
         _areKeysChanged |= Keys.Count > 0;
         (_lease, _keys) = (null, []);
         return null;

@@ -91,7 +91,7 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
         }
         finally
         {
-            Release(message.Length);
+            Release(ReservationFor(message.Length));
         }
     }
 
@@ -130,6 +130,9 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
         }
     }
 
+    /// <summary>A small request fits into the memory that each call has. So a stream without memory can still cancel a watch.</summary>
+    private static int ReservationFor(int messageBytes) => Math.Max(0, messageBytes - (EtcdConnection.StreamBytes / 2));
+
     /// <summary>Copies what belongs to the current message, and returns whether that is complete.</summary>
     private bool Take(ReadOnlySequence<byte> received, FrameBuffer message)
     {
@@ -139,7 +142,7 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
             foreach (var segment in received)
             {
                 var length = framing.Take(segment.Span, out var isComplete);
-                if (!TryReserve(length)) throw EtcdException.TooManyRequests;
+                if (!TryReserve(ReservationFor(message.Length + length) - ReservationFor(message.Length))) throw EtcdException.TooManyRequests;
                 message.Write(segment.Span[..length]);
                 if (isComplete) return true;
             }

@@ -66,7 +66,14 @@ internal sealed class GatewayExchange : EtcdExchange
         }
 
         _hasMessages = true;
-        if (!IsStream) await SendAsync(document);
-        else if ((await Output.WriteAsync(document)).IsCompleted) throw new OperationCanceledException();
+        if (IsStream)
+        {
+            if ((await Output.WriteAsync(document)).IsCompleted) throw new OperationCanceledException();
+            return;
+        }
+
+        // At the end of a call, Kestrel does not flush the rest of an HTTP/1.1 response that has begun and has a length.
+        await SendAsync(document);
+        if (Response.HasStarted) await FlushAsync();
     }
 }

@@ -1,6 +1,7 @@
 using KvStore.Core.Node.Etcd;
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Etcd.Watching;
 
@@ -9,6 +10,22 @@ internal static class WatchResponses
 {
     /// <summary>A response of a watch that catches up has several revisions, up to this size.</summary>
     private const int BatchBytes = 64 << 10;
+
+    /// <summary>A revision may change a key twice. The previous record of both events is then the one from before the revision, as in etcd.</summary>
+    public static HistoryReply AsEvents(HistoryReply page)
+    {
+        var changes = page.Changes.ToArray();
+        Dictionary<ReadOnlyMemory<byte>, HistoryRecord?>? before = null;
+        for (var i = 0; i < changes.Length; i++)
+        {
+            var (change, revision) = (changes[i], changes[i].Record.ModRevision);
+            var continues = i > 0 && changes[i - 1].Record.ModRevision == revision;
+            if (!continues) before = i + 1 < changes.Length && changes[i + 1].Record.ModRevision == revision ? new(KeyComparer.Instance) : null;
+            if (before?.TryAdd(change.Key, change.Previous) == false && change.Previous is not null) changes[i] = change with { Previous = before[change.Key] };
+        }
+
+        return page with { Changes = changes };
+    }
 
     /// <summary>Returns responses without headers. Only a watch that takes fragments gets a revision in several.</summary>
     /// <param name="isLive">Whether each revision gets a response of its own, as from etcd while a watch is up to date.</param>

@@ -34,7 +34,7 @@ public sealed class DevCommandTests
 
     [TestCase("0.0.0.0:0", "local only")]
     [TestCase("127.0.0.1:", "not HOST:PORT")]
-    [TestCase("127.0.0.1:65514", "ports up to 65536")]
+    [TestCase("127.0.0.1:65513", "ports up to 65536")]
     public void A_wrong_address_is_refused(string listen, string reason) =>
         Should.Throw<UsageException>(() => DevPorts.FirstOf(listen, 3)).Message.ShouldContain(reason);
 
