@@ -113,6 +113,8 @@ need_slow_test_tools() {
   if [[ $(id -u) != 0 ]]; then return; fi
   (need chromium chromium) || say "going on without"
   (need curl curl && need node nodejs && need python3 python3) || say "going on without"
+  [[ -x /usr/bin/etcd && -x /usr/bin/etcdctl && -x /usr/bin/patroni && -d /usr/lib/python3/dist-packages/etcd && -d /usr/lib/postgresql ]] ||
+    apt_install_idle --no-install-recommends etcd-server etcd-client patroni python3-etcd postgresql || say "going on without"
   [[ -x /usr/lib/systemd/systemd && -x /usr/sbin/nginx ]] || apt_install_idle systemd nginx || say "going on without"
   [[ -x /usr/bin/podman && -x /usr/bin/podman-compose && -x /usr/sbin/runc && -x /usr/lib/podman/aardvark-dns && -x /usr/sbin/iptables ]] ||
     apt_install_idle --no-install-recommends podman podman-compose runc netavark aardvark-dns iptables || say "going on without"

@@ -9,7 +9,7 @@ namespace KvStore.Tests.Processes;
 /// <summary>A process that runs beside a test, in a session of its own, so that it behaves the same whether or not the tests have a terminal.</summary>
 internal sealed class BackgroundProcess : IDisposable
 {
-    public const int SigHup = 1, SigInt = 2, SigKill = 9, SigUsr1 = 10, SigTerm = 15, SigCont = 18, SigStop = 19;
+    public const int SigHup = 1, SigInt = 2, SigQuit = 3, SigKill = 9, SigUsr1 = 10, SigTerm = 15, SigCont = 18, SigStop = 19;
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 

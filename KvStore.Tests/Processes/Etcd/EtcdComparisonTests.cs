@@ -63,8 +63,14 @@ internal sealed partial class EtcdComparisonTests
     }
 
     /// <summary>etcd lists the keys in no order. The time that is left differs.</summary>
-    private static LeaseTimeToLiveResponse Sorted(LeaseTimeToLiveResponse lease) =>
-        new() { Header = lease.Header, ID = lease.ID, TTL = Math.Sign(lease.TTL), GrantedTTL = lease.GrantedTTL, Keys = { lease.Keys.OrderBy(key => key.ToBase64()) } };
+    private static LeaseTimeToLiveResponse Sorted(LeaseTimeToLiveResponse lease) => new()
+    {
+        Header = lease.Header,
+        ID = lease.ID,
+        TTL = Math.Sign(lease.TTL),
+        GrantedTTL = lease.GrantedTTL,
+        Keys = { lease.Keys.OrderBy(key => key.ToBase64()) },
+    };
 
     [GeneratedRegex("""(, )?"(clusterId|memberId|raftTerm)": "\d+",? ?""")]
     private static partial Regex Ids();

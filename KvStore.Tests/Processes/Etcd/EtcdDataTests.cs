@@ -132,6 +132,15 @@ internal sealed class EtcdDataTests
     }
 
     [Test]
+    public async Task The_gateway_sends_a_response_of_several_parts_whole([Values(60_000, 100_000, 1_000_000)] int bytes)
+    {
+        using var http = new ApiClient(_cluster.EtcdUrl(2));
+        await _etcd.PutAsync("big", new string('x', bytes));
+        var reply = await http.SendAsync("POST /v3/kv/range", """{"key":"Ymln"}""").WaitAsync(TimeSpan.FromSeconds(30));
+        reply.Expect(200).Lines[0].GetProperty("kvs")[0].GetProperty("value").GetBytesFromBase64().Length.ShouldBe(bytes);
+    }
+
+    [Test]
     public async Task A_watch_of_the_gateway_ends_after_its_cancellation()
     {
         using var http = new ApiClient(_cluster.EtcdUrl(2));

@@ -11,10 +11,19 @@ internal sealed class RandomCalls(int seed)
 
     private readonly Random _random = new(seed);
 
+    /// <summary>etcd panics if a transaction deletes a key, and then keeps its value or lease in a put.</summary>
+    private bool _hasDeleted;
+
     /// <summary>The newest revision. Calls name those near it.</summary>
     public long Revision { get; set; } = 1;
 
-    public (string Method, IMessage Request) Next() => _random.Next(100) switch
+    public (string Method, IMessage Request) Next()
+    {
+        _hasDeleted = false;
+        return Draw();
+    }
+
+    private (string Method, IMessage Request) Draw() => _random.Next(100) switch
     {
         < 25 => ("KV/Put", NextPut()),
         < 50 => ("KV/Range", NextRange()),
@@ -42,12 +51,16 @@ internal sealed class RandomCalls(int seed)
 
     private PutRequest NextPut()
     {
-        var put = new PutRequest { Key = Key(), PrevKv = Chance(50), IgnoreValue = Chance(8), IgnoreLease = Chance(8) };
+        var put = new PutRequest { Key = Key(), PrevKv = Chance(50), IgnoreValue = Chance(8) && !_hasDeleted, IgnoreLease = Chance(8) && !_hasDeleted };
         (put.Value, put.Lease) = (put.IgnoreValue && Chance(90) ? ByteString.Empty : Value(), Chance(20) ? Lease() : 0);
         return put;
     }
 
-    private DeleteRangeRequest NextDelete() => new() { Key = Key(), RangeEnd = End(30), PrevKv = Chance(50) };
+    private DeleteRangeRequest NextDelete()
+    {
+        _hasDeleted = true;
+        return new DeleteRangeRequest { Key = Key(), RangeEnd = End(30), PrevKv = Chance(50) };
+    }
 
     private RangeRequest NextRange() => new()
     {
