@@ -7,7 +7,7 @@ namespace KvStore.Tests.Simulation.Planted;
 internal sealed class SourceCopy : IDisposable
 {
     private static readonly string[] RootFiles = ["Directory.Build.props", "Directory.Packages.props", "global.json", ".editorconfig", "kvstore.sln"];
-    private static readonly string[] Extensions = [".cs", ".csproj", ".props", ".txt", ".c", ".html"];
+    private static readonly string[] Extensions = [".cs", ".csproj", ".props", ".txt", ".c", ".html", ".proto"];
 
     /// <param name="change">Returns the text that a file gets in the copy.</param>
     public SourceCopy(Func<SourceFile, string> change)
