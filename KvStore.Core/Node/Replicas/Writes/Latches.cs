@@ -20,6 +20,8 @@ namespace KvStore.Core.Node.Replicas.Writes;
 /// </para>
 /// <para>
 /// The end of a lease counts as a write to all keys. A merge does too, but it does not wait: it voids the granted latches, whose requests begin again.
+/// A latch also waits for each system write in the log, because every call may read the revision of the last compaction. Otherwise a compaction at 2 would
+/// follow one at 4 that is not applied yet, and undo it.
 /// </para>
 /// </remarks>
 /// <param name="propose">Continues with a plain write that has waited.</param>
@@ -144,7 +146,7 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
         {
             Invariant.Check(log.TryGet(index, out var payload)); // An entry stays in memory until it is applied.
             var header = EntryHeader.Read(payload);
-            if (header.Kind == EntryKind.Merge || (header.Kind == EntryKind.Write && Conflicts(payload, latch))) break;
+            if (header.Kind == EntryKind.Merge || (header.Kind == EntryKind.Write && (header.IsSystem || Conflicts(payload, latch)))) break;
         }
 
         return index;
