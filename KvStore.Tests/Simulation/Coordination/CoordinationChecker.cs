@@ -4,6 +4,7 @@ using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 using KvStore.Tests.Simulation.Runs;
 
 namespace KvStore.Tests.Simulation.Coordination;
@@ -117,7 +118,8 @@ internal sealed class CoordinationChecker
         if (!records.SequenceEqual(due))
             return $"{name} has {string.Join(' ', records.Except(due))}, but its log gives {string.Join(' ', due.Except(records))}";
         using var system = replica.Store.PinSystem();
-        var leases = LeaseRecords.All(system).ConvertAll(lease => (lease.Id, lease.Version.Index.Value));
+        var leases = LeaseRecords.All(system).FindAll(lease => !EtcdKeys.Prefix.SequenceEqual(lease.Name))
+            .ConvertAll(lease => (lease.Id, lease.Version.Index.Value));
         var dueLeases = model.Leases.Values.Select(lease => (lease.Id, lease.Version)).ToList();
         return leases.SequenceEqual(dueLeases) ? null : $"{name} has the leases {string.Join(' ', leases)}, but its log gives {string.Join(' ', dueLeases)}";
     }

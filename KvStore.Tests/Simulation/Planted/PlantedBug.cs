@@ -13,6 +13,9 @@ internal sealed record PlantedBug(string Name, string Breaks, params PlantedEdit
     /// </summary>
     public string? Story { get; init; }
 
+    /// <summary>Whether only seeds with etcd clients can find it.</summary>
+    public bool NeedsEtcd { get; init; }
+
     /// <summary>The name as an identifier of C#.</summary>
     public string Identifier => string.Concat(Name.Split('-').Select(word => char.ToUpperInvariant(word[0]) + word[1..]));
 

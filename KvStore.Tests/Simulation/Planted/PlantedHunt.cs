@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Text.RegularExpressions;
+using KvStore.Tests.Simulation.Runs;
 
 namespace KvStore.Tests.Simulation.Planted;
 
@@ -48,7 +49,7 @@ internal static partial class PlantedHunt
         {
             var result = bug.Story is { } story
                 ? Tell(build, bug.Name, story)
-                : Hunt(build, bug.Name, bug.Name == None ? Math.Min(seeds, SeedsWithoutBug) : seeds, first);
+                : Hunt(build, bug.Name, bug.Name == None ? Math.Min(seeds, SeedsWithoutBug) : seeds, bug.NeedsEtcd ? Scenario.EtcdSeed(first) : first);
             lock (catches)
             {
                 catches.Add(result);
@@ -66,6 +67,7 @@ internal static partial class PlantedHunt
     private static IEnumerable<PlantedBug> Controls(IReadOnlyList<PlantedBug> bugs)
     {
         yield return new PlantedBug(None, "");
+        if (bugs.Any(bug => bug.NeedsEtcd)) yield return new PlantedBug(None, "") { NeedsEtcd = true };
         var stories = bugs.Select(bug => bug.Story).OfType<string>().Distinct().ToList();
         if (stories.Count > 0) yield return new PlantedBug(None, "") { Story = string.Join("|FullyQualifiedName~", stories) };
     }

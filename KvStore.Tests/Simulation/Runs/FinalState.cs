@@ -5,6 +5,7 @@ using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 using KvStore.Tests.Simulation.Checkers;
 using KvStore.Tests.Storage;
 
@@ -24,7 +25,8 @@ internal static class FinalState
         while (all.MoveNext())
         {
             var (info, key) = (all.Info, Encoding.UTF8.GetString(all.Key));
-            if (!key.StartsWith(SimulationRun.LastWritesPrefix, StringComparison.Ordinal)) records.Add(key, new ReplicaRecord(
+            if (key.StartsWith(SimulationRun.LastWritesPrefix, StringComparison.Ordinal) || EtcdKeys.Contains(all.Key)) continue;
+            records.Add(key, new ReplicaRecord(
                 info.IsTombstone ? "" : TaggedValue.WordOf(all.Value), info.Revision.ToWire(), info.ExpiresAtMs, info.IsTombstone));
         }
 

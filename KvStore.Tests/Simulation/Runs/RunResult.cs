@@ -1,4 +1,5 @@
 using KvStore.Tests.Simulation.Coordination;
+using KvStore.Tests.Simulation.Etcd;
 
 namespace KvStore.Tests.Simulation.Runs;
 
@@ -38,6 +39,8 @@ internal sealed record RunResult(
     public int Conflicts { get; init; }
 
     public CoordinationCounts Coordination { get; init; }
+
+    public EtcdCounts Etcd { get; init; }
 
     public bool IsClean => Violations.Count == 0;
 

@@ -11,6 +11,8 @@ namespace KvStore.Tests.Simulation.Runs;
 /// </summary>
 internal sealed record Scenario
 {
+    private const ulong EtcdSeeds = 1_000_000;
+
     public required ulong Seed { get; init; }
 
     public required int DurationMs { get; init; }
@@ -26,6 +28,9 @@ internal sealed record Scenario
 
     /// <summary>The GC horizons rise during the run.</summary>
     public bool DropsDead => Options.GcHorizonIntervalMs < DurationMs;
+
+    /// <summary>Whether history is on, and the etcd keys have clients: in the seeds from 1,000,000 to 1,999,999.</summary>
+    public bool HasEtcd => Seed / EtcdSeeds == 1;
 
     public required long MinDelayNs { get; init; }
 
@@ -56,6 +61,9 @@ internal sealed record Scenario
             return wrong == 0 ? 0 : Options.MaxClockSkewMs;
         }
     }
+
+    /// <summary>Maps a seed into the range of those that have etcd clients.</summary>
+    public static ulong EtcdSeed(ulong seed) => EtcdSeeds + (seed % EtcdSeeds);
 
     /// <param name="seed">Everything follows from it.</param>
     /// <param name="durationMs">How long clients and faults run, in simulated time.</param>

@@ -9,6 +9,7 @@ using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Simulation.Checkers;
 using KvStore.Tests.Simulation.Coordination;
+using KvStore.Tests.Simulation.Etcd;
 
 namespace KvStore.Tests.Simulation.Runs;
 
@@ -40,6 +41,8 @@ internal sealed class SimulationRun : IDisposable
     private readonly EntrySent _onEntrySent;
     private readonly CoordinationChecker _coordination;
     private readonly CoordinationClients _coordinating;
+    private readonly EtcdChecker _etcd;
+    private readonly EtcdClients _etcdClients;
     private readonly bool _hasWrongClock;
 
     private SimulationRun(Scenario scenario)
@@ -61,6 +64,8 @@ internal sealed class SimulationRun : IDisposable
         };
         _coordination = new CoordinationChecker(_cluster);
         _coordinating = new CoordinationClients(_cluster, _coordination.History, new Prng(scenario.Seed ^ 0xC00_4D17));
+        _etcd = new EtcdChecker(_cluster);
+        _etcdClients = new EtcdClients(_cluster, _etcd.History, new Prng(scenario.Seed ^ 0xE7CD), scenario.ValueBytes);
         var random = new Prng(scenario.Seed ^ 0xC11E_4715);
         for (var i = 1; i <= scenario.Clients; i++)
             _clients.Add(new SimClient(_cluster, scenario, new ClientNotes(_cluster, _history, i) { Shown = OnShown },
@@ -89,16 +94,19 @@ internal sealed class SimulationRun : IDisposable
             var faults = new FaultTimes(_scenario.Faults, _cluster.World.NowNs / NsPerMs);
             foreach (var client in _clients) client.Start();
             _coordinating.Start();
+            if (_scenario.HasEtcd) _etcdClients.Start();
             var liveness = SlowPlan.IsFor(_scenario.Seed) ? new LivenessProbe(_cluster, _scenario) : null;
             _cluster.World.RunFor(_scenario.DurationMs * NsPerMs);
             if (liveness?.Stop() is { } stall) Note("liveness", $"{stall}:\n{Standing()}");
             foreach (var client in _clients) client.Stop();
             _coordinating.Stop();
+            _etcdClients.Stop();
             _nemesis.HealAll();
             _healedNs = _cluster.World.NowNs;
             replicas = Rest();
             if (replicas.Count > 0)
                 _violations.AddRange([.. _coordination.AwaitWatchers(_coordinating.Watchers), .. _coordination.Check(faults, _scenario.ClockErrorMs)]);
+            if (replicas.Count > 0 && _scenario.HasEtcd) _violations.AddRange(_etcd.Check(_etcdClients.Followers, _scenario.Faults.IsEmpty));
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {
@@ -228,6 +236,7 @@ internal sealed class SimulationRun : IDisposable
     private void OnCutOff(int node, long untilNs)
     {
         foreach (var client in _clients) client.Gather(node, untilNs + GatherAfterNs);
+        _etcdClients.Gather(node, untilNs + GatherAfterNs);
     }
 
     private void OnShown(ObservedRead read)
@@ -284,6 +293,7 @@ internal sealed class SimulationRun : IDisposable
             Merged = _merges.Merged.Count,
             ToldLater = _history.ToldLater,
             Coordination = CoordinationCounts.Of(_coordination),
+            Etcd = _etcd.Counts,
             Detached = history.Writes.Count(w => w.IsDetached),
             Conflicts = history.Replicas.GroupBy(replica => replica.Partition).Sum(g => g.First().Journal.Count),
         };

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using KvStore.Tests.Simulation.Coordination;
+using KvStore.Tests.Simulation.Etcd;
 
 namespace KvStore.Tests.Simulation.Runs;
 
@@ -28,6 +29,8 @@ internal sealed class SimulationTally
 
     public int Runs { get; private set; }
 
+    public EtcdCounts Etcd { get; private set; }
+
     public int Failed { get; private set; }
 
     public void Add(RunResult result)
@@ -51,6 +54,7 @@ internal sealed class SimulationTally
         _conflicts += result.Conflicts;
         _steps += result.Steps;
         _coordination = _coordination.Plus(result.Coordination);
+        Etcd = Etcd.Plus(result.Etcd);
         foreach (var (kind, count) in result.Faults) _faults[kind] = _faults.GetValueOrDefault(kind) + count;
     }
 
@@ -88,6 +92,7 @@ internal sealed class SimulationTally
             + $"{_cut} fast ones acknowledged and cut, {_detached} taken without a primary, {_merged} merged, {_conflicts} of them in conflict; reads: "
             + $"{_reads}, {_getsOfMany} gets of several keys, {_laterPages} pages after a first one; {_fragments} fragments of large frames");
         text.AppendLine(CultureInfo.InvariantCulture, $"coordination: {_coordination}");
+        if (Etcd.Runs > 0) text.AppendLine(CultureInfo.InvariantCulture, $"etcd: {Etcd}");
         text.Append(CultureInfo.InvariantCulture, $"faults: {string.Join(", ", _faults.Select(f => $"{f.Key} {f.Value}"))}");
         return text.ToString();
     }

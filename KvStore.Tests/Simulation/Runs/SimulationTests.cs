@@ -15,24 +15,31 @@ internal sealed class SimulationTests
 {
     private const int DurationMs = 60_000;
     private const int DefaultSeeds = 100;
+    private const int EtcdSeeds = 30;
 
     [Test]
     [Slow]
     public void Keeps_every_guarantee()
     {
-        var watch = Stopwatch.StartNew();
-        var tally = new SimulationTally();
-        var failures = new List<string>();
-        SimulationSeeds.Run((ulong)Setting("KVD_SIM_FIRST", 1), (int)Setting("KVD_SIM_SEEDS", DefaultSeeds), DurationMs, Environment.ProcessorCount, result =>
-        {
-            tally.Add(result);
-            if (!result.IsClean) failures.Add(SimulateCommand.Describe(result, timeline: false));
-            return true;
-        });
-        TestContext.Out.WriteLine(tally.Text(DurationMs / 1_000, watch.Elapsed));
-        failures.ShouldBeEmpty();
+        var tally = TallyOfCleanRuns((ulong)Setting("KVD_SIM_FIRST", 1), (int)Setting("KVD_SIM_SEEDS", DefaultSeeds));
         if (tally.Runs == DefaultSeeds) tally.Gaps().ShouldBeEmpty("what never happens proves nothing");
     }
+
+    [Test]
+    [Slow]
+    public void Keeps_the_guarantees_of_etcd()
+    {
+        var counts = TallyOfCleanRuns(Scenario.EtcdSeed(1), EtcdSeeds).Etcd;
+        counts.IsEnoughFor(EtcdSeeds).ShouldBeTrue($"only {counts}");
+    }
+
+    [Test]
+    public void Keeps_the_guarantees_of_etcd_in_short_runs() => FailuresOf(Scenario.EtcdSeed(1), seeds: 3, durationMs: 20_000).ShouldBeEmpty();
+
+    [Test]
+    [Slow]
+    public void Serves_every_etcd_call_while_nothing_is_wrong() =>
+        FailuresOf(Scenario.EtcdSeed(1), seeds: 10, durationMs: 15_000, FaultChoice.None).ShouldBeEmpty();
 
     /// <summary>A sample for the short tier. It skips the first three seeds, which cost more than the next twenty together.</summary>
     [Test]
@@ -45,18 +52,35 @@ internal sealed class SimulationTests
 
     [Test]
     [Slow]
-    public void A_seed_takes_the_same_way_in_every_process()
+    public void A_seed_takes_the_same_way_in_every_process([Values] bool hasEtcd)
     {
-        const int seeds = 8, seconds = 20;
+        const int seconds = 20;
+        var (first, seeds) = hasEtcd ? (Scenario.EtcdSeed(1), 3) : (1, 8);
         var here = new ConcurrentBag<string>();
-        SimulationSeeds.Run(1, seeds, seconds * 1_000, threads: 2, result =>
+        SimulationSeeds.Run(first, seeds, seconds * 1_000, threads: 2, result =>
         {
             here.Add(result.Fingerprint);
             return true;
         });
 
-        Simulate("--seeds", $"{seeds}", "--seconds", $"{seconds}", "--threads", "1", "--fingerprints")
+        Simulate("--first", $"{first}", "--seeds", $"{seeds}", "--seconds", $"{seconds}", "--threads", "1", "--fingerprints")
             .Where(line => line.Contains("final draw", StringComparison.Ordinal)).ShouldBe(here, ignoreOrder: true);
+    }
+
+    private static SimulationTally TallyOfCleanRuns(ulong first, int seeds)
+    {
+        var watch = Stopwatch.StartNew();
+        var tally = new SimulationTally();
+        var failures = new List<string>();
+        SimulationSeeds.Run(first, seeds, DurationMs, Environment.ProcessorCount, result =>
+        {
+            tally.Add(result);
+            if (!result.IsClean) failures.Add(SimulateCommand.Describe(result, timeline: false));
+            return true;
+        });
+        TestContext.Out.WriteLine(tally.Text(DurationMs / 1_000, watch.Elapsed));
+        failures.ShouldBeEmpty();
+        return tally;
     }
 
     private static List<string> FailuresOf(ulong first, int seeds, int durationMs, string? faults = null)

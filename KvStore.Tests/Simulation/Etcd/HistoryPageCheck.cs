@@ -1,0 +1,39 @@
+using KvStore.Core.Node.Etcd;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Tests.Simulation.Etcd;
+
+/// <summary>
+/// Each page has exactly the changes of the final history from its request to its end. A watcher asks where its last page has ended, so it misses and repeats
+/// nothing, and all watchers see the same.
+/// </summary>
+internal sealed class HistoryPageCheck(EtcdHistory history, SerialOrder order)
+{
+    public string? Problem(SeenPage page)
+    {
+        var (request, reply) = (page.Request, page.Reply);
+        if (reply.Current > order.Last) return $"the history ends at {order.Last}, before {page}";
+        if (reply.Compacted < page.Before.Compacted) return $"the compaction has gone back in {page}";
+        if (reply.Compacted > page.Before.Compacted && reply.Compacted > history.MostCompactedBy(page.CompletedNs)) return $"no call has compacted {page}";
+        var from = !request.IsLogIndex ? request.Revision
+            : Math.Min(reply.Current, order.RevisionAfter((ulong)request.Revision - (request.IsAt ? 0UL : 1))) + (request.IsAt ? 0 : 1);
+        if (reply.Oldest != (request.IsAt && from < reply.Compacted ? reply.Compacted : 0)) return $"the oldest revision is wrong in {page}";
+        var isEndRight = request.IsAt ? reply.Next == from + 1
+            : from > reply.Current ? reply.Next == from : reply.Next > from && reply.Next <= reply.Current + 1;
+        if (!isEndRight) return $"the next revision is wrong in {page}";
+        var due = reply.Oldest != 0 ? [] : request.IsAt ? RecordAt(request.Keys, Math.Min(from, reply.Current)) : Changes(request.Keys, from, reply.Next);
+        var shown = reply.Changes.Select(RowChange.Of).ToList();
+        var same = shown.Zip(due).TakeWhile(pair => pair.First == pair.Second).Count();
+        return same == Math.Max(shown.Count, due.Count) ? null
+            : $"{page} has {RowChange.Show(shown.Skip(same).Take(1))} where the history has {RowChange.Show(due.Skip(same).Take(1))}";
+    }
+
+    private List<RowChange> RecordAt(KeyRange key, long revision) =>
+        order.StateAt(revision).TryGetValue(KeyValues.KeyOf(key.Start.Span).ToStringUtf8(), out var record) ? [new RowChange(record, null, false)] : [];
+
+    private List<RowChange> Changes(KeyRange keys, long from, long next) =>
+    [
+        .. Enumerable.Range((int)from, (int)(next - from)).SelectMany(revision => order.RowAt(revision).Changes)
+            .Where(change => keys.Contains([.. EtcdKeys.Prefix, .. change.Record.Key.Span])),
+    ];
+}

@@ -1,0 +1,114 @@
+using KvStore.Core.Node.Etcd.Messages;
+using KvStore.Core.Raft;
+using KvStore.Protocol.Messages;
+using NUnit.Framework;
+using Shouldly;
+
+namespace KvStore.Tests.Simulation.Etcd;
+
+/// <summary>Coincidences at the latches that random runs hardly reach.</summary>
+[TestFixture]
+internal sealed class LatchTests
+{
+    [Test]
+    public void A_compaction_does_not_undo_a_later_one_that_is_not_applied_yet([Range(1, 2)] int seed)
+    {
+        using var scene = new EtcdScene(seed);
+        for (var i = 0; i < 3; i++) scene.Await(scene.Caller.Call(scene.Primary, new EtcdCall { Put = EtcdScene.Put("a0", $"{i}") }));
+        var later = scene.Caller.Call(scene.Primary, new EtcdCall { Compact = new CompactionRequest { Revision = 4 } });
+        scene.RunFor(5);
+        var earlier = scene.Caller.Call(scene.Primary, new EtcdCall { Compact = new CompactionRequest { Revision = 2 } });
+        scene.Await(later).Response.ShouldNotBeNull();
+        scene.Await(earlier).Error.ShouldBe("etcdserver: mvcc: required revision has been compacted");
+        scene.MustBeClean();
+    }
+
+    [Test]
+    public void A_call_waits_for_the_end_of_a_lease_that_is_in_the_log([Range(1, 2)] int seed)
+    {
+        const long lease = 7;
+        using var scene = new EtcdScene(seed);
+        scene.Await(scene.Caller.Call(scene.Primary, new EtcdCall { LeaseGrant = new LeaseGrantRequest { ID = lease, TTL = 60 } }, lease));
+        scene.Await(scene.Caller.Call(scene.Primary, new EtcdCall { Put = new PutRequest(EtcdScene.Put("a0", "leased")) { Lease = lease } }, lease));
+        scene.Caller.Call(scene.Primary, new EtcdCall { LeaseRevoke = new LeaseId { ID = lease } }, lease);
+        scene.RunFor(5);
+        var put = scene.Await(scene.Caller.Call(scene.Primary, new EtcdCall { Put = new PutRequest(EtcdScene.Put("a0", "new")) { PrevKv = true } }));
+        scene.MustBeClean();
+        put.Response.ShouldBeOfType<PutResponse>().PrevKv.ShouldBeNull();
+    }
+
+    [Test]
+    public void A_call_begins_again_if_a_merge_enters_the_log_while_it_computes([Range(1, 2)] int seed)
+    {
+        using var scene = new EtcdScene(seed);
+        var (primary, away, other) = (scene.Primary, scene.Followers[0], scene.Followers[1]);
+        scene.Cut(away, primary, other);
+        scene.RunFor(5_000);
+        scene.Await(scene.Caller.Write(away, WriteMode.Fast, CallDraw.Op(EtcdScene.Put("a0", "merged")))).Written.ShouldNotBeNull();
+        var call = BeginHeldCall(scene, primary);
+        scene.Cluster.Network.Heal();
+        scene.AwaitEntry(primary);
+        scene.HoldWorkers(primary, isHeld: false);
+        ShouldHaveRead(scene, call, "merged");
+    }
+
+    [Test]
+    public void A_call_begins_again_if_another_primary_has_led_while_it_computes([Range(1, 2)] int seed)
+    {
+        using var scene = new EtcdScene(seed);
+        var (first, others) = (scene.Primary, scene.Followers);
+        var call = BeginHeldCall(scene, first);
+        scene.Cut(first, others);
+        scene.Await(() => scene.Primary != first && scene.ReplicaOn(scene.Primary).Raft.Role == RaftRole.Leader);
+        var second = scene.Primary;
+        scene.Cluster.Network.Heal();
+        scene.Await(scene.Caller.Call(second, new EtcdCall { Put = EtcdScene.Put("b0", "other") }));
+        scene.Await(() => scene.ReplicaOn(first).Raft.Applied == scene.ReplicaOn(second).Raft.Log.LastIndex);
+
+        // Only the first primary gets this entry, so it wins the next election, and has not applied the entry by then.
+        scene.Cut(second, [.. others.Except([second])]);
+        scene.Caller.Call(second, new EtcdCall { Put = EtcdScene.Put("a0", "between") });
+        scene.AwaitEntry(first);
+        scene.Cluster.Crash(second);
+        scene.Await(() => scene.ReplicaOn(first).Raft.Role == RaftRole.Leader);
+        scene.HoldWorkers(first, isHeld: false);
+        ShouldHaveRead(scene, call, "between");
+    }
+
+    [Test]
+    public void A_deposed_primary_answers_no_call_from_its_old_state([Range(1, 2)] int seed)
+    {
+        using var scene = new EtcdScene(seed);
+        var first = scene.Primary;
+
+        // By a slow clock it notices late.
+        scene.Cluster.ClockOf(first).DriftPpm = -800_000;
+        scene.Cut(first, scene.Followers);
+        scene.Await(() => scene.Primary != first && scene.ReplicaOn(scene.Primary).Raft.Role == RaftRole.Leader);
+        scene.Await(scene.Caller.Call(scene.Primary, new EtcdCall { Put = EtcdScene.Put("a0", "new") })).Response.ShouldNotBeNull();
+        scene.ReplicaOn(first).Raft.Role.ShouldBe(RaftRole.Leader);
+        var read = scene.Caller.Call(first, new EtcdCall { Range = new RangeRequest { Key = CallDraw.Bytes("a0") } });
+        scene.RunFor(100);
+        scene.Cluster.Network.Heal();
+        scene.Await(read);
+        scene.MustBeClean();
+    }
+
+    /// <summary>Returns a call that reads the keys under "a" and writes one. It has its latch, and waits for a worker.</summary>
+    private static SeenCall BeginHeldCall(EtcdScene scene, int primary)
+    {
+        var range = new RangeRequest { Key = CallDraw.Bytes("a"), RangeEnd = CallDraw.Bytes("b") };
+        scene.HoldWorkers(primary, isHeld: true);
+        var call = scene.Caller.Call(primary, new EtcdCall { Txn = new() { Success = { CallDraw.Op(range), CallDraw.Op(EtcdScene.Put("a1", "own")) } } });
+        scene.RunFor(200);
+        scene.ReplicaOn(primary).Latches.IsEmpty.ShouldBeFalse();
+        return call;
+    }
+
+    private static void ShouldHaveRead(EtcdScene scene, SeenCall call, string value)
+    {
+        var response = scene.Await(call).Response.ShouldBeOfType<TxnResponse>($"{call}");
+        scene.MustBeClean();
+        response.Responses[0].ResponseRange.Kvs.Select(record => record.Value.ToStringUtf8()).ShouldBe([value]);
+    }
+}

@@ -1,0 +1,52 @@
+namespace KvStore.Tests.Simulation.Planted;
+
+/// <summary>Mistakes with etcd calls, their latches, and the history.</summary>
+internal static class EtcdBugs
+{
+    private const string Latches = "KvStore.Core/Node/Replicas/Writes/Latches.cs";
+    private const string History = "KvStore.Core/Node/StateMachine/History/";
+
+    public static IReadOnlyList<PlantedBug> All { get; } =
+    [
+        new("latch-before-apply", "a latch is granted when the writes to its keys are applied",
+            new PlantedEdit(Latches, "raft.Applied >= (latch.LastConflict ??= LastConflictOf(latch))", "true")),
+        new("plain-write-passes-latch", "a plain write waits behind a latch on its keys",
+            new PlantedEdit(Latches, "IsEmpty || write.IsSystem || write.IsDetached", "true")),
+        new("latch-ignores-lease-end", "the end of a lease counts as a write to all keys",
+            new PlantedEdit(Latches, "operation.Kind == WriteKind.Revoke || (ChangesKey(operation) && latch.Contains(operation.Key))",
+                "ChangesKey(operation) && latch.Contains(operation.Key)"))
+        {
+            Story = "A_call_waits_for_the_end_of_a_lease",
+        },
+        new("latch-ignores-compaction", "a latch waits for a compaction that is in the log",
+            new PlantedEdit(Latches, "header.IsSystem || Conflicts(payload, latch)", "Conflicts(payload, latch)")),
+        new("latch-survives-merge", "a merge voids the granted latches",
+            new PlantedEdit("KvStore.Core/Node/Replicas/Detached/MergeReceiver.cs", "_replica.Latches.OnMerge();", ""))
+        {
+            Story = "A_call_begins_again_if_a_merge_enters_the_log",
+        },
+        new("latch-survives-term", "a latch ends with its term",
+            new PlantedEdit(Latches, "raft.Role != RaftRole.Leader || latch.Term != raft.Term", "raft.Role != RaftRole.Leader && !latch.IsGranted"),
+            new PlantedEdit(Latches, "!own.IsReleased && own.Term == raft.Term", "!own.IsReleased"))
+        {
+            Story = "A_call_begins_again_if_another_primary_has_led",
+        },
+        new("call-without-barrier", "a majority confirms the primary before an etcd call reads",
+            new PlantedEdit(
+                "KvStore.Core/Node/Requests/Etcd/RoutedCall.cs",
+                "shard.TryPostRead(new ReadBarrier { Partition = Partition, DeadlineNs = DeadlineNs, Completion = this })",
+                "shard.TryPostRead(new ReadBarrier { Partition = Partition, DeadlineNs = DeadlineNs, Completion = this, "
+                + "Consistency = ReadConsistency.Local })"))
+        {
+            Story = "A_deposed_primary_answers_no_call_from_its_old_state",
+        },
+        new("provisional-revision-kept", "a response has the revision that its writes have got",
+            new PlantedEdit("KvStore.Core/Node/Etcd/Transaction.cs", "if (record.ModRevision == provisional) record.ModRevision = revision;", "")),
+        new("lease-end-without-row", "the end of a lease has a row",
+            new PlantedEdit(History + "PlannedHistory.cs", "isLive || previous is not null", "isLive || (previous is not null && !byLease)")),
+        new("merge-without-row", "a merge has a row",
+            new PlantedEdit("KvStore.Core/Node/StateMachine/MergeApplier.cs", "records.History.Apply(store, committed);", "")),
+        new("page-skips-revision", "a page that has waited in vain covers no revision",
+            new PlantedEdit("KvStore.Core/Node/Requests/Etcd/ReadHistory.cs", "read.Send(empty);", "read.Send(empty with { Next = empty.Next + 1 });")),
+    ];
+}
