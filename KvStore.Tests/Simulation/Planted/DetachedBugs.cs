@@ -14,7 +14,7 @@ internal static class DetachedBugs
     public static IReadOnlyList<PlantedBug> All { get; } =
     [
         new("commit-index-forgotten", "a node that starts alone shows what it had",
-            new PlantedEdit(Shard, "Raft.Commit != replica.LoggedCommit", "Raft.Commit < replica.LoggedCommit"))
+            new PlantedEdit(Shard, "replica.Raft.Commit != replica.LoggedCommit", "replica.Raft.Commit < replica.LoggedCommit"))
         {
             Story = "LoneStartTests",
         },
