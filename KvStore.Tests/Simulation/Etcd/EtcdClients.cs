@@ -44,9 +44,11 @@ internal sealed class EtcdClients(SimCluster cluster, EtcdHistory history, Prng 
         if (_isEnabled) Gather(NewCaller(), node, untilNs);
     }
 
-    private void Gather(EtcdCaller caller, int node, long untilNs) => After(400, () =>
+    /// <summary>A merge that loses to a later write has no row. So half of the writes go to keys under "d", which no other client puts.</summary>
+    private void Gather(EtcdCaller caller, int node, long untilNs) => After(150, () =>
     {
-        if (random.Chance(2, 3)) caller.Write(node, WriteMode.Fast, _draw.PutOrDelete());
+        var write = random.Chance(1, 2) ? _draw.PutOrDelete() : CallDraw.Op(_draw.Put(CallDraw.Bytes($"d{random.Next(8)}")));
+        if (random.Chance(2, 3)) caller.Write(node, WriteMode.Fast, write);
         else caller.Call(node, new EtcdCall { Range = _draw.Range() });
         if (cluster.World.NowNs < untilNs) Gather(caller, node, untilNs);
     });
