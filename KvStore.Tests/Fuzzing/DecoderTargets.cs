@@ -19,6 +19,8 @@ internal static class DecoderTargets
         .. SnapshotFileTargets.All,
         .. NodeTargets.All,
         .. DaemonTargets.All,
+        .. EtcdTargets.All,
+        .. HistoryTargets.All,
         .. ClientTargets.All,
         .. LegacyTargets.All,
         .. LegacyProtocolTargets.All,

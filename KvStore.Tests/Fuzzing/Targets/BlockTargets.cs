@@ -177,7 +177,11 @@ internal static class BlockTargets
         var index = (ulong)random.Next(1, 100_000);
         var info = Records.Info(index, random.Next(2) == 0 ? 0 : random.Next()) with { IsTombstone = random.Next(2) == 0 };
         if (random.Next(4) == 0) info = info.MergedOver(new LogIndex((ulong)random.Next()));
+        if (random.Next(2) == 0) info = info with { Revisions = new KeyRevisions(AnySize(), AnySize() | 1, AnySize()) };
+        if (random.Next(3) == 0) info = info with { Lease = (ulong)AnySize() };
         return bytes[..RecordHeader.Write(bytes, new LogIndex(index), info)];
+
+        long AnySize() => random.NextInt64() >> random.Next(63);
     }
 
     private static Decoded ReadHeader(ReadOnlyMemory<byte> input)
