@@ -18,7 +18,7 @@ internal sealed class CommonOptions
     public Option<string> DataParent { get; } =
         new("--data-dir") { Description = "where to make the data directories", DefaultValueFactory = static _ => "/var/tmp" };
 
-    private Option<int> FirstPort { get; } = new("--port") { Description = "first of fifty loopback ports to use", DefaultValueFactory = static _ => 17400 };
+    private Option<int> FirstPort { get; } = new("--port") { Description = "first of sixty loopback ports to use", DefaultValueFactory = static _ => 17400 };
 
     public Option<int> Partitions { get; } =
         new("--partitions") { Description = "partitions of the kvd cluster", DefaultValueFactory = static _ => Topology.PartitionsFor(ServerCluster.Servers) };

@@ -17,6 +17,7 @@ internal static class ClusterCommand
             new HandshakesPart(common),
             new GrowthPart(common),
             new MemoryLimitPart(common),
+            new HistoryPart(common),
         ];
         string[] names = [.. all.Select(static part => part.Name)];
         var parts = new Option<string[]>("--parts")

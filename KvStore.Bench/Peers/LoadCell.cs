@@ -1,4 +1,5 @@
 using KvStore.Bench.Load;
+using KvStore.Bench.Peers.Kvd;
 
 namespace KvStore.Bench.Peers;
 
@@ -8,8 +9,8 @@ internal readonly record struct LoadCell(string Store, LoadOperation Operation)
     /// <summary>The operation in the store's own words.</summary>
     public string OperationName => (Store, Operation) switch
     {
-        ("etcd", LoadOperation.StrongPut) => "put",
-        ("etcd", LoadOperation.QuorumGet) => "linearizable get",
+        ("etcd" or KvdCluster.EtcdName, LoadOperation.StrongPut) => "put",
+        ("etcd" or KvdCluster.EtcdName, LoadOperation.QuorumGet) => "linearizable get",
         ("redis", LoadOperation.StrongPut) => "SET + WAIT 1",
         ("redis", LoadOperation.FastPut) => "SET",
         ("redis", LoadOperation.LocalGet) => "GET",

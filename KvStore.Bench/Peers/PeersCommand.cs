@@ -44,7 +44,7 @@ internal sealed class PeersCommand
         {
             _rounds, _seconds, _clients, _transports, _keys, _valueBytes, _baseline, _model,
         };
-        _common.AddTo(command, StoreCatalog.Names);
+        _common.AddTo(command, ["kvd", "etcd", "redis"]);
         command.Validators.Add(result =>
         {
             if (result.Errors.Any() || result.Children.Any(static child => child.Errors.Any()))
@@ -53,6 +53,8 @@ internal sealed class PeersCommand
                 result.AddError("--seconds must be from 0.01 to 3600");
             if (result.GetValue(_clients)!.Any(static clients => clients < 1))
                 result.AddError("--clients must be at least 1");
+            if (result.GetValue(_common.Stores)!.Contains(KvdCluster.EtcdName) && result.GetValue(_transports)!.Contains("tls"))
+                result.AddError($"{KvdCluster.EtcdName} is measured only without TLS: add --transports plain");
         });
         command.SetAction(RunAsync);
         return command;

@@ -9,8 +9,11 @@ namespace KvStore.Bench.Peers;
 /// <summary>A figure of an operation of kvd, divided by the same figure of another operation or store.</summary>
 internal sealed record Comparison(string Name, Func<LoadResult, double> Figure, LoadOperation Ours, LoadCell Other, Goal? Goal = null)
 {
-    /// <summary>The number of clients for which the goal is set.</summary>
-    public int GoalClients { get; init; } = 64;
+    /// <summary>The numbers of clients for which the goal is set.</summary>
+    public IReadOnlyList<int> GoalClients { get; init; } = [64];
+
+    /// <summary>The store of <see cref="Ours"/>.</summary>
+    public string Store { get; init; } = "kvd";
 
     public bool GoalNeedsTls { get; init; }
 
@@ -22,8 +25,11 @@ internal sealed record Comparison(string Name, Func<LoadResult, double> Figure, 
     /// <param name="store">kvd, or the model in its place.</param>
     public Spread? RatioOf(IReadOnlyList<LoadSeries> measured, int clients, string store = "kvd")
     {
+        if (Store != "kvd" && store != "kvd")
+            return null;
         LoadCell otherCell = Other.Store == "kvd" ? Other with { Store = store } : Other;
-        return FiguresOf(new LoadCell(store, Ours)) is { } ours && FiguresOf(otherCell) is { } other ? Spread.OfRatios(ours, other) : null;
+        LoadCell ourCell = new(Store == "kvd" ? store : Store, Ours);
+        return FiguresOf(ourCell) is { } ours && FiguresOf(otherCell) is { } other ? Spread.OfRatios(ours, other) : null;
 
         IEnumerable<double>? FiguresOf(LoadCell cell) =>
             measured.FirstOrDefault(series => series.Clients == clients && LoadCell.Of(series) == cell)?.Rounds.Select(round => Figure(round.Load));
@@ -44,9 +50,11 @@ internal static class PeersGoals
         new("throughput: strong put / etcd put", Rate, StrongPut, new("etcd", StrongPut), Goal.AtLeast(5)),
         new("throughput: local get / Redis GET", Rate, LocalGet, new("redis", LocalGet), Goal.AtLeast(0.85)),
         new("throughput: quorum get / etcd linearizable get", Rate, QuorumGet, new("etcd", QuorumGet)),
+        BesideEtcd("throughput: etcd listener's put / etcd's", StrongPut),
+        BesideEtcd("throughput: etcd listener's linearizable get / etcd's", QuorumGet),
         new("throughput: fast put / strong put", Rate, FastPut, new("kvd", StrongPut), Goal.AtLeast(1.3)),
-        new("latency: fast put / strong put", Latency, FastPut, new("kvd", StrongPut), Goal.AtMost(0.55)) { GoalClients = 1 },
-        new("latency: strong put / baseline", Latency, StrongPut, new(Baseline, StrongPut), Goal.AtMost(0.85)) { GoalClients = 1 },
+        new("latency: fast put / strong put", Latency, FastPut, new("kvd", StrongPut), Goal.AtMost(0.55)) { GoalClients = [1] },
+        new("latency: strong put / baseline", Latency, StrongPut, new(Baseline, StrongPut), Goal.AtMost(0.85)) { GoalClients = [1] },
         new("CPU: strong put / baseline", Cpu, StrongPut, new(Baseline, StrongPut)),
         new("CPU: fast put / baseline", Cpu, FastPut, new(Baseline, FastPut)),
         new("CPU: local get / baseline", Cpu, LocalGet, new(Baseline, LocalGet), Goal.AtMost(0.75)) { GoalNeedsTls = true },
@@ -57,8 +65,11 @@ internal static class PeersGoals
     {
         "kvd" => true,
         ModelCluster.StoreName => cell.Operation != QuorumGet,
-        _ => Comparisons.Any(comparison => comparison.Other == cell),
+        _ => Comparisons.Any(comparison => comparison.Other == cell || new LoadCell(comparison.Store, comparison.Ours) == cell),
     };
+
+    private static Comparison BesideEtcd(string name, LoadOperation operation) =>
+        new(name, Rate, operation, new("etcd", operation), Goal.AtLeast(2)) { Store = KvdCluster.EtcdName, GoalClients = [64, 256] };
 
     private static double Rate(LoadResult load) => load.OperationsPerSecond;
 

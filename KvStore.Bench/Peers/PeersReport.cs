@@ -1,4 +1,5 @@
 using KvStore.Bench.Load;
+using KvStore.Bench.Peers.Kvd;
 using KvStore.Bench.Peers.Model;
 using KvStore.Bench.Reports;
 
@@ -72,16 +73,17 @@ internal sealed class PeersReport(IReadOnlyList<LoadSeries> measured, bool isSec
                 comparison.Name,
                 .. _clientCounts.Select(clients => $"{comparison.RatioOf(measured, clients)}"),
                 comparison.GoalFor(isSecured)?.ToString() ?? "-",
-                $"{comparison.GoalClients}",
-                GoalTable.Verdict(RowOf(comparison, comparison.GoalClients)?.Ok),
-                TextTable.Number(comparison.RatioOf(measured, comparison.GoalClients, ModelCluster.StoreName)?.Median),
+                string.Join(", ", comparison.GoalClients),
+                string.Join(", ", comparison.GoalClients.Select(clients => GoalTable.Verdict(RowOf(comparison, clients)?.Ok))),
+                TextTable.Number(comparison.RatioOf(measured, comparison.GoalClients[0], ModelCluster.StoreName)?.Median),
             ]);
         }
         return table.ToString();
     }
 
     private ReportRow? RowOf(Comparison comparison, int clients) => comparison.RatioOf(measured, clients) is { } ratio
-        ? RatioRow($"{comparison.Name}, N={clients}, {TransportOf(isSecured)}", ratio, clients == comparison.GoalClients ? comparison.GoalFor(isSecured) : null)
+        ? RatioRow(
+            $"{comparison.Name}, N={clients}, {TransportOf(isSecured)}", ratio, comparison.GoalClients.Contains(clients) ? comparison.GoalFor(isSecured) : null)
         : null;
 
     private ReportRow RowOf(LoadSeries series)
@@ -99,7 +101,7 @@ internal sealed class PeersReport(IReadOnlyList<LoadSeries> measured, bool isSec
         };
         foreach ((_, string field, Func<LoadWindow, double> of) in Figures)
             details[field] = Statistics.Median(series.Rounds.Select(of));
-        bool isOurs = cell.Store == "kvd";
+        bool isOurs = cell.Store is "kvd" or KvdCluster.EtcdName;
         string name = $"{cell.Store} {cell.OperationName}, N={series.Clients}, {TransportOf(isSecured)}";
         return new ReportRow(name, isOurs ? rate.Median : null, isOurs ? null : rate.Median, null, "ops/s", null) { Details = details };
     }

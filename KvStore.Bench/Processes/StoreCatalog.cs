@@ -11,7 +11,7 @@ internal sealed class StoreCatalog(string dataParent, int firstPort, int partiti
 {
     private const int PortsPerStore = 10;
 
-    public static IReadOnlyList<string> Names => ["kvd", "etcd", "redis"];
+    public static IReadOnlyList<string> Names => ["kvd", "etcd", "redis", KvdCluster.EtcdName];
 
     /// <exception cref="FileNotFoundException">kvd is not built.</exception>
     public KvdBinary Kvd => KvdBinary.Find(kvdPath);
@@ -27,6 +27,7 @@ internal sealed class StoreCatalog(string dataParent, int firstPort, int partiti
         "kvd" => new KvdCluster(Kvd, dataParent, firstPort, partitions) { HasApi = hasApi, IsSecured = isSecured },
         "etcd" => new EtcdCluster(dataParent, firstPort + PortsPerStore, isSecured),
         "redis" => new RedisCluster(dataParent, firstPort + (2 * PortsPerStore), isSecured),
+        KvdCluster.EtcdName => new KvdCluster(Kvd, dataParent, firstPort + (5 * PortsPerStore), partitions, name: name),
         _ => throw new ArgumentException($"unknown store '{name}': {string.Join(", ", Names)}"),
     };
 

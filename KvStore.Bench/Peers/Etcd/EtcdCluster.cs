@@ -1,6 +1,4 @@
-using Grpc.Core;
 using KvStore.Bench.Load;
-using KvStore.Bench.Peers.Etcd.Wire;
 using KvStore.Bench.Processes;
 
 namespace KvStore.Bench.Peers.Etcd;
@@ -8,7 +6,6 @@ namespace KvStore.Bench.Peers.Etcd;
 /// <summary>Three etcd members with default durability: every member syncs its log before it acknowledges.</summary>
 internal sealed class EtcdCluster(string dataParent, int firstPort, bool isSecured = false) : ServerCluster("etcd", dataParent, firstPort)
 {
-    private int _leader;
     private ServerCertificate? _certificate;
 
     public override string Settings =>
@@ -17,13 +14,14 @@ internal sealed class EtcdCluster(string dataParent, int firstPort, bool isSecur
 
     public override LoadOperation FillOperation => LoadOperation.StrongPut;
 
-    public string LeaderUrl => ClientUrl(_leader);
+    public string LeaderUrl { get; private set; } = "";
 
     /// <summary>Addresses of gRPC and of the JSON gateway of the three members, `host:port`.</summary>
     public IReadOnlyList<string> ClientAddresses => [.. Enumerable.Range(0, Servers).Select(member => Address(2 * member))];
 
-    public override ILoadTarget CreateTarget(ConnectionDesign design) =>
-        new EtcdTarget([.. Enumerable.Range(0, Servers).Select(ClientUrl)], _leader, design, _certificate);
+    private string[] ClientUrls => [.. Enumerable.Range(0, Servers).Select(ClientUrl)];
+
+    public override ILoadTarget CreateTarget(ConnectionDesign design) => new EtcdTarget(ClientUrls, design, _certificate);
 
     public override (string Program, string[] Arguments) CommandLineGet(string key) =>
         ("etcdctl", ["--endpoints", Address(0), "get", key, "--print-value-only"]);
@@ -49,30 +47,12 @@ internal sealed class EtcdCluster(string dataParent, int firstPort, bool isSecur
 
     protected override async Task<bool> IsReadyAsync(CancellationToken cancellation)
     {
-        for (int member = 0; member < Servers; member++)
-        {
-            if (await StatusAsync(member, cancellation) is not { Leader: not 0 } status)
-                return false;
-            if (status.Leader == status.Header.MemberId)
-                _leader = member;
-        }
-        return true;
+        string? leader = await EtcdTarget.FindLeaderAsync(ClientUrls, _certificate, cancellation);
+        LeaderUrl = leader ?? LeaderUrl;
+        return leader is not null;
     }
 
     private static string NameOf(int member) => $"e{member + 1}";
-
-    private async Task<StatusResponse?> StatusAsync(int member, CancellationToken cancellation)
-    {
-        using var channel = EtcdTarget.OpenChannel(ClientUrl(member), _certificate);
-        try
-        {
-            return await new Maintenance.MaintenanceClient(channel).StatusAsync(new StatusRequest(), cancellationToken: cancellation);
-        }
-        catch (RpcException)
-        {
-            return null;
-        }
-    }
 
     private string ClientUrl(int member) => Url(2 * member);
 

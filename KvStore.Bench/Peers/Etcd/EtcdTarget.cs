@@ -8,10 +8,10 @@ using KvStore.Bench.Processes;
 namespace KvStore.Bench.Peers.Etcd;
 
 /// <summary>
-/// Load on etcd over gRPC. Puts and linearizable reads go to the leader, which saves etcd a
+/// Load on etcd, or on kvd's etcd listener, over gRPC. Puts and linearizable reads go to the leader, which saves etcd a
 /// forwarding hop; serializable reads are spread over all members.
 /// </summary>
-internal sealed class EtcdTarget(IReadOnlyList<string> members, int leader, ConnectionDesign design, ServerCertificate? certificate) : ILoadTarget
+internal sealed class EtcdTarget(IReadOnlyList<string> members, ConnectionDesign design, ServerCertificate? certificate) : ILoadTarget
 {
     /// <summary>Channels to one member in the multiplexed design.</summary>
     private const int SharedConnections = 4;
@@ -27,14 +27,43 @@ internal sealed class EtcdTarget(IReadOnlyList<string> members, int leader, Conn
         return GrpcChannel.ForAddress(url, new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true });
     }
 
+    /// <summary>Returns the URL of the leader, or null unless all members answer and know one.</summary>
+    public static async Task<string?> FindLeaderAsync(IReadOnlyList<string> urls, ServerCertificate? pinned, CancellationToken cancellation)
+    {
+        string? leader = null;
+        try
+        {
+            foreach (string url in urls)
+            {
+                StatusResponse status = await StatusAsync(url, pinned, cancellation);
+                if (status.Leader == 0)
+                    return null;
+                if (status.Leader == status.Header.MemberId)
+                    leader = url;
+            }
+            return leader;
+        }
+        catch (RpcException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Returns the newest revision, by a linearizable read.</summary>
+    public static async Task<long> RevisionAsync(string url, CancellationToken cancellation)
+    {
+        using GrpcChannel channel = OpenChannel(url, pinned: null);
+        return (await new KV.KVClient(channel).RangeAsync(new RangeRequest { Key = ByteString.CopyFrom(0) }, cancellationToken: cancellation)).Header.Revision;
+    }
+
     public bool Supports(LoadOperation operation) => operation != LoadOperation.FastPut;
 
-    public Task ConnectAsync(int clients, CancellationToken cancellation)
+    public async Task ConnectAsync(int clients, CancellationToken cancellation)
     {
+        string leader = await FindLeaderAsync(members, certificate, cancellation) ?? throw new LoadFailedException("the members know no leader");
         int connections = design == ConnectionDesign.PerClient ? clients : Math.Min(clients, SharedConnections);
-        _toLeader = [.. Enumerable.Range(0, connections).Select(_ => Open(members[leader]))];
+        _toLeader = [.. Enumerable.Range(0, connections).Select(_ => Open(leader))];
         _toAny = [.. Enumerable.Range(0, connections).Select(connection => Open(members[connection % members.Count]))];
-        return Task.CompletedTask;
     }
 
     public async ValueTask RunOnceAsync(int client, LoadOperation operation, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value)
@@ -57,6 +86,12 @@ internal sealed class EtcdTarget(IReadOnlyList<string> members, int leader, Conn
         foreach (GrpcChannel channel in _channels)
             channel.Dispose();
         return ValueTask.CompletedTask;
+    }
+
+    private static async Task<StatusResponse> StatusAsync(string url, ServerCertificate? pinned, CancellationToken cancellation)
+    {
+        using GrpcChannel channel = OpenChannel(url, pinned);
+        return await new Maintenance.MaintenanceClient(channel).StatusAsync(new StatusRequest(), cancellationToken: cancellation);
     }
 
     private async Task PutAsync(int client, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value)

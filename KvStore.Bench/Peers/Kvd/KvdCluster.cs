@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using KvStore.Bench.Load;
+using KvStore.Bench.Peers.Etcd;
 using KvStore.Bench.Processes;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
@@ -13,6 +14,9 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
 {
     public const string BaselineName = "baseline";
 
+    /// <summary>A cluster of this name has etcd listeners, and gets its load through them. It has neither TLS nor the HTTP API, and no node joins it.</summary>
+    public const string EtcdName = "kvd-etcd";
+
     private const string TokenName = "kvd-bench";
     private const int FourthNode = Servers;
 
@@ -22,13 +26,13 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
 
     private bool _initialised;
 
-    public override string Settings =>
-        $"{size} nodes, {partitions} partitions, defaults: fast is acknowledged after the primary's fdatasync, strong after a majority's; "
-        + "gets at the primaries";
+    public override string Settings => $"{size} nodes, {partitions} partitions, defaults: " + (HasEtcd
+        ? "a put is acknowledged after a majority's fdatasync; puts and linearizable gets over gRPC, at the primary of etcd's keys"
+        : "fast is acknowledged after the primary's fdatasync, strong after a majority's; gets at the primaries");
 
     public override int Size => size;
 
-    public override LoadOperation FillOperation => LoadOperation.FastPut;
+    public override LoadOperation FillOperation => HasEtcd ? LoadOperation.StrongPut : LoadOperation.FastPut;
 
     /// <summary>Client addresses of the nodes, `host:port`.</summary>
     public IReadOnlyList<string> Endpoints => [.. Enumerable.Range(0, size).Select(Endpoint)];
@@ -51,7 +55,12 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     /// <summary>Addresses of the HTTP API of the three nodes, `host:port`.</summary>
     public IReadOnlyList<string> ApiAddresses => [.. Enumerable.Range(0, Servers).Select(ApiAddress)];
 
-    public override ILoadTarget CreateTarget(ConnectionDesign design) => new KvdTarget(Endpoints, design, Credentials);
+    public IReadOnlyList<string> EtcdUrls => [.. Enumerable.Range(0, size).Select(server => $"http://{EtcdAddress(server)}")];
+
+    private bool HasEtcd => Name == EtcdName;
+
+    public override ILoadTarget CreateTarget(ConnectionDesign design) =>
+        HasEtcd ? new EtcdTarget(EtcdUrls, design, certificate: null) : new KvdTarget(Endpoints, design, Credentials);
 
     public override Task<double> CountSyncsAsync(CancellationToken cancellation) => SumMetricAsync("kvd_wal_fsync_duration_seconds_count", cancellation);
 
@@ -67,7 +76,7 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
         return sum;
     }
 
-    public override (string Program, string[] Arguments) CommandLineGet(string key) => CommandLine("get", key);
+    public override (string Program, string[] Arguments) CommandLineGet(string key) => CommandLine("get", HasEtcd ? "{etcd}" + key : key);
 
     /// <summary>Program and arguments of a kvctl command for this cluster.</summary>
     public (string Program, string[] Arguments) CommandLine(params string[] command) => (binary.ControlPath, ["--endpoints", Endpoint(0), .. command]);
@@ -103,6 +112,10 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
         return store.Exists ? store.EnumerateFiles("*.sst*").Sum(static file => file.Exists ? file.Length : 0) : 0;
     }
 
+    /// <summary>Bytes of the files in a folder of the data directory, on the node where that is most.</summary>
+    public long LargestBytesOf(string folder) => Enumerable.Range(0, size).Max(server => new DirectoryInfo(Path.Combine(Data.Sub(NameOf(server)), folder))
+        .EnumerateFiles("*", SearchOption.AllDirectories).Sum(static file => file.Exists ? file.Length : 0));
+
     protected override ServerProcess Launch(int server)
     {
         string node = NameOf(server);
@@ -110,6 +123,7 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
         [
             .. CommandPrefix(server), binary.ServerPath,
             "run", "--data-dir", Data.Sub(node), "--listen", Endpoint(server), "--http", HttpAddress(server), "--name", node,
+            .. HasEtcd ? ["--etcd", EtcdAddress(server)] : Array.Empty<string>(),
         ];
         return ServerProcess.Start(node, command[0], HasApi ? [.. command[1..], "--api", ApiAddress(server)] : command[1..], Data.Sub(node + ".log"));
     }
@@ -123,7 +137,8 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
             await InitialiseAsync(cancellation);
             _initialised = true;
         }
-        return await AllAnswerAsync("/readyz", cancellation) && await IsHealthyAsync(cancellation) && (!IsSecured || await AllKnowTokenAsync(cancellation));
+        return await AllAnswerAsync("/readyz", cancellation) && await IsHealthyAsync(cancellation) && (!IsSecured || await AllKnowTokenAsync(cancellation))
+            && (!HasEtcd || await EtcdTarget.FindLeaderAsync(EtcdUrls, pinned: null, cancellation) is not null);
     }
 
     /// <summary>The first node bootstraps the cluster, and the others join.</summary>
@@ -209,6 +224,8 @@ internal sealed class KvdCluster(KvdBinary binary, string dataParent, int firstP
     private string Endpoint(int server) => Address(2 * server);
 
     private string HttpAddress(int server) => Address((2 * server) + 1);
+
+    private string EtcdAddress(int server) => Address((2 * size) + server);
 
     /// <summary>Four nodes leave only two of the cluster's ports, so the API has one port, and a loopback address for each node.</summary>
     private string ApiAddress(int server) => FormattableString.Invariant($"127.0.0.{server + 1}:{FirstPort + (2 * (FourthNode + 1))}");
