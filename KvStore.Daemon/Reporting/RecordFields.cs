@@ -5,6 +5,8 @@ namespace KvStore.Daemon.Reporting;
 /// <summary>Fields that several documents share.</summary>
 internal static class RecordFields
 {
+    public const string EtcdRevisionName = "etcd_revision";
+
     public static readonly Field Key = new("key", Shape.Bytes, "the key");
 
     public static readonly Field Zone = new("zone", Shape.Text.OrNull(), "its failure zone; null if it has none");
@@ -13,6 +15,8 @@ internal static class RecordFields
 
     /// <param name="id">0 means none.</param>
     public static DocumentWriter Lease(this DocumentWriter document, ulong id) => document.Text("lease", id == 0 ? null : $"{id:x16}");
+
+    public static DocumentWriter EtcdRevision(this DocumentWriter document, long? revision) => document.Number(EtcdRevisionName, revision);
 
     /// <summary>A key or a value that may be absent.</summary>
     public static DocumentWriter BytesOrNull(this DocumentWriter document, string name, ReadOnlyMemory<byte>? bytes) =>

@@ -380,6 +380,14 @@ public sealed partial class KvClient : IAsyncDisposable, IDisposable
         poll.Node, new OtherRequest(FrameType.Changes, poll.Encode, isRepeatable: true), ChangesReply.Decode,
         new Deadline(DeadlineOf(default).TickMs + poll.WaitMs));
 
+    /// <summary>Makes one attempt of a long poll of the history, at its primary if that can be reached.</summary>
+    internal ValueTask<HistoryReply> PollAsync(HistoryRequest poll) => _runner.RunOnceAsync(
+        _router.Table is { } table ? table.LeaderOf(KeyPartition.Of(EtcdKeys.Prefix, table.Topology.PartitionCount)) : default,
+        new OtherRequest(FrameType.History, poll.Encode, isRepeatable: true), HistoryReply.Decode, new Deadline(DeadlineOf(default).TickMs + poll.WaitMs));
+
+    internal ValueTask<HistoryReply> HistoryAsync(HistoryRequest request, CancellationToken cancellation) => AskAsync(
+        PrimaryOf(EtcdKeys.Prefix), new OtherRequest(FrameType.History, request.Encode, isRepeatable: true), HistoryReply.Decode, default, cancellation);
+
     private IdempotencyId IdFor(in WriteOptions options, Deadline deadline) =>
         options.RequestId.IsNone && options.Mode != WriteMode.Fast ? _channels.Ids.Next(deadline) : options.RequestId;
 

@@ -42,6 +42,7 @@ public sealed partial class EntryPointTests
         ["ReturnedValues.Decode"] = "reads a record that the state machine has written, and whose checksum was verified, with a WireReader",
         ["NotifySocket.Open"] = "names a socket, and decodes nothing",
         ["LockContention.TakeTurn"] = "compares two keys, and decodes nothing",
+        ["EtcdHistory.ReadAtAsync"] = "passes a key on, and decodes nothing",
         ["PlannedHistory.Read"] = "looks a key up, and decodes nothing",
         ["LeaseListing"] = "passes a prefix on, and decodes nothing",
         ["OverviewSource.Read"] = "gets a message for people, and decodes nothing",

@@ -59,6 +59,11 @@ internal static class EventDocument
             new("expires_at", Shape.Moment.OrNull(), "when the record of a put expires; null: never"),
             RecordFields.LeaseField,
             new("reason", Shape.Text.OrNull(), "why the watch is stale"),
+        ],
+        optional:
+        [
+            new(RecordFields.EtcdRevisionName, Shape.Integer.OrNull(),
+                "with --from: the etcd revision of a change; for synced, the one up to which all changes are printed; null for stale"),
         ]);
 
     private static string? WordOf(DeleteCause cause) => cause switch

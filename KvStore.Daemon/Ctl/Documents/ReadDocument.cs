@@ -44,5 +44,5 @@ internal static class ReadDocument
             RecordFields.LeaseField,
             new("elapsed_us", Shape.Integer, "request latency in microseconds"),
         ],
-        optional: [TraceDocument.Field]);
+        optional: [new(RecordFields.EtcdRevisionName, Shape.Integer, "with --at: the etcd revision at which the key was read"), TraceDocument.Field]);
 }

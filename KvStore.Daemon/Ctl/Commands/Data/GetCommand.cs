@@ -4,9 +4,11 @@ using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Tracing;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Commands.Data;
 
@@ -35,11 +37,14 @@ internal sealed class GetCommand : CtlCommand
         },
         otherwise: null);
 
+    private readonly Option<PastRevision?> _at = PastRevision.Option("--at", "read the value that the key had at this revision; implies --quorum");
+
     public GetCommand() : base("get", "get the values of keys", "kvctl get user/42 --quorum")
     {
         Arguments.Add(_keys);
-        foreach (Option option in (Option[])[.. _mode.All, _atLeast, _default, _raw, _keyBase64]) Options.Add(option);
+        foreach (Option option in (Option[])[.. _mode.All, _atLeast, _at, _default, _raw, _keyBase64]) Options.Add(option);
         Exclusive(_mode.All);
+        foreach (Option other in (Option[])[_mode.Local, _mode.Nearest, _atLeast]) Exclusive(_at, other);
     }
 
     public override bool KnowsTrace => true;
@@ -51,11 +56,13 @@ internal sealed class GetCommand : CtlCommand
         if (atLeast is not null && keys.Length > 1) throw new UsageException("--at-least works with one key only, because a revision belongs to one partition");
         var fallback = parse.GetValue(_default) is { } word ? RawArguments.ToBytes(word) : null;
         if (fallback is not null && context.Settings.Json) throw new UsageException("--default and --json cannot be used together: read the field \"found\"");
-        var options = new ReadOptions(_mode.Consistency(parse, context.Settings.Read), atLeast ?? WireRevision.None);
+        var at = parse.GetValue(_at);
+        if (at is not null) CheckHistoryRead(keys, context);
+        var options = new ReadOptions(at is null ? _mode.Consistency(parse, context.Settings.Read) : ReadConsistency.Quorum, atLeast ?? WireRevision.None);
         KvClient client;
         try
         {
-            client = await context.ConnectAsync();
+            client = await (at is null ? context.ConnectAsync() : context.ConnectToAllAsync());
         }
         catch (KvException e)
         {
@@ -72,7 +79,7 @@ internal sealed class GetCommand : CtlCommand
             int? code = null;
             foreach (var some in keys.Chunk(AtOnce))
             {
-                var reads = Array.ConvertAll(some, key => ReadAsync(client, key, options, context));
+                var reads = Array.ConvertAll(some, key => at is null ? ReadAsync(client, key, options, context) : ReadAsync(client, key, at, context));
                 for (var i = 0; i < some.Length; i++)
                     code = ExitCode.Combine(code, print.Print(some[i], await reads[i], names is null ? NodeNames.Numbers : await names.GetAsync()));
             }
@@ -97,7 +104,37 @@ internal sealed class GetCommand : CtlCommand
         }
     }
 
-    private readonly record struct Answer(ReadResult Result, CtlError? Error, long ElapsedUs, IReadOnlyList<TimelineStep>? Steps);
+    private static async Task<Answer> ReadAsync(KvClient client, byte[] key, PastRevision at, CtlContext context)
+    {
+        var start = Stopwatch.GetTimestamp();
+        try
+        {
+            var (record, revision) = await EtcdHistory.ReadAtAsync(client, key, at, context.Interrupted);
+            var result = new ReadResult
+            {
+                Found = record is not null,
+                Value = record?.Value,
+                Revision = record?.Revision ?? WireRevision.None,
+                Lease = record?.Lease ?? 0,
+                Achieved = ReadConsistency.Quorum,
+                FromPrimary = true,
+                StalenessMs = 0,
+            };
+            return new Answer(result, null, (long)Stopwatch.GetElapsedTime(start).TotalMicroseconds, null, revision);
+        }
+        catch (KvException e)
+        {
+            return new Answer(default, CtlError.Of(e), 0, null);
+        }
+    }
+
+    private void CheckHistoryRead(byte[][] keys, CtlContext context)
+    {
+        if (context.Settings.Trace) throw new UsageException($"{_at.Name} and --trace cannot be used together");
+        if (Array.Find(keys, key => !EtcdKeys.Contains(key)) is { } outside) throw PastRevision.OutsideHistory(_at.Name, outside);
+    }
+
+    private readonly record struct Answer(ReadResult Result, CtlError? Error, long ElapsedUs, IReadOnlyList<TimelineStep>? Steps, long? EtcdRevision = null);
 
     /// <param name="fallback">The value of --default, or null.</param>
     private sealed class Printer(CtlContext context, ReadConsistency requested, bool raw, byte[]? fallback)
@@ -108,7 +145,8 @@ internal sealed class GetCommand : CtlCommand
             var result = answer.Result;
             if (context.Settings.Json)
             {
-                context.Print(ReadDocument.Json(key, result, requested, names, answer.ElapsedUs).Trace(answer.Steps, names));
+                var document = ReadDocument.Json(key, result, requested, names, answer.ElapsedUs).Trace(answer.Steps, names);
+                context.Print(answer.EtcdRevision is { } revision ? document.EtcdRevision(revision) : document);
                 return result.Found ? ExitCode.Done : ExitCode.NotFound;
             }
 

@@ -1,6 +1,9 @@
+using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Commands.Watching;
 
@@ -11,15 +14,33 @@ internal sealed class EventPrinter(bool withValues, CtlContext context)
     private bool? _isStale;
 
     /// <summary>Returns when the reader has closed the output.</summary>
-    public async Task RunAsync(byte[] prefix, WatchOptions options)
+    public Task RunAsync(byte[] prefix, WatchOptions options) => RunAsync((client, stop) => client.WatchAsync(prefix, options, stop), Print);
+
+    /// <summary>Prints every change from a revision on. Returns when the reader has closed the output.</summary>
+    public Task RunAsync(KeyRange keys, PastRevision from) =>
+        RunAsync((client, stop) => new HistoryFollower(client, keys, from, context.Settings.Timeout).RunAsync(stop), Print);
+
+    private static WatchEvent EventOf(HistoryChange change) => new()
+    {
+        Key = change.Key,
+        Record = RecordOf(change.Key, change.Record),
+        Previous = RecordOf(change.Key, change.Previous),
+        Cause = !change.Record.IsDeletion ? DeleteCause.None : change.ByLease ? DeleteCause.Lease : DeleteCause.Deleted,
+        Revision = change.Record.Revision,
+    };
+
+    private static ScanRecord? RecordOf(byte[] key, HistoryRecord? record) =>
+        record is { IsDeletion: false, Value: { } value } ? new ScanRecord(key, value, record.Revision, ExpiresAtMs: null) { Lease = record.Lease } : null;
+
+    private async Task RunAsync<T>(Func<KvClient, CancellationToken, IAsyncEnumerable<T>> watch, Action<T> print)
     {
         await using var client = await context.ConnectToAllAsync();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(context.Interrupted, context.Streams.WhenOutCloses());
         try
         {
             // A full pipe blocks the write. On a thread of its own, it delays neither the client's connections nor the end after a signal.
-            await foreach (var update in client.WatchAsync(prefix, options, stop.Token))
-                await Task.Run(() => Print(update), CancellationToken.None).WaitAsync(context.Interrupted);
+            await foreach (var update in watch(client, stop.Token))
+                await Task.Run(() => print(update), CancellationToken.None).WaitAsync(context.Interrupted);
         }
         catch (OperationCanceledException) when (!context.Interrupted.IsCancellationRequested)
         {
@@ -48,5 +69,23 @@ internal sealed class EventPrinter(bool withValues, CtlContext context)
         context.Flush();
         if (!context.Settings.Json && update.Events.Any(change => change.IsGap))
             context.Say("kvctl: the watch has caught up after a gap; it may have skipped intermediate values");
+    }
+
+    private void Print(HistoryUpdate update)
+    {
+        foreach (var change in update.Changes)
+        {
+            if (context.Settings.Json) context.Print(EventDocument.Json(EventOf(change), withValues).EtcdRevision(change.Record.ModRevision));
+            else context.Print(EventDocument.Text(EventOf(change), withValues));
+        }
+
+        var isStale = update.StaleReason is not null;
+        if ((isStale || update.Through is not null) && isStale != _isStale)
+        {
+            context.Print(EventDocument.StateJson(update.StaleReason).EtcdRevision(update.Through), EventDocument.StateText(update.StaleReason));
+            _isStale = isStale;
+        }
+
+        context.Flush();
     }
 }

@@ -5,6 +5,7 @@ using KvStore.Daemon.Ctl.Commands.Services;
 using KvStore.Daemon.Notation;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Commands.Watching;
 
@@ -18,6 +19,8 @@ internal sealed class WatchCommand : CtlCommand
     private readonly Option<bool> _keysOnly = Parameters.Flag("--keys-only", "leave out the values; CMD reads them as empty");
     private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "PREFIX is base64-encoded");
     private readonly Option<TimeSpan?> _settle = RecordFollower.SettleOption("run CMD");
+    private readonly Option<PastRevision?> _from =
+        PastRevision.Option("--from", "print every change from this revision on (inclusive) instead of the current records, and never skip one");
 
     private readonly Option<long> _maxMemory = Parameters.Word(
         "--max-memory", "SIZE", $"fail if the watched records need more memory than this (default: {SizeText.Format(s_usual.MaxBytes)})",
@@ -26,7 +29,9 @@ internal sealed class WatchCommand : CtlCommand
     public WatchCommand() : base("watch", "print changes of keys, or run a command after them", "kvctl watch web/")
     {
         Arguments.Add(_prefix);
-        foreach (Option option in (Option[])[_key, _keysOnly, _settle, _maxMemory, _keyBase64]) Options.Add(option);
+        foreach (Option option in (Option[])[_key, _keysOnly, _from, _settle, _maxMemory, _keyBase64]) Options.Add(option);
+        Exclusive(_from, _settle);
+        Exclusive(_from, _maxMemory);
     }
 
     public override string Details =>
@@ -52,6 +57,14 @@ internal sealed class WatchCommand : CtlCommand
         if (!options.IsKey && prefix is [.., (byte)'*'] && !context.Settings.Json)
             context.Say("kvctl: prefixes take no wildcards; this watches only keys that contain the *");
 
+        if (parse.GetValue(_from) is { } from)
+        {
+            if (context.Settings.Child is not null)
+                throw new UsageException("--from prints changes, but a command reads the current records: pipe the output into the command instead");
+            await new EventPrinter(withValues: !options.KeysOnly, context).RunAsync(HistoryOf(prefix, options.IsKey), from);
+            return ExitCode.Done;
+        }
+
         if (context.Settings.Child is not { } command)
         {
             await new EventPrinter(withValues: !options.KeysOnly, context).RunAsync(prefix, options);
@@ -62,5 +75,12 @@ internal sealed class WatchCommand : CtlCommand
         await using var follower = new RecordFollower(prefix, options, settle, status, context);
         await new ChangeRunner(command, follower, context).RunAsync();
         return ExitCode.Done;
+    }
+
+    private KeyRange HistoryOf(byte[] prefix, bool isKey)
+    {
+        if (isKey ? !EtcdKeys.Contains(prefix) : !prefix.AsSpan().StartsWith(EtcdKeys.Prefix)) throw PastRevision.OutsideHistory(_from.Name, prefix);
+        Require.Key(prefix, Outcome.None);
+        return isKey ? KeyRange.OfKey(prefix) : KeyRange.OfPrefix(prefix);
     }
 }
