@@ -8,7 +8,7 @@ using KvStore.Bench.Reports;
 
 namespace KvStore.Bench.Cluster;
 
-/// <summary>`history`: whether disk and memory stay bounded while few keys are overwritten through the etcd listener, and watchers get every revision.</summary>
+/// <summary>`history`: whether disk and memory level off while few etcd keys are overwritten, and whether watchers get every revision.</summary>
 internal sealed class HistoryPart(CommonOptions common) : IClusterPart
 {
     private const int Keys = 1_000;
@@ -70,7 +70,8 @@ internal sealed class HistoryPart(CommonOptions common) : IClusterPart
             ("rate", rate, "puts/s"),
         ];
         string after = string.Create(CultureInfo.InvariantCulture, $"{done:N0} overwrites");
-        await Console.Error.WriteLineAsync($"{after}: {string.Join(", ", figures.Select(static one => $"{one.What} {TextTable.Number(one.Figure)} {one.Unit}"))}");
+        string line = string.Join(", ", figures.Select(static one => $"{one.What} {TextTable.Number(one.Figure)} {one.Unit}"));
+        await Console.Error.WriteLineAsync($"{after}: {line}");
         return [.. figures.Select(one => new ReportRow($"{after}: {one.What}", one.Figure, null, null, one.Unit, null))];
     }
 }

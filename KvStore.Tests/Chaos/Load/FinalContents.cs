@@ -82,7 +82,8 @@ internal sealed class FinalContents(KvClient client, TopologyReply topology)
     }
 
     private static bool IsInHistory(string key) =>
-        !key.StartsWith(StrongProbe.Prefix, StringComparison.Ordinal) && !key.StartsWith(CoordinationLoad.Prefix, StringComparison.Ordinal);
+        !key.StartsWith(StrongProbe.Prefix, StringComparison.Ordinal) && !key.StartsWith(CoordinationLoad.Prefix, StringComparison.Ordinal)
+        && !EtcdKeys.Contains(Encoding.UTF8.GetBytes(key));
 
     private ushort PartitionOf(string key) => KeyPartition.Of(Encoding.UTF8.GetBytes(key), topology.PartitionCount);
 

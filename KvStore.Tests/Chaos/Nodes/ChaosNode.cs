@@ -51,6 +51,8 @@ internal sealed partial class ChaosNode : IDisposable
 
     public string Endpoint => $"{Wire.AddressOf(Number)}:{Port}";
 
+    public string EtcdUrl => $"http://{EtcdEndpoint}";
+
     public string LocalSocket => Path.Combine(Disk.DataDirectory, "kvd.sock");
 
     public NodeDisk Disk { get; }
@@ -67,6 +69,8 @@ internal sealed partial class ChaosNode : IDisposable
             lock (_gate) return _process is { HasExited: false };
         }
     }
+
+    private string EtcdEndpoint => $"{Wire.AddressOf(Number)}:{Port + 3}";
 
     public void Start()
     {
@@ -182,7 +186,7 @@ internal sealed partial class ChaosNode : IDisposable
         string[] arguments =
         [
             $"--net={Wire.NamespacePathOf(Number)}", KvdBinary.Path, "run", "--name", Name, "--data-dir", Disk.DataDirectory,
-            "--listen", Endpoint, "--http", $"{Wire.AddressOf(Number)}:{Port + 1}",
+            "--listen", Endpoint, "--http", $"{Wire.AddressOf(Number)}:{Port + 1}", "--etcd", EtcdEndpoint,
         ];
         foreach (var argument in arguments) start.ArgumentList.Add(argument);
         foreach (var (name, value) in ChaosCluster.NodeEnvironment.Concat(Clock.Environment)) start.Environment[name] = value;

@@ -6,6 +6,7 @@ using KvStore.Core.Primitives;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Chaos.Coordination;
+using KvStore.Tests.Chaos.Etcd;
 using KvStore.Tests.Chaos.Load;
 using KvStore.Tests.Chaos.Network;
 using KvStore.Tests.Chaos.Nodes;
@@ -79,6 +80,7 @@ internal sealed class ChaosRun : IAsyncDisposable
             await _load.ConnectAsync(_cluster.Endpoints, coordinatorOnly: true),
         ];
         await using var coordination = new CoordinationLoad(coordinating, _cluster.Partitions, _journal, _random.Fork());
+        await using var etcd = new EtcdLoad(_cluster, await _load.ConnectAsync(_cluster.Endpoints), _journal, _random.Fork());
         var membership = new Membership(_cluster, operatorClient, _journal, joined: node => _load.UseAsync(node).GetAwaiter().GetResult());
         var nemesis =
             new ChaosNemesis(_cluster, new ChaosPlan(_options, _cluster.Nodes.Count, _random.Fork()), operatorClient, membership, availability, _journal);
@@ -86,16 +88,18 @@ internal sealed class ChaosRun : IAsyncDisposable
         await Task.Factory.StartNew(
             () => nemesis.Run(untilNs, healed: () => coordination.Watches.CompareAsync().GetAwaiter().GetResult(), stop),
             CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
-        await Task.WhenAll(_load.StopAsync(), coordination.StopAsync());
+        await Task.WhenAll(_load.StopAsync(), coordination.StopAsync(), etcd.StopAsync());
         var seconds = _journal.NowNs / 1e9;
         _journal.Say($"all is healed, {_history.Operations} answers to judge");
         var contents = await ContentsAsync(operatorClient);
         await coordination.CheckAsync();
+        await etcd.CheckAsync();
         await LastReadsAsync(operatorClient);
         InspectDisks(await operatorClient.TopologyAsync(RestingTimeout, CancellationToken.None));
         var survivors = Enumerable.Range(1, Wire.MaxNodes).Select(node => (ushort)node).Except(membership.LostDisks);
         var history = _history.With(contents, survivors, nemesis.Absences, dropsDead: seconds * 1_000 > new NodeOptions().GcHorizonIntervalMs);
-        return Judge(history, nemesis, FaultFigures.Of(nemesis.Spans, availability.GapsUntil(nemesis.EndNs)), seconds, coordination.Summary);
+        var faults = FaultFigures.Of(nemesis.Spans, availability.GapsUntil(nemesis.EndNs));
+        return Judge(history, nemesis, faults, seconds, $"{coordination.Summary}\n{etcd.Summary}");
     }
 
     private async Task<IReadOnlyList<ReplicaContent>> ContentsAsync(KvClient client)
@@ -204,7 +208,8 @@ internal sealed class ChaosRun : IAsyncDisposable
         return new ChaosReport(
             _options, _cluster.Nodes.Count, seconds, history, faults,
             [.. checks.Select(c => c.Name), "exit-status", "clients", "nodes", "damage", "recovery",
-                "rest", "requests", "fast-writes", "moves", "places", .. CoordinationLoad.Checks], violations, cut.Count, nemesis.Healings, coordination);
+                "rest", "requests", "fast-writes", "moves", "places", .. CoordinationLoad.Checks, .. EtcdLoad.Checks],
+            violations, cut.Count, nemesis.Healings, coordination);
     }
 
     private void WriteHistory(ObservedHistory history)

@@ -41,6 +41,16 @@ internal sealed class ApiCluster : IDisposable
 
     public EtcdClient Etcd(int node = 0) => new(EtcdUrl(node));
 
+    /// <summary>Runs a script of the docs as on the host of the first node, and returns its output.</summary>
+    public string RunAsOperator(string directory, string script)
+    {
+        var host = $$"""sudo() { "$@"; }; kvctl() { command kvctl --endpoints '{{Nodes[0].LocalSocket}}' "$@"; }; cd '{{directory}}'""";
+        using var shell = new BackgroundProcess("bash", "-eo", "pipefail", "-c", $"{host}\n{script}");
+        var result = shell.End();
+        result.ExitCode.ShouldBe(0, result.ToString());
+        return result.Out.Trim();
+    }
+
     /// <summary>Returns the node that is the primary of etcd's keys.</summary>
     public async Task<int> EtcdPrimaryAsync(string? token = null)
     {

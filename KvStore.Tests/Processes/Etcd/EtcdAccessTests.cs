@@ -107,7 +107,8 @@ internal sealed class EtcdAccessTests
         (await RefusalOf(_mine.RevokeAsync(lease))).ShouldBe(Denied);
         (await RefusalOf(_mine.RenewAsync(lease))).ShouldBe(Denied);
         (await RefusalOf(_mine.PutAsync("mine/more", lease: lease))).ShouldBe(Denied);
-        (await RefusalOf(_mine.SendAsync(new TxnRequest { Success = { Op(new TxnRequest { Success = { Op(Put("mine/more", lease: lease)) } }) } }))).ShouldBe(Denied);
+        var nested = new TxnRequest { Success = { Op(new TxnRequest { Success = { Op(Put("mine/more", lease: lease)) } }) } };
+        (await RefusalOf(_mine.SendAsync(nested))).ShouldBe(Denied);
         (await RefusalOf(_mine.CallAsync<EmptyResponse>("Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = lease, Keys = true }))).ShouldBe(Denied);
         (await LeasesAsync()).ShouldNotContain(lease);
 

@@ -11,14 +11,16 @@ internal sealed class EtcdClient(string url, SocketsHttpHandler? handler = null)
 {
     private readonly GrpcChannel _channel = GrpcChannel.ForAddress(url, new GrpcChannelOptions
     {
-        HttpHandler = handler ?? new SocketsHttpHandler { UseProxy = false },
+        HttpHandler = handler ?? new SocketsHttpHandler { UseProxy = false, ConnectTimeout = TimeSpan.FromSeconds(10) },
         DisposeHttpClient = true,
         MaxReceiveMessageSize = null,
     });
 
     public string? Token { get; set; }
 
-    private CallOptions Options => new(Token is null ? [] : [new("token", Token)], DateTime.UtcNow.AddSeconds(90));
+    public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(90);
+
+    private CallOptions Options => new(Token is null ? [] : [new("token", Token)], DateTime.UtcNow + Timeout);
 
     public static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 
@@ -111,7 +113,8 @@ internal sealed class EtcdClient(string url, SocketsHttpHandler? handler = null)
 internal sealed class EtcdStream<T>(AsyncDuplexStreamingCall<IMessage, T> call) : IDisposable
     where T : class
 {
-    public Task SendAsync(IMessage request) => call.RequestStream.WriteAsync(request);
+    /// <summary>A write to a call that has ended fails with any status. The true one comes from <see cref="NextAsync"/>.</summary>
+    public async Task SendAsync(IMessage request) => await call.RequestStream.WriteAsync(request).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     public async Task<T> NextAsync() => await call.ResponseStream.MoveNext() ? call.ResponseStream.Current : throw new EndOfStreamException();
 

@@ -112,7 +112,8 @@ internal sealed class EtcdDataTests
         var (opened, created) = await watcher.WatchAsync(Watch("large"));
         using var stream = opened;
         for (var i = 0; i < puts; i++) await _etcd.PutAsync("large", new string('x', 128 << 10));
-        (await stream.EventsAsync(puts)).Select(change => change.Kv.ModRevision - created.Header.Revision).ShouldBe(Enumerable.Range(1, puts).Select(n => (long)n));
+        (await stream.EventsAsync(puts)).Select(change => change.Kv.ModRevision - created.Header.Revision)
+            .ShouldBe(Enumerable.Range(1, puts).Select(n => (long)n));
     }
 
     [Test]

@@ -106,12 +106,5 @@ internal sealed class PatroniTests
         _members.Count(member => member.IsPrimary).ShouldBe(1);
     }
 
-    private string Run(string script)
-    {
-        using var shell = new BackgroundProcess(
-            $"KVCTL_ENDPOINTS={_cluster.Nodes[0].LocalSocket}", "bash", "-eo", "pipefail", "-c", $"sudo() {{ \"$@\"; }}; cd '{_directory}'\n{script}");
-        var result = shell.End();
-        result.ExitCode.ShouldBe(0, result.ToString());
-        return result.Out.Trim();
-    }
+    private string Run(string script) => _cluster.RunAsOperator(_directory, script);
 }

@@ -1,6 +1,8 @@
 using Google.Protobuf;
+using KvStore.Core.Node.Etcd;
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Core.Primitives;
+
 using static KvStore.Core.Node.Etcd.Messages.Compare.Types;
 
 namespace KvStore.Tests.Simulation.Etcd;
@@ -78,8 +80,22 @@ internal sealed class CallDraw(Prng random, EtcdHistory history, int valueBytes)
         Failure = { keys.Select(key => Op(new RangeRequest { Key = key })) },
     };
 
+    public TxnRequest ValidTxn(long lease)
+    {
+        var txn = Txn(lease);
+        try
+        {
+            CallCheck.Of(new EtcdCall { Txn = txn });
+            return txn;
+        }
+        catch (EtcdException)
+        {
+            return ValidTxn(lease);
+        }
+    }
+
     /// <summary>It may write a key twice, which makes it invalid.</summary>
-    public TxnRequest Txn(long lease, int depth = 0) => new()
+    private TxnRequest Txn(long lease, int depth = 0) => new()
     {
         Compare = { Several(0, 3, Comparison) },
         Success = { Branch(lease, depth) },

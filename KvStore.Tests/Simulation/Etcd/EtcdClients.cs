@@ -103,7 +103,7 @@ internal sealed class EtcdClients(SimCluster cluster, EtcdHistory history, Prng 
             case 7: Call(caller, new EtcdCall { DeleteRange = _draw.Delete() }); break;
             case < 10: Call(caller, new EtcdCall { Txn = _draw.Swap(_draw.Key()) }); break;
             case 10: Transfer(caller); break;
-            case < 16: Call(caller, new EtcdCall { Txn = ValidTxn(lease) }, lease); break;
+            case < 16: Call(caller, new EtcdCall { Txn = _draw.ValidTxn(lease) }, lease); break;
             case < 18: caller.Write(node, WriteMode.Strong, [.. Enumerable.Range(0, random.Next(1, 4)).Select(_ => _draw.PutOrDelete())]); break;
             case < 21: caller.Write(node, WriteMode.Fast, _draw.PutOrDelete()); break;
             case 21: caller.Read(node, PastRequest()); break;
@@ -124,20 +124,6 @@ internal sealed class EtcdClients(SimCluster cluster, EtcdHistory history, Prng 
         var (isAt, isLogIndex) = (random.Chance(1, 2), random.Chance(1, 2));
         var revision = isLogIndex ? Math.Max(1, (long)_lastIndex - random.Next(20)) : _draw.Revision();
         return new HistoryRequest(isAt ? EtcdKeys.RangeOf(_draw.Key().Span) : EtcdKeys.All, revision) { IsAt = isAt, IsLogIndex = isLogIndex };
-    }
-
-    private TxnRequest ValidTxn(long lease)
-    {
-        var txn = _draw.Txn(lease);
-        try
-        {
-            CallCheck.Of(new EtcdCall { Txn = txn });
-            return txn;
-        }
-        catch (EtcdException)
-        {
-            return ValidTxn(lease);
-        }
     }
 
     /// <summary>Reads two keys, and then writes both if neither has changed.</summary>
