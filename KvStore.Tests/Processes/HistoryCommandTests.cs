@@ -148,7 +148,8 @@ internal sealed class HistoryCommandTests
         using var stop = new CancellationTokenSource();
         var adding = Task.Run(async () =>
         {
-            while (!stop.IsCancellationRequested) await TryAddAsync(client);
+            using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(2));
+            while (!stop.IsCancellationRequested && await pace.WaitForNextTickAsync()) await TryAddAsync(client);
         });
         foreach (var node in _cluster.Nodes)
         {
@@ -183,8 +184,6 @@ internal sealed class HistoryCommandTests
         {
             // The counter shows which additions were applied.
         }
-
-        await Task.Delay(2);
     }
 
     private static void ShouldFail(CtlResult result, int code, string cause)

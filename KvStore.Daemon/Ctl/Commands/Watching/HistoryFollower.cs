@@ -72,9 +72,9 @@ internal sealed class HistoryFollower(KvClient client, KeyRange keys, PastRevisi
         if (reply.Oldest != 0 || (_last is null && !from.IsLogIndex && from.Number < reply.Compacted))
             throw EtcdHistory.Gone(_last is null ? $"{from}" : $"{request.Revision}", reply, StartAgain);
 
-        // Nobody can have seen a later revision of this history, so waiting for it would skip changes.
+        // No client can have seen a later revision of this history, so waiting for it would skip changes.
         if (_last is null && !from.IsLogIndex && from.Number - 1 > reply.Current)
-            throw EtcdHistory.Future(from, reply.Current, $"watch from {reply.Current + 1} or an earlier revision. A restore starts the revisions anew");
+            throw EtcdHistory.Future(from, reply.Current, $"watch from {reply.Current + 1} or an earlier revision. After a restore, revisions begin again");
         if (reply.Current < _last?.Current)
             throw EtcdHistory.Refusal(
                 $"the history has gone back from etcd revision {_last.Current} to {reply.Current}, as after a restore or a forced recovery",
