@@ -87,7 +87,8 @@ internal sealed class PatroniTests
 
         _members.ShouldAllBe(member => member.Query("show work_mem") == "7MB");
         BothHearOfAChange(megabytes: 8);
-        (primary.IsPrimary, primary.Query("select pg_postmaster_start_time()"), replica.IsStreaming).ShouldBe((true, started, true));
+        Await(() => replica.IsStreaming);
+        (primary.IsPrimary, primary.Query("select pg_postmaster_start_time()")).ShouldBe((true, started));
     }
 
     private static void Await(Func<bool> condition) => KvdCluster.Within(120, condition, holds => holds);
