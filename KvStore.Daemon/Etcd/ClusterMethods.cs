@@ -17,9 +17,11 @@ internal static class ClusterMethods
 
     public static HttpResponse VersionPage { get; } = Json($$"""{"etcdserver":"{{Version}}","etcdcluster":"3.5.0"}""");
 
-    public static async Task<HttpResponse> HealthPageAsync(EtcdNode node) => (await StatusAsync(node)).Leader != 0
-        ? Json("""{"health":"true","reason":""}""")
-        : Json("""{"health":"false","reason":"RAFT NO LEADER"}""") with { Status = 503 };
+    /// <param name="isSerializable">Asks only about this node, as a liveness probe does.</param>
+    public static async Task<HttpResponse> HealthPageAsync(EtcdNode node, bool isSerializable) =>
+        (isSerializable ? node.Host.Cluster is not null : (await StatusAsync(node)).Leader != 0)
+            ? Json("""{"health":"true","reason":""}""")
+            : Json("""{"health":"false","reason":"RAFT NO LEADER"}""") with { Status = 503 };
 
     public static async Task<StatusResponse> StatusAsync(EtcdNode node)
     {

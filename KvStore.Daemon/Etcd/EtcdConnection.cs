@@ -17,6 +17,9 @@ internal sealed class EtcdConnection : ClientConnection
 
     public override int Pending => Volatile.Read(ref _calls);
 
+    /// <summary>Held by the one call that is repeated after an overload.</summary>
+    public SemaphoreSlim RetryTurn { get; } = new(1);
+
     /// <summary>Watches and keep-alives are requests that never end. Pings find a client that has vanished.</summary>
     public static void Limit(KestrelServerLimits limits)
     {

@@ -81,7 +81,7 @@ internal sealed class EtcdHandler(EtcdNode node, AnonymousAccess anonymous, ILog
         var response = http.Path switch
         {
             "/version" => ClusterMethods.VersionPage,
-            "/health" => await ClusterMethods.HealthPageAsync(node),
+            "/health" => await ClusterMethods.HealthPageAsync(node, isSerializable: $"&{http.Query}&".Contains("&serializable=true&")),
             "/metrics" => HttpResponse.Text(404, "the metrics of kvd are on network.http and api.listen\n"),
             _ when isMethod => HttpResponse.Text(405, "Method Not Allowed\n") with { Headers = [("Allow", "POST")] },
             _ => HttpResponse.Text(404, "Not Found\n"),

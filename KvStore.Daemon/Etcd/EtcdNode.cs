@@ -17,6 +17,11 @@ namespace KvStore.Daemon.Etcd;
 /// <summary>The way of the etcd listener's calls to the node. Each request fails only with an <see cref="EtcdException"/>. Any thread.</summary>
 internal sealed class EtcdNode : IDisposable
 {
+    /// <summary>About the memory of one parsed operation of a transaction, which may be fifty times its encoded size.</summary>
+    private const int OperationBytes = 320;
+
+    private static readonly TimeSpan s_firstBackoff = TimeSpan.FromMilliseconds(10);
+
     /// <summary>How long a call waits for a primary and for its answer.</summary>
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(5);
 
@@ -60,28 +65,19 @@ internal sealed class EtcdNode : IDisposable
         exchange.MayHaveWritten = check.MayWrite;
         var timeout = exchange.Timeout < s_timeout ? exchange.Timeout.Value : s_timeout;
         var deadlineNs = DeadlineOf(timeout);
-        for (var isRepeat = false; ; isRepeat = true)
+        var parsedBytes = Math.Max(0, (check.Operations * OperationBytes) - (EtcdConnection.StreamBytes / 4));
+        if (parsedBytes > 0 && !exchange.TryReserve(parsedBytes)) throw EtcdException.TooManyRequests;
+        try
         {
-            var reply = new NodeReply(exchange);
-            try
-            {
-                // A plain put does not look whether history is on.
-                if (isRepeat || (check.MayWrite && !_isEnabled)) await EnableAsync(deadlineNs);
-                await take(CallReply.Decode(await Submit(reply, exchange, call, check.MayWrite, deadlineNs)));
-                return;
-            }
-            catch (EtcdException failure) when (!isRepeat && failure.Message == EtcdException.HistoryIsOff.Message)
-            {
-                // Nothing has happened, and the loop turns history on.
-            }
-            catch (EtcdException failure) when (failure.Code == GrpcCode.Unavailable && timeout < s_timeout && _clock.BootTimeNs >= deadlineNs)
-            {
-                throw new EtcdException(GrpcCode.DeadlineExceeded, "context deadline exceeded");
-            }
-            finally
-            {
-                exchange.Release(reply.ReservedBytes);
-            }
+            if (!await TryCallAsync(exchange, call, deadlineNs, take)) await QueueAsync(exchange, call, deadlineNs, take);
+        }
+        catch (EtcdException failure) when (failure.Code == GrpcCode.Unavailable && timeout < s_timeout && _clock.BootTimeNs >= deadlineNs)
+        {
+            throw new EtcdException(GrpcCode.DeadlineExceeded, "context deadline exceeded");
+        }
+        finally
+        {
+            if (parsedBytes > 0) exchange.Release(parsedBytes);
         }
     }
 
@@ -117,6 +113,66 @@ internal sealed class EtcdNode : IDisposable
     public void Dispose() => _enabling.Dispose();
 
     private long DeadlineOf(TimeSpan timeout) => _clock.BootTimeNs + (long)timeout.TotalNanoseconds;
+
+    /// <summary>Returns false if the call was refused for overload, and had no effect.</summary>
+    private async ValueTask<bool> TryCallAsync(EtcdExchange exchange, EtcdCall call, long deadlineNs, Func<ReadOnlyMemory<byte>, ValueTask> take)
+    {
+        for (var isRepeat = false; ; isRepeat = true)
+        {
+            var reply = new NodeReply(exchange);
+            try
+            {
+                // A plain put does not look whether history is on.
+                if (isRepeat || (exchange.MayHaveWritten && !_isEnabled)) await EnableAsync(deadlineNs);
+                await take(CallReply.Decode(await Submit(reply, exchange, call, exchange.MayHaveWritten, deadlineNs)));
+                return true;
+            }
+            catch (EtcdException failure) when (!isRepeat && failure.Message == EtcdException.HistoryIsOff.Message)
+            {
+                // Nothing has happened, and the loop turns history on.
+            }
+            catch (EtcdException failure) when (failure.Message == EtcdException.TooManyRequests.Message)
+            {
+                return false;
+            }
+            finally
+            {
+                exchange.Release(reply.ReservedBytes);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Repeats a call that was refused for overload, because etcd's clients do not. The calls of a connection take turns, and leave the last quarter of their
+    /// time for the answer.
+    /// </summary>
+    private async Task QueueAsync(EtcdExchange exchange, EtcdCall call, long deadlineNs, Func<ReadOnlyMemory<byte>, ValueTask> take)
+    {
+        var bytes = call.CalculateSize();
+        if (!exchange.TryReserve(bytes)) throw EtcdException.TooManyRequests;
+        using var end = exchange.LinkEnd();
+        end.CancelAfter(TimeSpan.FromMicroseconds(Math.Max(0, deadlineNs - _clock.BootTimeNs) / 1000) * 0.75);
+        try
+        {
+            await exchange.Connection.RetryTurn.WaitAsync(end.Token);
+            try
+            {
+                for (var pause = s_firstBackoff; !await TryCallAsync(exchange, call, deadlineNs, take); pause *= 2) await Task.Delay(pause, end.Token);
+            }
+            finally
+            {
+                exchange.Connection.RetryTurn.Release();
+            }
+        }
+        catch (OperationCanceledException waiting) when (waiting.CancellationToken == end.Token)
+        {
+            throw EtcdException.TooManyRequests;
+        }
+        finally
+        {
+            exchange.Release(bytes);
+        }
+    }
 
     /// <summary>History begins when the listener is first configured, not with its first client.</summary>
     private async Task EnableAtStartAsync()

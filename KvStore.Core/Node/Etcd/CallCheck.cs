@@ -25,7 +25,8 @@ public sealed class CallCheck
     /// <summary>Whether the call may add an entry to the log.</summary>
     public bool MayWrite { get; private set; }
 
-    private int Operations { get; set; }
+    /// <summary>The comparisons and operations of a transaction, those of nested ones included.</summary>
+    public int Operations { get; private set; }
 
     /// <exception cref="EtcdException">The call is invalid.</exception>
     public static CallCheck Of(EtcdCall call)

@@ -49,6 +49,7 @@ internal sealed class EtcdFaultTests
             refusal.ShouldBe("Unavailable: etcdserver: no leader");
         (await etcd.SendAsync(new RangeRequest(Range("k")) { Serializable = true })).Kvs.Single().Value.ShouldBe(Bytes("1"));
         (await http.SendAsync("GET /health")).Expect(503);
+        (await http.SendAsync("GET /health?exclude=NOSPACE&serializable=true")).Expect(200);
     }
 
     [Test]

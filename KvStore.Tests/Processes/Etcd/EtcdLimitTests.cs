@@ -64,6 +64,17 @@ internal sealed class EtcdLimitTests
     }
 
     [Test]
+    public async Task A_burst_of_large_calls_waits_instead_of_failing([Values(0, 1)] int behindPrimary)
+    {
+        using var etcd = _cluster.Etcd((await _cluster.EtcdPrimaryAsync() + behindPrimary) % 3);
+        var value = new string('x', 300_000);
+        var revisions = await Task.WhenAll(Enumerable.Range(0, 150).Select(n => etcd.PutAsync($"burst/{n % 10}", value)));
+        (revisions.Max() - revisions.Min()).ShouldBe(149);
+        var reads = await Task.WhenAll(Enumerable.Range(0, 40).Select(async _ => (await etcd.SendAsync(Range("burst/*"))).Kvs.Count));
+        reads.ShouldAllBe(count => count == 10);
+    }
+
+    [Test]
     public async Task Deep_nesting([Values(40, 1000)] int depth)
     {
         var txn = new TxnRequest { Success = { Op(Put("refused")) } };
