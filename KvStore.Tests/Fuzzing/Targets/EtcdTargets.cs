@@ -65,7 +65,9 @@ internal static class EtcdTargets
         {
             Name = "etcd-nesting",
             Covers = [],
-            Valid = random => [(byte)random.Next(4), (byte)random.Next(1, 30), 0],
+
+            // Groups (1) are never valid in a transaction. Mutations reach them.
+            Valid = random => [random.GetItems<byte>([0, 2, 3], 1)[0], (byte)random.Next(1, 30), 0],
             Read = ReadNested,
             Refuses = [typeof(EtcdException)],
 

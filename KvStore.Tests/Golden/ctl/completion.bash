@@ -36,6 +36,7 @@ _kvctl() {
         --if-version) return ;;
         --request-id) return ;;
         --at-least) return ;;
+        --at) return ;;
         --default) return ;;
         --prefix) _kvctl_offer keys; return ;;
         --start) _kvctl_offer keys; return ;;
@@ -50,6 +51,7 @@ _kvctl() {
         --wait) return ;;
         --settle) return ;;
         --stop-timeout) return ;;
+        --from) return ;;
         --max-memory) return ;;
         --every) return ;;
         --size) return ;;
@@ -79,7 +81,7 @@ _kvctl() {
     case "$path" in
         '') words='put get delete add scan batch outcome export import conflicts exec watch lock register run-once cluster op node repair gc snapshot token explain top leases doctor check bench help version schema completion --help --endpoints --token-file --json --timeout --consistency --no-color --trace' ;;
         'put') asks=keys words='--value --strong --fast --ttl --if-absent --if-present --if-version --if-held --print-old --request-id --quiet --key-base64 --value-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'get') asks=keys words='--quorum --local --nearest --at-least --default --raw --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'get') asks=keys words='--quorum --local --nearest --at-least --at --default --raw --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'delete') asks=keys words='--prefix --strong --fast --if-present --if-version --if-held --print-old --request-id --quiet --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'add') asks=keys words='--ttl --if-present --if-version --if-held --request-id --quiet --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'scan') asks=keys words='--start --end --limit --keys-only --null --count --quorum --local --nearest --cursor --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -92,7 +94,7 @@ _kvctl() {
         'conflicts show') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts restore') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'exec') words='--env --allow --wait --restart-on-change --settle --stop-timeout --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'watch') asks=keys words='--key --keys-only --settle --max-memory --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'watch') asks=keys words='--key --keys-only --from --settle --max-memory --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'lock') asks=keys words='--ttl --wait --value --evict --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'register') asks=keys words='--ttl --key-base64 --value-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'run-once') asks=keys words='--every --ttl --wait --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;

@@ -28,6 +28,7 @@ _kvctl() {
         --if-version) return ;;
         --request-id) return ;;
         --at-least) return ;;
+        --at) return ;;
         --default) return ;;
         --prefix) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
         --start) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
@@ -42,6 +43,7 @@ _kvctl() {
         --wait) return ;;
         --settle) return ;;
         --stop-timeout) return ;;
+        --from) return ;;
         --max-memory) return ;;
         --every) return ;;
         --size) return ;;
@@ -139,6 +141,7 @@ _kvctl() {
             '--local:read from the primary, on whichever host, or from another replica if it is unreachable; may be stale (default)'
             '--nearest:read from any replica\: cheapest, but may be stale'
             '--at-least:read your write\: return data no older than this revision'
+            '--at:read the value that the key had at this revision; implies --quorum. Only for keys under {etcd}. A plain number is an etcd revision'
             '--default:print this for a key that does not exist, and succeed; a failed read still fails'
             '--raw:print the exact bytes of the values, with no escaping and no trailing newline, also on a terminal'
             '--key-base64:KEY is base64-encoded'
@@ -323,6 +326,7 @@ _kvctl() {
         'watch') asks=keys offers=(
             '--key:watch only the key that equals PREFIX'
             '--keys-only:leave out the values; CMD reads them as empty'
+            '--from:print every change from this revision on (inclusive) instead of the current records, and never skip one. Only for keys under {etcd}. A plain number is an etcd revision'
             '--settle:run CMD when nothing has changed for this long, or 10 times as long after a change (default\: 200ms)'
             '--max-memory:fail if the watched records need more memory than this (default\: 256MiB)'
             '--key-base64:PREFIX is base64-encoded'

@@ -47,7 +47,7 @@ internal sealed class EtcdClients(SimCluster cluster, EtcdHistory history, Prng 
     /// <summary>A merge that loses to a later write has no row. So half of the writes go to keys under "d", which no other client puts.</summary>
     private void Gather(EtcdCaller caller, int node, long untilNs) => After(150, () =>
     {
-        var write = random.Chance(1, 2) ? _draw.PutOrDelete() : CallDraw.Op(_draw.Put(CallDraw.Bytes($"d{random.Next(8)}")));
+        var write = random.Chance(1, 2) ? _draw.PutOrDelete() : CallDraw.Op(_draw.Put(CallDraw.Bytes($"d{random.Next(40)}")));
         if (random.Chance(2, 3)) caller.Write(node, WriteMode.Fast, write);
         else caller.Call(node, new EtcdCall { Range = _draw.Range() });
         if (cluster.World.NowNs < untilNs) Gather(caller, node, untilNs);
