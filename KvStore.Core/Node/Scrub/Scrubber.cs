@@ -213,6 +213,9 @@ internal sealed class Scrubber
         {
             if (_round is not { } round || round.Replica.Id != report.Partition || report.Index <= round.After) return;
             if (report.Index < round.Index || !round.ReportedNs.ContainsKey(from)) return;
+
+            // A node that was removed and added again replays the scrub entry on a new replica, which has a later configuration.
+            if (round.Replica.Status.Configuration.ReplicaOn(from) != round.Group.ReplicaOn(from)) return;
             if (report.Index > round.Index) round.Answers.Clear();
             round.Index = report.Index;
             round.ReportedNs[from] = _context.NowNs;
