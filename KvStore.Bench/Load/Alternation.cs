@@ -1,3 +1,5 @@
+using System.Diagnostics;
+using System.Runtime;
 using KvStore.Bench.Processes;
 
 namespace KvStore.Bench.Load;
@@ -15,6 +17,11 @@ internal sealed record LoadSeries(ServerCluster Cluster, LoadOperation Operation
 internal sealed class Alternation(KeySpace keys, int rounds, TimeSpan window, TextWriter progress)
 {
     private const int FillClients = 256;
+
+    private const int MaxWarmUpRounds = 20;
+
+    /// <summary>The warm-up ends with a round in which the JIT compiler has run for less than this share of the time.</summary>
+    private const double MaxCompilingShare = 0.02;
 
     /// <summary>A client opens its connection to a node at the first request for that node. With this many keys per node, it nearly always asks all.</summary>
     private const int FirstReadsPerNode = 4;
@@ -40,9 +47,15 @@ internal sealed class Alternation(KeySpace keys, int rounds, TimeSpan window, Te
             foreach (LoadSeries series in all.DistinctBy(static series => series.Cluster))
                 await ConnectAsync(targets[series.Cluster] = series.Cluster.CreateTarget(ConnectionDesign.PerClient), series, cancellation);
 
-            // The first round is not counted. It lets the runtime compile the generator.
-            foreach (LoadSeries series in all)
-                await MeasureAsync(series, window / 4);
+            // The runtime optimizes the generator in stages, for many seconds. Until then the generator is up to twice as slow, and takes the servers' cores.
+            for (int warmUp = 0; warmUp < MaxWarmUpRounds; warmUp++)
+            {
+                (TimeSpan compiling, long started) = (JitInfo.GetCompilationTime(), Stopwatch.GetTimestamp());
+                foreach (LoadSeries series in all)
+                    await MeasureAsync(series, window / 2);
+                if (JitInfo.GetCompilationTime() - compiling < Stopwatch.GetElapsedTime(started) * MaxCompilingShare)
+                    break;
+            }
             for (int round = 1; round <= rounds; round++)
             {
                 await progress.WriteAsync($" {round}");
