@@ -23,7 +23,7 @@ internal sealed class NodeCall<T>(ApiConnection connection, FrameType due, Func<
     /// <summary>A client that has only closed its sending half still gets its answer, but nothing waits for it.</summary>
     public bool IsOpen => !connection.Http.IsAborted && !(due == FrameType.ChangesReply && connection.Closing.IsCancellationRequested);
 
-    public int CapacityBytes => (int)Math.Max(ClientMemory.StepBytes, connection.Memory.CapacityBytes);
+    public int CapacityBytes => (int)Math.Max(ClientMemory.StepBytes, connection.Memory.ResponseCapacityBytes);
 
     public Task<T> Submit(IListenerHost host, in RequestFrame request)
     {

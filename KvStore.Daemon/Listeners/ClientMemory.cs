@@ -20,6 +20,7 @@ internal sealed class ClientMemory(long sharedBytes = ClientMemory.SharedBytes)
     private const long MaxOwnBytes = 64 << 10;
 
     private readonly FairShares _shared = new(sharedBytes);
+    private readonly long _halfBytes = sharedBytes / 2;
     private int _connections;
 
     /// <summary>The allowance of one connection, which shrinks as their number grows.</summary>
@@ -43,13 +44,14 @@ internal sealed class ClientMemory(long sharedBytes = ClientMemory.SharedBytes)
         }
 
         /// <summary>A lower bound on the bytes that can still be reserved.</summary>
-        public long CapacityBytes
-        {
-            get
-            {
-                lock (_gate) return Math.Min(Limits.ConnectionBytes, _memory.Own + _shared + _memory._shared.CapacityOf(_host)) - _kept - (2 * StepBytes);
-            }
-        }
+        public long CapacityBytes => CapacityWith(_memory._shared.CapacityOf(_host));
+
+        /// <summary>
+        /// As <see cref="CapacityBytes"/>, if the host may hold only half of the pool. That suits responses that are copied out of a frame: the frames take
+        /// memory too, and the host's requests need the other half.
+        /// </summary>
+        public long ResponseCapacityBytes =>
+            CapacityWith(Math.Clamp(_memory._halfBytes - _memory._shared.TakenBy(_host), 0, _memory._shared.CapacityOf(_host)));
 
         /// <summary>Reserves memory. False if that would exceed a limit; then nothing is reserved.</summary>
         public bool TryKeep(long bytes)
@@ -77,6 +79,11 @@ internal sealed class ClientMemory(long sharedBytes = ClientMemory.SharedBytes)
         }
 
         public void Dispose() => Interlocked.Decrement(ref _memory._connections);
+
+        private long CapacityWith(long poolBytes)
+        {
+            lock (_gate) return Math.Min(Limits.ConnectionBytes, _memory.Own + _shared + poolBytes) - _kept - (2 * StepBytes);
+        }
     }
 
     /// <summary>

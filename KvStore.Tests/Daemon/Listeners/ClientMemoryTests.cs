@@ -37,6 +37,17 @@ public sealed class ClientMemoryTests
     }
 
     [Test]
+    public void Responses_leave_half_of_the_pool_to_the_requests_of_their_host()
+    {
+        var memory = new ClientMemory(8 * Large);
+        Connections(memory, host: 1, 10).Count(TryKeepResponse).ShouldBe(4);
+        Connections(memory, host: 1, 10).Count(account => account.TryKeep(Large)).ShouldBe(4);
+        Connections(memory, host: 2, 10).Count(TryKeepResponse).ShouldBe(4);
+
+        static bool TryKeepResponse(ClientMemory.Account account) => account.ResponseCapacityBytes >= Large && account.TryKeep(Large);
+    }
+
+    [Test]
     public void A_host_that_has_taken_all_memory_leaves_others_an_equal_part()
     {
         var memory = new ClientMemory(4 * Large);
