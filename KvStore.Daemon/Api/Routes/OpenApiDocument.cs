@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Api.Routes;
 
@@ -12,6 +13,9 @@ internal sealed class OpenApiDocument(Utf8JsonWriter json)
     private const string Introduction = "Keys are percent-encoded bytes; a slash may be written as / or %2F. "
         + "An empty {key} takes the key from the query parameter key. Every GET also works as HEAD. "
         + "In application/x-ndjson, the schema is that of each line. Documents may gain fields.";
+
+    /// <summary>Only options of kvctl add these fields to a document.</summary>
+    private static readonly string[] s_kvctlFields = [RecordFields.EtcdRevisionName, TraceDocument.Field.Name];
 
     private static readonly JsonWriterOptions s_options = new() { Indented = true, NewLine = "\n", Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
@@ -124,7 +128,16 @@ internal sealed class OpenApiDocument(Utf8JsonWriter json)
     {
         using var schema = JsonDocument.Parse(Schemas.Find(name)!);
         foreach (var keyword in schema.RootElement.EnumerateObject())
-            if (!keyword.Name.StartsWith('$')) keyword.WriteTo(json);
+        {
+            if (keyword.Name == "properties") Object(keyword.Name, () => CopyFields(keyword.Value));
+            else if (!keyword.Name.StartsWith('$')) keyword.WriteTo(json);
+        }
+    }
+
+    private void CopyFields(JsonElement fields)
+    {
+        foreach (var field in fields.EnumerateObject())
+            if (!s_kvctlFields.Contains(field.Name)) field.WriteTo(json);
     }
 
     private void Texts(string? name, params (string Name, string Value)[] fields) =>
