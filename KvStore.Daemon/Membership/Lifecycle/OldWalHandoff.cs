@@ -197,8 +197,8 @@ internal sealed class OldWalHandoff : IDisposable
             await SendAsync(writes, topology, cluster);
             if (writes.Count > 0) return 0;
 
-            // The GC horizon no longer has to wait for the previous member.
-            await _platform.Members.ChangeAsync(member, new ChangeRequest.Forget(writes.Node.Value), s_timeout, cluster, _stop.Token);
+            // The GC horizon no longer has to wait for the previous member. A WAL without an intact segment header names no member.
+            if (!writes.Node.IsNone) await _platform.Members.ChangeAsync(member, new ChangeRequest.Forget(writes.Node.Value), s_timeout, cluster, _stop.Token);
             return topology.Version;
         }
         catch (Exception e) when (e is KvException or DiskException && !_stop.IsCancellationRequested)

@@ -43,7 +43,7 @@ internal sealed class SimMemberTransport(SimCluster cluster, SimProcess caller) 
         if (answer.Type == FrameType.Error) throw new KvException(ErrorReply.Decode(answer.Body), Outcome.None);
 
         // With this request a host says that the cluster has all fast writes of a previous member.
-        if (type == FrameType.ChangeTopology && ChangeRequest.Decode(request) is ChangeRequest.Forget { Node: > 0 } forget) cluster.HandedOver.Add(forget.Node);
+        if (type == FrameType.ChangeTopology && ChangeRequest.Decode(request) is ChangeRequest.Forget forget) cluster.HandedOver.Add(forget.Node);
         return answer.Body;
     }
 
