@@ -50,6 +50,7 @@ internal sealed class MembershipHandler : IDisposable
     /// <summary>Why this node cannot answer requests for data yet.</summary>
     public string Progress => _bootstrap.Static is { Reason: var reason } ? $"this node waits for its cluster: {reason}"
         : _bootstrap.JoinClient is not { Last: var last } ? "this node is not a member of a cluster yet"
+        : last.Size == 0 ? "this node has asked to join a cluster, and waits for the answer"
         : $"this node waits for the bootstrap: {last.Arrived.Count} of {last.Size} nodes have joined"
             + (last.BlockedReason.Length > 0 ? $", and {last.BlockedReason}" : "");
 
