@@ -1,5 +1,6 @@
 using System.Text;
 using KvStore.Core.Io;
+using KvStore.Core.Node.Scrub;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
@@ -153,6 +154,34 @@ internal sealed class DifferentReplicaTests
         LargeState(cluster).ShouldBe(RepairState.Reading);
         cluster.World.RunUntil(() => LargeState(cluster) != RepairState.Reading, 60 * Second).ShouldBeTrue();
         LargeState(cluster).ShouldBe(RepairState.Equal);
+    }
+
+    /// <summary>The new replica replays the scrub entry, but has a later configuration than the others had then.</summary>
+    [Test]
+    public void The_digest_of_a_replica_that_has_replaced_a_voter_on_its_node_is_ignored()
+    {
+        using var cluster = new SimCluster(17, nodes: 4).Led(12 * Second);
+        cluster.Await(cluster.Put(1, Key, "right")).Type.ShouldBe(FrameType.WriteReply);
+        var (partition, leader) = (cluster.PartitionOf(Key), cluster.LeaderOf(Key));
+        int[] voters = [.. cluster.WantedOf(partition).Select(node => (int)node.Value)];
+        var returning = voters.Last(node => node != leader);
+        var spare = Enumerable.Range(1, 4).Except(voters).Single();
+        var isHeldBack = true;
+        cluster.Network.Sent = (from, type, bytes) =>
+        {
+            var isOfPartition = type == PeerFrame.Digest && ReplicaReport.TryDecode(bytes)?.Partition == partition;
+            cluster.Network.IsLost = (_, _, _) => isHeldBack && isOfPartition && from.Value == returning;
+        };
+        cluster.World.RunUntil(() => LargeState(cluster) == RepairState.Reading, 5 * Second).ShouldBeTrue();
+        cluster.World.RunFor(Second);
+
+        cluster.Want(partition, [.. voters.Select(node => node == returning ? spare : node)]);
+        cluster.World.RunUntil(() => cluster.IsSettled(partition), 6 * Second).ShouldBeTrue(cluster.Told);
+        LargeState(cluster).ShouldBe(RepairState.Reading);
+        isHeldBack = false;
+        cluster.Want(partition, voters);
+        cluster.World.RunUntil(() => LargeState(cluster) == RepairState.Equal, 60 * Second).ShouldBeTrue(cluster.Told);
+        cluster.Running.Sum(node => node.Counters.DifferentReplicas).ShouldBe(0, cluster.Told);
     }
 
     [Test]

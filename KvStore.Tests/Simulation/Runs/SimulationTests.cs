@@ -41,10 +41,6 @@ internal sealed class SimulationTests
     public void Serves_every_etcd_call_while_nothing_is_wrong() =>
         FailuresOf(Scenario.EtcdSeed(1), seeds: 10, durationMs: 15_000, FaultChoice.None).ShouldBeEmpty();
 
-    /// <summary>In this seed, a node with a slow disk leaves partition 0 and returns while a scrub waits for its digest.</summary>
-    [Test]
-    public void A_scrub_ignores_the_digest_of_a_replica_that_has_replaced_a_voter() => FailuresOf(first: 627, seeds: 1, durationMs: 20_000).ShouldBeEmpty();
-
     /// <summary>A sample for the short tier. It skips the first three seeds, which cost more than the next twenty together.</summary>
     [Test]
     public void Keeps_every_guarantee_in_short_runs() => FailuresOf(first: 4, seeds: 10, durationMs: 20_000).ShouldBeEmpty();
