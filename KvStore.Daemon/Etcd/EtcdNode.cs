@@ -69,7 +69,8 @@ internal sealed class EtcdNode : IDisposable
         if (parsedBytes > 0 && !exchange.TryReserve(parsedBytes)) throw EtcdException.TooManyRequests;
         try
         {
-            if (!await TryCallAsync(exchange, call, deadlineNs, take)) await QueueAsync(exchange, call, deadlineNs, take);
+            var checkedCall = new CheckedCall(call, check.MayWrite, deadlineNs);
+            if (!await TryCallAsync(exchange, checkedCall, take)) await QueueAsync(exchange, checkedCall, take);
         }
         catch (EtcdException failure) when (failure.Code == GrpcCode.Unavailable && timeout < s_timeout && _clock.BootTimeNs >= deadlineNs)
         {
@@ -86,7 +87,7 @@ internal sealed class EtcdNode : IDisposable
     {
         var deadlineNs = DeadlineOf(timeout);
         if (!_isEnabled) await EnableAsync(deadlineNs);
-        var reply = await Submit(new NodeReply(null), null, new EtcdCall { Status = new EmptyRequest() }, mayWrite: false, deadlineNs);
+        var reply = await Submit(new NodeReply(null), null, new CheckedCall(new EtcdCall { Status = new EmptyRequest() }, MayWrite: false, deadlineNs));
         var status = StatusResponse.Parser.ParseFrom(CallReply.Decode(reply).Span);
         status.Leader = IdOf(new NodeId((ushort)status.Leader));
         return status;
@@ -115,7 +116,7 @@ internal sealed class EtcdNode : IDisposable
     private long DeadlineOf(TimeSpan timeout) => _clock.BootTimeNs + (long)timeout.TotalNanoseconds;
 
     /// <summary>Returns false if the call was refused for overload, and had no effect.</summary>
-    private async ValueTask<bool> TryCallAsync(EtcdExchange exchange, EtcdCall call, long deadlineNs, Func<ReadOnlyMemory<byte>, ValueTask> take)
+    private async ValueTask<bool> TryCallAsync(EtcdExchange exchange, CheckedCall call, Func<ReadOnlyMemory<byte>, ValueTask> take)
     {
         for (var isRepeat = false; ; isRepeat = true)
         {
@@ -123,8 +124,8 @@ internal sealed class EtcdNode : IDisposable
             try
             {
                 // A plain put does not look whether history is on.
-                if (isRepeat || (exchange.MayHaveWritten && !_isEnabled)) await EnableAsync(deadlineNs);
-                await take(CallReply.Decode(await Submit(reply, exchange, call, exchange.MayHaveWritten, deadlineNs)));
+                if (isRepeat || (call.MayWrite && !_isEnabled)) await EnableAsync(call.DeadlineNs);
+                await take(CallReply.Decode(await Submit(reply, exchange, call)));
                 return true;
             }
             catch (EtcdException failure) when (!isRepeat && failure.Message == EtcdException.HistoryIsOff.Message)
@@ -146,18 +147,18 @@ internal sealed class EtcdNode : IDisposable
     /// Repeats a call that was refused for overload, because etcd's clients do not. The calls of a connection take turns, and leave the last quarter of their
     /// time for the answer.
     /// </summary>
-    private async Task QueueAsync(EtcdExchange exchange, EtcdCall call, long deadlineNs, Func<ReadOnlyMemory<byte>, ValueTask> take)
+    private async Task QueueAsync(EtcdExchange exchange, CheckedCall call, Func<ReadOnlyMemory<byte>, ValueTask> take)
     {
-        var bytes = call.CalculateSize();
+        var bytes = call.Message.CalculateSize();
         if (!exchange.TryReserve(bytes)) throw EtcdException.TooManyRequests;
         using var end = exchange.LinkEnd();
-        end.CancelAfter(TimeSpan.FromMicroseconds(Math.Max(0, deadlineNs - _clock.BootTimeNs) / 1000) * 0.75);
+        end.CancelAfter(TimeSpan.FromMicroseconds(Math.Max(0, call.DeadlineNs - _clock.BootTimeNs) / 1000) * 0.75);
         try
         {
             await exchange.Connection.RetryTurn.WaitAsync(end.Token);
             try
             {
-                for (var pause = s_firstBackoff; !await TryCallAsync(exchange, call, deadlineNs, take); pause *= 2) await Task.Delay(pause, end.Token);
+                for (var pause = s_firstBackoff; !await TryCallAsync(exchange, call, take); pause *= 2) await Task.Delay(pause, end.Token);
             }
             finally
             {
@@ -183,16 +184,16 @@ internal sealed class EtcdNode : IDisposable
 
     private async Task EnableAsync(long deadlineNs)
     {
-        CallReply.Decode(await Submit(new NodeReply(null), null, new EtcdCall { Enable = new EmptyRequest() }, mayWrite: true, deadlineNs));
+        CallReply.Decode(await Submit(new NodeReply(null), null, new CheckedCall(new EtcdCall { Enable = new EmptyRequest() }, MayWrite: true, deadlineNs)));
         _isEnabled = true;
     }
 
-    private Task<byte[]> Submit(NodeReply reply, EtcdExchange? exchange, EtcdCall call, bool mayWrite, long deadlineNs)
+    private Task<byte[]> Submit(NodeReply reply, EtcdExchange? exchange, CheckedCall call)
     {
-        (call.ClusterId, call.MemberId) = (IdOf(default), IdOf(Host.Self));
+        (call.Message.ClusterId, call.Message.MemberId) = (IdOf(default), IdOf(Host.Self));
         using var body = new FrameBuffer();
-        call.WriteTo(body);
-        Submit(reply, exchange, mayWrite ? FrameType.EtcdWrite : FrameType.EtcdRead, body.Written, deadlineNs);
+        call.Message.WriteTo(body);
+        Submit(reply, exchange, call.MayWrite ? FrameType.EtcdWrite : FrameType.EtcdRead, body.Written, call.DeadlineNs);
         return reply.Body;
     }
 
@@ -209,4 +210,6 @@ internal sealed class EtcdNode : IDisposable
             Client = exchange?.Connection.Address ?? default,
         },
     });
+
+    private readonly record struct CheckedCall(EtcdCall Message, bool MayWrite, long DeadlineNs);
 }

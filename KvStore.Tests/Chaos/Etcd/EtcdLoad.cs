@@ -25,7 +25,7 @@ internal sealed class EtcdLoad : IAsyncDisposable
     private static readonly string[] s_refusals = ["etcdserver: no leader", "etcdserver: too many requests", "etcdserver: mvcc: database space exceeded"];
 
     private readonly Lock _gate = new();
-    private readonly EtcdHistory _history = new();
+    private readonly ObservedEtcdCalls _history = new();
     private readonly SerialOrder _order = new();
     private readonly Dictionary<ChaosNode, EtcdClient> _clients = [];
     private readonly CancellationTokenSource _stop = new();

@@ -9,7 +9,7 @@ namespace KvStore.Tests.Simulation.Etcd;
 
 /// <summary>Draws the parts of etcd calls, on a few keys under the prefixes "a" and "b". Each put has a value of its own.</summary>
 /// <param name="valueBytes">Some values are padded up to this length.</param>
-internal sealed class CallDraw(Prng random, EtcdHistory history, int valueBytes)
+internal sealed class CallDraw(Prng random, ObservedEtcdCalls history, int valueBytes)
 {
     private readonly int _keysPerPrefix = random.Next(2, 6);
 

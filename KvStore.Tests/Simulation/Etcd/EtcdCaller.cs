@@ -8,7 +8,7 @@ using KvStore.Tests.Simulation.Coordination;
 namespace KvStore.Tests.Simulation.Etcd;
 
 /// <summary>Submits requests to a node as its etcd listener would, and records how they end. It repeats none.</summary>
-internal sealed class EtcdCaller(SimLink link, EtcdHistory history)
+internal sealed class EtcdCaller(SimLink link, ObservedEtcdCalls history)
 {
     public SimLink Link => link;
 

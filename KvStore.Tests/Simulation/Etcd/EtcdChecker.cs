@@ -16,11 +16,11 @@ internal sealed class EtcdChecker(SimCluster cluster)
     private const long NsPerMs = 1_000_000;
 
     /// <summary>A poll that a fault has swallowed lasts until its deadline.</summary>
-    private const long CatchesUpWithinMs = HistoryFollower.MaxWaitMs + 7_000;
+    private const long CatchesUpWithinMs = SimHistoryWatcher.MaxWaitMs + 7_000;
 
     private readonly long _beganMs = new SimClock(cluster.World).WallMs;
 
-    public EtcdHistory History { get; } = new();
+    public ObservedEtcdCalls History { get; } = new();
 
     /// <summary>Those of the last check.</summary>
     public EtcdCounts Counts { get; private set; }
@@ -31,7 +31,7 @@ internal sealed class EtcdChecker(SimCluster cluster)
 
     /// <summary>Runs the world until the watchers have caught up, and checks then.</summary>
     /// <param name="isFaultless">Whether every call must have been served.</param>
-    public List<Violation> Check(IReadOnlyList<HistoryFollower> followers, bool isFaultless)
+    public List<Violation> Check(IReadOnlyList<SimHistoryWatcher> followers, bool isFaultless)
     {
         var revision = Holders.Max(RevisionOn);
         var hasCaughtUp = cluster.World.RunUntil(() => followers.All(follower => follower.Next > revision), CatchesUpWithinMs * NsPerMs);

@@ -11,10 +11,10 @@ namespace KvStore.Tests.Simulation.Etcd;
 /// The callers, lease holders and watchers of the etcd keys in a random run, and kvd's own writers of these keys. They draw from their own random stream.
 /// </summary>
 /// <param name="valueBytes">Some values are up to this long.</param>
-internal sealed class EtcdClients(SimCluster cluster, EtcdHistory history, Prng random, int valueBytes)
+internal sealed class EtcdClients(SimCluster cluster, ObservedEtcdCalls history, Prng random, int valueBytes)
 {
     private readonly CallDraw _draw = new(random.Fork(), history, valueBytes);
-    private readonly List<HistoryFollower> _followers = [];
+    private readonly List<SimHistoryWatcher> _followers = [];
 
     /// <summary>The leases whose grants were acknowledged. No id is granted twice.</summary>
     private readonly List<long> _leases = [];
@@ -24,7 +24,7 @@ internal sealed class EtcdClients(SimCluster cluster, EtcdHistory history, Prng 
     private bool _isStopped;
 
     /// <summary>The watchers that have not been replaced. They continue after <see cref="Stop"/>.</summary>
-    public IReadOnlyList<HistoryFollower> Followers => _followers;
+    public IReadOnlyList<SimHistoryWatcher> Followers => _followers;
 
     /// <summary>Several listeners turn history on at once. All else begins when one has succeeded.</summary>
     public void Start()
@@ -156,9 +156,9 @@ internal sealed class EtcdClients(SimCluster cluster, EtcdHistory history, Prng 
         else Grant(caller);
     });
 
-    private HistoryFollower Follow(KeyRange keys, long from, int busyMs)
+    private SimHistoryWatcher Follow(KeyRange keys, long from, int busyMs)
     {
-        _followers.Add(new HistoryFollower(NewCaller(), keys, from, OnChange) { BusyMs = busyMs });
+        _followers.Add(new SimHistoryWatcher(NewCaller(), keys, from, OnChange) { BusyMs = busyMs });
         _followers[^1].Poll();
         return _followers[^1];
     }

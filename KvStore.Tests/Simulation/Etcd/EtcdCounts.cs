@@ -8,7 +8,7 @@ namespace KvStore.Tests.Simulation.Etcd;
 /// <param name="Untold">Rows of calls whose outcome stayed unknown.</param>
 internal readonly record struct EtcdCounts(long Runs, long Calls, long Answered, long Rows, long Swaps, long Untold, long Merges, long LeaseEnds, long Pages)
 {
-    public static EtcdCounts Of(EtcdHistory history, SerialOrder order, RowAuthors authors) => new(
+    public static EtcdCounts Of(ObservedEtcdCalls history, SerialOrder order, RowAuthors authors) => new(
         Runs: 1, history.Calls.Count, history.Calls.Count(seen => (seen.Response ?? seen.Error ?? (object?)seen.Written) is not null), order.Last - 1,
         history.Calls.Count(seen => seen.Response is TxnResponse { Succeeded: true } && seen.Call.Txn.Compare.Count > 0),
         order.Rows.Count(row => authors.AuthorOf(row.Revision) is { IsUnknown: true }),

@@ -3,7 +3,7 @@ using KvStore.Core.Node.Etcd.Messages;
 namespace KvStore.Tests.Simulation.Etcd;
 
 /// <summary>A lease lives until it is revoked or its time is over, takes its keys along, and never returns.</summary>
-internal sealed class EtcdLeaseCheck(EtcdHistory history, SerialOrder order, RowAuthors authors)
+internal sealed class EtcdLeaseCheck(ObservedEtcdCalls history, SerialOrder order, RowAuthors authors)
 {
     /// <param name="stored">The leases that exist at the last revision.</param>
     public IEnumerable<string> Problems(IReadOnlySet<long> stored)

@@ -7,7 +7,7 @@ namespace KvStore.Tests.Simulation.Etcd;
 /// Each page has exactly the changes of the final history from its request to its end. A watcher asks where its last page has ended, so it misses and repeats
 /// nothing, and all watchers see the same.
 /// </summary>
-internal sealed class HistoryPageCheck(EtcdHistory history, SerialOrder order)
+internal sealed class HistoryPageCheck(ObservedEtcdCalls history, SerialOrder order)
 {
     public string? Problem(SeenPage page)
     {

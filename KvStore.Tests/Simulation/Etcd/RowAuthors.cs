@@ -9,7 +9,7 @@ namespace KvStore.Tests.Simulation.Etcd;
 /// Places each call in the <see cref="SerialOrder"/>, and checks its response there. Each row but that of an expiry must have one call as its author, and
 /// no call may have two rows. A refused call is never an author.
 /// </summary>
-internal sealed class RowAuthors(EtcdHistory history, SerialOrder order)
+internal sealed class RowAuthors(ObservedEtcdCalls history, SerialOrder order)
 {
     private readonly Dictionary<long, SeenCall> _authors = [];
     private readonly List<SeenCall> _compactions = history.Calls.FindAll(seen => seen is { Call.Compact: not null, Response: not null });

@@ -4,7 +4,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Tests.Simulation.Etcd;
 
 /// <summary>A watcher of etcd keys. It asks for each page of the history where the last one has ended, through any node.</summary>
-internal sealed class HistoryFollower(EtcdCaller caller, KeyRange keys, long from, Action<HistoryChange> onChange)
+internal sealed class SimHistoryWatcher(EtcdCaller caller, KeyRange keys, long from, Action<HistoryChange> onChange)
 {
     public const int MaxWaitMs = 3_000;
 

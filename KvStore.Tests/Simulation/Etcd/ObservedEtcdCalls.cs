@@ -11,7 +11,7 @@ internal sealed record SeenPage(HistoryRequest Request, HistoryReply Reply, long
 }
 
 /// <summary>What the clients of the etcd keys have seen so far.</summary>
-internal sealed class EtcdHistory
+internal sealed class ObservedEtcdCalls
 {
     /// <summary>In the order of their invocations.</summary>
     public List<SeenCall> Calls { get; } = [];
