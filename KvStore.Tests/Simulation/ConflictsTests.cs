@@ -1,4 +1,5 @@
 using System.Text;
+using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -40,6 +41,32 @@ internal sealed class ConflictsTests
         End(cluster, 1, id).ShouldBeFalse();
         List(cluster, 3, first).ShouldBeEmpty();
         cluster.Await(cluster.Send(1, FrameType.Conflicts, Bytes(new ConflictId(16, 0, 0)))).Error!.Code.ShouldBe(KvError.InvalidRequest);
+    }
+
+    /// <summary>A write whose outcome is unknown can replace a later one. Then only the replacement takes part in the merge.</summary>
+    [Test]
+    public void A_write_that_arrives_after_its_timeout_replaces_a_detached_write_in_the_journal()
+    {
+        using var cluster = new SimCluster(1, nodes: 4).Led(3 * Second);
+        var holders = cluster.WantedOf(cluster.PartitionOf(Key));
+        var (forwarder, alone) = (cluster.Running.Select(node => node.Self).Single(node => !holders.Contains(node)), holders[2]);
+        foreach (var one in (NodeId[])[forwarder, alone])
+            foreach (var other in holders[..2]) cluster.Network.Cut(one, other);
+        cluster.World.RunFor(5 * Second);
+        cluster.Await(cluster.Put(holders[0].Value, Key, "majority")).Type.ShouldBe(FrameType.WriteReply);
+
+        cluster.Network.Delay = (from, _, lane) => from == forwarder && lane != PeerLane.Control ? 3 * Second : 0;
+        cluster.Await(cluster.Put(forwarder.Value, Key, "late", WriteMode.Fast, timeoutMs: 2_000)).Error!.Outcome.ShouldBe(Outcome.Unknown);
+        cluster.Network.Delay = (_, _, _) => 0;
+        cluster.Await(cluster.Put(alone.Value, Key, "acknowledged", WriteMode.Fast)).Written.Detached.ShouldBeTrue();
+        cluster.World.RunFor(2 * Second);
+        cluster.Await(cluster.Get(alone.Value, Key, ReadConsistency.Local)).Value.ShouldBe("late");
+
+        cluster.Network.Heal();
+        cluster.World.RunUntil(() => cluster[alone.Value].Counters.DetachedWrites == 0, 20 * Second).ShouldBeTrue();
+        cluster.Await(cluster.Get(alone.Value, Key)).Value.ShouldBe("majority");
+        var kept = List(cluster, alone.Value, new ConflictId(cluster.PartitionOf(Key).Value, 0, 0)).ShouldHaveSingleItem().Conflict;
+        (kept.Node, Encoding.UTF8.GetString(kept.Value.Span)).ShouldBe((alone.Value, "late"));
     }
 
     private static IReadOnlyList<KeptConflict> List(SimCluster cluster, int node, ConflictId from)

@@ -54,13 +54,13 @@ internal sealed record ChaosReport(
     private void AppendFates(StringBuilder text)
     {
         text.AppendLine().AppendLine(CultureInfo.InvariantCulture,
-            $"{"acknowledged writes",-22}{"all",10}{"present",10}{"overwritten",13}{"in the journal",16}{"disk lost",11}{"missing",9}");
+            $"{"acknowledged writes",-22}{"all",10}{"present",10}{"overwritten",13}{"by a late write",17}{"in the journal",16}{"disk lost",11}{"missing",9}");
         foreach (var mode in new WriteFates(History).All.GroupBy(each => each.Write.Mode).OrderBy(g => g.Key))
         {
             var fates = mode.CountBy(each => each.Fate).ToDictionary();
             text.AppendLine(CultureInfo.InvariantCulture,
                 $"{mode.Key.Name(),-22}{mode.Count(),10}{Count(WriteFate.Present),10}{Count(WriteFate.Overwritten),13}"
-                + $"{Count(WriteFate.InJournal),16}{Count(WriteFate.LostWithDisk),11}{Count(WriteFate.Missing),9}");
+                + $"{Count(WriteFate.OverwrittenLate),17}{Count(WriteFate.InJournal),16}{Count(WriteFate.LostWithDisk),11}{Count(WriteFate.Missing),9}");
             int Count(WriteFate fate) => fates.GetValueOrDefault(fate);
         }
 

@@ -16,8 +16,9 @@ internal sealed class DivergenceCheck : IHistoryCheck
     {
         if (history.Merges is not { } merges)
         {
-            foreach (var (write, _) in new WriteFates(history).All.Where(each => each is { Write.IsStrong: false, Fate: WriteFate.Missing }))
-                yield return $"gone without a trace: {write}";
+            var fates = new WriteFates(history);
+            foreach (var (write, _) in fates.All.Where(each => each is { Write.IsStrong: false, Fate: WriteFate.Missing }))
+                yield return $"gone without a trace: {write}\n  {fates.EvidenceOf(write)}";
             yield break;
         }
 

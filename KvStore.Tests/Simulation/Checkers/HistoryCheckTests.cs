@@ -293,8 +293,21 @@ internal sealed class HistoryCheckTests
         new WriteFates(history.Build()).All.Select(each => (each.Write.Value, each.Fate)).ShouldBe(
         [
             ("a", WriteFate.Overwritten), ("b", WriteFate.Present), ("c", WriteFate.InJournal), ("d", WriteFate.Overwritten), ("e", WriteFate.Missing),
-            ("g", WriteFate.Overwritten),
+            ("g", WriteFate.OverwrittenLate),
         ]);
+    }
+
+    [TestCase("late", 11ul, WriteFate.OverwrittenLate)]
+    [TestCase("late", 9ul, WriteFate.Missing)]
+    [TestCase("refused", 11ul, WriteFate.Missing)]
+    public void A_journaled_write_explains_a_missing_one_only_if_it_timed_out_and_was_taken_later(string journaled, ulong time, WriteFate fate)
+    {
+        var history = new HandHistory().Away(0, 1_000)
+            .Failed("k", "late", KvError.DeadlineExceeded, Outcome.Unknown, 400, 410, but: write => write with { Mode = WriteMode.Fast })
+            .Failed("k", "refused", KvError.Overloaded, Outcome.NotApplied, 400, 410, but: write => write with { Mode = WriteMode.Fast })
+            .Write("k", "majority", "5", 20, 30).Alone("k", "alone", 10, 540, 550).Lost("k", journaled, time)
+            .Replica(2, "2.12", ("k", "majority", "5"));
+        new WriteFates(history.Build()).All.Single(each => each.Write.Value == "alone").Fate.ShouldBe(fate);
     }
 
     private static TestCaseData Allowed(string name, HandHistory history) => new TestCaseData(history).SetArgDisplayNames(name);

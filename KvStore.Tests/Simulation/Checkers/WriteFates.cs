@@ -11,6 +11,9 @@ internal enum WriteFate
     /// <summary>A later write took its place, and can have known it.</summary>
     Overwritten,
 
+    /// <summary>A write that had timed out before arrived after it, and took its place.</summary>
+    OverwrittenLate,
+
     /// <summary>It lost, and the journal of conflicts has it with its value.</summary>
     InJournal,
 
@@ -43,13 +46,23 @@ internal sealed class WriteFates
     public IEnumerable<(ObservedWrite Write, WriteFate Fate)> All =>
         _history.Writes.Where(write => write.IsApplied && _newest.ContainsKey(write.Partition)).Select(write => (write, Of(write)));
 
+    /// <summary>Describes what is stored of a write's key, and the writes of that key that were not answered.</summary>
+    public string EvidenceOf(ObservedWrite write) => string.Join("\n  ", (IEnumerable<string>)
+    [
+        $"record: {_newest[write.Partition].Records.GetValueOrDefault(write.Key)}",
+        .. _journal[write.Key].Select(lost => $"journal: {lost}"),
+        .. _history.WritesByKey[write.Key].Where(other => other.Outcome == Outcome.Unknown).Select(other => $"unknown: {other}"),
+    ]);
+
     private WriteFate Of(ObservedWrite write)
     {
         var record = _newest[write.Partition].Records.GetValueOrDefault(write.Key);
         if (IsShownBy(record, write)) return WriteFate.Present;
         if (!write.IsStrong && IsInJournal(write)) return WriteFate.InJournal;
-        if (_cut.Contains(write) ? IsReplaced(write) || IsLate(record, write) || (record is null && _history.MayBeGone(write)) : DurabilityCheck.IsKept(write,
-            record, _history, out _)) return WriteFate.Overwritten;
+        var isCut = _cut.Contains(write);
+        if (isCut ? IsReplaced(write) || (record is null && _history.MayBeGone(write)) : DurabilityCheck.IsKept(write, record, _history, out _))
+            return WriteFate.Overwritten;
+        if (isCut && (IsLate(record, write) || _journal[write.Key].Any(lost => IsLate(lost, write)))) return WriteFate.OverwrittenLate;
         return write.IsStrong || _history.Survivors.Contains(write.Revision.Node) ? WriteFate.Missing : WriteFate.LostWithDisk;
     }
 
@@ -77,6 +90,10 @@ internal sealed class WriteFates
     /// </summary>
     private bool IsLate(ReplicaRecord? record, ObservedWrite write) => record is { IsTombstone: false } && record.Revision.Ticks > write.Revision.Ticks
         && _history.WritesByKey[write.Key].Any(other => other.Outcome == Outcome.Unknown && other.Value == record.Value);
+
+    /// <summary>Whether such a write has replaced a detached one on its node, and has then lost the merge.</summary>
+    private bool IsLate(LostWrite lost, ObservedWrite write) => write.IsDetached && lost.Node == write.Revision.Node && lost.Ticks > write.Revision.Ticks
+        && _history.WritesByValue[(write.Key, lost.Value)].Any(other => other is { IsStrong: false, Outcome: Outcome.Unknown });
 
     /// <summary>The node of an unanswered write is unknown.</summary>
     private static bool IsLaterOnItsNode(ObservedWrite other, ObservedWrite write) => !other.IsStrong
