@@ -18,6 +18,9 @@ public sealed record FeatureLevel(byte Number, string Release)
     /// <summary>The level that brings leases, the operation add, the condition "if present" and previous values.</summary>
     public const byte Coordination = 2;
 
+    /// <summary>The level that brings the trimming of history, the owners of leases, and the state of a restore.</summary>
+    internal const byte Retention = 3;
+
     /// <summary>
     /// All levels. Whatever older releases cannot read belongs to a new level, as a constant here that has its number. Before a node writes such a thing, it
     /// checks that <c>Topology.Level</c> has reached that. A release adds one level at most.
@@ -26,6 +29,7 @@ public sealed record FeatureLevel(byte Number, string Release)
     [
         new(1, "0.1"),
         new(2, "0.2"),
+        new(3, "0.3"),
     ];
 
     public static FeatureLevel First => s_all[0];

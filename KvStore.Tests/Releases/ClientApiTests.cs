@@ -18,6 +18,7 @@ public sealed class ClientApiTests
 
     [TestCase("f1293fbd", 800)]
     [TestCase("1092bb26", 2_000)]
+    [TestCase("8182635a", 2_800)]
     public void Every_member_of_a_release_is_still_there(string release, int atLeast)
     {
         var listed = File.ReadLines(Path.Combine(SourceFiles.Root, "KvStore.Tests/Releases", release, "api.txt")).Where(line => line is [not '#', ..]).ToList();

@@ -35,7 +35,7 @@ internal sealed class CoordinationUpgradeTests
         await NewWritesAreRefusedAsync(cluster);
 
         Install(cluster, KvdBinary.Path, "n3");
-        WaitForLevel(cluster, level => level.Trial == FeatureLevel.Coordination);
+        WaitForLevel(cluster, level => level.Trial == FeatureLevel.Newest.Number);
         await WatchWorksAsync(cluster, "web/b", records: 2);
         await NewWritesAreRefusedAsync(cluster);
 
@@ -48,7 +48,7 @@ internal sealed class CoordinationUpgradeTests
 
         Install(cluster, KvdBinary.Path, "n1");
         KvdCluster.Order(() => cluster.Endpoints, "cluster", "finalize-upgrade");
-        WaitForLevel(cluster, level => level.Number == FeatureLevel.Coordination);
+        WaitForLevel(cluster, level => level.Number == FeatureLevel.Newest.Number);
         await WatchWorksAsync(cluster, "web/c", records: 3);
         await using var client = await ConnectAsync(cluster.Nodes);
         foreach (var write in NewWrites(client, Utf8("web/a"), Utf8("lock"))) await write();
@@ -60,7 +60,7 @@ internal sealed class CoordinationUpgradeTests
         last.Start(cluster.Options);
         Eventually.Holds(() => !last.IsRunning, TimeSpan.FromSeconds(30));
         last.ExitCode.ShouldBe(70);
-        last.Log.ShouldContain("install kvd 0.2 or newer here");
+        last.Log.ShouldContain("install kvd 0.3 or newer here");
     }
 
     [Test]
@@ -73,7 +73,7 @@ internal sealed class CoordinationUpgradeTests
         await client.AddAsync(Utf8("counter"), 5);
 
         Succeeds(Old("cluster", "members"));
-        Old("cluster", "status", "--json").Json.GetProperty("feature_level").GetInt32().ShouldBe(FeatureLevel.Coordination);
+        Old("cluster", "status", "--json").Json.GetProperty("feature_level").GetInt32().ShouldBe(FeatureLevel.Newest.Number);
         Succeeds(Old("put", "plain", "value", "--if-absent"));
         StoredValue.Parse(Old("get", "lock", "--quorum", "--json").Out).ShouldBe([new("lock", "host1")]);
         StoredValue[] all = [new("counter", "5"), new("lock", "host1"), new("plain", "value")];
@@ -108,7 +108,7 @@ internal sealed class CoordinationUpgradeTests
         {
             nodes[2].Program = _old.Program;
             foreach (var node in nodes) node.Start();
-            const string refusal = "n3 runs an older release than this cluster allows: install kvd 0.2 or newer there";
+            const string refusal = "n3 runs an older release than this cluster allows: install kvd 0.3 or newer there";
             var invitation = KvdCluster.Order(() => nodes[0].LocalSocket, "cluster", "init", "--json").Json.GetProperty("invitation").GetString()!;
             KvdCluster.Order(() => nodes[1].LocalSocket, "cluster", "join", invitation);
             KvdCluster.Within(30, () => _old.Kvctl(nodes[2].LocalSocket, "cluster", "join", invitation, "--timeout", "3s"),
@@ -116,7 +116,7 @@ internal sealed class CoordinationUpgradeTests
 
             var init = Kvctl.Run(nodes[0].LocalSocket, "cluster", "init", "--nodes", string.Join(',', nodes.Select(node => node.Endpoint)));
             init.ExitCode.ShouldNotBe(0);
-            init.Error.ShouldContain("runs an older release than this cluster allows: install kvd 0.2 or newer there");
+            init.Error.ShouldContain("runs an older release than this cluster allows: install kvd 0.3 or newer there");
         }
         finally
         {

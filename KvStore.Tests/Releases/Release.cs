@@ -26,14 +26,18 @@ internal sealed class Release : IDisposable
     /// <summary>The releases whose directories today's build opens as they are.</summary>
     public static IEnumerable<string> Compatible => All.Where(commit => commit != First);
 
+    /// <summary>The releases that have leases, the HTTP API and the etcd listener.</summary>
+    public static IEnumerable<string> WithListeners => Compatible.Where(commit => commit != "1092bb26");
+
     /// <summary>Holds the directories n1, n2 and n3. n3 lags, and n1 and n2 were killed.</summary>
     public string Root { get; } = Directory.CreateTempSubdirectory("kvd-release-").FullName;
 
     /// <summary>What a quorum scan of that release showed.</summary>
     public List<StoredValue> Committed => StoredValue.Parse(File.ReadAllText(PathOf("records.jsonl")));
 
-    /// <summary>The same, and the fast write that only n1 has.</summary>
-    public List<StoredValue> Acknowledged => StoredValue.Parse(File.ReadAllText(PathOf("records.jsonl")) + File.ReadAllText(PathOf("fast.jsonl")));
+    /// <summary>The same, the records with a lease, and the fast write that only n1 has.</summary>
+    public List<StoredValue> Acknowledged =>
+        StoredValue.Parse(string.Concat(Directory.GetFiles(Root, "*.jsonl").Select(File.ReadAllText)));
 
     /// <summary>Holds <see cref="Committed"/>.</summary>
     public static string SnapshotOf(string commit) => Path.Combine(Folder, commit, "saved.snapshot");

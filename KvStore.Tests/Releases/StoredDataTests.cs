@@ -23,7 +23,8 @@ internal sealed class StoredDataTests
                 MovePorts(Path.Combine(node.DataDirectory, "cluster"), nodes);
             }
 
-            foreach (var node in nodes) node.Start();
+            var etcd = $"127.0.0.1:{KvdBinary.FreePort()}";
+            foreach (var node in nodes) node.Start(node == nodes[0] ? ["--etcd", etcd] : []);
 
             // Each node scans its own replicas, so the lagging one must catch up, and the fast write must reach the others.
             var expected = release.Acknowledged;
@@ -35,6 +36,7 @@ internal sealed class StoredDataTests
             }
 
             KvdCluster.Order(() => nodes[2].Endpoint, "put", "new", "value", "--strong");
+            if (Release.WithListeners.Contains(commit)) await CheckTokensLeasesAndHistoryAsync(release, nodes[0], etcd);
         }
         finally
         {
@@ -76,6 +78,29 @@ internal sealed class StoredDataTests
         result.Error.ShouldContain("kvd storage convert DIR... --to FILE");
         $"{result}".ShouldNotMatch("damaged|corrupt");
         release.Fingerprint().ShouldBe(before);
+    }
+
+    /// <summary>Expects what record.sh has written, also after the upgrade is final.</summary>
+    private static async Task CheckTokensLeasesAndHistoryAsync(Release release, KvdProcess node, string etcd)
+    {
+        KvdCluster.Order(() => node.LocalSocket, "cluster", "finalize-upgrade");
+        Kvctl.Run(node.Endpoint, "--token-file", release.PathOf("token.txt"), "get", "tables/plain").ExitCode.ShouldBe(0);
+        Kvctl.Run(node.Endpoint, "--token-file", release.PathOf("token.txt"), "get", "log/plain").ExitCode.ShouldBe(7);
+        Kvctl.Run(node.Endpoint, "leases").Out.ShouldMatch(@"\nlock .* 30 days .* holder\n\{etcd} +0{15}7 +30 days ");
+
+        using var http = new HttpClient();
+        (await CallAsync("kv/range", """{"key":"YQ=="}""")).ShouldContain(
+            """ "create_revision":"2","mod_revision":"4","version":"3" """.Trim());
+        (await CallAsync("kv/range", """{"key":"YQ==","revision":2}""")).ShouldContain("compacted");
+        (await CallAsync("lease/revoke", """{"ID":7}""")).ShouldContain("\"revision\":\"6\"");
+        using var watch = BackgroundProcess.Kvctl(node.Endpoint, "watch", "{etcd}", "--from", "5");
+        watch.Prints("delete").Out.ShouldMatch(@"^put\s+\{etcd}b.*\ndelete");
+
+        async Task<string> CallAsync(string path, string json)
+        {
+            using var response = await http.PostAsync(new Uri($"http://{etcd}/v3/{path}"), new StringContent(json));
+            return (await response.Content.ReadAsStringAsync()).Replace(" ", "", StringComparison.Ordinal);
+        }
     }
 
     /// <summary>Replaces the recorded ports by those of this test, which have five digits too. All other bytes stay as the release wrote them.</summary>

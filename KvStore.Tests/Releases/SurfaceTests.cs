@@ -6,6 +6,7 @@ using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Tests.Processes;
+using KvStore.Tests.Tidy;
 using NUnit.Framework;
 using Shouldly;
 
@@ -37,6 +38,20 @@ internal sealed class SurfaceTests
     {
         using var release = new Release(Release.Compatible.First());
         Lost(commit, "storage", [.. Paths(StorageCommandTests.Kvd("storage", "inspect", release.PathOf("n1"), "--json").Json, "")]).ShouldBeEmpty();
+    }
+
+    /// <summary>ReferencePageTests checks that this file describes today's routes.</summary>
+    [TestCaseSource(typeof(Release), nameof(Release.WithListeners))]
+    public void The_routes_and_parameters_of_the_HTTP_API_stay(string commit)
+    {
+        var api = JsonElement.Parse(File.ReadAllText(Path.Combine(SourceFiles.Root, "docs/reference/openapi.json")));
+        var today =
+            from path in api.GetProperty("paths").EnumerateObject()
+            from method in path.Value.EnumerateObject()
+            let parameters = method.Value.TryGetProperty("parameters", out var list) ? list.EnumerateArray().ToList() : []
+            from suffix in parameters.Select(parameter => $" {parameter.GetProperty("name")}").Append("")
+            select $"{method.Name} {path.Name}{suffix}";
+        Lost(commit, "api", [.. today]).ShouldBeEmpty();
     }
 
     [Test]

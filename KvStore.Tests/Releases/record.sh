@@ -16,7 +16,11 @@ export KVD_STORAGE__MEMTABLE=1MiB KVD_STORAGE__WAL_SEGMENT=1MiB KVD_STORAGE__WAL
 
 address() { echo "127.0.0.1:$((port + 10 * $1))"; }
 http() { echo "127.0.0.1:$((port + 10 * $1 + 1))"; }
-ctl() { "$kvd" ctl --endpoints "$(address 1)" --timeout 20s "$@"; }
+api() { echo "127.0.0.1:$((port + 10 * $1 + 2))"; }
+etcd() { echo "127.0.0.1:$((port + 10 * $1 + 3))"; }
+# gateway PATH JSON
+gateway() { curl -fsS "http://$(etcd 1)/v3/$1" -d "$2"; }
+ctl() { "$kvd" ctl --endpoints "$work/n1/kvd.sock" --timeout 20s "$@"; }
 put() { ctl put --strong "$@" > /dev/null; }
 # The write must fail with the status of a condition that does not hold.
 refused() { [[ $(put "$@" 2> /dev/null || echo $?) == 4 ]]; }
@@ -32,7 +36,8 @@ await() {
 }
 
 start() {
-  "$kvd" run --config /dev/null --name "n$1" --data-dir "$work/n$1" --listen "$(address "$1")" --http "$(http "$1")" >> "n$1.log" 2>&1 &
+  "$kvd" run --config /dev/null --name "n$1" --data-dir "$work/n$1" --listen "$(address "$1")" --http "$(http "$1")" \
+    --api "$(api "$1")" --etcd "$(etcd "$1")" >> "n$1.log" 2>&1 &
   pids[$1]=$!
   await curl -fs "http://$(http "$1")/livez"
 }
@@ -45,15 +50,28 @@ stop() {
 }
 
 form() {
-  if "$kvd" ctl cluster init --help | grep -e --nodes > /dev/null; then
-    await ctl cluster init --partitions 16 --nodes "$(address 1),$(address 2),$(address 3)"
-  else
-    await test -S n1/kvd.sock -a -S n2/kvd.sock -a -S n3/kvd.sock
-    local invitation node
-    invitation=$("$kvd" ctl --endpoints "$work/n1/kvd.sock" cluster init --partitions 16 --json | jq -r .invitation)
-    for node in 2 3; do "$kvd" ctl --endpoints "$work/n$node/kvd.sock" cluster join "$invitation" > /dev/null; done
-  fi
+  await test -S n1/kvd.sock -a -S n2/kvd.sock -a -S n3/kvd.sock
+  local invitation node
+  invitation=$(ctl cluster init --secured --partitions 16 --json | jq -r .invitation)
+  for node in 2 3; do "$kvd" ctl --endpoints "$work/n$node/kvd.sock" cluster join "$invitation" > /dev/null; done
   await ctl cluster status
+  ctl token create anybody > /dev/null
+  ctl token create tables --prefix tables/ > token.txt
+}
+
+# The key "a" gets the etcd revisions 2 to 4, and the history is compacted at 3.
+write_history() {
+  local value
+  for value in MQ== Mg== Mw==; do gateway kv/put "{\"key\":\"YQ==\",\"value\":\"$value\"}" > /dev/null; done
+  gateway kv/compaction '{"revision":3}' > /dev/null
+}
+
+# A lock, and the etcd lease 7 with the key "b" at revision 5. A snapshot has neither.
+write_leases() {
+  curl -fsS -X POST -d holder "http://$(api 1)/v1/locks/lock?ttl=30d" > /dev/null
+  gateway lease/grant '{"ID":7,"TTL":2592000}' > /dev/null
+  gateway kv/put '{"key":"Yg==","value":"MQ==","lease":7}' > /dev/null
+  ctl get --quorum --json lock '{etcd}b' > leased.jsonl
 }
 
 # Values of 300 KB that compress well.
@@ -104,7 +122,7 @@ commands() {
 # Prints the path and the type of each field of each JSON document.
 fields() {
   local name
-  for name in $({ "$kvd" ctl schema --help; "$kvd" ctl schema none 2>&1 || true; } | grep -oE 'kvd\.[a-z]+/[0-9]+' | sort -u); do
+  for name in $({ "$kvd" ctl schema --help; "$kvd" ctl schema none 2>&1 || true; } | grep -oE 'kvd\.[-a-z]+/[0-9]+' | sort -u); do
     "$kvd" ctl schema "$name" | jq -r --arg name "$name" '
       def plain: if .anyOf then .anyOf[0] else . end;
       def walk($path): plain | (.properties // {} | to_entries[] | ($path + "." + .key) as $field | .value
@@ -120,6 +138,8 @@ surface() {
   "$kvd" check-config --config /dev/null | awk '$2 == "=" { print "setting", $1 }'
   curl -fs "http://$(http 1)/metrics" | awk '$2 == "TYPE" { print "metric", $3 }'
   curl -fs "http://$(http 1)/metrics" | jq -Rr 'capture("^(?<name>\\w+)\\{(?<labels>.*)\\}") | "label \(.name) \(.labels | scan("(\\w+)=\"")[0])"'
+  curl -fs "http://$(api 1)/v1/openapi.json" | jq -r '.paths | to_entries[] | .key as $path | .value | to_entries[]
+    | "api \(.key) \($path)" as $route | $route, (.value.parameters // [] | .[] | "\($route) \(.name)")'
   local route
   for route in / /metrics /livez /readyz /clusterz /status.json; do
     if [[ $(curl -s -o /dev/null -w '%{http_code}' "http://$(http 1)$route") != 404 ]]; then echo "route $route"; fi
@@ -130,6 +150,7 @@ for node in 1 2 3; do start "$node"; done
 form
 
 # These records end up in tables. n3 misses so much that it needs snapshots.
+write_history
 write_all tables
 write_all changed-in-tables
 write_all changed-in-log
@@ -149,10 +170,9 @@ write_all log
 change_all changed-in-log
 change_all log
 ctl scan --quorum --json > records.jsonl
-if grep -qx 'command kvctl snapshot save' surface.txt; then
-  ctl snapshot save saved.snapshot > /dev/null
-  cp saved.snapshot "$target/saved.snapshot"
-fi
+ctl snapshot save saved.snapshot > /dev/null
+cp saved.snapshot "$target/saved.snapshot"
+write_leases
 
 # Only the primary has the last write, and no node stops cleanly.
 for tag in $(seq 100); do
@@ -167,5 +187,6 @@ stop 1 KILL
 LC_ALL=C sort -u surface.txt > "$target/surface.txt"
 
 # The content of the excluded files means nothing.
-tar --sort=name --owner=0 --group=0 --numeric-owner --exclude={BALLAST,reserve,spare.wal,filling.wal,kvd.sock} -c n1 n2 n3 records.jsonl fast.jsonl | gzip -9n > "$target/data.tar.gz"
+tar --sort=name --owner=0 --group=0 --numeric-owner --exclude={BALLAST,reserve,spare.wal,filling.wal,kvd.sock} \
+  -c n1 n2 n3 records.jsonl fast.jsonl leased.jsonl token.txt | gzip -9n > "$target/data.tar.gz"
 ls -l "$target"

@@ -11,7 +11,7 @@ internal static class OldNodeRefusal
     public static ErrorReply? Of<TBody>(in TBody body, byte level)
         where TBody : struct, IRequestBody
     {
-        if (body.Type != FrameType.Write || level >= FeatureLevel.Newest.Number) return null;
+        if (body.Type != FrameType.Write || level >= FeatureLevel.Coordination) return null;
         using var encoded = new FrameBuffer();
         body.Encode(encoded);
         try
