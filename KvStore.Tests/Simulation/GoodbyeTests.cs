@@ -1,7 +1,10 @@
+using Google.Protobuf;
+using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
+using KvStore.Tests.Simulation.Etcd;
 using NUnit.Framework;
 using Shouldly;
 
@@ -26,6 +29,44 @@ internal sealed class GoodbyeTests
         reply.IsDone.ShouldBeFalse();
         cluster[other].OnPeerGoodbye(new NodeId((ushort)primary));
         cluster.Await(reply, withinMs: 2_000).Type.ShouldBe(FrameType.WriteReply, reply.ToString());
+    }
+
+    [Test]
+    public void An_etcd_write_whose_large_reply_is_overtaken_is_not_sent_again([Values] bool isTransaction)
+    {
+        using var scene = new EtcdScene(1);
+        var (cluster, primary, other) = (scene.Cluster, scene.Primary, scene.Followers[0]);
+        var large = EtcdScene.Put("a0", new string('v', 1 << 20));
+        scene.Await(scene.Caller.Call(primary, new EtcdCall { Put = large }));
+        cluster.Network.Delay = (_, _, lane) => lane == PeerLane.Bulk ? Second : 0;
+        var put = new PutRequest(EtcdScene.Put("a0", "small")) { PrevKv = !isTransaction };
+        var range = new RangeRequest { Key = large.Key };
+        var txn = new TxnRequest { Success = { new RequestOp { RequestRange = range }, CallDraw.Op(put) } };
+        var call = isTransaction ? new EtcdCall { Txn = txn } : new EtcdCall { Put = put };
+        var reply = cluster.Send(other, FrameType.EtcdWrite, call.ToByteArray());
+        scene.RunFor(300);
+        reply.IsDone.ShouldBeFalse();
+
+        cluster[other].OnPeerGoodbye(new NodeId((ushort)primary));
+        cluster.Kill(primary);
+        cluster.Await(reply).Error.ShouldNotBeNull().Outcome.ShouldBe(Outcome.Unknown);
+        var read = scene.Await(scene.Caller.Call(other, new EtcdCall { Range = range }));
+        read.Response.ShouldBeOfType<RangeResponse>().Kvs.Single().Version.ShouldBe(2);
+    }
+
+    [Test]
+    public void A_plain_etcd_put_that_it_never_answered_is_sent_again()
+    {
+        using var scene = new EtcdScene(1);
+        var (cluster, other) = (scene.Cluster, scene.Followers[0]);
+        cluster.Network.IsLost = (_, _, type) => type == PeerFrame.Forward;
+        var reply = cluster.Send(other, FrameType.EtcdWrite, new EtcdCall { Put = EtcdScene.Put("a0", "v") }.ToByteArray());
+        scene.RunFor(50);
+        cluster.Network.IsLost = (_, _, _) => false;
+        reply.IsDone.ShouldBeFalse();
+
+        cluster[other].OnPeerGoodbye(new NodeId((ushort)scene.Primary));
+        cluster.Await(reply).Type.ShouldBe(FrameType.EtcdWriteReply, reply.ToString());
     }
 
     [Test]

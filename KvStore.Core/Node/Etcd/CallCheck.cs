@@ -25,6 +25,9 @@ public sealed class CallCheck
     /// <summary>Whether the call may add an entry to the log.</summary>
     public bool MayWrite { get; private set; }
 
+    /// <summary>Whether the response may have records, so that it may be large.</summary>
+    internal bool ReturnsRecords { get; private set; }
+
     /// <summary>The comparisons and operations of a transaction, those of nested ones included.</summary>
     public int Operations { get; private set; }
 
@@ -36,7 +39,7 @@ public sealed class CallCheck
         {
             case EtcdCall.RequestOneofCase.Range: check.Add(call.Range); break;
             case EtcdCall.RequestOneofCase.Put: check.Add(call.Put); break;
-            case EtcdCall.RequestOneofCase.DeleteRange: check.Add(call.DeleteRange.Key, call.DeleteRange.RangeEnd, writes: true); break;
+            case EtcdCall.RequestOneofCase.DeleteRange: check.Add(call.DeleteRange); break;
             case EtcdCall.RequestOneofCase.Txn:
                 check.Add(call.Txn, MaxOperations);
                 WritesOf(call.Txn.Success);
@@ -96,13 +99,20 @@ public sealed class CallCheck
         {
             if (operation.RequestRange is { } range) Add(range);
             else if (operation.RequestPut is { } put) Add(put);
-            else if (operation.RequestDeleteRange is { } delete) Add(delete.Key, delete.RangeEnd, writes: true);
+            else if (operation.RequestDeleteRange is { } delete) Add(delete);
             else Add(operation.RequestTxn ?? throw EtcdException.KeyNotFound, allowed - count);
         }
     }
 
+    private void Add(DeleteRangeRequest delete)
+    {
+        ReturnsRecords |= delete.PrevKv;
+        Add(delete.Key, delete.RangeEnd, writes: true);
+    }
+
     private void Add(RangeRequest range)
     {
+        ReturnsRecords = true;
         Add(range.Key, range.RangeEnd, writes: false);
         if ((uint)range.SortOrder > (uint)SortOrder.Descend || (uint)range.SortTarget > (uint)SortTarget.Value)
             throw EtcdException.Invalid("invalid sort option");
@@ -110,6 +120,7 @@ public sealed class CallCheck
 
     private void Add(PutRequest put)
     {
+        ReturnsRecords |= put.PrevKv;
         Add(put.Key, ByteString.Empty, writes: true);
         if (put.IgnoreValue && !put.Value.IsEmpty) throw EtcdException.Invalid("value is provided");
         if (put.IgnoreLease && put.Lease != 0) throw EtcdException.Invalid("lease is provided");

@@ -234,12 +234,17 @@ public sealed class Coordinator
     }
 
     /// <summary>
-    /// The peer stops, and has answered everything that it accepted. A request without an answer has no effect, so another node can be asked.
+    /// The peer stops, and has answered everything that it accepted. A request without an answer has no effect, so another
+    /// node can be asked. That is unknown only if the answer may be on the bulk lane.
     /// </summary>
     internal void OnPeerGoodbye(NodeId peer)
     {
         foreach (var (id, pending) in _forwarded)
-            if (pending.To == peer && _forwarded.TryRemove(id, out _)) Park(pending.Request);
+        {
+            if (pending.To != peer) continue;
+            if (pending.Request.MayHaveLargeReply) OnForwardLost(id);
+            else if (_forwarded.TryRemove(id, out _)) Park(pending.Request);
+        }
     }
 
     /// <summary>
@@ -260,7 +265,7 @@ public sealed class Coordinator
     }
 
     /// <summary>
-    /// The lane for large answers of a peer broke, or is new. Some may be lost, so reads are sent again. Answers to writes do not take that way.
+    /// The lane for large answers of a peer broke, or is new. Some may be lost, so reads are sent again. A write waits until its deadline.
     /// </summary>
     internal void OnBulkChanged(NodeId peer)
     {

@@ -48,6 +48,8 @@ internal sealed class RoutedCall(Coordinator coordinator, in RequestContext cont
 
     public override bool NeedsMajority => true;
 
+    public override bool MayHaveLargeReply => check.MayWrite && check.ReturnsRecords;
+
     /// <summary>The primary answers if there is one, because an etcd member always shows the writes that it has acknowledged.</summary>
     public override bool MayServeWithoutLeader => call.Range is { Serializable: true } && Coordinator.Reads.Holds(Partition);
 

@@ -16,8 +16,8 @@ internal sealed class PeerSink(NodeContext node, NodeId peer, ClientAddress clie
     public void Forget(int bytes) => node.ForwardedMemory.Return(client.Host, bytes);
 
     /// <summary>
-    /// Replies to reads may be large and many, and queue behind those of the same client. All other replies are small, and must not be overtaken: a node that
-    /// stops says on the same lane that it has answered everything.
+    /// Replies to reads may be large and many, and queue behind those of the same client. Other replies take the lane of
+    /// the Goodbye, which therefore cannot overtake them, unless <see cref="RoutedRequest.MayHaveLargeReply"/>.
     /// </summary>
     public void Reply(ulong requestId, in Answer answer)
     {

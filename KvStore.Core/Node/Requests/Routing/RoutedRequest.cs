@@ -14,8 +14,8 @@ namespace KvStore.Core.Node.Requests.Routing;
 /// </summary>
 /// <remarks>
 /// A write with an idempotency id may always be sent again, and so may reads, and changes of the cluster. Any other write is sent again only if it certainly
-/// had no effect: it never left this node, the leader refused it, or the peer said Goodbye without an answer to it. If its connection died, its outcome is
-/// unknown.
+/// had no effect: it never left this node, the leader refused it, or the peer said Goodbye without an answer to it (see
+/// <see cref="MayHaveLargeReply"/>). If its connection died, its outcome is unknown.
 /// </remarks>
 internal abstract class RoutedRequest
 {
@@ -99,6 +99,9 @@ internal abstract class RoutedRequest
 
     /// <summary>Whether the write has an idempotency id, by which the next leader knows its outcome.</summary>
     public virtual bool HasId => false;
+
+    /// <summary>Whether the reply to this write may take the bulk lane, where a Goodbye can overtake it.</summary>
+    public virtual bool MayHaveLargeReply => Type == FrameType.EtcdWrite;
 
     public abstract RequestKind Kind { get; }
 
