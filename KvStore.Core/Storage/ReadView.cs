@@ -17,6 +17,9 @@ public readonly ref struct ReadView : IDisposable
         _lease = context.Lease;
     }
 
+    /// <summary>Lets a caller keep several views in a collection. It must still end each on this thread.</summary>
+    internal ReadContext Context => _context;
+
     /// <summary>The last entry in the view.</summary>
     public LogIndex ReadIndex => _context.State.Index;
 

@@ -275,6 +275,7 @@ public sealed partial class KvClient : IAsyncDisposable, IDisposable
     /// <summary>
     /// Reads several keys, in parallel from the nodes that hold them. The results are in the order of the keys; each has its own
     /// <see cref="ReadResult.Error"/>. For a key that has failed, <see cref="ReadResult.Found"/> and <see cref="ReadResult.Value"/> throw that error.
+    /// The keys of one partition are read at one moment, as far as they fit into one reply (1,000 keys, 16 MiB).
     /// </summary>
     /// <param name="keys">Any number of keys. More than 1,000 for one node are sent in several requests.</param>
     public async ValueTask<ReadResult[]> GetManyAsync(
@@ -288,14 +289,8 @@ public sealed partial class KvClient : IAsyncDisposable, IDisposable
             throw new KvException(
                 KvError.InvalidRequest,
                 "AtLeast names a revision of one partition, and these keys lie in several: read them one by one, or give them one {tag}");
-        await Task.WhenAll(GroupByNode(keys, valid, options.Consistency).Select(GetGroupAsync)).ConfigureAwait(false);
-        foreach (var place in valid)
-        {
-            // The value did not fit into the reply, or into the node's memory. A get of one key waits for memory. And a node refuses a whole
-            // group if the token does not allow one of its keys.
-            if (results[place].Error is KvError.TooLarge or KvError.Overloaded or KvError.Unauthorized && !deadline.IsOver)
-                await GetGroupAsync([place]).ConfigureAwait(false);
-        }
+        await new MultiKeyGet(_router, _runner, keys, results, options, partition => AtLeastOf(options, partition), deadline, cancellation)
+            .RunAsync(valid).ConfigureAwait(false);
 
         foreach (ref var result in results.AsSpan())
         {
@@ -304,24 +299,6 @@ public sealed partial class KvClient : IAsyncDisposable, IDisposable
         }
 
         return results;
-
-        async Task GetGroupAsync(int[] places)
-        {
-            var partition = _router.PartitionOf(keys[places[0]].Span);
-            var wanted = Array.ConvertAll(places, place => new GetKey(keys[place], AtLeastOf(options, _router.PartitionOf(keys[place].Span))));
-            try
-            {
-                var target = new Target(partition, options.Consistency != ReadConsistency.Nearest);
-                var answers = await _runner.RunAsync<MultiGet, ReadResult[]>(
-                    new MultiGet(wanted, options.Consistency), GetReply.Decode, target, deadline, options.Trace, cancellation).ConfigureAwait(false);
-                Require.AllAnswers(answers.Length, places.Length, Outcome.None);
-                for (var i = 0; i < answers.Length; i++) results[places[i]] = answers[i];
-            }
-            catch (KvException exception)
-            {
-                foreach (var place in places) results[place] = ReadResult.Failed(exception);
-            }
-        }
     }
 
     /// <summary>Reads records in key order, page after page, from <see cref="ScanRequest.Cursor"/> or the beginning to the end.</summary>
@@ -449,11 +426,6 @@ public sealed partial class KvClient : IAsyncDisposable, IDisposable
         if (_options.SessionConsistency && _session is var session && session?.Fits(topology) != true)
             Interlocked.CompareExchange(ref _session, new Session(topology.ClusterId, topology.PartitionCount), session);
     }
-
-    /// <summary>Returns the keys' positions, in groups that one node can answer.</summary>
-    private IEnumerable<int[]> GroupByNode(IReadOnlyList<ReadOnlyMemory<byte>> keys, List<int> places, ReadConsistency consistency) => places
-        .GroupBy(place => _router.Choose(new Target(_router.PartitionOf(keys[place].Span), consistency != ReadConsistency.Nearest), 0, null)?.Address ?? "")
-        .SelectMany(group => group.Chunk(Limits.GetKeys));
 
     private WireRevision AtLeastOf(in ReadOptions options, ushort? partition)
     {

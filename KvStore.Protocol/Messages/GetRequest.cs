@@ -50,10 +50,17 @@ public static class GetRequest
 
     /// <summary>Encodes a get of some keys of another get.</summary>
     /// <param name="places">Their positions there, ascending.</param>
-    public static void Encode(IBufferWriter<byte> output, in GetRequestView view, IReadOnlyList<int> places)
+    public static void Encode(IBufferWriter<byte> output, in GetRequestView view, IReadOnlyList<int> places) =>
+        Encode(output, view.Consistency, view, places);
+
+    /// <summary>The same with another consistency.</summary>
+    /// <param name="places">Null for all keys.</param>
+    internal static void Encode(
+        IBufferWriter<byte> output, ReadConsistency consistency, in GetRequestView view, IReadOnlyList<int>? places = null)
     {
+        places ??= [.. Enumerable.Range(0, view.Count)];
         var writer = new WireWriter(output);
-        Begin(ref writer, view.Consistency, view.SizesOnly, places.Count);
+        Begin(ref writer, consistency, view.SizesOnly, places.Count);
         var (position, next) = (0, 0);
         foreach (var key in view)
         {

@@ -67,7 +67,7 @@ public readonly record struct ReadResult
     /// <summary>Set by the client for an error that it hands to its caller.</summary>
     internal bool ThrowsError { get; init; }
 
-    private KvException Failure => new(Error, ErrorMessage) { Retryable = Retryable };
+    internal KvException Failure => new(Error, ErrorMessage) { Retryable = Retryable };
 
     /// <summary>Returns the value for people, on one line. Programs use <see cref="ValueText"/>.</summary>
     public override string ToString() => Error != KvError.None ? $"({Error.Name()}: {ErrorMessage})" : Found ? Utf8Text.Display(_bytes.Span) : "(not found)";

@@ -14,6 +14,10 @@ internal sealed class AtomicityCheck : IHistoryCheck
     public IEnumerable<string> Check(ObservedHistory history) =>
         Batches(history).Concat(LastTraces(history)).Concat(Pages(history)).Concat(PagesOfBatches(history));
 
+    /// <summary>What a page, or a get of several keys, shows of one partition.</summary>
+    private static IEnumerable<IEnumerable<ObservedRead>> Moments(ObservedHistory history) => history.Reads
+        .Where(r => r.IsScan || r.IsOfMany).GroupBy(r => (r.Client, r.InvokedNs, r.Partition, r.AtLeast));
+
     private static IEnumerable<string> Batches(ObservedHistory history) =>
         history.Writes.Where(w => w is { Batch: not null, IsAnswered: true }).GroupBy(w => (w.Batch, w.Partition))
             .Where(g => g.Select(w => (w.Outcome, w.IsApplied ? w.Revision : WireRevision.None)).Distinct().Count() > 1)
@@ -51,7 +55,7 @@ internal sealed class AtomicityCheck : IHistoryCheck
     {
         var writers = history.Writes.Where(w => w is { Batch: not null, Value: not null }).ToDictionary(w => (w.Key, w.Value!));
         var batches = writers.Values.ToLookup(w => (w.Batch, w.Partition));
-        foreach (var page in history.Reads.Where(r => r.IsScan).GroupBy(r => (r.Client, r.InvokedNs, r.Partition)))
+        foreach (var page in Moments(history))
         {
             foreach (var read in page)
             {
@@ -72,8 +76,7 @@ internal sealed class AtomicityCheck : IHistoryCheck
 
     private static IEnumerable<string> Pages(ObservedHistory history)
     {
-        var pages = history.Reads.Where(r => r.IsScan).GroupBy(r => (r.Client, r.InvokedNs, r.Partition));
-        foreach (var page in pages)
+        foreach (var page in Moments(history))
         {
             var newest = page.Where(r => r.Value is not null && IsApplied(r, history)).MaxBy(r => r.Version);
             if (newest is null) continue;

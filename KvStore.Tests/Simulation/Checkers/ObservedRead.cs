@@ -40,6 +40,9 @@ internal sealed record ObservedRead
     /// <summary>Part of a page, which does not tell of tombstones.</summary>
     public bool IsScan { get; init; }
 
+    /// <summary>Part of a get of several keys.</summary>
+    public bool IsOfMany { get; init; }
+
     public bool IsQuorum => Consistency == ReadConsistency.Quorum;
 
     /// <summary>Shows a write that was taken without a primary. It is newer than what its replica had applied.</summary>

@@ -49,6 +49,7 @@ internal sealed class GetCall(ClientNotes notes, IReadOnlyList<(string Key, Wire
             Revision = result.Revision,
             StalenessMs = result.StalenessMs,
             AtLeast = atLeast,
+            IsOfMany = keys.Count > 1,
             ServedBy = result.ServedBy,
         });
     }

@@ -8,17 +8,18 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Data;
 
 /// <summary>
-/// A get of several keys that different nodes answer. Each node is asked once, for all its keys, so that it reads no more than fits into one reply. A key that
-/// it cannot answer becomes a request of its own, which looks for the leader. Each key has its own answer or error.
+/// A get of several keys that different nodes answer. Each node is asked once, for all its keys, so that it reads no more than fits into one reply. A
+/// <see cref="KeyGroup"/> that it cannot answer becomes a request of its own, which looks for the leader. Each key has its own answer or error.
 /// </summary>
 internal sealed class GatheredGet : ScatterGather
 {
     private readonly PooledBytes _request;
+    private readonly KeyGroup[] _groups;
     private readonly ReadResult[] _results;
     private readonly List<List<int>> _shares = [];
 
-    /// <summary>For a key that is asked for alone: the one that follows when it has its answer. Null if there is none.</summary>
-    private readonly int?[] _next;
+    /// <summary>The groups that are asked for alone, at the position of their first key.</summary>
+    private readonly Alone?[] _alone;
     private readonly long _startedNs;
     private long _capacity = Limits.ReplyBytes;
 
@@ -27,7 +28,8 @@ internal sealed class GatheredGet : ScatterGather
     {
         _request = PooledBytes.CopyOf(view.Encoded);
         _results = new ReadResult[view.Count];
-        _next = new int?[view.Count];
+        _groups = new KeyGroup[view.Count];
+        _alone = new Alone?[view.Count];
         _startedNs = coordinator.ThisNode.NowNs;
     }
 
@@ -47,7 +49,7 @@ internal sealed class GatheredGet : ScatterGather
         Value = System.Text.Encoding.UTF8.GetBytes(error.Message),
     };
 
-    /// <summary>The answer to a share, whose number begins after those of the keys, or to one key.</summary>
+    /// <summary>The answer to a share, whose number begins after those of the keys, or to one group.</summary>
     protected override void Take(int position, in Answer answer)
     {
         if (position >= _results.Length)
@@ -56,11 +58,14 @@ internal sealed class GatheredGet : ScatterGather
             return;
         }
 
-        if (Keep(answer) is { } refusal) _results[position] = Failed(refusal);
-        else Put(position, answer.TryRead(FrameType.GetReply, GetReply.DecodeSingle, out var result) ? result : Failed(answer.Error));
+        var alone = _alone[position]!;
+        var results = Keep(answer) is { } refusal ? AllFailed(alone.Places, refusal) : ResultsOf(alone.Places, answer);
 
-        // The next key is asked on another thread, because a thousand answers may come at once and would overflow the stack.
-        if (_next[position] is { } next) Continue(() => AskFor(next, _results[position] is { Error: KvError.None, Achieved: ReadConsistency.Nearest }));
+        foreach (var (place, result) in alone.Places.Zip(results)) Put(place, result);
+
+        // The next group is asked on another thread, because a thousand answers may come at once and would overflow the stack.
+        if (alone.Next is { } next)
+            Continue(() => AskFor(next, results[0] is { Error: KvError.None, Achieved: ReadConsistency.Nearest }));
     }
 
     protected override void End()
@@ -78,11 +83,15 @@ internal sealed class GatheredGet : ScatterGather
     private void Ask(in GetRequestView view)
     {
         var nodes = new Dictionary<NodeId, List<int>>();
+        var targets = new Dictionary<KeyGroup, NodeId>();
         var alone = new List<int>();
         var position = 0;
         foreach (var key in view)
         {
-            var node = RoutedGet.TargetOf(Coordinator, ThisNode.Topology.PartitionOf(key.Key), view.Consistency, key.AtLeast);
+            // The leader may change during this loop, and a group must stay together.
+            var group = _groups[position] = KeyGroup.Of(Coordinator, key);
+            if (!targets.TryGetValue(group, out var node))
+                targets[group] = node = RoutedGet.TargetOf(Coordinator, group.Partition, view.Consistency, group.AtLeast);
             if (node.IsNone) alone.Add(position);
             else if (nodes.TryGetValue(node, out var share)) share.Add(position);
             else nodes.Add(node, [position]);
@@ -113,64 +122,63 @@ internal sealed class GatheredGet : ScatterGather
             return;
         }
 
-        // The reply for a single key has no field for an error of that key.
-        if (answer.TryRead(FrameType.GetReply, GetReply.Decode, out var results) && results.Length == places.Count)
+        var results = ResultsOf(places, answer);
+        var elsewhere = new List<int>();
+        foreach (var (place, result) in places.Zip(results))
         {
-            for (var i = 0; i < results.Length; i++)
-                if (results[i].Error != KvError.NotLeader) Put(places[i], results[i]);
-            AskAlone([.. places.Where((_, i) => results[i].Error == KvError.NotLeader)]);
-            return;
+            var isGone = answer.Type == FrameType.Error && result.Error is KvError.Unavailable or KvError.ShuttingDown;
+            if (isGone || result.Error == KvError.NotLeader) elsewhere.Add(place);
+            else Put(place, result);
         }
 
-        var error = answer.Error;
-        if (error.Code is KvError.NotLeader or KvError.Unavailable or KvError.ShuttingDown) AskAlone(places);
-        else
-        {
-            foreach (var place in places) _results[place] = Failed(error);
-        }
+        AskAlone(elsewhere);
     }
 
+    private static ReadResult[] ResultsOf(List<int> places, in Answer answer) =>
+        answer.TryRead(FrameType.GetReply, GetReply.Decode, out var results) && results.Length == places.Count
+            ? results
+            : AllFailed(places, answer.Error);
+
+    private static ReadResult[] AllFailed(List<int> places, ErrorReply error) => [.. Enumerable.Repeat(Failed(error), places.Count)];
+
     /// <summary>
-    /// Asks for the keys of a partition one after the other, because each may fill the whole reply. Those that wait for the newest revisions come last, so that
-    /// they delay no others.
+    /// Asks for the groups of a partition one after the other, because each may fill the whole reply. Those that wait for the
+    /// newest revisions come last, so that they delay no others.
     /// </summary>
     private void AskAlone(List<int> places)
     {
-        if (places.Count == 0) return;
-        ExpectMore(places.Count);
-        var keys = new List<(PartitionId Partition, ulong Awaited)>();
-        foreach (var key in GetRequestView.Decode(_request.Span))
-            keys.Add((ThisNode.Topology.PartitionOf(key.Key), key.AtLeast is { IsNone: false, Index: 0 } ? ulong.MaxValue : key.AtLeast.Index));
-        foreach (var partition in places.OrderBy(place => keys[place].Awaited).GroupBy(place => keys[place].Partition))
+        var groups = places.GroupBy(place => _groups[place])
+            .OrderByDescending(group => LocalReads.IsDetached(group.Key.AtLeast) ? ulong.MaxValue : group.Key.AtLeast.Index).ToList();
+        ExpectMore(groups.Count);
+        foreach (var partition in groups.GroupBy(group => group.Key.Partition))
         {
-            foreach (var (place, next) in partition.Zip(partition.Skip(1))) _next[place] = next;
-            AskFor(partition.First(), isPrimaryMissing: false);
+            Alone? first = null;
+            foreach (var group in partition) first = _alone[group.First()] = new Alone([.. group], Next: first);
+            AskFor(first!, isPrimaryMissing: false);
         }
     }
 
-    /// <param name="isPrimaryMissing">The key before this one has waited for the leader in vain, so this one does not wait again.</param>
-    private void AskFor(int place, bool isPrimaryMissing)
+    /// <param name="isPrimaryMissing">The group before this one has waited for the leader in vain, so this one does not wait again.</param>
+    private void AskFor(Alone group, bool isPrimaryMissing)
     {
         var view = GetRequestView.Decode(_request.Span);
+        var place = group.Places[0];
         var body = SpareBuffers.Rent();
-        var position = 0;
-        foreach (var key in view)
-        {
-            if (position++ != place) continue;
-            GetRequest.Encode(body, isPrimaryMissing ? ReadConsistency.Nearest : view.Consistency, key.Key, key.AtLeast, view.SizesOnly);
-            break;
-        }
-
-        var one = GetRequestView.Decode(body.Written);
-        if (Volatile.Read(ref _capacity) < 0) ContextOf(place).Reply(ReplyIsFull(ThisNode.Topology.PartitionOf(one.First.Key)));
-        else Coordinator.Submit(new GetKeys(one), ContextOf(place));
+        GetRequest.Encode(body, isPrimaryMissing ? ReadConsistency.Nearest : view.Consistency, view, group.Places);
+        if (Volatile.Read(ref _capacity) < 0) ContextOf(place).Reply(ReplyIsFull(_groups[place].Partition));
+        else Coordinator.Submit(GetKeys.Of(body.Written), ContextOf(place));
         SpareBuffers.Return(body);
     }
 
     private static ErrorReply ReplyIsFull(PartitionId partition) => Failure.Refusal(KvError.TooLarge, Failure.ReplyIsFull, isWrite: false, partition);
 
     /// <summary>A value that no longer fits into the reply is dropped when it arrives.</summary>
-    private void Put(int place, in ReadResult result) => _results[place] = Interlocked.Add(ref _capacity, -result.Value.Length) >= 0
-        ? result
-        : Failed(ReplyIsFull(new PartitionId(result.Partition)));
+    private void Put(int place, in ReadResult result) => _results[place] =
+        result.Error != KvError.None || Interlocked.Add(ref _capacity, -result.Value.Length) >= 0
+            ? result
+            : Failed(ReplyIsFull(new PartitionId(result.Partition)));
+
+    /// <param name="Places">The positions of a group's keys.</param>
+    /// <param name="Next">The group that follows when this one has its answer.</param>
+    private sealed record Alone(List<int> Places, Alone? Next);
 }

@@ -29,6 +29,7 @@ public readonly ref struct GetKeys(GetRequestView view) : IRequest<GetKeys>
     {
         if (_view.Check() is { } fault) coordinator.Refuse<GetKeys>(context, fault);
         else if (_view.Count == 1) GetOne(coordinator, context);
+        else if (IsOneGroup(coordinator)) GetGroup(coordinator, context);
         else if (context.By == Identity.Node || CanAnswerAll(coordinator)) GetShare.Start(coordinator, context, _view);
         else GatheredGet.Start(coordinator, context, _view);
     }
@@ -70,6 +71,23 @@ public readonly ref struct GetKeys(GetRequestView view) : IRequest<GetKeys>
         {
             SpareBuffers.Return(buffer);
         }
+    }
+
+    /// <summary>Answers keys that are one <see cref="KeyGroup"/>, and looks for their replica as for a single key.</summary>
+    private void GetGroup(Coordinator coordinator, in RequestContext context)
+    {
+        var (partition, atLeast) = KeyGroup.Of(coordinator, _view.First);
+        var get = new RoutedGet(coordinator, context, partition, _view);
+        if (coordinator.Reads.CanAnswer(_view.Consistency, partition, atLeast)) get.AnswerFromDisk(partition, _view.Consistency);
+        else coordinator.Route(get);
+    }
+
+    private bool IsOneGroup(Coordinator coordinator)
+    {
+        var first = KeyGroup.Of(coordinator, _view.First);
+        foreach (var key in _view)
+            if (KeyGroup.Of(coordinator, key) != first) return false;
+        return true;
     }
 
     private bool CanAnswerAll(Coordinator coordinator)

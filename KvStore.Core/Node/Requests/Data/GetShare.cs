@@ -14,12 +14,10 @@ namespace KvStore.Core.Node.Requests.Data;
 /// </summary>
 internal sealed class GetShare
 {
-    private static readonly RequestFault s_notHere = new(KvError.NotLeader, "this node cannot answer for the key now");
-
     private readonly Coordinator _coordinator;
     private readonly RequestContext _context;
     private readonly PooledBytes _body;
-    private readonly bool[] _isRefused;
+    private readonly Dictionary<KeyGroup, Waiting> _groups = [];
     private int _left = 1;
 
     private GetShare(Coordinator coordinator, in RequestContext context, in GetRequestView view)
@@ -27,7 +25,6 @@ internal sealed class GetShare
         _coordinator = coordinator;
         _context = context;
         _body = PooledBytes.CopyOf(view.Encoded);
-        _isRefused = new bool[view.Count];
     }
 
     private NodeContext ThisNode => _coordinator.ThisNode;
@@ -42,34 +39,27 @@ internal sealed class GetShare
     private void Confirm(in GetRequestView view)
     {
         var deadlineNs = Math.Min(_coordinator.TimeoutEndsNs, ThisNode.NowNs + ((_context.DeadlineNs - ThisNode.NowNs) / 2));
-        var position = 0;
         foreach (var key in view)
         {
-            var partition = ThisNode.Topology.PartitionOf(key.Key);
-            if (!_coordinator.Reads.Holds(partition)) _isRefused[position] = true;
-            else if (!_coordinator.Reads.CanAnswer(view.Consistency, partition, key.AtLeast))
+            var group = KeyGroup.Of(_coordinator, key);
+            if (_groups.ContainsKey(group)) continue;
+            var partition = group.Partition;
+            var waiting = _groups[group] = new Waiting(this) { MayAnswer = _coordinator.Reads.Holds(partition) };
+            if (waiting.MayAnswer && !_coordinator.Reads.CanAnswer(view.Consistency, partition, key.AtLeast))
             {
                 Interlocked.Increment(ref _left);
                 var isPosted = _coordinator.ShardOf(partition).TryPostRead(new ReadBarrier
                 {
                     Partition = partition,
                     DeadlineNs = deadlineNs,
-                    Completion = new Waiting(this, position),
+                    Completion = waiting,
                     Consistency = view.Consistency,
                     AtLeast = view.Consistency == ReadConsistency.Quorum ? default : key.AtLeast.FromWire().Version,
                 });
-                if (!isPosted) OnConfirmed(position, false);
+                if (!isPosted) waiting.OnBarrier(partition, BarrierVerdict.Expired, leader: default);
             }
-
-            position++;
         }
 
-        OnConfirmed();
-    }
-
-    private void OnConfirmed(int position, bool mayAnswer)
-    {
-        _isRefused[position] = !mayAnswer;
         OnConfirmed();
     }
 
@@ -94,7 +84,9 @@ internal sealed class GetShare
                 return;
             }
 
-            Read(buffer);
+            var view = GetRequestView.Decode(_body.Span);
+            new MultiKeyRead(_coordinator, view.Consistency, _context.Sink.CapacityBytes)
+                .Run(buffer, view, group => _groups[group].MayAnswer);
             if (_coordinator.IsStopping)
             {
                 Refuse(new RequestFault(KvError.ShuttingDown, Failure.IsStopping));
@@ -120,56 +112,6 @@ internal sealed class GetShare
         }
     }
 
-    private void Read(ByteBuffer reply)
-    {
-        var view = GetRequestView.Decode(_body.Span);
-        var writer = GetReply.Begin(reply, view.Count);
-
-        // A client never retries after 'too large'. So it gets that error only if a lack of memory was not the cause.
-        var free = _context.Sink.CapacityBytes;
-        var capacity = Math.Min(Limits.ReplyBytes, free);
-        var doesNotFit = free < Limits.ReplyBytes
-            ? new RequestFault(KvError.Overloaded, Failure.AnswersWait)
-            : new RequestFault(KvError.TooLarge, Failure.ReplyIsFull);
-        var position = 0;
-        foreach (var key in view)
-        {
-            var partition = ThisNode.Topology.PartitionOf(key.Key);
-            var fault = _isRefused[position++] ? s_notHere : ReadOne(ref writer, partition, view, key, ref capacity, doesNotFit);
-            if (fault is { } reason) AppendError(ref writer, partition, reason);
-        }
-
-        writer.Complete();
-    }
-
-    /// <summary>Adds the answer for a key, or says why there is none. A corrupt record must not fail the other keys.</summary>
-    private RequestFault? ReadOne(
-        ref WireWriter writer, PartitionId partition, scoped in GetRequestView view, scoped in GetKeyView key, ref int capacity, in RequestFault doesNotFit)
-    {
-        try
-        {
-            var end = _coordinator.Reads.Append(ref writer, partition, key.Key, view.Consistency, key.AtLeast, view.SizesOnly, capacity, out var valueBytes);
-            capacity -= valueBytes;
-            return end switch
-            {
-                ReadEnd.DoesNotFit => doesNotFit,
-                ReadEnd.NotReached => s_notHere,
-                _ => null,
-            };
-        }
-        catch (IOException corruption)
-        {
-            return Failure.Of(corruption, ThisNode.Log);
-        }
-    }
-
-    private void AppendError(ref WireWriter writer, PartitionId partition, in RequestFault fault)
-    {
-        ThisNode.NoteRefusal(fault.Code, fault.Message);
-        var result = GatheredGet.Failed(Failure.Refusal(fault.Code, fault.Message, isWrite: false, partition));
-        GetReply.Append(ref writer, result, result.Value.Span);
-    }
-
     private void Refuse(in RequestFault fault) => _coordinator.Refuse<GetKeys>(_context, fault);
 
     private void Release()
@@ -178,9 +120,15 @@ internal sealed class GetShare
         _body.Release();
     }
 
-    /// <summary>One key that waits for its leader.</summary>
-    private sealed class Waiting(GetShare share, int position) : IBarrierCompletion
+    /// <summary>A group of keys that may have to wait for its leader.</summary>
+    private sealed class Waiting(GetShare share) : IBarrierCompletion
     {
-        public void OnBarrier(PartitionId partition, BarrierVerdict verdict, NodeId leader) => share.OnConfirmed(position, verdict == BarrierVerdict.Ready);
+        public bool MayAnswer { get; set; }
+
+        public void OnBarrier(PartitionId partition, BarrierVerdict verdict, NodeId leader)
+        {
+            MayAnswer = verdict == BarrierVerdict.Ready;
+            share.OnConfirmed();
+        }
     }
 }

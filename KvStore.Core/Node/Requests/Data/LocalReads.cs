@@ -25,6 +25,18 @@ internal enum ReadEnd
     NotReached,
 }
 
+/// <summary>The state of a partition from which a get reads its keys. Only the thread that pinned it may use it.</summary>
+/// <param name="BaseNs">See <see cref="LocalReads.BaseNs"/>.</param>
+/// <param name="NowMs">The time by which records expire. The records of a batch must expire together.</param>
+/// <param name="IsReached">See <see cref="ReadEnd.NotReached"/>.</param>
+internal readonly record struct PinnedRead(
+    ReadContext Context, PartitionId Partition, ReadConsistency Consistency, long BaseNs, long NowMs, bool IsReached) : IDisposable
+{
+    public ReadView View => new(Context);
+
+    public void Dispose() => View.Dispose();
+}
+
 /// <summary>Reads of the replicas on this node, on the caller's thread: pinned views, no queue.</summary>
 internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Heartbeats heartbeats)
 {
@@ -99,7 +111,8 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
         int capacityBytes)
     {
         var writer = GetReply.Begin(reply, 1);
-        var end = Append(ref writer, partition, key, consistency, atLeast, sizesOnly, capacityBytes, out _);
+        using var pinned = Pin(partition, consistency, atLeast);
+        var end = Append(ref writer, pinned, key, sizesOnly, capacityBytes, out _);
         if (end == ReadEnd.Answered) writer.Complete();
         return end;
     }
@@ -118,22 +131,31 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
         return true;
     }
 
-    /// <summary>Reads one key, and adds the answer to a reply if there is one. May wait for the disk.</summary>
+    /// <summary>Pins the state for a get. May wait for the disk.</summary>
     /// <param name="atLeast">Checked here if it is that of a write without a leader. For others, <see cref="CanAnswer"/> is enough.</param>
+    public PinnedRead Pin(PartitionId partition, ReadConsistency consistency, in WireRevision atLeast)
+    {
+        var isMerged = !MustShow(atLeast, consistency) || IsMerged(partition, atLeast);
+        var baseNs = BaseNs(partition);
+        var view = Pin(replicaMap.Readable(partition));
+        var nowMs = context.Clock.ExpiryNowMs(view.LogTime);
+        return new PinnedRead(view.Context, partition, consistency, baseNs, nowMs, isMerged || Shows(view, atLeast));
+    }
+
+    /// <summary>Reads one key, and adds the answer to a reply if there is one. May wait for the disk.</summary>
     /// <param name="sizesOnly">The answer has the size of the value, which is not read.</param>
     /// <param name="capacityBytes">A larger value is not read.</param>
     /// <param name="valueBytes">The size of the value that was read.</param>
     public ReadEnd Append(
-        ref WireWriter writer, PartitionId partition, ReadOnlySpan<byte> key, ReadConsistency consistency, in WireRevision atLeast, bool sizesOnly,
-        int capacityBytes, out int valueBytes)
+        ref WireWriter writer, scoped in PinnedRead pinned, ReadOnlySpan<byte> key, bool sizesOnly, int capacityBytes, out int valueBytes)
     {
         valueBytes = 0;
-        var isMerged = !MustShow(atLeast, consistency) || IsMerged(partition, atLeast);
-        var baseNs = BaseNs(partition);
-        using var view = Pin(replicaMap.Readable(partition));
-        if (!isMerged && !Shows(view, atLeast)) return ReadEnd.NotReached;
-        var lookup = view.Find(key, ShowsOverlay(consistency), sizesOnly ? 0 : capacityBytes, out var info, out var value);
-        return Append(ref writer, partition, consistency, baseNs, view.LogTime, lookup, info, value, OmittedBytes(view, lookup, sizesOnly), out valueBytes);
+        if (!pinned.IsReached) return ReadEnd.NotReached;
+        var view = pinned.View;
+        var lookup = view.Find(key, ShowsOverlay(pinned.Consistency), sizesOnly ? 0 : capacityBytes, out var info, out var value);
+        return Append(
+            ref writer, pinned.Partition, pinned.Consistency, pinned.BaseNs, pinned.NowMs, lookup, info, value,
+            OmittedBytes(view, lookup, sizesOnly), out valueBytes);
     }
 
     /// <summary>As <see cref="Append"/>, for one key and a thread that must not block. Returns false and adds nothing if the read would take long.</summary>
@@ -148,7 +170,9 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
         var lookup = view.FindInMemory(key, ShowsOverlay(consistency), sizesOnly ? 0 : int.MaxValue, out var info, out var value);
         if (value.Length > NodeContext.MaxBytesNow) largeBytes = value.Length;
         if (lookup == Lookup.NeedsDisk || largeBytes > 0) return false;
-        Append(ref writer, partition, consistency, baseNs, view.LogTime, lookup, info, value, OmittedBytes(view, lookup, sizesOnly), out _);
+        // Most records do not expire, and need no clock reading.
+        var nowMs = info.ExpiresAtMs == 0 ? 0 : context.Clock.ExpiryNowMs(view.LogTime);
+        Append(ref writer, partition, consistency, baseNs, nowMs, lookup, info, value, OmittedBytes(view, lookup, sizesOnly), out _);
         return true;
     }
 
@@ -171,14 +195,13 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
     private static bool ShowsOverlay(ReadConsistency consistency) => consistency is not ReadConsistency.Quorum;
 
     private ReadEnd Append(
-        ref WireWriter writer, PartitionId partition, ReadConsistency consistency, long baseNs, ulong logTime, Lookup lookup, in RecordInfo info,
+        ref WireWriter writer, PartitionId partition, ReadConsistency consistency, long baseNs, long nowMs, Lookup lookup, in RecordInfo info,
         ReadOnlySpan<byte> value, uint omittedBytes, out int valueBytes)
     {
         valueBytes = 0;
         var found = lookup != Lookup.Absent;
 
-        // Most records do not expire, and need no clock reading.
-        var live = found && !info.IsTombstone && (info.ExpiresAtMs == 0 || !info.IsDead(context.Clock.ExpiryNowMs(logTime)));
+        var live = found && !info.IsDead(nowMs);
         if (live && lookup == Lookup.ValueTooLarge && omittedBytes == 0) return ReadEnd.DoesNotFit;
         var (boundMs, detached, isPrimary) = Origin(partition, baseNs);
         var result = new ReadResult

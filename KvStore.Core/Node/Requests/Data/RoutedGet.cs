@@ -12,7 +12,8 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Requests.Data;
 
 /// <summary>
-/// A get of one key that this node could not answer at once: the leader must, or a replica that has reached the revision that the get names.
+/// A get of one key, or of one <see cref="KeyGroup"/>, that this node could not answer at once: the leader must,
+/// or a replica that has reached the revision that the get names.
 /// </summary>
 internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
 {
@@ -25,6 +26,10 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
     private readonly WireRevision _atLeast;
     private readonly ReadConsistency _consistency;
     private readonly bool _sizesOnly;
+    
+    /// <summary>The body of a get of several keys. Null for one key.</summary>
+    private readonly byte[]? _group;
+
     private volatile bool _hasMetCorruption;
 
     public RoutedGet(Coordinator coordinator, in RequestContext context, PartitionId partition, in GetRequestView view)
@@ -35,9 +40,10 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
         _atLeast = key.AtLeast;
         _consistency = view.Consistency;
         _sizesOnly = view.SizesOnly;
+        if (view.Count > 1) _group = view.Encoded.ToArray();
     }
 
-    public override RequestKind Kind => RequestKind.Get;
+    public override RequestKind Kind => _group is null ? RequestKind.Get : RequestKind.MultiGet;
 
     public override bool NeedsMajority => _consistency == ReadConsistency.Quorum;
 
@@ -66,7 +72,8 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
         }
 
         var body = SpareBuffers.Rent();
-        GetRequest.Encode(body, ReadConsistency.Nearest, _key, _atLeast, _sizesOnly);
+        if (_group is null) GetRequest.Encode(body, ReadConsistency.Nearest, _key, _atLeast, _sizesOnly);
+        else GetRequest.Encode(body, ReadConsistency.Nearest, GetRequestView.Decode(_group));
         var context = new RequestContext { Sink = this, Id = 0, DeadlineNs = DeadlineNs, Client = Client };
         Coordinator.Route(
             new RequestToNode(Coordinator, context, FrameType.Get, body.Written, Coordinator.Reads.NearestHolder(Partition), isReplaceable: true));
@@ -84,7 +91,7 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
         }
 
         var reads = isLarge ? Coordinator.ThisNode.LargeReads : Coordinator.ThisNode.ClientReads;
-        var isPosted = reads.TryPost(Client, _key.Length, () =>
+        var isPosted = reads.TryPost(Client, (_group ?? _key).Length, () =>
         {
             BegunNs = Coordinator.ThisNode.NowNs;
             if (IsPointless) GiveUp();
@@ -103,6 +110,7 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
     {
         var bytes = answer.Body.Length;
         if (bytes > NodeContext.MaxBytesNow && FreesCapacity && bytes > CapacityBytes) AwaitCapacity(bytes, () => Coordinator.Route(this));
+        else if (IsRefusedByOldNode(answer)) OnNotPrimary(leader: default);
         else base.OnAnswered(answer, error);
     }
 
@@ -110,7 +118,7 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
     public void Reply(ulong requestId, in Answer answer)
     {
         var error = answer.Type == FrameType.Error ? answer.Error.Code : KvError.None;
-        if (error == KvError.NotLeader) Coordinator.Park(this);
+        if (error == KvError.NotLeader || IsRefusedByOldNode(answer)) Coordinator.Park(this);
         else End(answer, error, Outcome.None);
     }
 
@@ -160,6 +168,12 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
         }));
     }
 
+    /// <summary>Up to release 0.2, a node that is not the primary refuses each key of a group, and not the request.</summary>
+    private bool IsRefusedByOldNode(in Answer answer) =>
+        _group is not null && Coordinator.ThisNode.Topology.Level.Number < FeatureLevel.Retention
+        && answer.TryRead(FrameType.GetReply, GetReply.Decode, out var results)
+        && Array.Exists(results, result => result.Error == KvError.NotLeader);
+
     /// <summary>Retries after a backoff that grows with the time that the request has waited.</summary>
     private void RetryLater()
     {
@@ -172,12 +186,15 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
     /// <param name="maxBytes">Null: the disk may not be asked, and a large value is not copied.</param>
     private bool TryReply(PartitionId partition, ReadConsistency consistency, int? maxBytes = null)
     {
+        if (_group is not null && maxBytes is null) return false;
         var buffer = SpareBuffers.Rent();
         var answered = true;
         try
         {
             var end = ReadEnd.Answered;
-            if (maxBytes is { } most) end = Coordinator.Reads.Get(buffer, partition, _key, consistency, _atLeast, _sizesOnly, most);
+            if (_group is not null)
+                end = new MultiKeyRead(Coordinator, consistency, CapacityBytes).Run(buffer, GetRequestView.Decode(_group), _ => true);
+            else if (maxBytes is { } most) end = Coordinator.Reads.Get(buffer, partition, _key, consistency, _atLeast, _sizesOnly, most);
             else answered = Coordinator.Reads.TryGetFromMemory(buffer, partition, _key, consistency, _atLeast, _sizesOnly, out _);
             if (maxBytes is not null && Coordinator.IsStopping) EndWithError(KvError.ShuttingDown, Failure.IsStopping);
             else if (end == ReadEnd.NotReached) RetryLater(); // The write is on its way from the node that took it. Most come soon, and some never do.

@@ -7,7 +7,6 @@ using KvStore.Daemon.Ctl.Queries;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Tracing;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Commands.Data;
@@ -59,10 +58,24 @@ internal sealed class GetCommand : CtlCommand
         var at = parse.GetValue(_at);
         if (at is not null) CheckHistoryRead(keys, context);
         var options = new ReadOptions(at is null ? _mode.Consistency(parse, context.Settings.Read) : ReadConsistency.Quorum, atLeast ?? WireRevision.None);
-        KvClient client;
         try
         {
-            client = await (at is null ? context.ConnectAsync() : context.ConnectToAllAsync());
+            await using var client = await (at is null ? context.ConnectAsync() : context.ConnectToAllAsync());
+            var current = new KeyReads(client, keys, options, context);
+            if (at is null) await current.PlanAsync();
+
+            // Plain output names no node. An error that does asks for the names itself.
+            using var names = context.Settings.Json || context.Settings.Trace ? new NamesRequest(client) : null;
+            var print = new Printer(context, options.Consistency, parse.GetValue(_raw), fallback);
+            int? code = null;
+            foreach (var some in Enumerable.Range(0, keys.Length).Chunk(AtOnce))
+            {
+                var reads = Array.ConvertAll(some, place => at is null ? current.ReadAsync(place) : ReadAsync(client, keys[place], at, context));
+                foreach (var (place, read) in some.Zip(reads))
+                    code = ExitCode.Combine(code, print.Print(keys[place], await read, names is null ? NodeNames.Numbers : await names.GetAsync()));
+            }
+
+            return context.Interrupted.IsCancellationRequested ? ExitCode.Interrupted : code!.Value;
         }
         catch (KvException e)
         {
@@ -70,41 +83,9 @@ internal sealed class GetCommand : CtlCommand
             foreach (var key in keys) context.Fail(error, key, options.Consistency.Name());
             return error.ExitCode;
         }
-
-        await using (client)
-        {
-            // Plain output names no node. An error that does asks for the names itself.
-            using var names = context.Settings.Json || context.Settings.Trace ? new NamesRequest(client) : null;
-            var print = new Printer(context, options.Consistency, parse.GetValue(_raw), fallback);
-            int? code = null;
-            foreach (var some in keys.Chunk(AtOnce))
-            {
-                var reads = Array.ConvertAll(some, key => at is null ? ReadAsync(client, key, options, context) : ReadAsync(client, key, at, context));
-                for (var i = 0; i < some.Length; i++)
-                    code = ExitCode.Combine(code, print.Print(some[i], await reads[i], names is null ? NodeNames.Numbers : await names.GetAsync()));
-            }
-
-            return context.Interrupted.IsCancellationRequested ? ExitCode.Interrupted : code!.Value;
-        }
     }
 
-    /// <summary>Sends one request per key, because the reply to a multi-key read does not carry the details of an error.</summary>
-    private static async Task<Answer> ReadAsync(KvClient client, byte[] key, ReadOptions options, CtlContext context)
-    {
-        var start = Stopwatch.GetTimestamp();
-        try
-        {
-            var result = await client.GetAsync(key, options, context.Interrupted);
-            var elapsedUs = (long)Stopwatch.GetElapsedTime(start).TotalMicroseconds;
-            return new Answer(result, null, elapsedUs, await RequestTrace.AskAsync(client, TimesRequest.OfGet(result.Partition, key), start, context));
-        }
-        catch (KvException e)
-        {
-            return new Answer(default, CtlError.Of(e), 0, null);
-        }
-    }
-
-    private static async Task<Answer> ReadAsync(KvClient client, byte[] key, PastRevision at, CtlContext context)
+    private static async Task<KeyAnswer> ReadAsync(KvClient client, byte[] key, PastRevision at, CtlContext context)
     {
         var start = Stopwatch.GetTimestamp();
         try
@@ -120,11 +101,11 @@ internal sealed class GetCommand : CtlCommand
                 FromPrimary = true,
                 StalenessMs = 0,
             };
-            return new Answer(result, null, (long)Stopwatch.GetElapsedTime(start).TotalMicroseconds, null, revision);
+            return new KeyAnswer(result, null, (long)Stopwatch.GetElapsedTime(start).TotalMicroseconds, null, revision);
         }
         catch (KvException e)
         {
-            return new Answer(default, CtlError.Of(e), 0, null);
+            return KeyAnswer.Of(e);
         }
     }
 
@@ -134,12 +115,10 @@ internal sealed class GetCommand : CtlCommand
         if (Array.Find(keys, key => !EtcdKeys.Contains(key)) is { } outside) throw PastRevision.OutsideHistory(_at.Name, outside);
     }
 
-    private readonly record struct Answer(ReadResult Result, CtlError? Error, long ElapsedUs, IReadOnlyList<TimelineStep>? Steps, long? EtcdRevision = null);
-
     /// <param name="fallback">The value of --default, or null.</param>
     private sealed class Printer(CtlContext context, ReadConsistency requested, bool raw, byte[]? fallback)
     {
-        public int Print(byte[] key, in Answer answer, NodeNames names)
+        public int Print(byte[] key, in KeyAnswer  answer, NodeNames names)
         {
             if (answer.Error is { } error) return context.Fail(error, key, requested.Name(), names);
             var result = answer.Result;
