@@ -22,7 +22,7 @@ internal sealed class KvdProcess(string name, string directory, IReadOnlyDiction
 
     public string LocalSocket => Path.Combine(DataDirectory, "kvd.sock");
 
-    public int Port { get; } = KvdBinary.FreePort();
+    public int Port { get; init; } = KvdBinary.FreePort();
 
     public int HttpPort { get; } = KvdBinary.FreePort();
 

@@ -14,13 +14,22 @@ internal sealed class StoredDataTests
     public async Task A_cluster_starts_on_the_directories_of_a_release(string commit)
     {
         using var release = new Release(commit);
-        KvdProcess[] nodes = [.. Enumerable.Range(1, 3).Select(number => new KvdProcess($"n{number}", release.Root, new Dictionary<string, string>()))];
+        
+        // A cluster with tokens also has its addresses in the log, so it keeps the ports of record.sh.
+        var hasTokens = Release.WithListeners.Contains(commit);
+        KvdProcess[] nodes =
+        [
+            .. Enumerable.Range(1, 3).Select(number => new KvdProcess($"n{number}", release.Root, new Dictionary<string, string>())
+            {
+                Port = hasTokens ? 17_400 + (10 * number) : KvdBinary.FreePort(),
+            }),
+        ];
         try
         {
             foreach (var node in nodes)
             {
                 StorageCommandTests.Kvd("storage", "verify", node.DataDirectory).ExitCode.ShouldBe(0);
-                MovePorts(Path.Combine(node.DataDirectory, "cluster"), nodes);
+                if (!hasTokens) MovePorts(Path.Combine(node.DataDirectory, "cluster"), nodes);
             }
 
             var etcd = $"127.0.0.1:{KvdBinary.FreePort()}";
@@ -36,7 +45,7 @@ internal sealed class StoredDataTests
             }
 
             KvdCluster.Order(() => nodes[2].Endpoint, "put", "new", "value", "--strong");
-            if (Release.WithListeners.Contains(commit)) await CheckTokensLeasesAndHistoryAsync(release, nodes[0], etcd);
+            if (hasTokens) await CheckTokensLeasesAndHistoryAsync(release, nodes[0], etcd);
         }
         finally
         {

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Records what a release stores and offers, for the tests in this folder (docs/reference/compatibility.md).
-# usage: record.sh COMMIT KVD [PORT]    KVD is the build of COMMIT. Three nodes listen on loopback from PORT (27400) on. Needs curl and jq.
+# usage: record.sh COMMIT KVD [PORT]    KVD is the build of COMMIT. Three nodes listen on loopback from PORT (17400) on. Needs curl and jq.
 set -euo pipefail
 
 target=$(realpath "$(dirname "$0")")/$1
 kvd=$(realpath "$2")
-port=${3:-27400}
+port=${3:-17400}
 work=$(mktemp -d)
 pids=()
 trap 'kill -9 "${pids[@]}" 2> /dev/null || true; rm -rf "$work"' EXIT
