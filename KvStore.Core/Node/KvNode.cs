@@ -411,6 +411,8 @@ public sealed class KvNode : IPeerListener, IDisposable
         _mover.Register(_services);
         _scrubber.Register(_services);
         _gcHorizons.Register(_services);
+        new RetentionService(_context, _replicaMap, _heartbeats).Register(_services);
+        new SpaceReclaimer(_context, _replicaMap, _wal).Register(_services);
         _health.Register(_services);
         _groupConfigs.Register(_services);
         _topologyGossip.Register(_services);

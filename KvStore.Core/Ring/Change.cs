@@ -32,6 +32,7 @@ public static class Change
         ChangeRequest.ChangeSecrets change => ChangeSecrets(topology, change, view),
         ChangeRequest.FinalizeUpgrade => new ChangeResult(Upgrade.Finalize(topology, view), Operation: null),
         ChangeRequest.CountTrial => new ChangeResult(Upgrade.Count(topology, view), Operation: null),
+        ChangeRequest.MarkRestore mark => new ChangeResult(topology.WithRestore(mark.IsRunning, view.NowMs), Operation: null),
         ChangeRequest.Finish => new ChangeResult(Finish(topology, view), Operation: null),
         _ => Pause(topology, request is ChangeRequest.Pause),
     };

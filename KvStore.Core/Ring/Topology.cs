@@ -34,6 +34,8 @@ public sealed class Topology
     /// <summary>The version that `cluster init` makes. Only this version defines the initial replicas.</summary>
     public const ulong FirstVersion = 1;
 
+    private RestoreState _restore;
+
     /// <param name="clusterId">Drawn once, at `cluster init`; never 0.</param>
     /// <param name="version">From 1.</param>
     /// <param name="partitionCount">A power of two, 16 to 4,096.</param>
@@ -95,6 +97,8 @@ public sealed class Topology
     /// <summary>Ask this before you write anything that the first release cannot read.</summary>
     public FeatureLevel Level { get; init; } = FeatureLevel.First;
 
+    internal RestoreState Restore { get => _restore; init => _restore = value; }
+
     /// <summary>Fields from a later release that this one need not understand. They are written back unchanged.</summary>
     internal ReadOnlyMemory<byte> LaterFields { get; init; }
 
@@ -143,9 +147,19 @@ public sealed class Topology
             Secrets = secrets ?? Secrets,
             IsOldKeyForClients = isOldKeyForClients ?? IsOldKeyForClients,
             Level = level ?? Level,
+            Restore = Restore,
             LaterFields = LaterFields,
         };
         next.CheckSuccession(this);
+        return next;
+    }
+
+    /// <summary>Notes that a restore begins or ends. Returns this topology if it says so already, or if its level cannot.</summary>
+    internal Topology WithRestore(bool isRunning, ulong nowMs)
+    {
+        if (Restore.IsRunning == isRunning || Level.Number < FeatureLevel.Retention) return this;
+        var next = Next(Members);
+        next._restore = isRunning ? new RestoreState(nowMs, IsFinished: false) : Restore with { IsFinished = true };
         return next;
     }
 

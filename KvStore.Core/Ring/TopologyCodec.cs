@@ -18,6 +18,7 @@ namespace KvStore.Core.Ring;
 /// 11 u8 1 = the older one is for clients, list of secrets, each: u32 length, u16 length and bytes; only if the cluster has changed its key
 /// 12 tokens, each: u32 length, <see cref="AccessToken"/>; only if the cluster is secured
 /// 14 former members, each: u32 length, <see cref="FormerMember"/>; only if there are any
+/// 15 <see cref="RestoreState"/>; only if there was a restore
 /// </code>
 /// Tags rise. A reader refuses unknown ones below 128, and writes back the others.
 /// </summary>
@@ -34,6 +35,7 @@ internal static class TopologyCodec
     private const byte SecretsTag = 11;
     private const byte TokensTag = 12;
     private const byte FormerTag = 14;
+    private const byte RestoreTag = 15;
     private const byte FirstOptionalTag = 128;
     private const int ChecksumBytes = 8;
 
@@ -80,6 +82,7 @@ internal static class TopologyCodec
         if (!topology.Former.IsEmpty)
             AddField(document, FormerTag,
                 (ref WireWriter field) => field.List(topology.Former, static (ref WireWriter element, FormerMember former) => former.Encode(ref element)));
+        if (topology.Restore != default) AddField(document, RestoreTag, topology.Restore.Encode);
         document.Write(topology.LaterFields.Span);
         var end = new WireWriter(document);
         end.UInt64(StableHash.Of(document.WrittenSpan));
@@ -117,6 +120,7 @@ internal static class TopologyCodec
             (field.ReadBool(), field.ReadList(static (ref WireReader element) => (ReadOnlyMemory<byte>)element.ReadBytes16().ToArray(), Topology.MaxSecrets)));
         var tokens = fields.Read(TokensTag, static (ref WireReader field) => field.ReadList(AccessToken.Decode, AccessToken.Most));
         var former = fields.Read(FormerTag, static (ref WireReader field) => field.ReadList(FormerMember.Decode, ushort.MaxValue));
+        var restore = fields.Read(RestoreTag, RestoreState.Decode);
         var later = fields.ReadLater();
         if (partitions > Topology.MaxPartitions) throw Corrupt($"it has {partitions} partitions");
         return new Topology(clusterId, version, (int)partitions, next, members, new Placement(wanted))
@@ -128,6 +132,7 @@ internal static class TopologyCodec
             IsOldKeyForClients = isOldKeyForClients,
             Tokens = tokens is null ? null : [.. tokens],
             Level = level,
+            Restore = restore,
             LaterFields = later.ToArray(),
         };
     }

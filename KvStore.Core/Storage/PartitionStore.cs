@@ -84,6 +84,9 @@ public sealed class PartitionStore
 
     internal DeadRanges DeadRanges { get; }
 
+    /// <summary>The bytes of conflicts and long-lived idempotency ids that were stored since the start.</summary>
+    internal long RetainedBytes { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     /// <summary>A snapshot replaces this after the view. So a view that is pinned after reading this is never older than the bound's state.</summary>
     internal IdExpiryBound IdBound { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); } = new();
 
@@ -330,6 +333,9 @@ public sealed class PartitionStore
         }
     }
 
+    /// <summary>See <see cref="NewestPerishable"/>.</summary>
+    internal void NotePerishable(LogIndex index) => Volatile.Write(ref _newestPerishable, index.Value);
+
     internal View AcquireView()
     {
         while (true)
@@ -439,7 +445,7 @@ public sealed class PartitionStore
         active.Put(index, key, value, info, space);
         if (space == StorageKey.UserSpace && !info.IsTombstone) DeadRanges.Find(key)?.Invalidate();
         // Others need no GC horizon.
-        if (info.IsTombstone || (info.IsPerishable && space == StorageKey.UserSpace)) Volatile.Write(ref _newestPerishable, index.Value);
+        if (info.IsTombstone || (info.IsPerishable && space == StorageKey.UserSpace)) NotePerishable(index);
         if (active.Bytes != before) _engine.MemTables.OnGrown(active.Bytes - before);
     }
 

@@ -20,6 +20,8 @@ public ref struct RecordIterator
 
     public readonly RecordInfo Info => _cursor.Info;
 
+    internal readonly int ValueBytes => _cursor.ValueBytes;
+
     /// <summary>A large value is read from the disk only now.</summary>
     /// <exception cref="CorruptionException">It is corrupt.</exception>
     public readonly ReadOnlySpan<byte> Value => _context.ValueOf(_cursor);

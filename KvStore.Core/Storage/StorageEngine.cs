@@ -96,7 +96,10 @@ public sealed class StorageEngine : IDisposable
     public long ReservedSpaceBytes => _options.ReservedSpaceBytes;
 
     /// <summary>Whether the disk has space for so much more data, and for what compaction needs besides, above the reserve. Any thread.</summary>
-    public bool HasCapacityFor(long bytes) => _space.Bytes - _options.ReservedSpaceBytes >= bytes + (bytes / 5);
+    public bool HasCapacityFor(long bytes) => SpareBytes >= bytes + (bytes / 5);
+
+    /// <summary>The free space above the reserve. It may be negative.</summary>
+    internal long SpareBytes => _space.Bytes - _options.ReservedSpaceBytes;
 
     internal ChunkPool Chunks { get; }
 
@@ -289,6 +292,13 @@ public sealed class StorageEngine : IDisposable
         forLevel0
             ? new(_fs, _tree.Directory, _tree.NewFileNumber, long.MaxValue, long.MaxValue)
             : new(_fs, _tree.Directory, _tree.NewFileNumber, _options.TableBytes, _options.TableRecords);
+
+    /// <summary>Rewrites all tables without their dead records, until space is no longer short. Does not wait. Any thread.</summary>
+    internal void CompactAll()
+    {
+        _tree.RewriteBelow = _tree.NewFileNumber();
+        WakeCompactions();
+    }
 
     internal Generation NewGeneration() => _tree.NewGeneration();
 

@@ -61,6 +61,9 @@ internal sealed class TableTree : IDisposable
     /// <summary>The plans of running merges. Under the lock.</summary>
     public List<CompactionPlan> Running { get; } = [];
 
+    /// <summary>During a full compaction, the tables with lower file numbers are still to be rewritten. Otherwise 0. Any thread.</summary>
+    public ulong RewriteBelow { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     /// <summary>Under the lock.</summary>
     public IReadOnlyDictionary<PartitionId, PartitionRecord> Partitions => _state.Partitions;
 

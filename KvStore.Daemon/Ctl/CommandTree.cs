@@ -64,7 +64,7 @@ internal sealed class CommandTree
 
     private static ToolCommand Conflicts() => new("conflicts", "inspect and restore fast writes discarded in conflicts", "kvctl conflicts list")
     {
-        new ConflictsListCommand(), new ConflictsShowCommand(), new ConflictsRestoreCommand(),
+        new ConflictsListCommand(), new ConflictsShowCommand(), new ConflictsRestoreCommand(), new ConflictsDeleteCommand(),
     };
 
     private static ToolCommand Cluster() => new("cluster", "bootstrap, resize and inspect the cluster", "kvctl cluster status")

@@ -65,6 +65,7 @@ internal sealed record CtlError(KvError Code, string Message, Outcome Outcome)
     private static string? AdviceFor(KvError code, string message, WireRevision? current) => code switch
     {
         KvError.ConditionFailed when current is { IsNone: true } => "the condition needs a key that exists: check its name, or write without the condition",
+        KvError.InvalidRequest when message.EndsWith("an outcome per partition", StringComparison.Ordinal) => "--per-partition asks for that",
         KvError.NotANumber when message.Contains("overflow", StringComparison.Ordinal) => "add an amount nearer to 0, or reset the counter with a put",
         _ => null,
     };

@@ -76,6 +76,7 @@ internal static class HttpRoutes
         [
             ("replay_done", !host.IsStarting), ("topology_known", host.Node is not null), ("majority_heard", host.Node is { ReachesMajority: true }),
             ("primaries_known", health is not { IsMostlyLeaderless: true }), ("caught_up", host.Node is { HasCaughtUp: true }),
+            ("has_replicas", host.Node is { Coordinator.Health.HasItsReplicas: true }), ("one_cluster", health is not { HasTwoClusters: true }),
             ("quorum_can_write", health is null || CanMostlyWrite(health)), ("not_stopping", !host.IsDraining),
             host.Lifecycle.QuarantineReason is { Length: > 0 } reason ? ($"well: quarantined: {reason}", false)
             : health is null ? ("well", true) : HealthCheck(health, self),

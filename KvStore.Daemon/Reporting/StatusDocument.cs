@@ -11,6 +11,10 @@ internal static class StatusDocument
 {
     public const string Schema = "kvd.status/1";
 
+    public const string Restoring = "A restore of a snapshot has not finished, so the data may be incomplete";
+
+    public const string RestoringAdvice = "Watches of the former cluster wait for it. If it was interrupted, repeat it with --merge --tokens.";
+
     private const string NotKnown = "-";
     private const string Reset = "\e[0m";
 
@@ -38,7 +42,7 @@ internal static class StatusDocument
     {
         var text = new StringBuilder(Headline(cluster, color)).Append('\n');
         var table = new TextTable("NODE", "STATE", "PRIMARIES", "DATA", "LAG", "FSYNC", "SKEW").Right("PRIMARIES", "DATA", "LAG", "FSYNC", "SKEW");
-        foreach (var member in cluster.Members) table.Add(Row(member));
+        foreach (var member in cluster.Members.OrderBy(member => member.Member.Name, NameOrder.Instance)) table.Add(Row(member));
         table.AppendTo(text);
         AppendOperations(text, cluster);
         foreach (var remark in Remarks(cluster)) text.Append('\n').Append(HumanText.Wrap(remark));
@@ -100,6 +104,9 @@ internal static class StatusDocument
     {
         if (cluster.Topology.IsPaused)
             yield return (0, "Replica moves are paused, so the data of a dead node is not re-replicated. To resume, run 'sudo kvctl op resume'.");
+        if (cluster.Topology.Restore.IsRunning) yield return (0, $"{Restoring}. {RestoringAdvice}");
+        if (cluster.Members.Any(member => member.Status?.Condition.HasFlag(NodeCondition.DiskFull) == true) && SystemBytes(cluster) is { } taken)
+            yield return (0, taken);
         if (cluster.Topology.Former.Count > 0)
             yield return (0, $"Tombstones are kept for removed nodes ({string.Join(", ", cluster.Topology.Former.Select(former => former.Name).Distinct())}), "
                 + "which may have fast writes that no other node has: see 'sudo kvctl gc why'.");
@@ -118,6 +125,20 @@ internal static class StatusDocument
         }
 
         foreach (var host in SharedHosts.Of(cluster.Topology)) yield return (0, $"{host}. {SharedHosts.Risk}");
+    }
+
+    /// <summary>Names what takes space although no scan shows it. Null if that is little.</summary>
+    private static string? SystemBytes(ClusterHealth cluster)
+    {
+        var history = Sum(usage => usage.HistoryBytes);
+        var journal = Sum(usage => usage.JournalBytes);
+        var ids = Sum(usage => usage.IdBytes);
+        return history + journal + ids < 1 << 20 ? null
+            : $"Beside the keys, the etcd history takes {HumanText.Bytes(history)}, the conflict journal {HumanText.Bytes(journal)}, "
+            + $"and idempotency ids {HumanText.Bytes(ids)}. See docs/runbooks/disk-full.md.";
+
+        ulong Sum(Func<UsageReport, ulong> bytes) =>
+            cluster.Members.Aggregate(0UL, (sum, member) => sum + bytes(member.Status?.Usage ?? UsageReport.None));
     }
 
     private static Field[] MemberFields() =>

@@ -21,6 +21,9 @@ public sealed class ClusterHealth
 
     /// <summary>Each pair says that one member receives heartbeats from another.</summary>
     private readonly HashSet<(ushort By, ushort Node)> _heard;
+    /// <summary>The members whose replicas do not count towards the majority of a strong write.</summary>
+    private readonly HashSet<ushort> _notStoring;
+
     private readonly int _withoutMajority;
     private readonly int _withMissing;
     private readonly HashSet<int> _undecided = [];
@@ -33,6 +36,7 @@ public sealed class ClusterHealth
     public ClusterHealth(TopologyReply topology, IReadOnlyList<MemberAnswer> answers)
     {
         Topology = topology;
+        answers = MarkForeign(topology, answers);
         _members = [.. topology.Members.Select(member => member.Node)];
         _informed =
         [
@@ -57,11 +61,11 @@ public sealed class ClusterHealth
                 .OrderByDescending(member => member.State),
         ];
         var missing = Members.Where(member => member.IsMissing).Select(member => member.Member.Node).ToHashSet();
-        var notStoring = Members.Where(member => !member.IsStoring).Select(member => member.Member.Node).ToHashSet();
+        _notStoring = Members.Where(member => !member.IsStoring).Select(member => member.Member.Node).ToHashSet();
         _undecided.UnionWith(answers.SelectMany(answer => answer.Status?.Undecided ?? []).Select(partition => (int)partition));
         for (var partition = 0; partition < topology.PartitionCount; partition++)
         {
-            var storing = VotersOf(partition).Min(half => half.Count(node => _members.Contains(node) && !notStoring.Contains(node)));
+            var storing = StoringVotersOf(partition);
             if (storing < Limits.Replicas) _withMissing++;
             if (storing < Majority) _undecided.Add(partition);
             if (!KeepsMajority(partition, missing)) _withoutMajority++;
@@ -74,7 +78,12 @@ public sealed class ClusterHealth
         // While a node that was declared lost is running, the operator should not fill vacant member slots.
         if (Members.Any(member => member is { IsVacant: true, State: HealthState.CutOff }))
             foreach (var lost in Members.Where(member => member is { IsVacant: true, State: HealthState.Down })) lost.AwaitDecision();
-        if (Members.Any(member => member is { IsVacant: false, Status.State: NodeState.Superseded }))
+        if (HasTwoClusters)
+        {
+            Advice = Remedy.TwoClusters;
+            foreach (var member in Members) member.AwaitDecision();
+        }
+        else if (Members.Any(member => member is { IsVacant: false, Status.State: NodeState.Superseded }))
         {
             foreach (var member in Members) member.AwaitDecision();
         }
@@ -118,6 +127,15 @@ public sealed class ClusterHealth
 
     /// <inheritdoc cref="StatusReply.RolledBack"/>
     public IReadOnlyList<string> RolledBack { get; }
+
+    /// <summary>Whether a node of another cluster answers at a member's address. Clients may then write to either.</summary>
+    internal bool HasTwoClusters => Members.Any(member => member.IsForeign);
+
+    /// <summary>The limits that partitions are near. Each begins with the name of the primary.</summary>
+    internal IEnumerable<UsageWarning> UsageWarnings =>
+        from member in Members
+        from warning in member.Status?.Usage.Warnings ?? []
+        select warning with { What = $"{member.Member.Name} {warning.What}" };
 
     /// <summary>Whether TTLs expire late, so that locks and sessions outlive them. Durability is not affected.</summary>
     public bool ExpiresLate => _expiryDelay.Length > 0;
@@ -182,8 +200,11 @@ public sealed class ClusterHealth
     /// <summary>Whether a majority of a partition's replicas cannot persist entries. Strong writes are then refused, even if there is a primary.</summary>
     public bool IsUndecided(int partition) => _undecided.Contains(partition);
 
+    /// <summary>Whether a partition's primary reports three voters that all store writes.</summary>
+    internal bool IsFullyReplicated(int partition) => KnowsVotersOf(partition) && StoringVotersOf(partition) >= Limits.Replicas;
+
     public HealthLevel Level =>
-        WithoutPrimary + _undecided.Count + _refusingForSpace > 0 ? HealthLevel.Critical
+        WithoutPrimary + _undecided.Count + _refusingForSpace > 0 || HasTwoClusters ? HealthLevel.Critical
         : IsSound && RolledBack.Count == 0 ? HealthLevel.Healthy
         : HealthLevel.Degraded;
 
@@ -195,8 +216,8 @@ public sealed class ClusterHealth
 
     /// <summary>The state of the cluster in a sentence, without the full stop.</summary>
     public string Sentence => Remedy.AloneWithKey(Members) is { } alone
-        ? $"most nodes have a different cluster key than {alone}, so {alone} cannot report their health"
-        : $"{Rollback()}{MemberSummary()}; {Consequence()}{Expiring()}{Moving()}";
+        ? $"most nodes have no data or a different cluster key than {alone}, so {alone} cannot report their health"
+        : $"{Rollback()}{MemberSummary()}; {Consequence()}{Expiring()}{Moving()}{NearLimit()}";
 
     /// <summary>Whether any one node may fail, if partitions take writes at all.</summary>
     private bool IsSound => _withMissing + Differing == 0 && Members.All(member => member.IsWell);
@@ -212,6 +233,22 @@ public sealed class ClusterHealth
         && (Members.Any(member => member.DisagreesAboutForcedRecovery(Topology.Version))
             || (_withoutMajority == 0 && Topology.Version > TopologyReply.VersionsPerRescue));
 
+    /// <summary>What a node of another cluster reports is about other members, although they may have the same numbers.</summary>
+    private static MemberAnswer[] MarkForeign(TopologyReply topology, IReadOnlyList<MemberAnswer> answers)
+    {
+        var reported = answers.Where(answer => !IsForeign(answer)).SelectMany(answer => answer.Status?.Foreign ?? []).ToHashSet();
+        return
+        [
+            .. answers.Select(answer => IsForeign(answer) || (answer.Status is null && reported.Contains(answer.Member.Node))
+                ? answer with { Status = null, Failure = "a node of another cluster answers", IsForeign = true }
+                : answer),
+        ];
+
+        bool IsForeign(MemberAnswer answer) => answer.Status is { ClusterId: var id } && id != 0 && id != topology.ClusterId;
+    }
+
+    private int StoringVotersOf(int partition) => VotersOf(partition).Min(half => half.Count(node => !IsGone(node, _notStoring)));
+
     private bool AreConnected(ushort one, ushort other) => one == other || (_heard.Contains((one, other)) && _heard.Contains((other, one)));
 
     private bool IsGone(ushort node, IReadOnlySet<ushort> gone) => gone.Contains(node) || !_members.Contains(node);
@@ -226,11 +263,14 @@ public sealed class ClusterHealth
 
     private string Expiring() => _expiryDelay.Length == 0 ? "" : $"; records expire up to {_expiryDelay} late";
 
+    private string NearLimit() => UsageWarnings.FirstOrDefault() is { } first ? $"; {first.What}" : "";
+
     private string Moving() => Moves.Count == 0 ? "" : Moves.Count == 1 ? "; 1 partition is moving" : $"; {Moves.Count} partitions are moving";
 
     private string Consequence()
     {
         var of = $"of {Topology.PartitionCount} partitions";
+        if (HasTwoClusters) return "two clusters answer, and clients may read and write either";
         if (_withoutMajority > 0) return $"{_withoutMajority} {of} cannot reach a majority, and refuse strong writes and quorum reads";
         if (Members.All(member => member.Status is null)) return "no node has reported its status";
         if (_undecided.Count > 0) return $"{_undecided.Count} {of} refuse strong writes, because fewer than two of their replicas can store them";

@@ -9,4 +9,8 @@ namespace KvStore.Protocol.Health;
 /// <param name="IsFull">The member refused the connection, because it is at its connection limit.</param>
 /// <param name="HasOtherKey">The process at the member's address does not have the cluster key.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record MemberAnswer(TopologyMember Member, StatusReply? Status, string Failure = "", bool IsFull = false, bool HasOtherKey = false);
+public sealed record MemberAnswer(TopologyMember Member, StatusReply? Status, string Failure = "", bool IsFull = false, bool HasOtherKey = false)
+{
+    /// <summary>Whether a node of another cluster answers at the member's address.</summary>
+    internal bool IsForeign { get; init; }
+}

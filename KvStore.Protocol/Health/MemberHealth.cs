@@ -38,6 +38,7 @@ public sealed class MemberHealth
     internal MemberHealth(MemberAnswer answer, IReadOnlyCollection<PeerView> seen, IReadOnlyCollection<string> cutPeers, int awaited, bool maySpare)
     {
         (Member, Status, Failure, _isFull, HasOtherKey) = (answer.Member, answer.Status, answer.Failure, answer.IsFull, answer.HasOtherKey);
+        IsForeign = answer.IsForeign;
         LagMs = seen.Count == 0 ? 0 : seen.Max(view => view.BehindMs);
         var found = Find(seen, cutPeers, awaited, maySpare).OrderByDescending(finding => finding.State).ToList();
         var canCatchUp = !found.Any(finding => finding.State is HealthState.LinkCut or HealthState.Full or >= HealthState.NotStoring);
@@ -54,6 +55,9 @@ public sealed class MemberHealth
 
     /// <inheritdoc cref="MemberAnswer.HasOtherKey"/>
     public bool HasOtherKey { get; }
+
+    /// <inheritdoc cref="MemberAnswer.IsForeign"/>
+    internal bool IsForeign { get; }
 
     /// <summary>The replication lag: the age of the oldest entry that its replicas lack, or 0.</summary>
     public uint LagMs { get; }
@@ -85,7 +89,7 @@ public sealed class MemberHealth
     internal void LeaveAdviceToCluster()
     {
         if (State is not (HealthState.Down or HealthState.Stranger) || IsVacant) return;
-        var what = State == HealthState.Down ? "cannot be reached" : HasOtherKey ? "has a different cluster key" : Findings[0].What;
+        var what = State == HealthState.Down ? "cannot be reached" : HasOtherKey ? "runs without its data, or with a different cluster key" : Findings[0].What;
         Findings = [new Finding(State, what), .. Findings.Skip(1)];
     }
 
@@ -124,7 +128,7 @@ public sealed class MemberHealth
     private IEnumerable<Finding> Find(IReadOnlyCollection<PeerView> seen, IReadOnlyCollection<string> cutPeers, int awaited, bool maySpare)
     {
         var isHeard = IsHeard(Member, seen);
-        if ((FindVacancy(isHeard) ?? FindQuarantine() ?? FindAbsence(seen, isHeard, maySpare)) is { } single)
+        if ((FindForeign() ?? FindVacancy(isHeard) ?? FindQuarantine() ?? FindAbsence(seen, isHeard, maySpare)) is { } single)
         {
             yield return single;
             yield break;
@@ -157,6 +161,7 @@ public sealed class MemberHealth
     /// <summary>Finds the problems that only the member itself can report.</summary>
     private IEnumerable<Finding> FindInStatus(bool? isHeard)
     {
+        foreach (var warning in Status?.Usage.Warnings ?? []) yield return new Finding(HealthState.Up, warning.What, warning.Advice);
         if (Status is { Differing.Count: > 0 and var differing })
             yield return new Finding(
                 HealthState.Up, $"leads {Count(differing, "partition")} whose replicas differ, and no majority of them agrees",
@@ -174,6 +179,8 @@ public sealed class MemberHealth
                 $"{char.ToUpperInvariant(blockedReason[0])}{blockedReason[1..]}. The others know it as {Member.Address}: check that its host has that address. "
                 + "If it has moved, make the new address reachable, or correct 'advertise' in its configuration.");
     }
+
+    private Finding? FindForeign() => IsForeign ? new Finding(HealthState.Stranger, "belongs to another cluster") : null;
 
     /// <summary>A forced recovery declared the node lost, and its slot is still vacant. The node may have been alive, or may be back.</summary>
     private Finding? FindVacancy(bool? isHeard) =>

@@ -21,6 +21,9 @@ public static class Remedy
     internal const string SplitBrain = "Split brain: since a 'kvctl cluster recover', each side may have writes that the other one lacks. "
         + "Before you delete any data, read 'A recover by mistake' in docs/operations.md.";
 
+    internal const string TwoClusters = "Probably some hosts have started without their data directories, and have bootstrapped a second "
+        + "cluster. Stop kvd on the hosts of the wrong one. Before you delete any data, read docs/runbooks/two-clusters.md.";
+
     /// <summary>The advice for a node whose log contradicts that of another one.</summary>
     internal const string DivergedLogs = "A member ran on an old copy of its data, so each side may have acknowledged writes that the other one lacks. "
         + "Before you delete any data, read 'Diverged logs' in docs/operations.md.";

@@ -11,7 +11,7 @@ namespace KvStore.Protocol.Messages;
 /// 1 join: node    2 leave: string name    3 replace: string name, node    4 rebalance: list of string name, u32 weight
 /// 5 cancel: u64 operation    6 pause    7 resume    8 finish    9 retire: string name    10 relocate: string name, string address
 /// 11 forget: u16 node    12 admit: token, bytes before    13 revoke: string token    14 change secrets: u8 1 = the older one is for clients, list of bytes16
-/// 15 finalize upgrade    16 count trial
+/// 15 finalize upgrade    16 count trial    17 mark restore: u8 1 = it begins, 0 = it has ended
 /// node: string name, string address, string zone, u32 weight, u64 incarnation
 /// </code>
 /// </remarks>
@@ -75,6 +75,9 @@ public abstract record ChangeRequest
     /// <summary>All members have run a newer release for another hour, or have just changed theirs. The cluster sends this itself.</summary>
     public sealed record CountTrial : ChangeRequest;
 
+    /// <summary>A restore into the empty cluster begins or ends (<see cref="RestoreState"/>).</summary>
+    internal sealed record MarkRestore(bool IsRunning) : ChangeRequest;
+
     [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
@@ -96,6 +99,7 @@ public abstract record ChangeRequest
             Revoke => 13,
             ChangeSecrets => ChangeSecretsKind,
             FinalizeUpgrade => 15,
+            MarkRestore => 17,
             _ => 16,
         });
         writer.Bool(IsPlan);
@@ -139,6 +143,9 @@ public abstract record ChangeRequest
                 writer.Bool(change.IsOldForClients);
                 writer.List(change.Secrets, static (ref WireWriter element, ReadOnlyMemory<byte> secret) => element.Bytes16(secret.Span));
                 break;
+            case MarkRestore mark:
+                writer.Bool(mark.IsRunning);
+                break;
             case Cancel cancel:
                 writer.UInt64(cancel.Operation);
                 break;
@@ -178,6 +185,7 @@ public abstract record ChangeRequest
                 new ChangeSecrets(reader.ReadList(static (ref WireReader element) => (ReadOnlyMemory<byte>)element.ReadBytes16().ToArray(), 2), isOld),
             15 => new FinalizeUpgrade(),
             16 => new CountTrial(),
+            17 => new MarkRestore(reader.ReadBool()),
             _ => throw new WireException(WireError.Malformed, $"this release does not know change {kind} of a cluster"),
         };
         reader.End();

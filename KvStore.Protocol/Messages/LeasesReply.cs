@@ -28,11 +28,14 @@ public sealed record LeaseInfo
 
     /// <summary>The first <see cref="ValueBytes"/> of that record's value. For a lock, it names the holder.</summary>
     public ReadOnlyMemory<byte> Value { get; init; }
+
+    /// <summary>The name of the token that granted it, or empty.</summary>
+    internal string Owner { get; init; } = "";
 }
 
 /// <summary>
 /// A page of the leases of a partition.
-/// <code>u64 next id, list, each: u64 id, bytes16 name, u64 ttl ms, u64 remaining ms, u16 keys, u64 fencing token, bytes16 value</code>
+/// <code>u64 next id, list, each: u64 id, bytes16 name, u64 ttl ms, u64 remaining ms, u16 keys, u64 fencing token, bytes16 value, string token</code>
 /// </summary>
 /// <param name="Next">The id at which the next page begins. 0 = this is the last page.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -54,6 +57,7 @@ public sealed record LeasesReply(ulong Next, IReadOnlyList<LeaseInfo> Leases)
             element.UInt16(lease.Keys);
             element.UInt64(lease.Fence);
             element.Bytes16(lease.Value.Span);
+            element.String(lease.Owner);
         });
         writer.Complete();
     }
@@ -75,5 +79,6 @@ public sealed record LeasesReply(ulong Next, IReadOnlyList<LeaseInfo> Leases)
         Keys = element.ReadUInt16(),
         Fence = element.ReadUInt64(),
         Value = element.ReadBytes16().ToArray(),
+        Owner = element.ReadString(),
     };
 }

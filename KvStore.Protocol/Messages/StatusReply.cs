@@ -56,7 +56,8 @@ public enum NodeState : byte
 /// <see cref="RequestCounts"/>, u64 begin of the newest nightly snapshot on its host,
 /// u8 1 = it waits for its turn to restart,
 /// list of strings: the members that ran on an old copy of their data, u32 largest staleness bound in ms, u32 watchers, u32 leases,
-/// string address of its etcd listener
+/// string address of its etcd listener, <see cref="UsageReport"/>,
+/// u16 count, each: u16 member at whose address a node of another cluster answers
 /// </code>
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -170,6 +171,11 @@ public sealed partial record StatusReply
     /// <summary>"host:port" on which its etcd listener listens, as it was configured. Empty if that is off.</summary>
     public string EtcdListen { get; init; } = "";
 
+    internal UsageReport Usage { get; init; } = UsageReport.None;
+
+    /// <summary>The members at whose addresses a node of another cluster answers, which clients would accept.</summary>
+    internal IReadOnlyList<ushort> Foreign { get; init; } = [];
+
     /// <summary>How many partitions it is the primary of.</summary>
     public int PrimaryCount => Leaders.Count(leader => leader == Node && leader != 0);
 
@@ -221,6 +227,8 @@ public sealed partial record StatusReply
         writer.UInt32(Watchers);
         writer.UInt32(Leases);
         writer.String(EtcdListen);
+        Usage.Encode(ref writer);
+        writer.Numbers(Foreign);
         writer.Complete();
     }
 
@@ -272,6 +280,8 @@ public sealed partial record StatusReply
             Watchers = reader.ReadUInt32(),
             Leases = reader.ReadUInt32(),
             EtcdListen = reader.ReadString(),
+            Usage = UsageReport.Decode(ref reader),
+            Foreign = reader.ReadNumbers(Limits.MaxNodes),
         };
     }
 }

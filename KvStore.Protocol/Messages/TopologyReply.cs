@@ -41,7 +41,7 @@ public sealed record TopologyMember(
 /// list of members, each: u16 node, u8 state, u8 liveness, u32 weight, string name, string address, string zone
 /// P times: 3 x u16 node, in preference order (0 = none)
 /// P times: u16 believed primary (0 = unknown)
-/// u8 1 = paused, list of <see cref="ClusterOperation"/>, list of <see cref="FormerMember"/>, <see cref="FeatureLevel"/>
+/// u8 1 = paused, list of <see cref="ClusterOperation"/>, list of <see cref="FormerMember"/>, <see cref="FeatureLevel"/>, <see cref="RestoreState"/>
 /// </code>
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -78,6 +78,8 @@ public sealed partial record TopologyReply
 
     public FeatureLevel Level { get; init; } = FeatureLevel.First;
 
+    internal RestoreState Restore { get; init; }
+
     /// <summary>The three nodes of a partition, in preference order.</summary>
     public ReadOnlySpan<ushort> ReplicasOf(int partition) => Replicas.AsSpan(partition * Limits.Replicas, Limits.Replicas);
 
@@ -103,6 +105,7 @@ public sealed partial record TopologyReply
         writer.List(Operations, static (ref WireWriter element, ClusterOperation operation) => operation.Encode(ref element));
         writer.List(Former, static (ref WireWriter element, FormerMember former) => former.Encode(ref element));
         Level.Encode(ref writer);
+        Restore.Encode(ref writer);
         writer.Complete();
     }
 
@@ -130,6 +133,7 @@ public sealed partial record TopologyReply
             Operations = reader.ReadList(ClusterOperation.Decode, ushort.MaxValue),
             Former = reader.ReadList(FormerMember.Decode, ushort.MaxValue),
             Level = FeatureLevel.Decode(ref reader),
+            Restore = RestoreState.Decode(ref reader),
         };
     }
 

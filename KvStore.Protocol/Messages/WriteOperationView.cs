@@ -65,6 +65,9 @@ public readonly ref partial struct WriteOperationView
     /// <summary>The amount of an add, or the time to live of a grant in milliseconds. The operation must have no <see cref="Fault"/>.</summary>
     public long Number => BinaryPrimitives.ReadInt64LittleEndian(Value);
 
+    /// <summary>The name of the token that has sent a grant. The primary puts it behind the time to live. It may be empty.</summary>
+    internal ReadOnlySpan<byte> Owner => Value[sizeof(long)..];
+
     /// <summary>Whether the key is the name of a lease, and not the key of a record.</summary>
     public bool IsOnLease => Kind is WriteKind.Grant or WriteKind.Revoke or WriteKind.Renew;
 
@@ -84,7 +87,8 @@ public readonly ref partial struct WriteOperationView
         WriteKind.Delete or WriteKind.Check => Lease == 0 ? null : "only a put attaches a key to a lease",
         _ when Flags != OperationFlags.Lease => "a grant, renewal or revocation has the id of its lease, and no other flag",
         _ when Kind != WriteKind.Revoke && ConditionKind != ConditionKind.None => "a grant or renewal has no condition: add a check to the batch",
-        WriteKind.Grant => Value.Length == sizeof(long) && Number is >= Limits.ShortestLeaseMs and <= Limits.LongestLeaseMs
+        WriteKind.Grant => Value.Length - sizeof(long) is >= 0 and <= AccessToken.MostNameBytes
+            && Number is >= Limits.ShortestLeaseMs and <= Limits.LongestLeaseMs
             ? null
             : Limits.LeaseTtlRule,
         _ => Value.IsEmpty ? null : "a renewal or revocation has no value",

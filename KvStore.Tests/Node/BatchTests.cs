@@ -19,7 +19,7 @@ internal sealed class BatchTests
         using var cluster = Led(1);
         var refusal = cluster.Await(Send(cluster, 1, perPartition: false, [.. Keys.Select(key => Put(key))])).Error!;
         (refusal.Code, refusal.Outcome).ShouldBe((KvError.InvalidRequest, Outcome.NotApplied));
-        refusal.Message.ShouldContain("--per-partition");
+        refusal.Message.ShouldContain("an outcome per partition");
         cluster.Await(cluster.Get(2, Keys[0])).Value.ShouldBeNull();
     }
 

@@ -40,7 +40,7 @@ public sealed partial class LayeringTests
         ("Core.Node.Scrub", NodeLayers("Runtime", "StateMachine", "Replicas")),
         ("Core.Node.Recovery", NodeLayers("Runtime", "DataDirectory", "StateMachine", "Replicas")),
         ("Core.Node.Cluster", NodeLayers("Runtime", "DataDirectory", "Replicas", "Snapshots")),
-        ("Core.Node.Gc", NodeLayers("Runtime", "Replicas", "Cluster")),
+        ("Core.Node.Gc", NodeLayers("Runtime", "StateMachine", "Replicas", "Cluster")),
         ("Core.Node.Requests", NodeLayers("Runtime", "StateMachine", "Etcd", "Replicas", "Cluster", "Gc", "Scrub")),
         ("Core.Node", AllNodeLayers),
         ("Core.Legacy", NodeLayers("DataDirectory")),

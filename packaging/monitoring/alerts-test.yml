@@ -199,6 +199,24 @@ tests:
       - eval_time: 40m
         alertname: KvdExpiresLate
 
+  - name: a partition with many leases changes its primary
+    interval: 1m
+    input_series:
+      - series: kvd_limit_warnings{job="kvd", instance="a"}
+        values: 1x9 0x20
+      - series: kvd_limit_warnings{job="kvd", instance="b"}
+        values: 0x9 1x20
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: KvdNearLimit
+      - eval_time: 20m
+        alertname: KvdNearLimit
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: kvd }
+            exp_annotations:
+              summary: A partition of kvd is near its limit of leases, history, conflicts or ids
+              action: "'sudo kvctl cluster status' names the limit, and says what to do."
+
   - name: the host with the nightly snapshots goes away on the second day
     interval: 1h
     input_series:

@@ -87,6 +87,15 @@ groups:
           summary: "Records of {{ $labels.job }} expire {{ $value | humanizeDuration }} too late"
           action: "Locks and sessions stay that long. See 'Records expire late' in docs/operations.md."
 
+      - alert: KvdNearLimit
+        expr: sum by (job) (kvd_limit_warnings) > 0
+        for: 15m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "A partition of {{ $labels.job }} is near its limit of leases, history, conflicts or ids"
+          action: "'sudo kvctl cluster status' names the limit, and says what to do."
+
       # The host with the snapshots may be down, and its metric is then absent.
       - alert: KvdSnapshotOld
         expr: time() - max by (job) (max_over_time(kvd_snapshot_newest_timestamp_seconds[14d])) > 2 * 86400

@@ -64,7 +64,7 @@ internal static class CallFunction
         return history.Revision > 0 ? new CallResult(Empty) : SystemPut(HistoryRow.NewestKey, row.Written.ToArray());
     }
 
-    /// <summary>It frees nothing, because rows expire by themselves.</summary>
+    /// <summary>The primary drops the rows a little later, when running watches have read them.</summary>
     private static CallResult Compact(long revision, HistoryView history)
     {
         if (revision > history.Revision) throw EtcdException.FutureRevision;

@@ -59,7 +59,7 @@ internal sealed class Replica : IDisposable
         Applies = new ApplyQueue(shard, raft, log, store, status, Writes, Feeds);
         _flowControl = new AppendFlowControl(shard, raft, Applies);
         Detached = new DetachedWrites(shard, this, raft, _flowControl);
-        _admission = new WriteAdmission(shard, raft, store, Applies, _followers, _flowControl, Detached);
+        _admission = new WriteAdmission(shard, raft, store, status.Usage, Applies, _followers, _flowControl, Detached);
         Merges = new MergeReceiver(shard, this, raft, _admission, Applies);
         Leases = new LeaseTimers(shard, this, _admission);
         Applies.LeaseChanged = Leases.OnApplied;
@@ -233,6 +233,12 @@ internal sealed class Replica : IDisposable
     public void Propose(byte[] payload)
     {
         if (Context.Clock.IsKnown && _raft.Propose(payload.Length, out var index) == ProposeResult.Accepted) AppendOwn(index, payload);
+    }
+
+    /// <summary>The same for an entry that frees space. It must leave the WAL the room that elections need.</summary>
+    public void ProposeCleanup(byte[] payload)
+    {
+        if (_admission.TakesRenewals) Propose(payload);
     }
 
     public void CheckQuorum(ReplicaId[] active) => _raft.CheckQuorum(active, _shard.NowMs);

@@ -110,4 +110,6 @@ public sealed class ReplicaStatus(PartitionId id)
         _value = value;
         Volatile.Write(ref _sequence, _sequence + 1);
     }
+
+    internal SystemUsage Usage { get; } = new();
 }

@@ -184,6 +184,7 @@ public sealed class Coordinator
     /// <summary>Takes a request that a peer has forwarded, for this node or for one that the peer cannot reach. Any thread.</summary>
     internal void OnForwarded(NodeId from, ulong requestId, ReadOnlySpan<byte> body)
     {
+        var token = ForwardCodec.TakeToken(ref body);
         if (!ForwardCodec.TryReadRequest(body, out var to, out var type, out var remainingNs, out var client, out var inner)) return;
         var context = new RequestContext
         {
@@ -191,6 +192,7 @@ public sealed class Coordinator
             Id = requestId,
             DeadlineNs = ThisNode.NowNs + remainingNs,
             Principal = Principal.Peer,
+            TokenName = token,
             Client = client,
         };
         if (to == ThisNode.Self || _leaving) new RequestFrame { Type = type, Body = inner, Context = context }.SubmitTo(this);
@@ -458,6 +460,7 @@ public sealed class Coordinator
     private ClientAddress ClientOf(PeerFrame type, ulong requestId, ReadOnlySpan<byte> body)
     {
         if (type == PeerFrame.ForwardReply) return _forwarded.TryGetValue(requestId, out var pending) ? pending.Request.Client : default;
+        ForwardCodec.TakeToken(ref body);
         ForwardCodec.TryReadRequest(body, out _, out _, out _, out var client, out _);
         return client;
     }

@@ -79,6 +79,15 @@ public sealed record NodeOptions
     /// <summary>The memory for the changes that all feeds keep. A watcher that is further behind lists its records again.</summary>
     public long FeedBytes { get; init; } = 64L << 20;
 
+    /// <summary>The most that the etcd history takes. It takes less when a disk is short of space.</summary>
+    public long HistoryBytes { get; init; } = 256L << 20;
+
+    /// <summary>The most that the conflict journal of a partition takes. Beyond that, the oldest conflicts are dropped.</summary>
+    public long JournalBytes { get; init; } = 64L << 20;
+
+    /// <summary>The most that the long-lived idempotency ids of a partition take. Beyond that, new ones are refused.</summary>
+    public long IdBytes { get; init; } = 128L << 20;
+
     /// <summary>The memory for feeds and polls themselves, which the clients' hosts share.</summary>
     public long WatchBytes { get; init; } = 128L << 20;
 

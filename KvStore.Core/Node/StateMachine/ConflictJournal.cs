@@ -25,6 +25,16 @@ internal static class ConflictJournal
         conflict.Encode(value);
         var untilMs = (long)((entry.Timestamp.Ticks >> 16) + RetentionMs);
         store.PutSystem(entry.Version.Index, KeyOf(entry.Version.Index.Value, (ushort)operation), value.Written, new RecordInfo(entry, untilMs, false));
+        store.RetainedBytes += value.Length;
+    }
+
+    /// <summary>Returns the key and the size of each conflict, the oldest first. May block on the disk.</summary>
+    public static List<(byte[] Key, int Bytes)> Measure(in ReadView system, long nowMs)
+    {
+        var found = new List<(byte[], int)>();
+        for (var records = system.Scan([Prefix], [Prefix + 1], includeOverlay: false); records.MoveNext();)
+            if (!records.Info.IsDead(nowMs)) found.Add((records.Key.ToArray(), RecordHeader.MaxBytes + records.ValueBytes));
+        return found;
     }
 
     /// <summary>u8 'c', u64 index of the entry and u16 position in it, both big-endian, so that older conflicts come first.</summary>

@@ -1,3 +1,5 @@
+using KvStore.Core.Node.StateMachine.History;
+
 namespace KvStore.Core.Node.StateMachine;
 
 /// <summary>The first byte of a log entry. The class that <see cref="EntryKinds"/> names for each kind describes it.</summary>
@@ -9,6 +11,7 @@ public enum EntryKind : byte
     Merge = 3,
     GcHorizon = 4,
     Hash = 5,
+    HistoryTrim = 6,
 }
 
 /// <summary>The table of entry kinds. A new kind needs a number above, a row here, and an <see cref="EntryHandler"/>.</summary>
@@ -24,7 +27,8 @@ internal static class EntryKinds
         (EntryKind.Configuration, new ConfigurationEntry()),
         (EntryKind.Merge, new MergeEntry()),
         (EntryKind.GcHorizon, new GcHorizonEntry()),
-        (EntryKind.Hash, new HashEntry()));
+        (EntryKind.Hash, new HashEntry()),
+        (EntryKind.HistoryTrim, new HistoryTrimEntry()));
 
     /// <summary>Returns the handler of an entry, or null if this release does not know its kind.</summary>
     public static EntryHandler? Find(ReadOnlySpan<byte> payload) => s_handlers[payload[0]];

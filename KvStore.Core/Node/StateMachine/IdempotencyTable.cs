@@ -37,6 +37,9 @@ internal static class IdempotencyTable
 {
     public const int MaxKeyBytes = 1 + Limits.RequestIdBytes;
 
+    /// <summary>The ids that a client makes itself end with their request, which is well before this.</summary>
+    private const long ShortLivedMs = 120_000;
+
     private const byte Prefix = (byte)'i';
     private const byte AppliedFlag = 1;
     private const byte ExistedFlag = 2;
@@ -99,12 +102,9 @@ internal static class IdempotencyTable
 
         // A write whose id has expired at log time is refused without a lookup.
         var latestMs = view.LogTime >> 16;
-        var start = new byte[1 + sizeof(ulong)];
-        start[0] = Prefix;
-        BinaryPrimitives.WriteUInt64BigEndian(start.AsSpan(1), latestMs);
         try
         {
-            for (var ids = view.Scan(start, [Prefix + 1], includeOverlay: false); ids.MoveNext();) latestMs = ExpiryOf(ids.Key);
+            for (var ids = ScanFrom(view, latestMs); ids.MoveNext();) latestMs = ExpiryOf(ids.Key);
         }
         catch (CorruptionException)
         {
@@ -146,6 +146,27 @@ internal static class IdempotencyTable
         else value = value[..(HeadBytes + (isApplied != 0 || isCancelled != 0 ? 0 : WriteFailure(value[HeadBytes..], outcome)))];
         store.PutSystem(entry.Version.Index, key, value, new RecordInfo(entry, (long)IdempotencyId.EndOf(request.Id), false));
         store.IdBound.OnAdded(IdempotencyId.EndOf(request.Id));
+        if (IsLongLived(payload, (long)(entry.Timestamp.Ticks >> 16))) store.RetainedBytes += key.Length + value.Length;
+    }
+
+    /// <summary>Whether a write has an id that counts towards the partition's limit.</summary>
+    public static bool IsLongLived(ReadOnlySpan<byte> payload, long nowMs) =>
+        EntryHeader.MarksId(payload) && IdempotencyId.EndOf(EntryId.Read(payload).Id) >= (ulong)(nowMs + ShortLivedMs);
+
+    /// <summary>Returns the size of the ids that do not expire soon. May block on the disk.</summary>
+    public static long LongLivedBytes(in ReadView system, long nowMs)
+    {
+        var bytes = 0L;
+        for (var ids = ScanFrom(system, (ulong)(nowMs + ShortLivedMs)); ids.MoveNext();) bytes += ids.Key.Length + ids.ValueBytes;
+        return bytes;
+    }
+
+    private static RecordIterator ScanFrom(in ReadView system, ulong expiryMs)
+    {
+        var start = new byte[1 + sizeof(ulong)];
+        start[0] = Prefix;
+        BinaryPrimitives.WriteUInt64BigEndian(start.AsSpan(1), expiryMs);
+        return system.Scan(start, [Prefix + 1], includeOverlay: false);
     }
 
     private static ulong ExpiryOf(ReadOnlySpan<byte> key) => BinaryPrimitives.ReadUInt64BigEndian(key[1..]);

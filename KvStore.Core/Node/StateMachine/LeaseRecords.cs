@@ -1,26 +1,34 @@
 using System.Buffers.Binary;
+using System.Text;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Storage;
+using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.StateMachine;
 
 /// <summary>A lease as it is stored.</summary>
 /// <param name="Version">The entry that granted it, or renewed it last.</param>
-internal sealed record Lease(ulong Id, byte[] Name, long TtlMs, Primitives.Version Version);
+internal sealed record Lease(ulong Id, byte[] Name, long TtlMs, Primitives.Version Version)
+{
+    /// <summary>The name of the token that granted it. Empty without a token, and below feature level 3.</summary>
+    public string Owner { get; init; } = "";
+}
 
 /// <summary>An entry has granted, renewed or revoked a lease.</summary>
 /// <param name="Lease">Null if it is gone.</param>
 internal sealed record LeaseChange(ulong Id, Lease? Lease);
 
 /// <summary>
-/// The system records of leases. 'l' and the id (big-endian) has the time to live in ms (u64) and the name. 'a' and the id lists the attached keys, each with
+/// The system records of leases. 'l' and the id (big-endian) has the time to live in ms (u56), the owner with its length (u8),
+/// and the name. 'a' and the id lists the attached keys, each with
 /// its length (u16). The list may name keys that have left, so that a plain write need not read it. A record's header says whether it is still attached.
 /// </summary>
 internal static class LeaseRecords
 {
     private const byte LeasePrefix = (byte)'l';
     private const byte KeysPrefix = (byte)'a';
+    private const int TtlBytes = 7;
 
     public static byte[] KeyOf(ulong id) => KeyOf(LeasePrefix, id);
 
@@ -28,14 +36,40 @@ internal static class LeaseRecords
 
     public static byte[] ValueOf(Lease lease)
     {
-        var value = new byte[sizeof(long) + lease.Name.Length];
+        byte[] value = [.. new byte[sizeof(long)], .. Encoding.ASCII.GetBytes(lease.Owner), .. lease.Name];
         BinaryPrimitives.WriteInt64LittleEndian(value, lease.TtlMs);
-        lease.Name.CopyTo(value, sizeof(long));
+        value[TtlBytes] = (byte)lease.Owner.Length;
         return value;
     }
 
-    public static Lease LeaseIn(ulong id, ReadOnlySpan<byte> value, Primitives.Version version) =>
-        new(id, value[sizeof(long)..].ToArray(), BinaryPrimitives.ReadInt64LittleEndian(value), version);
+    public static Lease LeaseIn(ulong id, ReadOnlySpan<byte> value, Primitives.Version version)
+    {
+        var nameAt = sizeof(long) + value[TtlBytes];
+        var ttlMs = BinaryPrimitives.ReadInt64LittleEndian(value) & ((1L << (8 * TtlBytes)) - 1);
+        return new Lease(id, value[nameAt..].ToArray(), ttlMs, version) { Owner = Encoding.ASCII.GetString(value[sizeof(long)..nameAt]) };
+    }
+
+    /// <summary>Returns a write's operations with the owner in each grant.</summary>
+    public static ReadOnlySpan<byte> WithOwner(scoped in WriteRequestView write, string owner)
+    {
+        if (owner.Length == 0) return write.Operations;
+        var operations = new ByteBuffer();
+        var writer = new WireWriter(operations);
+        foreach (var operation in write)
+        {
+            if (operation.Kind != WriteKind.Grant)
+            {
+                writer.Bytes(operation.Encoded);
+                continue;
+            }
+
+            byte[] value = [.. operation.Value, .. Encoding.ASCII.GetBytes(owner)];
+            WriteOperationView.Write(ref writer, WriteKind.Grant, operation.Key, value, 0, WriteCondition.None, lease: operation.Lease);
+        }
+
+        writer.Complete();
+        return operations.Written;
+    }
 
     public static byte[] ValueOf(List<byte[]> keys)
     {

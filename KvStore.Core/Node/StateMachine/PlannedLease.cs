@@ -30,10 +30,10 @@ internal sealed class PlannedLease
 
     private List<byte[]> Keys => _keys ??= LeaseRecords.KeysIn(_records.FindSystem(LeaseRecords.ListKeyOf(_id))?.Value);
 
-    public OperationFailure? Grant(byte[] name, long ttlMs)
+    public OperationFailure? Grant(byte[] name, long ttlMs, string owner)
     {
         if (_lease is not null) return OperationFailure.LeaseExists;
-        (_lease, _keys, _isLeaseChanged) = (new Lease(_id, name, ttlMs, default), [], true);
+        (_lease, _keys, _isLeaseChanged) = (new Lease(_id, name, ttlMs, default) { Owner = owner }, [], true);
         return null;
     }
 

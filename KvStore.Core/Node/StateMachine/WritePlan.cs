@@ -106,7 +106,7 @@ internal sealed class WritePlan
             WriteKind.Put => Put(operation, key),
             WriteKind.Delete => Delete(key),
             WriteKind.Add => Add(operation, key, out sum),
-            WriteKind.Grant => _lease!.Grant(key, operation.Number),
+            WriteKind.Grant => _lease!.Grant(key, operation.Number, Encoding.ASCII.GetString(operation.Owner)),
             WriteKind.Renew => _lease!.Renew(key),
             WriteKind.Revoke => _lease!.Revoke(operation),
             _ => null,

@@ -30,6 +30,22 @@ internal sealed class CompactionPicker(StorageOptions options)
         return (PlanRewrite(version) ?? PlanSinking(version, running, targets.BaseLevel)) is { } rewrite && rewrite.InputBytes <= maxBytes ? rewrite : null;
     }
 
+    /// <summary>
+    /// The next merge of a full compaction, or null at its end. All levels sink into the last, and then its other tables are
+    /// rewritten, because they may have expired records. No other merge may be running.
+    /// </summary>
+    /// <param name="below">See <see cref="TableTree.RewriteBelow"/>.</param>
+    public CompactionPlan? PickOfAll(TableVersion version, ulong below, long maxBytes)
+    {
+        const int last = TableVersion.LevelCount - 1;
+        var baseLevel = new LevelTargets(version, options.BaseLevelBytes).BaseLevel;
+        var merges = Enumerable.Range(0, last).Where(level => version.Level(level).Length > 0)
+            .Select(level => level == 0 ? PlanLevel0(version, [], baseLevel) : PlanLevel(version, [], level));
+        var rewrites = version.Level(last).Where(table => table.Info.FileNumber < below && IsFree(table))
+            .Select(table => new CompactionPlan(last, last, [table], []));
+        return merges.Concat(rewrites).FirstOrDefault(plan => plan?.InputBytes <= maxBytes);
+    }
+
     /// <summary>Whether a table is merged downwards, only because of what is gone.</summary>
     public static bool IsToSink(TableFile table) => table.GoneShare > LargestDeadShare;
 

@@ -157,7 +157,7 @@ internal sealed class CompactionWorker : IWorkItem
         _deadData.Scan();
         lock (_tree.Lock)
         {
-            while (_picker.Pick(_tree.Current, _tree.Running, Volatile.Read(ref _maxBytes)) is { } plan)
+            while (Pick() is { } plan)
             {
                 if (!plan.IsMove)
                 {
@@ -175,6 +175,18 @@ internal sealed class CompactionWorker : IWorkItem
         }
 
         return null;
+    }
+
+    private CompactionPlan? Pick()
+    {
+        var maxBytes = Volatile.Read(ref _maxBytes);
+        if (_picker.Pick(_tree.Current, _tree.Running, maxBytes) is { } urgent) return urgent;
+
+        // A full compaction takes one merge at a time, because each needs space for its result.
+        if (_tree.RewriteBelow == 0 || _tree.Running.Count > 0) return null;
+        var plan = _engine.LacksSpace ? _picker.PickOfAll(_tree.Current, _tree.RewriteBelow, maxBytes) : null;
+        if (plan is null) _tree.RewriteBelow = 0;
+        return plan;
     }
 
     private void Commit(CompactionJob job)

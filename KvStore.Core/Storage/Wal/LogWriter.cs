@@ -40,6 +40,7 @@ internal sealed class LogWriter : IWorkItem
     private long _bytes;
     private long _recycled;
     private long _missingSpace;
+    private long _retentionLimit = long.MaxValue;
 
     public LogWriter(
         WalOptions options, IClock clock, IScheduler scheduler, IWalListener listener, SubmissionQueue queue, SegmentSet segments,
@@ -92,6 +93,9 @@ internal sealed class LogWriter : IWorkItem
         Volatile.Write(ref _missingSpace, bytes);
         if (bytes > 0) RequestRecycling();
     }
+
+    /// <summary>It applies when the next segment opens. With fewer than two segments, each one would force a flush.</summary>
+    public void LimitRetention(long bytes) => Volatile.Write(ref _retentionLimit, Math.Max(bytes, 2L * _options.SegmentBytes));
 
     public void RequestRecycling()
     {
@@ -225,7 +229,8 @@ internal sealed class LogWriter : IWorkItem
 
     /// <summary>The budget limits the bytes and also the number of segments, because restarts leave short ones.</summary>
     private bool IsOverBudget() =>
-        _segments.Bytes > _options.RetentionBytes || _segments.Count > 16 + 2 * (_options.RetentionBytes / _options.SegmentBytes);
+        _segments.Bytes > Math.Min(_options.RetentionBytes, Volatile.Read(ref _retentionLimit))
+        || _segments.Count > 16 + 2 * (_options.RetentionBytes / _options.SegmentBytes);
 
     private static Dictionary<PartitionId, LogIndex> LastEntries(Segment segment)
     {

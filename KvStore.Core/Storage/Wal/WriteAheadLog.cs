@@ -158,6 +158,9 @@ public sealed class WriteAheadLog : IDisposable
     /// </summary>
     public void SetMissingSpace(long bytes) => _writer.SetMissingSpace(bytes);
 
+    /// <summary>Keeps less log for followers than the options allow, because the disk is small. Any thread.</summary>
+    internal void LimitRetention(long bytes) => _writer.LimitRetention(bytes);
+
     /// <summary>
     /// Writes everything that was submitted, notes that all of it is durable, and ends the threads. Later submissions throw. Reads still work.
     /// </summary>

@@ -40,6 +40,8 @@ internal static class Diagnosis
                 : cluster.Members.All(member => member.Status is not null)
                     ? "Replication does not protect against accidental deletes. On one host, run 'sudo systemctl enable --now kvd-snapshot.timer'."
                     : "Check again when all nodes are back: the unreachable ones may have snapshots.");
+        foreach (var warning in cluster.UsageWarnings) yield return new(warning.What, warning.Advice);
+        if (cluster.Topology.Restore.IsRunning) yield return new(StatusDocument.Restoring, StatusDocument.RestoringAdvice);
         foreach (var host in SharedHosts.Of(cluster.Topology))
             yield return new(host, $"{SharedHosts.Risk} Give each node a host of its own: see docs/how-to/run-on-one-host.md.");
         foreach (var member in cluster.Members)

@@ -22,18 +22,20 @@ internal static class LeaseDocument
             .Lease(lease.Id)
             .Number("ttl_ms", (long)lease.TtlMs)
             .Number("remaining_ms", (long)lease.RemainingMs)
-            .Number("keys", lease.Keys);
+            .Number("keys", lease.Keys)
+            .Optional("owner", lease.Owner);
         return lease.Fence == 0 ? document.Text("fence", null).Text("value", null) : document.Wide("fence", lease.Fence).Bytes("value", lease.Value.Span);
     }
 
     public static string Table(IReadOnlyCollection<LeaseInfo> leases)
     {
         if (leases.Count == 0) return "No leases.\n";
-        var table = new TextTable("NAME", "ID", "TTL", "REMAINING", "KEYS", "FENCE", "VALUE").Right("TTL", "REMAINING", "KEYS", "FENCE");
+        var table = new TextTable("NAME", "ID", "TTL", "REMAINING", "KEYS", "OWNER", "FENCE", "VALUE").Right("TTL", "REMAINING", "KEYS", "FENCE");
         foreach (var lease in leases)
         {
             table.Add(
                 KeyText.Display(lease.Name.Span), $"{lease.Id:x16}", Time(lease.TtlMs), Time(lease.RemainingMs), Digits(lease.Keys),
+                lease.Owner.Length == 0 ? "-" : lease.Owner,
                 lease.Fence == 0 ? "-" : Digits(lease.Fence), lease.Fence == 0 ? "-" : ValueText(lease.Value.Span));
         }
 
@@ -50,6 +52,7 @@ internal static class LeaseDocument
             new("ttl_ms", Shape.Integer, "its time to live"),
             new("remaining_ms", Shape.Integer, "time until it expires, unless it is renewed"),
             new("keys", Shape.Integer, "number of records attached to it"),
+            new("owner", Shape.Text.OrNull(), "the token that granted it; null without one, and before feature level 3"),
             new("fence", Shape.Wide.OrNull(), "the lock's fencing token; null unless the record under the name is attached to the lease"),
             new("value", Shape.Bytes.OrNull(), "the first 1,024 bytes of that record's value; for a lock, its holder"),
         ]);

@@ -28,7 +28,7 @@ internal static class MembersDocument
         var text = new StringBuilder();
         text.Append($"Cluster {ClusterIdText.Write(topology.ClusterId)}, {topology.Members.Count} members, topology version {topology.Version}.\n");
         var table = new TextTable("ID", "NAME", "ADDRESS", "ZONE", "WEIGHT", "STATE").Right("ID", "WEIGHT");
-        foreach (var member in topology.Members)
+        foreach (var member in topology.Members.OrderBy(member => member.Name, NameOrder.Instance))
             table.Add($"{member.Node}", member.Name, member.Address, member.Zone, $"{member.Weight}", StateOf(member));
         table.AppendTo(text);
         return text.ToString();

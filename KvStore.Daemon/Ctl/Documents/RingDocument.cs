@@ -45,7 +45,7 @@ internal static class RingDocument
         if (without > 0) text.Append($"{without} partitions have no known primary.\n");
         var table = new TextTable("NODE", "ZONE", "WEIGHT", "OWNS", "REPLICAS", "PREFERRED", "PRIMARIES")
             .Right("WEIGHT", "OWNS", "REPLICAS", "PREFERRED", "PRIMARIES");
-        foreach (var share in RingShare.Of(topology))
+        foreach (var share in RingShare.Of(topology).OrderBy(share => share.Member.Name, NameOrder.Instance))
             table.Add(
                 share.Member.Name, share.Member.Zone, Number(share.Member.Weight), HumanText.Percent(share.Owns), Number(share.Replicas),
                 Number(share.Preferred), Number(share.Primaries));

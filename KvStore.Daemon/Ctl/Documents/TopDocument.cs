@@ -41,7 +41,7 @@ internal static class TopDocument
         text.Append('\n');
         var table = new TextTable("NODE", "STATE", "READS/S", "WRITES/S", "FAILED/S", "MEDIAN", "99%", "FSYNC", "LAG")
             .Right("READS/S", "WRITES/S", "FAILED/S", "MEDIAN", "99%", "FSYNC", "LAG");
-        foreach (var (member, rate) in rates)
+        foreach (var (member, rate) in rates.OrderBy(row => row.Item1.Member.Name, NameOrder.Instance))
         {
             table.Add(
                 member.Member.Name, member.State.Name(), Rate(rate?.Reads), Rate(rate?.Writes), Rate(rate?.Failures), Time(member.Status?.Traffic.MedianUs),

@@ -49,7 +49,8 @@ internal sealed class BootstrapBarrier(BootstrapPlan plan)
     {
         lock (_gate)
         {
-            var members = Chosen.ToArray();
+            // The nodes get their numbers in the order of cluster.members, or else in that of their arrival.
+            var members = Chosen.OrderBy(one => one.Members.ToList().IndexOf(one.Address)).ToArray();
             if (members.Length < plan.Size) return null;
             if (!Array.TrueForAll(members, one => members.All(other => other == one || one.Reached.Contains(other.Incarnation)))) return null;
             return new ClusterFile(Topology.Form(plan.ClusterId, plan.Partitions, MembersOf(members), plan.IsSecured), plan.Secret);

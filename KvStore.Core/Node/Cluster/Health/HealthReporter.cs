@@ -49,6 +49,15 @@ internal sealed class HealthReporter(
     /// <summary>Whether all local replicas have been up to date at least once since the start. Any thread.</summary>
     public bool HasCaughtUp => Volatile.Read(ref _hasCaughtUp);
 
+    /// <summary>
+    /// Whether this node has, at least once since the start, been a voter wherever its partitions lack one. A node that
+    /// replaces another has no replicas at first, so it has caught up long before that. Any thread.
+    /// </summary>
+    public bool HasItsReplicas { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
+
+    /// <inheritdoc cref="StatusReply.Foreign"/>
+    public IReadOnlyList<ushort> Foreign { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = [];
+
     public RollbackDetector Rollbacks { get; } = new(context, watermarks);
 
     /// <summary>What this node waits for before it may take part on its cloned directory. Empty if it does not wait. Any thread.</summary>
@@ -97,6 +106,8 @@ internal sealed class HealthReporter(
             Watchers = (uint)context.Counters.Watchers,
             Leases = (uint)context.Counters.Leases,
             EtcdListen = context.Options.EtcdListen,
+            Usage = Usage(),
+            Foreign = [.. Foreign.Where(node => !heartbeats.IsAlive(new NodeId(node)))],
             AddressObstacle = context.AddressBlockedReason,
             FeatureLevel = context.Options.FeatureLevel,
             AwaitsRestart = context.AwaitsRestart,
@@ -128,6 +139,7 @@ internal sealed class HealthReporter(
         if (context.Counters.DetachedWrites == 0) Volatile.Write(ref _detachedSinceNs, 0);
         else if (_detachedSinceNs == 0) Volatile.Write(ref _detachedSinceNs, now);
         if (!_hasCaughtUp && IsUpToDate(now)) Volatile.Write(ref _hasCaughtUp, true);
+        if (!HasItsReplicas) HasItsReplicas = !context.Topology.Partitions.Any(IsAwaitedIn);
         if (_informedVersion != context.Topology.Version || !_informed.All(heartbeats.IsAlive)) _informed.Clear();
         _informedVersion = context.Topology.Version;
         SetProbes(now);
@@ -184,6 +196,25 @@ internal sealed class HealthReporter(
         var isExposed = heartbeats.KnowsWhoIsDown && heartbeats.Peers.Any(peer => peer.Alive) && heartbeats.Peers.Any(peer => !peer.Alive);
         var probes = isExposed && context.SyncTimes.Read(nowNs) < CheapSyncNs && !context.Storage().LacksSpace;
         foreach (var shard in replicaMap.Shards) shard.Log.ProbesEverySecond = probes;
+    }
+
+    /// <summary>Whether a partition is to get a replica here, and may have fewer than three working ones until then.</summary>
+    private bool IsAwaitedIn(PartitionId partition)
+    {
+        if (!context.Topology.ReplicasOf(partition).Contains(context.Self)) return false;
+        if (replicaMap.Find(partition)?.Status.Configuration is { IsJoint: false } group
+            && group.Voters.Any(voter => voter.Node == context.Self)) return false;
+        return _health?.IsFullyReplicated(partition.Value) != true || _health.Topology.Version != context.Topology.Version;
+    }
+
+    private UsageReport Usage()
+    {
+        var led = Array.FindAll(replicaMap.All, held => held.Status.Role == RaftRole.Leader);
+        return new UsageReport(
+            (ulong)led.Sum(held => held.Status.Usage.HistoryBytes),
+            (ulong)led.Sum(held => held.Status.Usage.JournalBytes),
+            (ulong)led.Sum(held => held.Status.Usage.IdBytes),
+            [.. led.SelectMany(held => held.Status.Usage.Warnings(held.Id, context)).Take(UsageReport.MaxWarnings)]);
     }
 
     private ulong DetachedOldestMs()

@@ -1,3 +1,4 @@
+using System.Text;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Replicas.Writes;
 using KvStore.Core.Node.StateMachine;
@@ -25,6 +26,7 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission a
     private const int RevocationsPerTick = 256;
 
     private readonly Dictionary<ulong, Timer> _timers = [];
+    private LeaseQuota _quota = new();
 
     /// <summary>The leases that were revoked while the store is being scanned. Null if it is not.</summary>
     private HashSet<ulong>? _revokedDuringScan;
@@ -52,12 +54,16 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission a
     /// <summary>Returns the time until a lease expires, or null if this replica does not time it yet.</summary>
     public long? RemainingMs(ulong id) => _timers.TryGetValue(id, out var timer) ? Math.Max(0, timer.DueNs - shard.Context.NowNs) / 1_000_000 : null;
 
-    /// <summary>Refuses a grant in a partition that is full. Grants that are not applied yet do not count.</summary>
+    /// <summary>Refuses a grant beyond the <see cref="LeaseQuota"/>. Grants that are not applied yet do not count.</summary>
     public WriteVerdict? RefusalOf(PendingWrite write)
     {
-        if (_timers.Count < Limits.LeasesPerPartition) return null;
+        if (!_quota.IsFull) return null;
         foreach (var operation in EntryOperations.Of(write.Payload))
-            if (operation.Kind == WriteKind.Grant && !_timers.ContainsKey(operation.Lease)) return WriteVerdict.TooManyLeases;
+        {
+            if (operation.Kind != WriteKind.Grant || _timers.ContainsKey(operation.Lease)) continue;
+            if (!_quota.Admits(Encoding.ASCII.GetString(operation.Owner))) return WriteVerdict.TooManyLeases;
+        }
+
         return null;
     }
 
@@ -66,7 +72,7 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission a
         if (change.Lease is { } lease) Start(lease);
         else
         {
-            _timers.Remove(change.Id);
+            Stop(change.Id);
             _revokedDuringScan?.Add(change.Id);
         }
     }
@@ -75,6 +81,7 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission a
     public void Reset()
     {
         _timers.Clear();
+        _quota = new LeaseQuota();
         (_isComplete, _revokedDuringScan) = (false, null);
         Report(0);
     }
@@ -98,8 +105,15 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission a
     /// <summary>The time of the slice is not used, because the entry may have arrived after the slice began.</summary>
     private void Start(Lease lease)
     {
+        Stop(lease.Id);
+        _quota.Add(lease.Owner, 1);
         var timer = _timers[lease.Id] = new Timer(shard, lease) { DueNs = shard.Context.NowNs + (lease.TtlMs * 1_000_000) };
         _nextDueNs = Math.Min(_nextDueNs, timer.DueNs);
+    }
+
+    private void Stop(ulong id)
+    {
+        if (_timers.Remove(id, out var timer)) _quota.Add(timer.Lease.Owner, -1);
     }
 
     private void RevokeExpired(long nowNs)
@@ -154,6 +168,7 @@ internal sealed class LeaseTimers(Shard shard, Replica replica, WriteAdmission a
     private void Report(int leases)
     {
         if (leases == _reported) return;
+        replica.Status.Usage.Leases = _quota.Usage;
         Interlocked.Add(ref shard.Context.Counters.Leases, leases - _reported);
         _reported = leases;
     }

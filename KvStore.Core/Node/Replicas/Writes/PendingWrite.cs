@@ -69,6 +69,9 @@ public enum WriteVerdict : byte
 
     /// <summary>It has an index, and this node does not learn what the next leader decided about it.</summary>
     TakenOver,
+
+    /// <summary>Refused before it had an index: its idempotency id is long-lived, and the partition's ids are at their limit.</summary>
+    TooManyIds,
 }
 
 /// <summary>The result of a write, for its sender.</summary>
@@ -170,11 +173,14 @@ public sealed class PendingWrite
     internal byte[]? OwnArray => _isRented ? null : _array;
 
     /// <summary>Creates a strong write that this node makes itself.</summary>
-    internal static PendingWrite Of(ReadOnlySpan<WriteOperation> operations, PartitionId partition, bool isSystem, long deadlineNs, IWriteCompletion completion)
+    /// <param name="owner">The owner of the leases that it grants.</param>
+    internal static PendingWrite Of(
+        ReadOnlySpan<WriteOperation> operations, PartitionId partition, bool isSystem, long deadlineNs, IWriteCompletion completion,
+        string owner = "")
     {
         var request = SpareBuffers.Rent();
         WriteRequest.Encode(request, WriteMode.Strong, operations);
-        var encoded = WriteRequestView.Decode(request.Written).Operations;
+        var encoded = LeaseRecords.WithOwner(WriteRequestView.Decode(request.Written), owner);
         var write = new PendingWrite(EntryOperations.Start + encoded.Length)
         {
             Partition = partition,

@@ -11,7 +11,8 @@ namespace KvStore.Core.Node.Replicas.Writes;
 
 /// <summary>Decides whether a replica admits a write. A refused write has no index, and never has an effect.</summary>
 internal sealed class WriteAdmission(
-    Shard shard, RaftNode raft, PartitionStore store, ApplyQueue applies, FollowerTracker followers, AppendFlowControl flowControl, DetachedWrites detached)
+    Shard shard, RaftNode raft, PartitionStore store, SystemUsage usage, ApplyQueue applies, FollowerTracker followers,
+    AppendFlowControl flowControl, DetachedWrites detached)
 {
     /// <summary>The memory limit for the detached writes of all partitions. They are in memory because local reads must see them.</summary>
     private const long MaxDetachedBytes = 256L << 20;
@@ -46,6 +47,8 @@ internal sealed class WriteAdmission(
         var pressure = Context.Storage().Pressure;
         if (pressure == WritePressure.DiskFull && !(write.IsRenewal ? FitsRenewal(write.EntryLength) : MakesSpace(write))) return WriteVerdict.DiskFull;
         if (write.IsRenewal) return null;
+        if (usage.IdBytes > Context.Options.IdBytes && IdempotencyTable.IsLongLived(write.Payload, (long)Context.TimeMs))
+            return WriteVerdict.TooManyIds;
         if (pressure == WritePressure.Stall || Volatile.Read(ref Context.UncommittedBytes) > Context.Options.MaxNodeUncommittedBytes)
             return WriteVerdict.Overloaded;
         return null;

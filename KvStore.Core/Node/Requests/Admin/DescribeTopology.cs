@@ -40,6 +40,7 @@ public readonly ref struct DescribeTopology : IRequest<DescribeTopology>
         Operations = topology.Operations,
         Former = topology.Former,
         Level = topology.Level,
+        Restore = topology.Restore,
         Members = topology.Members.Select(m => new TopologyMember(
             m.Id.Value, m.Name, m.Address, m.Zone, (uint)m.Weight, m.State, livenessOf(m.Id))).ToArray(),
     };

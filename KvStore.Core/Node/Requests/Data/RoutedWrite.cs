@@ -16,6 +16,8 @@ namespace KvStore.Core.Node.Requests.Data;
 internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext context, PartitionId partition, in WriteRequestView view)
     : RoutedEntry(coordinator, context, FrameType.Write, view.Encoded, partition)
 {
+    private const int ShownKeyBytes = 200;
+
     private readonly WriteMode _mode = view.Mode;
     private readonly int _operations = view.Count;
     private readonly bool _isRenewal = IsRenewal(view);
@@ -29,6 +31,8 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
 
     /// <summary>The primary holds a renewal on purpose, so its latency would make a healthy cluster look slow in the log and the metrics.</summary>
     protected override bool IsObserved => !_isRenewal;
+
+    protected override bool NeedsTokenName { get; } = HasGrant(view);
 
     /// <summary>
     /// The write waits a second if other nodes still reach a majority. They may name a leader soon, and a detached write would stay here until the network
@@ -77,7 +81,7 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
             OperationFailure.Overflow => (KvError.NotANumber, "the sum would overflow a 64-bit integer"),
             OperationFailure.PreviousTooLarge => (KvError.TooLarge,
                 $"the previous values are larger than {Limits.PreviousBytes} bytes: read them first, and write on the condition of their revisions"),
-            _ => (KvError.ConditionFailed, end.Revision.IsNone ? "there is no record" : $"the record's revision is {end.Revision}"),
+            _ => (KvError.ConditionFailed, ConditionAt(end.FailedAt) + (end.Revision.IsNone ? "there is no record" : $"the record's revision is {end.Revision}")),
         };
         var current = end.Failure == OperationFailure.Condition ? end.Revision.ToWire() : (WireRevision?)null;
         End(Failure.Refusal(code, message, isWrite: true, Partition) with { CurrentRevision = current, Operation = (ushort)end.FailedAt });
@@ -87,7 +91,7 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
     protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body)
     {
         var view = WriteRequestView.Decode(body);
-        var encoded = view.Operations;
+        var encoded = LeaseRecords.WithOwner(view, TokenName);
         var start = EntryOperations.Start + EntryId.SizeFor(view.RequestId);
         var write = new PendingWrite(start + encoded.Length)
         {
@@ -98,7 +102,7 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
             DeadlineNs = DeadlineNs,
             Completion = this,
         };
-        if (HasId) new EntryId(view.RequestId, StableHash.Of(encoded)).Write(write.Payload);
+        if (HasId) new EntryId(view.RequestId, StableHash.Of(view.Operations)).Write(write.Payload);
         BinaryPrimitives.WriteUInt16LittleEndian(write.Payload[(start - sizeof(ushort))..], (ushort)_operations);
         encoded.CopyTo(write.Payload[start..]);
         if (shard.TryPostWrite(write)) return true;
@@ -126,6 +130,32 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
         else WriteReply.Encode(buffer, result, _operations);
         End(new Answer(FrameType.WriteReply, buffer.Written), KvError.None, Outcome.Applied);
         SpareBuffers.Return(buffer);
+    }
+
+    /// <summary>Names a failed condition and its key. A query for the outcome of another write has none.</summary>
+    private string? ConditionAt(int position) => Describe(body =>
+    {
+        foreach (var operation in WriteRequestView.Decode(body))
+        {
+            if (position-- != 0 || operation.ConditionKind == ConditionKind.None) continue;
+            var condition = operation.ConditionKind switch
+            {
+                ConditionKind.IfAbsent => "be absent",
+                ConditionKind.IfPresent => "be present",
+                ConditionKind.IfVersion => $"have the version {operation.Condition.Revision.VersionText}",
+                _ => $"have the revision {operation.Condition.Revision}",
+            };
+            return $"'{Utf8Text.Display(operation.Key[..Math.Min(operation.Key.Length, ShownKeyBytes)])}' must {condition}, but ";
+        }
+
+        return null;
+    });
+
+    private static bool HasGrant(in WriteRequestView view)
+    {
+        foreach (var operation in view)
+            if (operation.Kind == WriteKind.Grant) return true;
+        return false;
     }
 
     private static bool IsRenewal(in WriteRequestView view)

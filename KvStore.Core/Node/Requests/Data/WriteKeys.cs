@@ -46,7 +46,7 @@ public readonly ref struct WriteKeys(WriteRequestView view) : IRequest<WriteKeys
             if (topology.PartitionOf(operation.Key) != partition)
                 return new RequestFault(KvError.InvalidRequest,
                     "the keys lie in several partitions, and a batch is atomic only within one: "
-                    + "give them a common {hash tag}, or let each partition have its own outcome (--per-partition)", position);
+                    + "give them a common {hash tag}, or ask for an outcome per partition", position);
             position++;
         }
 

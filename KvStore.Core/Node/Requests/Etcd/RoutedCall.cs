@@ -58,6 +58,8 @@ internal sealed class RoutedCall(Coordinator coordinator, in RequestContext cont
     protected override bool IsObserved => call.RequestCase is not (EtcdCall.RequestOneofCase.LeaseKeepAlive or EtcdCall.RequestOneofCase.Status
         or EtcdCall.RequestOneofCase.Enable);
 
+    protected override bool NeedsTokenName => call.LeaseGrant is not null;
+
     private Shard Shard => Coordinator.ShardOf(Partition);
 
     public override void ServeWithoutLeader()
@@ -189,7 +191,7 @@ internal sealed class RoutedCall(Coordinator coordinator, in RequestContext cont
     private bool TryLog(CallResult result, Latch? latch)
     {
         _result = result;
-        var write = PendingWrite.Of(result.Writes, Partition, result.IsSystem, DeadlineNs, this);
+        var write = PendingWrite.Of(result.Writes, Partition, result.IsSystem, DeadlineNs, this, TokenName);
         write.Latch = latch;
         if (Shard.TryPostWrite(write)) return true;
         write.Release();

@@ -1,7 +1,9 @@
 using System.Buffers.Binary;
+using System.Text;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Requests.Routing;
@@ -9,11 +11,26 @@ namespace KvStore.Core.Node.Requests.Routing;
 /// <summary>A client's request inside a peer frame, and its reply: the bodies are those of the client protocol, so they are passed on as they are.</summary>
 /// <remarks>
 /// Forward: u8 frame type, u16 node that is to answer, u64 nanoseconds left, u64 host and u16 port of the client, body. ForwardReply: u8 frame type, body. The
-/// request id is the forwarding node's own.
+/// request id is the forwarding node's own. From feature level 3 on, a Forward may begin with u8 0, u8 length and the name of
+/// the client's token.
 /// </remarks>
 internal static class ForwardCodec
 {
     private const int HeadSize = 21;
+
+    /// <summary>Begins a Forward with the name of a token, unless that is empty.</summary>
+    public static void WriteToken(ByteBuffer buffer, string name)
+    {
+        if (name.Length > 0) buffer.Append([0, (byte)name.Length, .. Encoding.ASCII.GetBytes(name)]);
+    }
+
+    /// <summary>Takes the name of a token off a Forward. It is empty if there is none.</summary>
+    public static string TakeToken(ref ReadOnlySpan<byte> frame)
+    {
+        if (frame is not [0, <= AccessToken.MostNameBytes and var length, .. var rest] || rest.Length < length) return "";
+        frame = rest[length..];
+        return Encoding.ASCII.GetString(rest[..length]);
+    }
 
     public static void WriteRequest(ByteBuffer buffer, NodeId to, FrameType type, long remainingNs, in ClientAddress client, ReadOnlySpan<byte> body)
     {

@@ -26,6 +26,8 @@ internal sealed class RequestToNode(Coordinator coordinator, in RequestContext c
 
     protected override bool IsObserved => false;
 
+    protected override bool NeedsTokenName => Forwarded;
+
     protected override PartitionId? Concerns => null;
 
     public override NodeId TargetOf(Heartbeats heartbeats) => node;

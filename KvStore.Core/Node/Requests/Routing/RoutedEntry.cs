@@ -71,9 +71,14 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
                     write is { IsDetached: true } ? $"too many fast writes on {NodeName} wait to be applied or merged" : "too many writes are queued");
                 break;
             case WriteVerdict.TooManyLeases:
-                End(Failure.Refusal(KvError.TooLarge, $"partition {Partition.Value} has {Limits.LeasesPerPartition} leases, which is its limit",
-                    isWrite: true, Partition) with
-                { Advice = "attach several keys to one lease, or give the leases different hash tags" });
+                EndWithError(
+                    KvError.TooLarge,
+                    $"partition {Partition.Value} has {Limits.LeasesPerPartition} leases, which is its limit: attach several keys to "
+                    + "one lease, give the leases different hash tags, or end unused ones with 'kvctl leases --revoke'");
+                break;
+            case WriteVerdict.TooManyIds:
+                EndWithError(
+                    KvError.Overloaded, "the partition's idempotency ids are at their limit: use an id that expires within two minutes");
                 break;
             case WriteVerdict.ExpiryInHistory:
                 EndWithError(KvError.InvalidRequest, Failure.ExpiryInHistory);

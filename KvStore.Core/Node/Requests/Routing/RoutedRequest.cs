@@ -24,6 +24,7 @@ internal abstract class RoutedRequest
 
     private readonly IReplySink _sink;
     private readonly ulong _requestId;
+    private readonly string _tokenName;
     private readonly PooledBytes _body;
     private readonly Lock _gate = new();
     private bool _ended;
@@ -41,6 +42,7 @@ internal abstract class RoutedRequest
         Coordinator = coordinator;
         _sink = context.Sink;
         _requestId = context.Id;
+        _tokenName = context.TokenName;
         Type = type;
         _known = Outcomes.AtFirst(type.HasEffect());
         DeadlineNs = context.DeadlineNs;
@@ -125,6 +127,12 @@ internal abstract class RoutedRequest
 
     protected Coordinator Coordinator { get; }
 
+    /// <summary>Whether the primary needs the name of the caller's token.</summary>
+    protected virtual bool NeedsTokenName => false;
+
+    /// <summary>That name, or empty if it is not needed, or if a member may not understand it.</summary>
+    protected string TokenName => NeedsTokenName && Coordinator.ThisNode.Topology.Level.Number >= FeatureLevel.Retention ? _tokenName : "";
+
     /// <inheritdoc cref="NodeTimes.Begun"/>
     protected long BegunNs { get; set; }
 
@@ -156,6 +164,7 @@ internal abstract class RoutedRequest
         {
             if (_ended) return true;
             var buffer = SpareBuffers.Rent();
+            ForwardCodec.WriteToken(buffer, TokenName);
             ForwardCodec.WriteRequest(buffer, to, Type, DeadlineNs - nowNs, Client, _body.Span);
             var sent = sender.Send(next, PeerFrame.Forward, id, buffer, Client) == KvError.None;
             SpareBuffers.Return(buffer);
@@ -241,6 +250,12 @@ internal abstract class RoutedRequest
         {
             Failure.Of(cause, Coordinator.ThisNode.Log);
         }
+    }
+
+    /// <summary>Reads the body. Returns null if the request has ended.</summary>
+    protected string? Describe(Func<ReadOnlySpan<byte>, string?> read)
+    {
+        lock (_gate) return _ended ? null : read(_body.Span);
     }
 
     protected abstract bool RunHere(Shard shard, ReadOnlySpan<byte> body);

@@ -67,5 +67,5 @@ internal static class HistoryPage
         return record is null ? reply : reply with { Changes = [new HistoryChange(key, record, Previous: null)] };
     }
 
-    private static long OldestAfter(HistoryView history, long missing) => Math.Max(missing + 1, history.FirstRow(_ => true));
+    private static long OldestAfter(HistoryView history, long missing) => Math.Max(missing + 1, history.OldestRow());
 }

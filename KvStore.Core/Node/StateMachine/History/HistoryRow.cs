@@ -13,8 +13,9 @@ namespace KvStore.Core.Node.StateMachine.History;
 /// </summary>
 /// <remarks>
 /// The newest row is the system record 'h', which never expires. History is on as soon as that record exists. The next change moves the row to one of
-/// <see cref="Slots"/> keys, where it stays for <see cref="RetentionMs"/>, or until the slot is used again. So the size is bounded without a deletion, and a
-/// watch can begin at the current revision however old that is. The header of each record has its revision as <see cref="KeyRevisions.Mod"/>.
+/// <see cref="Slots"/> keys, where it stays for <see cref="RetentionMs"/>, until the slot is used again, or until a
+/// <see cref="HistoryTrimEntry"/> drops it. So a watch can begin at the current revision however old that is.
+/// The header of each record has its revision as <see cref="KeyRevisions.Mod"/>.
 /// </remarks>
 /// <param name="Changes">Null if they were too large to keep. The history then does not reach back beyond this row.</param>
 internal sealed record HistoryRow(LogIndex Index, List<HistoryChange>? Changes)
@@ -65,4 +66,20 @@ internal sealed record HistoryRow(LogIndex Index, List<HistoryChange>? Changes)
         foreach (var change in Changes ?? []) change.Encode(ref writer);
         writer.Complete();
     }
+
+    /// <summary>Stores a row in its slot.</summary>
+    /// <param name="encoded">Empty drops the row.</param>
+    public static void PutOlder(PartitionStore store, in CommittedEntry entry, long revision, ReadOnlySpan<byte> encoded) =>
+        store.PutSystem(entry.Version.Index, KeyOf(revision), encoded, InfoOf(entry, revision, (long)(entry.LogTime >> 16) + RetentionMs));
+
+    public void PutNewest(PartitionStore store, in CommittedEntry entry, long revision)
+    {
+        var row = SpareBuffers.Rent();
+        Encode(row);
+        store.PutSystem(entry.Version.Index, NewestKey, row.Written, InfoOf(entry, revision, expiresAtMs: 0));
+        SpareBuffers.Return(row);
+    }
+
+    private static RecordInfo InfoOf(in CommittedEntry entry, long revision, long expiresAtMs) =>
+        new(entry.Revision, expiresAtMs, IsTombstone: false) { Revisions = new KeyRevisions(0, revision, 0) };
 }

@@ -45,21 +45,35 @@ internal sealed class HistoryView
     /// <summary>Returns the row of a revision that is not in the future, or null if it is gone.</summary>
     public HistoryRow? RowOf(long revision) =>
         TryFind(_view.System, revision == Revision ? HistoryRow.NewestKey : HistoryRow.KeyOf(revision), withValue: true, out var info, out var value)
-        && HistoryRow.RevisionsOf(info.Revisions).Mod == revision
+        && HistoryRow.RevisionsOf(info.Revisions).Mod == revision && !value.IsEmpty
             ? HistoryRow.Decode(value)
             : null;
+
+    /// <summary>Returns the size of a row before the newest, and when the next one followed. Null if it is gone.</summary>
+    public (int Bytes, long AtMs)? Measure(long revision)
+    {
+        var lookup = _view.System.Find(HistoryRow.KeyOf(revision), includeOverlay: false, maxValueBytes: 0, out var info, out _);
+        return lookup == Lookup.ValueTooLarge && info.Revisions.Mod == revision && !info.IsDead((long)(_view.System.LogTime >> 16))
+            ? (_view.System.UnreadBytes, info.ExpiresAtMs - HistoryRow.RetentionMs)
+            : null;
+    }
+
+    /// <summary>Returns the first revision whose row exists. It reads no row.</summary>
+    public long OldestRow() => First(revision => revision == Revision || Measure(revision) is not null);
 
     /// <summary>
     /// Returns the first revision whose row exists and passes a test, or the next revision if there is none. Later rows must pass the test, too. Rows are
     /// dropped in the order of their revisions, so this is a binary search.
     /// </summary>
-    public long FirstRow(Predicate<HistoryRow> test)
+    public long FirstRow(Predicate<HistoryRow> test) => First(revision => RowOf(revision) is { } row && test(row));
+
+    private long First(Predicate<long> test)
     {
         var (low, high) = (Math.Max(HistoryRow.FirstRevision, Revision - HistoryRow.Slots), Revision + 1);
         while (low < high)
         {
             var middle = low + ((high - low) / 2);
-            if (RowOf(middle) is { } row && test(row)) high = middle;
+            if (test(middle)) high = middle;
             else low = middle + 1;
         }
 

@@ -62,15 +62,8 @@ internal sealed class PlannedHistory(PlannedRecords records)
     {
         if (!IsEnabled) return 0;
         if (_changes.Count == 0) return Revision;
-        var expiresAtMs = (long)(entry.LogTime >> 16) + HistoryRow.RetentionMs;
-        store.PutSystem(entry.Version.Index, HistoryRow.KeyOf(Revision), _newest!.Value, InfoOf(entry, Revision, expiresAtMs));
-        var row = SpareBuffers.Rent();
-        new HistoryRow(entry.Version.Index, _rowBytes <= MaxRowBytes ? _changes : null).Encode(row);
-        store.PutSystem(entry.Version.Index, HistoryRow.NewestKey, row.Written, InfoOf(entry, Revision + 1, expiresAtMs: 0));
-        SpareBuffers.Return(row);
+        HistoryRow.PutOlder(store, entry, Revision, _newest!.Value);
+        new HistoryRow(entry.Version.Index, _rowBytes <= MaxRowBytes ? _changes : null).PutNewest(store, entry, Revision + 1);
         return Revision + 1;
     }
-
-    private static RecordInfo InfoOf(in CommittedEntry entry, long revision, long expiresAtMs) =>
-        new(entry.Revision, expiresAtMs, IsTombstone: false) { Revisions = new KeyRevisions(0, revision, 0) };
 }

@@ -1,0 +1,65 @@
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Replicas;
+
+/// <summary>What a partition stores on kvd's own account, as its primary has last measured it. Any thread.</summary>
+internal sealed class SystemUsage
+{
+    public long HistoryBytes { get; set; }
+
+    /// <summary>The limit of the history, if a lack of disk space shortens the history. Otherwise 0.</summary>
+    public long ReducedHistoryBytes { get; set; }
+
+    public long JournalBytes { get; set; }
+
+    public long IdBytes { get; set; }
+
+    /// <summary>Null unless the partition has nearly as many leases as it may.</summary>
+    public LeaseUsage? Leases { get; set; }
+
+    /// <summary>Returns what an operator should know, because a limit is near.</summary>
+    public IEnumerable<UsageWarning> Warnings(PartitionId partition, NodeContext context)
+    {
+        var leads = $"leads partition {partition.Value}";
+        var options = context.Options;
+        var historyLimit = ReducedHistoryBytes > 0 ? ReducedHistoryBytes : options.HistoryBytes;
+        if (context.Topology.Level.Number < FeatureLevel.Retention && HistoryBytes > historyLimit)
+        {
+            yield return new(
+                $"{leads}, whose etcd history takes {HistoryBytes >> 20} MiB",
+                "Its limit applies when the upgrade is final: run 'sudo kvctl cluster finalize-upgrade'.");
+        }
+        else if (ReducedHistoryBytes > 0)
+        {
+            yield return new(
+                $"{leads}, whose etcd history is limited to {historyLimit >> 20} MiB for lack of disk space",
+                "Watches that fall behind are cancelled as compacted. Give the partition's nodes more disk space.");
+        }
+
+        if (JournalBytes > options.JournalBytes / 2)
+        {
+            yield return new(
+                $"{leads}, whose conflict journal takes {JournalBytes >> 20} of {options.JournalBytes >> 20} MiB",
+                "At the limit, the oldest conflicts are dropped. See 'sudo kvctl conflicts list' and 'conflicts delete'.");
+        }
+
+        if (IdBytes > options.IdBytes / 2)
+        {
+            yield return new(
+                $"{leads}, whose idempotency ids take {IdBytes >> 20} of {options.IdBytes >> 20} MiB",
+                "At the limit, writes whose id lives longer than two minutes are refused. Let the ids expire sooner.");
+        }
+
+        if (Leases is not { } leases) yield break;
+        var owner = leases.Token.Length > 0 ? $", {leases.OfToken} of them of the token {leases.Token}" : "";
+        yield return new(
+            $"{leads}, which has {leases.All} leases{owner}",
+            $"From {Limits.LeasesPerPartition} on, grants are refused. 'sudo kvctl leases' lists them, and with --revoke it ends them.");
+    }
+}
+
+/// <param name="Token">The token with the most leases. Empty for callers without one.</param>
+internal sealed record LeaseUsage(int All, string Token, int OfToken);

@@ -1,0 +1,50 @@
+using KvStore.Core.Io;
+using KvStore.Core.Node.DataDirectory;
+using KvStore.Core.Ring;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Links;
+using KvStore.Protocol.Messages;
+using Microsoft.Extensions.Logging;
+
+namespace KvStore.Daemon.Membership.Lifecycle;
+
+/// <summary>
+/// Detects that a node of another cluster answers at the address of a silent member, as when hosts have bootstrapped again
+/// without their data. In a secured cluster it must have the same key, because clients refuse any other.
+/// </summary>
+internal sealed class ForeignClusterCheck(NodeLifecycle lifecycle, ILogger log)
+{
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(2);
+
+    /// <summary>Checks every second until it is cancelled.</summary>
+    public async Task RunAsync(CancellationToken stop)
+    {
+        while (!stop.IsCancellationRequested)
+        {
+            await Task.Delay(WholeSeconds.UntilNext, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (lifecycle is not { Node: { } node, Cluster: { } cluster }) continue;
+            var silent = cluster.Topology.Members.Where(member => !member.IsVacant && !node.IsAlive(member.Id)).ToList();
+            var answers = await Task.WhenAll(silent.Select(member => IsForeignAsync(member, cluster, stop)));
+            var foreign = silent.Where((_, place) => answers[place]).ToList();
+            var health = node.Coordinator.Health;
+            foreach (var member in foreign.Where(member => !health.Foreign.Contains(member.Id.Value)))
+                log.LogWarning("two clusters: a node of another cluster answers at {Address}, in place of {Name}", member.Address, member.Name);
+            health.Foreign = foreign.ConvertAll(member => member.Id.Value);
+        }
+    }
+
+    private async Task<bool> IsForeignAsync(ClusterMember member, ClusterFile cluster, CancellationToken stop)
+    {
+        var hello = new Hello { Incarnation = lifecycle.Identity.Incarnation, BootId = lifecycle.Identity.Boot, Name = BuildInfo.Version };
+        try
+        {
+            var (connection, ack) = await Dialler.DialAsync(member.Address, hello, s_timeout, stop, credentials: cluster.Handshake);
+            connection.Dispose();
+            return ack.ClusterId != 0 && ack.ClusterId != cluster.Topology.ClusterId;
+        }
+        catch (Exception failure) when (failure is KvException or FormatException)
+        {
+            return false;
+        }
+    }
+}
