@@ -21,6 +21,9 @@ internal static class ConfigValues
         _ => throw Refuse(value, "true or false"),
     };
 
+    public static string OneOf(ConfigValue value, params string[] words) =>
+        words.Contains(value.Text) ? value.Text : throw Refuse(value, string.Join(" or ", words));
+
     public static long Bytes(ConfigValue value, long least, long most)
     {
         if (SizeText.TryParse(value.Text, out var bytes) && bytes >= least && bytes <= most) return bytes;

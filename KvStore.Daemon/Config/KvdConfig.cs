@@ -82,6 +82,9 @@ public sealed record KvdConfig
 
     public string? TlsKeyFile { get; init; }
 
+    /// <summary>Whether clients may use TLS 1.2. Nodes always use TLS 1.3 with each other.</summary>
+    public bool AllowsTls12 { get; init; }
+
     public required long MemTableBytes { get; init; }
 
     public required long BlockCacheBytes { get; init; }
@@ -152,6 +155,7 @@ public sealed record KvdConfig
             TlsNames = ConfigValues.CertificateNames(reader[Settings.TlsNames]),
             TlsCertFile = ConfigPath.OptionalFile(reader[Settings.TlsCertFile]),
             TlsKeyFile = ConfigPath.OptionalFile(reader[Settings.TlsKeyFile]),
+            AllowsTls12 = ConfigValues.OneOf(reader[Settings.TlsMinVersion], "1.2", "1.3") == "1.2",
             MemTableBytes = ConfigValues.Bytes(reader[Settings.MemTable], 1 << 20, MaxMemTableBytes),
             BlockCacheBytes = ConfigValues.Bytes(reader[Settings.BlockCache], 1 << 20, 1L << 40),
             WalRetentionBytes = ConfigValues.Bytes(reader[Settings.WalRetention], 1 << 20, 1L << 44),

@@ -37,6 +37,7 @@ public static class Settings
     public static readonly Setting TlsNames = new("tls", "names", "");
     public static readonly Setting TlsCertFile = new("tls", "cert_file", "");
     public static readonly Setting TlsKeyFile = new("tls", "key_file", "");
+    public static readonly Setting TlsMinVersion = new("tls", "min_version", "1.2");
 
     public static readonly Setting MemTable = new("storage", "memtable", "64MiB");
     public static readonly Setting BlockCache = new("storage", "block_cache", "128MiB");
@@ -64,7 +65,7 @@ public static class Settings
         Listen, Advertise, Http, HttpHosts, MaxConnections, Insecure,
         Api,
         Etcd,
-        TlsNames, TlsCertFile, TlsKeyFile,
+        TlsNames, TlsCertFile, TlsKeyFile, TlsMinVersion,
         MemTable, BlockCache, WalRetention, WalSegment, ScrubInterval, ScrubRate,
         Heartbeat, Timeout, MaxClockSkew, DeadNodeTimeout, TombstoneDays, MoveRate,
         UncommittedPerPartition, Uncommitted, SlowRequest,

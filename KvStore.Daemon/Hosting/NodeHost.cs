@@ -150,7 +150,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _membershipHandler.Start();
         lock (_opening)
         {
-            _limits = new ConnectionLimits(this, connections, _clock, _log);
+            _limits = new ConnectionLimits(this, connections, _clock, _log) { AllowsTls12 = _config.AllowsTls12 };
             _listener = Binding.Listen(_config.Listen, _config.ListenOn, Settings.Listen, address =>
                 new Listener(address, _config.LocalSocket, this, _limits, _clock, new ThreadPoolScheduler(_fatal), _loops, _log));
             _listeners = new HttpListeners(this, _config, pages, _limits, _clock, new ThreadPoolScheduler(_fatal), _loops, _log);

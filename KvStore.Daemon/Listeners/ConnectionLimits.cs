@@ -32,6 +32,9 @@ internal sealed class ConnectionLimits : IDisposable
 
     public int MaxConnections { get; }
 
+    /// <summary>Whether clients may use TLS 1.2 (<c>tls.min_version</c>).</summary>
+    public bool AllowsTls12 { get; init; }
+
     public HandshakeLimits Handshakes { get; }
 
     public ClientMemory Memory { get; } = new();

@@ -79,9 +79,9 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
     }
 
     /// <summary>Counts the encrypted connection instead of the plain one. False if the plain one has been evicted meanwhile.</summary>
-    public bool TryFinishTls(IDisposable plain, IDisposable encrypted, ulong host)
+    public bool TryFinishTls(IDisposable plain, IDisposable encrypted, IPEndPoint remote)
     {
-        _tlsRate.Finish(host);
+        _tlsRate.Finish(CallerAt(remote).Host);
         lock (_gate) return _pending.Replace(plain, encrypted, NowMs);
     }
 

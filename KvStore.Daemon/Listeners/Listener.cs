@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using System.Security.Authentication;
 using KvStore.Core.Io;
 using KvStore.Daemon.Framing;
 using KvStore.Daemon.Listeners.Legacy;
@@ -42,7 +41,7 @@ internal sealed class Listener : IDisposable
     private readonly ILogger _log;
     private readonly CancellationTokenSource _stop = new();
     private readonly LargeFrames _large;
-    private readonly TlsHandshakePool _tlsPool;
+    private readonly TlsAcceptor _tls;
     private readonly HelloHandler _hellos;
 
     /// <param name="localSocket">The path of the local socket.</param>
@@ -64,7 +63,7 @@ internal sealed class Listener : IDisposable
         }
 
         _large = new LargeFrames(scheduler);
-        _tlsPool = new TlsHandshakePool(scheduler, TlsHandshakePool.DefaultThreads);
+        _tls = new TlsAcceptor(limits, scheduler, log);
         _hellos = new HelloHandler(host, limits, _large, clock, log);
         foreach (var socket in _sockets) _ = AcceptLoop.RunAsync(socket, OnAccepted, log, _stop.Token);
     }
@@ -79,7 +78,7 @@ internal sealed class Listener : IDisposable
     public void Dispose()
     {
         StopAccepting();
-        _tlsPool.Dispose();
+        _tls.Dispose();
         _large.Dispose();
         _stop.Dispose();
     }
@@ -87,6 +86,7 @@ internal sealed class Listener : IDisposable
     private void OnAccepted(Socket socket)
     {
         FrameConnection connection;
+        ILink? link = null;
         try
         {
             if (socket.RemoteEndPoint is IPEndPoint remote && !_handshakes.MayConnect(FrameConnection.PlainAddressOf(remote)))
@@ -95,7 +95,10 @@ internal sealed class Listener : IDisposable
                 return;
             }
 
-            connection = new FrameConnection(socket, _loops.Serve) { MostPendingBytes = MaxClientPendingBytes };
+            connection = new FrameConnection(socket, _ => link = _loops.Serve(socket))
+            {
+                MostPendingBytes = MaxClientPendingBytes,
+            };
         }
         catch (Exception e) when (e is SocketException or IOException)
         {
@@ -104,23 +107,26 @@ internal sealed class Listener : IDisposable
         }
 
         _handshakes.Begin(connection, connection.Remote);
-        _ = ServeAsync(connection);
+        _ = ServeAsync(connection, link!);
     }
 
-    private async Task ServeAsync(FrameConnection connection)
+    private async Task ServeAsync(FrameConnection connection, ILink link)
     {
         FrameChannel channel = new NativeChannel(connection);
         try
         {
             var protocol = connection.IsLocal || connection.IsEncrypted ? PortProtocol.Native : await ProtocolDetection.DetectAsync(connection);
             if (protocol == PortProtocol.Legacy) channel = new LegacyChannel(connection, _clock);
-            await (protocol == PortProtocol.Tls ? connection.ReceiveAsync(() => ServeTlsAsync(connection)) : _hellos.ServeAsync(channel));
+            if (link is TlsLink { IsTls12: true }) channel = new Tls12Channel(channel, _host);
+            await (protocol == PortProtocol.Tls
+                ? connection.ReceiveAsync(() => ServeTlsAsync(connection, link))
+                : _hellos.ServeAsync(channel));
         }
         catch (WireException malformed)
         {
             channel.SendError(0, KvError.InvalidRequest, malformed.Message);
         }
-        catch (Exception e) when (e is IOException or SocketException or InvalidOperationException or OperationCanceledException or AuthenticationException)
+        catch (Exception e) when (e is IOException or SocketException or InvalidOperationException or OperationCanceledException)
         {
             // The caller has disconnected, or this node has closed the connection.
         }
@@ -136,13 +142,14 @@ internal sealed class Listener : IDisposable
     }
 
     /// <summary>Runs the TLS handshake, then serves the encrypted connection until it ends.</summary>
-    private async Task ServeTlsAsync(FrameConnection connection)
+    private async Task ServeTlsAsync(FrameConnection connection, ILink plain)
     {
-        var (host, isMember) = _handshakes.CallerAt(connection.Remote);
-        if (!_handshakes.TryBeginTls(connection, host, connection.RemoteName)) return;
-        using var timeout = new CancellationTokenSource(Limits.HandshakeTimeoutMs);
-        var encrypted = await connection.SecureAsync(_host.Keys, () => _tlsPool.TurnAsync(connection, isMember), timeout.Token);
-        if (_handshakes.TryFinishTls(connection, encrypted, host)) await ServeAsync(encrypted);
+        var remote = connection.Remote!;
+        var link = await _tls.AcceptAsync(
+            plain, connection, remote, () => connection.IsClosed, name => TlsKey.Choose(_host.Keys, name));
+        if (link is null) return;
+        var encrypted = new FrameConnection(link, remote) { MostPendingBytes = MaxClientPendingBytes };
+        if (_handshakes.TryFinishTls(connection, encrypted, remote)) await ServeAsync(encrypted, link);
         else encrypted.Dispose();
     }
 }

@@ -1,7 +1,6 @@
 using System.Net;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Runtime;
-using KvStore.Protocol.Links;
 
 namespace KvStore.Daemon.Listeners;
 
@@ -15,9 +14,6 @@ internal sealed class TlsHandshakePool(IScheduler scheduler, int threads) : IDis
     private readonly WorkerPool _pool = new(scheduler, "tls", threads, inBackground: true);
 
     public static int DefaultThreads => Math.Clamp(Environment.ProcessorCount / 2, 1, 8);
-
-    /// <inheritdoc cref="TurnAsync(IPEndPoint?, bool, Func{bool})"/>
-    public Task TurnAsync(FrameConnection connection, bool isMember) => TurnAsync(connection.Remote, isMember, () => connection.IsClosed);
 
     /// <summary>Completes on one of the threads, where the caller runs until its next await. Cancelled if the connection is closed by then.</summary>
     /// <param name="isMember">The members' hosts get half of all handshakes, however many other hosts call.</param>

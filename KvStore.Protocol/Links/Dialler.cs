@@ -86,7 +86,9 @@ public static class Dialler
         if (call.Credentials is not { } credentials) return link;
         try
         {
-            return await call.StepAsync(limit => TlsLink.CallAsync(link, credentials, limit), cancellation).ConfigureAwait(false);
+            var allowsTls12 = TlsPolicy.AllowsTls12(call.Hello);
+            return await call.StepAsync(limit => TlsLink.CallAsync(link, credentials, allowsTls12, limit), cancellation)
+                .ConfigureAwait(false);
         }
         catch
         {
@@ -144,7 +146,9 @@ public static class Dialler
         },
         AuthenticationException => new KvException(KvError.Unreachable, $"{address}: the TLS handshake failed: {exception.GetBaseException().Message}")
         {
-            Advice = "check that kvd listens there, and that the OpenSSL configuration of both hosts allows TLS 1.3 with ECDSA P-256",
+            Advice = "check that kvd listens there, and that the OpenSSL configuration of both hosts allows TLS 1.3 "
+                + "with ECDSA P-256. A client without TLS 1.3, as on macOS, Windows 10 and Windows Server 2019, "
+                + "needs a node newer than 0.2.0 with tls.min_version = 1.2",
         },
         _ => new KvException(KvError.Unreachable, $"{address}: {ReasonOf(exception, timeout)}")
         {

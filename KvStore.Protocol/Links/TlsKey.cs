@@ -54,6 +54,14 @@ public sealed class TlsKey : IDisposable
         AllowTlsResume = true,
     };
 
+    /// <summary>Returns the options and the pin of the key that a server name asks for, or of the last key.</summary>
+    internal static (SslServerAuthenticationOptions, KeyPin) Choose(IReadOnlyList<TlsKey> keys, string serverName)
+    {
+        var chosen = keys.FirstOrDefault(
+            key => key.Pin.ServerName.Equals(serverName, StringComparison.OrdinalIgnoreCase), keys[^1]);
+        return (chosen.ForAnswers(), chosen.Pin);
+    }
+
     /// <summary>Returns the options for the client side.</summary>
     /// <param name="credentials">Name the keys that the other side may show.</param>
     public static SslClientAuthenticationOptions ForCalls(Credentials credentials) => new()

@@ -31,6 +31,8 @@ public sealed class TlsLink : ILink
         _tls.TargetHostName.EndsWith(KeyPin.ServerNameEnd, StringComparison.OrdinalIgnoreCase)
         && !_tls.TargetHostName.Equals(Key.ServerName, StringComparison.OrdinalIgnoreCase);
 
+    internal bool IsTls12 => _tls.SslProtocol == SslProtocols.Tls12;
+
     public PipeReader Input => _reader;
 
     public long BytesSent => Volatile.Read(ref _bytesSent);
@@ -44,35 +46,48 @@ public sealed class TlsLink : ILink
     /// <param name="takeTurn">Completes on the thread that computes the next step of the handshake. Null = any thread of the pool.</param>
     /// <exception cref="IOException">The connection has ended.</exception>
     /// <exception cref="AuthenticationException">The other side does not speak TLS, or has not the right key.</exception>
-    public static Task<TlsLink> AnswerAsync(ILink below, IReadOnlyList<TlsKey> keys, CancellationToken cancellation, Func<Task>? takeTurn = null)
-    {
-        var shown = keys[^1];
-        return HandshakeAsync(
-            below,
-            tls => tls.AuthenticateAsServerAsync(
-                (_, hello, _, _) =>
-                {
-                    shown = keys.FirstOrDefault(key => string.Equals(key.Pin.ServerName, hello.ServerName, StringComparison.OrdinalIgnoreCase), shown);
-                    return ValueTask.FromResult(shown.ForAnswers());
-                }, state: null, cancellation),
-            () => shown.Pin,
-            takeTurn);
-    }
+    public static Task<TlsLink> AnswerAsync(
+        ILink below, IReadOnlyList<TlsKey> keys, CancellationToken cancellation, Func<Task>? takeTurn = null) =>
+        AnswerAsync(below, name => TlsKey.Choose(keys, name), allowsTls12: false, takeTurn, cancellation);
 
-    /// <summary>Performs the server side of the handshake, for a caller that verifies a certificate instead of a key. <see cref="Key"/> is not set.</summary>
-    /// <remarks>The certificate is chosen on the thread of the handshake, because issuing a new one takes milliseconds.</remarks>
-    internal static Task<TlsLink> AnswerAsync(
-        ILink below, Func<SslServerAuthenticationOptions> options, Func<Task> takeTurn, CancellationToken cancellation) =>
-        HandshakeAsync(below, tls => tls.AuthenticateAsServerAsync((_, _, _, _) => new(options()), state: null, cancellation), () => default, takeTurn);
+    /// <summary>Performs the server side of the handshake.</summary>
+    /// <param name="choose">
+    /// Gets the server name, and returns the options and <see cref="Key"/>. It runs on the thread of the handshake,
+    /// because issuing a certificate takes milliseconds.
+    /// </param>
+    internal static async Task<TlsLink> AnswerAsync(
+        ILink below, Func<string, (SslServerAuthenticationOptions, KeyPin)> choose, bool allowsTls12,
+        Func<Task>? takeTurn, CancellationToken cancellation)
+    {
+        var shown = default(KeyPin);
+        var needsTls12 = allowsTls12
+            && !await ClientHello.OffersTls13Async(below.Input, cancellation).ConfigureAwait(false);
+        return await HandshakeAsync(below, AuthenticateAsync, () => shown, takeTurn).ConfigureAwait(false);
+
+        Task AuthenticateAsync(SslStream tls) => tls.AuthenticateAsServerAsync(
+            (_, hello, _, _) =>
+            {
+                (var options, shown) = choose(hello.ServerName);
+                if (needsTls12) TlsPolicy.ExtendToTls12(options);
+                return ValueTask.FromResult(options);
+            }, state: null, cancellation);
+    }
 
     /// <summary>Performs the client side of the handshake.</summary>
     /// <param name="below">The underlying link, which the result owns unless this fails.</param>
     /// <param name="credentials">Name the keys that the other side may have.</param>
     /// <param name="cancellation">Ends the waiting.</param>
     /// <inheritdoc cref="AnswerAsync(ILink, IReadOnlyList{TlsKey}, CancellationToken, Func{Task})"/>
-    public static async Task<TlsLink> CallAsync(ILink below, Credentials credentials, CancellationToken cancellation)
+    public static Task<TlsLink> CallAsync(ILink below, Credentials credentials, CancellationToken cancellation) =>
+        CallAsync(below, credentials, allowsTls12: true, cancellation);
+
+    internal static async Task<TlsLink> CallAsync(
+        ILink below, Credentials credentials, bool allowsTls12, CancellationToken cancellation)
     {
         var options = TlsKey.ForCalls(credentials);
+
+        // The system chooses, because asking for TLS 1.3 can fail where it is missing.
+        if (allowsTls12) options.EnabledSslProtocols = SslProtocols.None;
         var (isPinned, hasOtherKey) = (options.RemoteCertificateValidationCallback!, false);
         options.RemoteCertificateValidationCallback = (sender, certificate, chain, errors) => !(hasOtherKey = !isPinned(sender, certificate, chain, errors));
         var shown = default(KeyPin);
@@ -88,6 +103,7 @@ public sealed class TlsLink : ILink
         async Task AuthenticateAsync(SslStream tls)
         {
             await tls.AuthenticateAsClientAsync(options, cancellation).ConfigureAwait(false);
+            TlsPolicy.RequireAllowed(tls);
 
             // A resumed session may stem from a caller that pins other keys, and the runtime does not promise to run the callback for it.
             shown = tls.RemoteCertificate is X509Certificate2 certificate ? KeyPin.Of(certificate) : default;

@@ -2,11 +2,9 @@ using System.Buffers;
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
-using System.Security.Authentication;
 using KvStore.Core.Io;
 using KvStore.Core.Io.Loops;
 using KvStore.Protocol.Links;
-using KvStore.Protocol.Wire;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging;
 
@@ -32,7 +30,7 @@ internal sealed class HttpAcceptor : IDisposable
     private readonly ConnectionLimits _limits;
     private readonly EventLoops _loops;
     private readonly Func<SslStreamCertificateContext> _certificate;
-    private readonly TlsHandshakePool _tlsPool;
+    private readonly TlsAcceptor _tls;
     private readonly HttpService _service;
     private readonly HttpServer _http1;
     private readonly HttpServer? _http2;
@@ -47,7 +45,7 @@ internal sealed class HttpAcceptor : IDisposable
     {
         (_service, _certificate, _limits, _loops, _log) = (service, certificate, limits, loops, log);
         _socket = Binding.Open(address, backlog: 4096);
-        _tlsPool = new TlsHandshakePool(scheduler, TlsHandshakePool.DefaultThreads);
+        _tls = new TlsAcceptor(limits, scheduler, log);
         _http1 = new HttpServer(service.Limit, service.Respond);
         _http2 = service.HasHttp2 ? new HttpServer(service.Limit, service.Respond, HttpProtocols.Http2) : null;
         _ = AcceptLoop.RunAsync(_socket, OnAccepted, log, _stop.Token);
@@ -65,7 +63,7 @@ internal sealed class HttpAcceptor : IDisposable
         StopAccepting();
         _http1.DisposeAsync().AsTask().GetAwaiter().GetResult();
         _http2?.DisposeAsync().AsTask().GetAwaiter().GetResult();
-        _tlsPool.Dispose();
+        _tls.Dispose();
         _stop.Dispose();
     }
 
@@ -117,7 +115,7 @@ internal sealed class HttpAcceptor : IDisposable
             using var connection = _service.Connect(new AcceptedConnection(plain, new HttpConnection(link, local), remote, isTls, _limits));
             await server.ServeAsync(connection.Http);
         }
-        catch (Exception e) when (e is IOException or SocketException or InvalidOperationException or OperationCanceledException or AuthenticationException)
+        catch (Exception e) when (e is IOException or SocketException or InvalidOperationException or OperationCanceledException)
         {
             // The caller has disconnected, or this node has closed the connection.
         }
@@ -132,14 +130,12 @@ internal sealed class HttpAcceptor : IDisposable
         }
     }
 
-    /// <summary>Returns null if the caller's host has too many handshakes.</summary>
+    /// <summary>Returns null if the caller is refused.</summary>
     private async Task<ILink?> SecureAsync(LoopLink plain, IPEndPoint remote)
     {
-        var (host, isMember) = _limits.Handshakes.CallerAt(remote);
-        if (!_limits.Handshakes.TryBeginTls(plain, host, remote.Address.ToString())) return null;
-        using var timeout = new CancellationTokenSource(Limits.HandshakeTimeoutMs);
-        var encrypted = await TlsLink.AnswerAsync(plain, TlsOptions, () => _tlsPool.TurnAsync(remote, isMember, () => plain.HasEnded), timeout.Token);
-        if (_limits.Handshakes.TryFinishTls(plain, plain, host)) return encrypted;
+        var encrypted = await _tls.AcceptAsync(plain, plain, remote, () => plain.HasEnded, _ => (TlsOptions(), default));
+        if (encrypted is null) return null;
+        if (_limits.Handshakes.TryFinishTls(plain, plain, remote)) return encrypted;
         encrypted.Dispose();
         return null;
     }

@@ -36,6 +36,7 @@ public sealed class ApiSettingsTests
     [TestCase("KVD_TLS__NAMES=kv.example:7402", "without ports")]
     [TestCase("KVD_TLS__NAMES=[::1]:7402", "without ports")]
     [TestCase("KVD_TLS__NAMES=https://kv.example", "host names")]
+    [TestCase("KVD_TLS__MIN_VERSION=1.1", "1.2 or 1.3")]
     [TestCase("KVD_TLS__NAMES=*", "host names")]
     [TestCase("KVD_TLS__NAMES=a..example", "host names")]
     [TestCase("KVD_TLS__NAMES=10.0.9", "IP addresses")]

@@ -1,7 +1,5 @@
-using System.IO.Pipelines;
 using System.Net;
 using KvStore.Daemon.Listeners;
-using KvStore.Protocol.Links;
 using KvStore.Tests.Simulation;
 using NUnit.Framework;
 using Shouldly;
@@ -22,8 +20,8 @@ public sealed class TlsHandshakePoolTests
     [Test]
     public void A_host_that_calls_all_the_time_delays_another_by_one_handshake()
     {
-        var flood = Enumerable.Range(0, 200).Select(_ => _handshakeThreads.TurnAsync(From("10.0.0.66"), isMember: false)).ToList();
-        RunUntil(_handshakeThreads.TurnAsync(From("10.0.0.7"), isMember: false));
+        var flood = Enumerable.Range(0, 200).Select(_ => TurnOf("10.0.0.66", isMember: false)).ToList();
+        RunUntil(TurnOf("10.0.0.7", isMember: false));
         flood.Count(turn => turn.IsCompleted).ShouldBe(1);
         _scheduler.RunUntilIdle();
         flood.ShouldAllBe(turn => turn.IsCompletedSuccessfully);
@@ -32,44 +30,26 @@ public sealed class TlsHandshakePoolTests
     [Test]
     public void Many_hosts_delay_a_member_by_one_handshake()
     {
-        var flood = Enumerable.Range(1, 200).Select(host => _handshakeThreads.TurnAsync(From($"10.0.1.{host}"), isMember: false)).ToList();
-        RunUntil(_handshakeThreads.TurnAsync(From("10.0.0.2"), isMember: true));
+        var flood = Enumerable.Range(1, 200).Select(host => TurnOf($"10.0.1.{host}", isMember: false)).ToList();
+        RunUntil(TurnOf("10.0.0.2", isMember: true));
         flood.Count(turn => turn.IsCompleted).ShouldBe(1);
     }
 
     [Test]
     public void Nothing_is_computed_for_a_connection_that_was_closed_while_it_waited()
     {
-        var connection = From("10.0.0.66");
-        var turn = _handshakeThreads.TurnAsync(connection, isMember: false);
-        connection.Dispose();
+        var isClosed = false;
+        var turn = _handshakeThreads.TurnAsync(new IPEndPoint(IPAddress.Loopback, 1), isMember: false, () => isClosed);
+        isClosed = true;
         RunUntil(turn);
         turn.IsCanceled.ShouldBeTrue();
     }
 
-    private static FrameConnection From(string host) => new(new SilentLink(), new IPEndPoint(IPAddress.Parse(host), 50_000));
+    private Task TurnOf(string host, bool isMember) =>
+        _handshakeThreads.TurnAsync(new IPEndPoint(IPAddress.Parse(host), 50_000), isMember, () => false);
 
     private void RunUntil(Task turn)
     {
         while (!turn.IsCompleted) _scheduler.RunOne().ShouldBeTrue();
-    }
-
-    private sealed class SilentLink : ILink
-    {
-        public PipeReader Input { get; } = new Pipe().Reader;
-
-        public long BytesSent => 0;
-
-        public bool TakesTurns => true;
-
-        public ValueTask<bool> SendAsync(ReadOnlyMemory<byte> bytes) => ValueTask.FromResult(false);
-
-        public void EndSending()
-        {
-        }
-
-        public void Dispose()
-        {
-        }
     }
 }

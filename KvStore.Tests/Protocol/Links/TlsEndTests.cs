@@ -17,17 +17,24 @@ public sealed class TlsEndTests
 {
     private static readonly TimeSpan s_deadline = TimeSpan.FromSeconds(20);
 
-    [Test]
-    public async Task Only_another_key_is_called_another_key([Values] bool hasOtherKey)
+    [TestCase(true, 0UL, TlsCipherSuite.TLS_AES_256_GCM_SHA384)]
+    [TestCase(true, 0UL, TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384)]
+    [TestCase(false, 0UL, TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA384)]
+    [TestCase(false, 7UL, TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384)]
+    public async Task A_caller_tells_another_key_from_a_cipher_suite_that_it_may_not_use(
+        bool hasOtherKey, ulong incarnation, TlsCipherSuite suite)
     {
         using TlsKey key = TlsKey.Draw(), other = TlsKey.Draw();
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
-        var dialling = Dialler.DialAsync($"{listener.LocalEndpoint}", new Hello(), s_deadline, default, credentials: new Credentials(key.Pin, default));
+        var dialling = Dialler.DialAsync(
+            $"{listener.LocalEndpoint}", new Hello { Incarnation = incarnation }, s_deadline, default,
+            credentials: new Credentials(key.Pin, default));
         using var accepted = await listener.AcceptTcpClientAsync();
         await using var server = new SslStream(accepted.GetStream());
         var options = (hasOtherKey ? other : key).ForAnswers();
-        if (!hasOtherKey) options.EnabledSslProtocols = SslProtocols.Tls12;
+        options.EnabledSslProtocols = SslProtocols.None;
+        options.CipherSuitesPolicy = new CipherSuitesPolicy([suite]);
         await server.AuthenticateAsServerAsync(options).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         var failure = await Should.ThrowAsync<KvException>(dialling);
         failure.HasOtherKey.ShouldBe(hasOtherKey);

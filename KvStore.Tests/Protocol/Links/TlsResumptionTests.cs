@@ -62,7 +62,8 @@ public sealed class TlsResumptionTests
         var (callerWire, _) = await _loops.ConnectAsync(listener.LocalEndpoint, default);
         var calledWire = _loops.Serve(await listener.AcceptSocketAsync());
         _links.AddRange(callerWire, calledWire);
-        var answering = TlsLink.AnswerAsync(calledWire, [key], default);
+        var answering = TlsLink.AnswerAsync(
+            calledWire, name => TlsKey.Choose([key], name), allowsTls12: true, takeTurn: null, default);
         var caller = await TlsLink.CallAsync(callerWire, credentials, default).WaitAsync(s_deadline);
         var called = await answering.WaitAsync(s_deadline);
         _links.AddRange(caller, called);

@@ -1,0 +1,46 @@
+using System.Net;
+using System.Net.Security;
+using System.Security.Authentication;
+using KvStore.Core.Io;
+using KvStore.Protocol.Links;
+using KvStore.Protocol.Wire;
+using Microsoft.Extensions.Logging;
+
+namespace KvStore.Daemon.Listeners;
+
+/// <summary>Runs the TLS handshakes of one listener, within the node's limits.</summary>
+/// <param name="log">Receives each failed handshake. The node's log limits their rate.</param>
+internal sealed class TlsAcceptor(ConnectionLimits limits, IScheduler scheduler, ILogger log) : IDisposable
+{
+    private readonly TlsHandshakePool _pool = new(scheduler, TlsHandshakePool.DefaultThreads);
+
+    /// <summary>Returns null if the handshake has failed, or if the caller's host has abandoned too many.</summary>
+    /// <param name="counted">The connection, as <see cref="HandshakeLimits"/> knows it.</param>
+    /// <param name="choose">Returns the options and the key for a server name.</param>
+    public async Task<TlsLink?> AcceptAsync(
+        ILink plain, IDisposable counted, IPEndPoint remote, Func<bool> isClosed,
+        Func<string, (SslServerAuthenticationOptions, KeyPin)> choose)
+    {
+        var (host, isMember) = limits.Handshakes.CallerAt(remote);
+        if (!limits.Handshakes.TryBeginTls(counted, host, remote.Address.ToString())) return null;
+        using var timeout = new CancellationTokenSource(Limits.HandshakeTimeoutMs);
+        try
+        {
+            return await TlsLink.AnswerAsync(plain, choose, limits.AllowsTls12, TurnAsync, timeout.Token);
+        }
+        catch (AuthenticationException failure)
+        {
+            var accepted = limits.AllowsTls12
+                ? "TLS 1.3, and TLS 1.2 with ECDHE and AES-GCM or ChaCha20"
+                : "only TLS 1.3 (tls.min_version)";
+            log.LogWarning(
+                "the TLS handshake with {Remote} failed: {Reason}. This node accepts {Versions}",
+                remote.Address, failure.GetBaseException().Message.TrimEnd('.'), accepted);
+            return null;
+        }
+
+        Task TurnAsync() => _pool.TurnAsync(remote, isMember, isClosed);
+    }
+
+    public void Dispose() => _pool.Dispose();
+}
