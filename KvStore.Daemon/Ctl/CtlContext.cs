@@ -82,8 +82,11 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
             _learned ??= await CredentialsOfOwnNodeAsync();
         try
         {
-            var client = await KvClient.ConnectAsync(options with { Credentials = options.Credentials ?? _learned }, interrupted);
-            _learned ??= client.Credentials;
+            var socket = options.Credentials is not null || _learned is null ? null
+                : options.Endpoints.Concat(settings.Endpoints).Append(OwnNode.Endpoint()).FirstOrDefault(NodeAddress.IsPath);
+            var client = await KvClient.ConnectAsync(
+                options with { Credentials = options.Credentials ?? _learned, CredentialsSocket = socket }, interrupted);
+            _learned = client.Credentials ?? _learned;
             return client;
         }
         catch (KvException e) when (e.Code == KvError.Unreachable && options.Credentials is null && _learned is not null

@@ -14,11 +14,12 @@ internal sealed class ChannelPool : IDisposable
     /// <summary>The local socket channels by member address. The dictionary is replaced as a whole.</summary>
     private volatile Dictionary<string, NodeChannel> _localSockets = [];
 
-    public ChannelPool(KvClientOptions options)
+    /// <param name="sibling">A pool whose credentials this one shares.</param>
+    public ChannelPool(KvClientOptions options, ChannelPool? sibling = null)
     {
         _options = options;
-        _pass = new Pass(options.Credentials);
-        _timer = new TickTimer(Tick, TimeProvider.System, static () => Deadline.NowMs);
+        _pass = sibling?._pass ?? new Pass(options);
+        _timer = new TickTimer(Tick, options.Timers, static () => Deadline.NowMs);
     }
 
     /// <summary>The source of the client's idempotency ids.</summary>

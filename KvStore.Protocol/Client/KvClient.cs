@@ -23,6 +23,7 @@ public sealed partial class KvClient : IAsyncDisposable, IDisposable
     private readonly Router _router;
     private readonly RequestRunner _runner;
     private Session? _session;
+    private KvClient? _onOwnThreads;
 
     /// <summary>Whether a node has answered once. Until then, a write could get no idempotency id, and a read no session.</summary>
     private volatile bool _hasConnected;
@@ -43,14 +44,19 @@ public sealed partial class KvClient : IAsyncDisposable, IDisposable
     /// <summary>Creates a client that connects with its first request, so a program can start while the cluster is down.</summary>
     /// <exception cref="KvException">There is no endpoint, or one is malformed.</exception>
     public KvClient(KvClientOptions options)
+        : this(options, sibling: null)
+    {
+    }
+
+    private KvClient(KvClientOptions options, KvClient? sibling)
     {
         if (options.Endpoints.Count == 0) throw new KvException(KvError.InvalidRequest, "no endpoint is given");
         foreach (var endpoint in options.Endpoints) Require.Endpoint(endpoint);
         _options = options;
-        _channels = new ChannelPool(options);
+        _channels = new ChannelPool(options, sibling?._channels);
         _router = new Router(options, _channels);
         _channels.TopologySeen = _router.LearnTopology;
-        _runner = new RequestRunner(_router, _channels.Ids);
+        _runner = new RequestRunner(_router, _channels.Ids, options.Timers);
         Admin = new KvAdmin(this);
     }
 
@@ -76,6 +82,28 @@ public sealed partial class KvClient : IAsyncDisposable, IDisposable
     internal string FirstEndpoint => _options.Endpoints[0];
 
     internal bool IsDisposed { get; private set; }
+
+    internal bool AcceptsAnyCluster => _options.ClusterId == 0;
+
+    /// <summary>
+    /// A second client of the same cluster, whose requests need no thread of the pool. Callers that block may hold all of
+    /// those. It has a thread for each connection, and completes requests there, so a continuation must not block.
+    /// </summary>
+    internal KvClient OnOwnThreads
+    {
+        get
+        {
+            lock (_channels)
+            {
+                if (IsDisposed || _onOwnThreads is not null) return _onOwnThreads ?? this;
+                var options = _options with { HasOwnThreads = true, InlineCompletions = true, ConnectionsPerNode = 1, ConnectionChanged = null };
+                _onOwnThreads = new KvClient(options, this);
+                if (KnownTopology is { } known) _onOwnThreads.Install(known);
+                _onOwnThreads._router.Fetch = _onOwnThreads.FetchInBackgroundAsync;
+                return _onOwnThreads;
+            }
+        }
+    }
 
     /// <summary>Connects to the cluster that the environment names: see <see cref="KvClientOptions.FromEnvironment"/>.</summary>
     /// <exception cref="KvException">No endpoint answers (<see cref="KvError.Unreachable"/>), or a node refuses the handshake.</exception>
@@ -132,7 +160,8 @@ public sealed partial class KvClient : IAsyncDisposable, IDisposable
     public IAsyncEnumerable<WatchUpdate> WatchAsync(ReadOnlyMemory<byte> prefix, WatchOptions? options = null, CancellationToken cancellation = default)
     {
         options ??= new WatchOptions();
-        return Watcher.RunAsync(this, prefix.ToArray(), options.Timeout == TimeSpan.Zero ? options with { Timeout = _options.Timeout } : options, cancellation);
+        if (options.Timeout == TimeSpan.Zero) options = options with { Timeout = _options.Timeout };
+        return ClientWatch.RunAsync(this, prefix.ToArray(), options, cancellation);
     }
 
     /// <summary>Creates a lease, which renews itself until it is disposed. See <see cref="WriteOperation.Grant"/>.</summary>
@@ -325,7 +354,8 @@ public sealed partial class KvClient : IAsyncDisposable, IDisposable
     /// <summary>Closes all connections. Requests in flight fail with <see cref="KvError.ConnectionLost"/>.</summary>
     public void Dispose()
     {
-        IsDisposed = true;
+        lock (_channels) IsDisposed = true;
+        _onOwnThreads?.Dispose();
         _channels.Dispose();
     }
 

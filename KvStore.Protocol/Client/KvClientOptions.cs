@@ -64,6 +64,14 @@ public sealed record KvClientOptions
     /// </summary>
     public Action<string, KvException?>? ConnectionChanged { get; init; }
 
+    /// <summary>The local socket from which <see cref="Credentials"/> came, and which has the next ones.</summary>
+    internal string? CredentialsSocket { get; init; }
+
+    /// <summary>See <see cref="KvClient.OnOwnThreads"/>.</summary>
+    internal bool HasOwnThreads { get; init; }
+
+    internal TimeProvider Timers => HasOwnThreads ? TimerThread.Shared : TimeProvider.System;
+
     /// <summary>Returns the default options for a cluster.</summary>
     /// <param name="connection">"host:port[,host:port...]", or the kvd:// connection string that `kvctl token create` prints.</param>
     /// <exception cref="FormatException">The text is neither.</exception>

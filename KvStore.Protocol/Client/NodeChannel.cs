@@ -22,6 +22,7 @@ internal sealed class NodeChannel : IDisposable
     private long _notBeforeMs;
     private uint _turn;
     private long _passedByUntilMs;
+    private ulong _topologyVersion;
 
     /// <param name="ids">Learns the cluster time from each handshake.</param>
     /// <param name="pass">Learns credentials from the handshake of a local socket.</param>
@@ -40,6 +41,9 @@ internal sealed class NodeChannel : IDisposable
 
     /// <summary>Why the last attempt to connect has failed. Null if it has not.</summary>
     public KvException? LastFailure { get; private set; }
+
+    /// <inheritdoc cref="Pass.IsRetiredAtAsync"/>
+    public bool HasRetiredKey { get; private set; }
 
     /// <inheritdoc cref="RoundTrip.Class"/>
     public int LatencyClass { get; private set; }
@@ -100,13 +104,13 @@ internal sealed class NodeChannel : IDisposable
             var opening = OpenAsync();
             if (substitute is not null && _openingSlowAfter.TickMs < deadline.TickMs)
             {
-                await ((Task)opening).WaitAsync(TimeSpan.FromMilliseconds(_openingSlowAfter.RemainingMs), cancellation)
+                await ((Task)opening).WaitAsync(TimeSpan.FromMilliseconds(_openingSlowAfter.RemainingMs), _options.Timers, cancellation)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 cancellation.ThrowIfCancellationRequested();
                 if (!opening.IsCompleted && substitute() is { } other) return (other, null);
             }
 
-            var failure = await opening.WaitAsync(TimeSpan.FromMilliseconds(deadline.RemainingMs), cancellation).ConfigureAwait(false);
+            var failure = await opening.WaitAsync(TimeSpan.FromMilliseconds(deadline.RemainingMs), _options.Timers, cancellation).ConfigureAwait(false);
             return (failure is null ? Ready() : null, failure);
         }
         catch (TimeoutException)
@@ -135,6 +139,11 @@ internal sealed class NodeChannel : IDisposable
             dueMs = Math.Min(dueMs, connection.Tick(nowMs));
             nearest = Math.Min(nearest, connection.RoundTrip.Class);
             topologyVersion = Math.Max(topologyVersion, connection.TopologyVersion);
+            if (connection.TopologyVersion <= _topologyVersion) continue;
+
+            // The change may be a key rotation, and the local node may be down when the old key ends.
+            _topologyVersion = connection.TopologyVersion;
+            if (NodeAddress.IsPath(Address) || _options.CredentialsSocket is not null) _ = _pass.RenewAsync(_closing.Token);
         }
 
         if (nearest != int.MaxValue) LatencyClass = nearest;
@@ -164,25 +173,44 @@ internal sealed class NodeChannel : IDisposable
         if (place < 0) return null;
         try
         {
-            var connection = await NodeConnection.OpenAsync(Address, _options, _pass.Credentials, _timer, _closing.Token).ConfigureAwait(false);
+            var connection = await DialAsync().ConfigureAwait(false);
             Ack = connection.Handshake;
             _ids.Observe(connection.Handshake);
-            if (NodeAddress.IsPath(Address)) _pass.Observe(connection.Handshake);
+            _pass.Observe(Address, connection.Handshake);
+            _topologyVersion = connection.Handshake.TopologyVersion;
+            HasRetiredKey = false;
             Volatile.Write(ref _connections[place], connection);
             _timer.TickSoon();
             _failures = 0;
             if (_closing.IsCancellationRequested) connection.Dispose();
 
             // This may be the receiving thread, which a caller that waits for the connection could block.
-            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            if (!_options.HasOwnThreads) await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             return Report(null);
         }
         catch (Exception exception) when (exception is KvException or FormatException)
         {
+            HasRetiredKey = exception is KvException { HasOtherKey: true }
+                && await _pass.IsRetiredAtAsync(Address, _closing.Token).ConfigureAwait(false);
             var backOffMs = Math.Min(LongestBackOffMs, FirstBackOffMs << Math.Min(_failures++, 10));
             // Jitter: clients that lost a node together do not come back together.
             Volatile.Write(ref _notBeforeMs, Deadline.NowMs + Random.Shared.Next(backOffMs / 2, backOffMs + 1));
             return Report(exception as KvException ?? new KvException(KvError.Unreachable, exception.Message));
+        }
+    }
+
+    private async Task<NodeConnection> DialAsync()
+    {
+        var credentials = _pass.Credentials;
+        try
+        {
+            return await NodeConnection.OpenAsync(Address, _options, credentials, _timer, _closing.Token).ConfigureAwait(false);
+        }
+        catch (KvException refusal) when (refusal.HasOtherKey || refusal.Code == KvError.Unauthorized)
+        {
+            await _pass.RenewAsync(_closing.Token).ConfigureAwait(false);
+            if (ReferenceEquals(credentials, _pass.Credentials)) throw;
+            return await NodeConnection.OpenAsync(Address, _options, _pass.Credentials, _timer, _closing.Token).ConfigureAwait(false);
         }
     }
 

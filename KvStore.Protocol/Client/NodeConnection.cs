@@ -71,8 +71,11 @@ internal sealed class NodeConnection : IDisposable
     {
         var hello = new Hello { Name = options.Name, ClusterId = options.ClusterId };
         var startMs = Deadline.NowMs;
-        var (connection, ack) = await Dialler.DialAsync(address, hello, options.ConnectTimeout, cancellation, credentials: credentials)
-            .ConfigureAwait(false);
+        var call = new Dialler.Call(hello, options.ConnectTimeout, (to, limit) => Dialler.ConnectAsync(to, options.HasOwnThreads, limit), credentials)
+        {
+            HasOwnThreads = options.HasOwnThreads,
+        };
+        var (connection, ack) = await Dialler.DialAsync(address, call, DnsCache.Shared, cancellation).ConfigureAwait(false);
         var opened = new NodeConnection(connection, options, timer, ack, Deadline.NowMs - startMs);
         _ = connection.ReceiveAsync(opened.ReceiveAsync);
         return opened;

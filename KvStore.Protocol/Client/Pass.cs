@@ -4,18 +4,56 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Protocol.Client;
 
 /// <summary>
-/// Holds a client's credentials. A process that may open a node's local socket has full access to all nodes, so that node supplies the credentials for the
-/// others.
+/// Holds a client's credentials. A process that may open a node's local socket has full access to all nodes, so that node
+/// supplies the credentials for the others, and new ones after a key rotation.
 /// </summary>
-internal sealed class Pass(Credentials? given)
+internal sealed class Pass(KvClientOptions options)
 {
-    private Credentials? _credentials = given;
+    private volatile Credentials? _credentials = options.Credentials;
 
-    public Credentials? Credentials => Volatile.Read(ref _credentials);
+    /// <summary>The local socket that supplies the credentials. Null if they are given, or none has answered.</summary>
+    private volatile string? _socket = options.CredentialsSocket;
 
-    public void Observe(HelloAck handshake)
+    private volatile bool _wasAccepted;
+
+    public Credentials? Credentials => _credentials;
+
+    /// <summary>Learns from a handshake that has succeeded.</summary>
+    public void Observe(string address, HelloAck handshake)
     {
-        if (Credentials is null && KeyPin.TryRead(handshake.AuthNonce.Span, out var key))
-            Volatile.Write(ref _credentials, new Credentials(key, handshake.AuthProof));
+        _wasAccepted = true;
+        if (_credentials is null && NodeAddress.IsPath(address)) _socket = address;
+        if (address == _socket && KeyPin.TryRead(handshake.AuthNonce.Span, out var key) && key != _credentials?.Cluster)
+            _credentials = new Credentials(key, handshake.AuthProof);
+    }
+
+    /// <summary>Asks the local socket again, if it supplies the credentials. Only a handshake tells them.</summary>
+    public async Task RenewAsync(CancellationToken cancellation)
+    {
+        if (_socket is { } socket && await HandshakeAsync(socket, incarnation: 0, cancellation).ConfigureAwait(false) is { } handshake)
+            Observe(socket, handshake);
+    }
+
+    /// <summary>
+    /// Whether a node with another key has retired that of these credentials. A node without its data has another key, too,
+    /// but no cluster. The probe that tells them apart has no secret, and is not encrypted.
+    /// </summary>
+    public async Task<bool> IsRetiredAtAsync(string address, CancellationToken cancellation) =>
+        _wasAccepted && _socket is null
+        && await HandshakeAsync(address, RandomId.Next(), cancellation).ConfigureAwait(false) is { } node && node.ClusterId != 0;
+
+    private async Task<HelloAck?> HandshakeAsync(string address, ulong incarnation, CancellationToken cancellation)
+    {
+        try
+        {
+            var hello = new Hello { Name = options.Name, Incarnation = incarnation };
+            var (connection, handshake) = await Dialler.DialAsync(address, hello, options.ConnectTimeout, cancellation).ConfigureAwait(false);
+            connection.Dispose();
+            return handshake;
+        }
+        catch (KvException)
+        {
+            return null;
+        }
     }
 }

@@ -5,7 +5,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Protocol.Client;
 
 /// <summary>Carries one request through as many attempts as <see cref="RetryPolicy"/> and its deadline allow.</summary>
-internal sealed class RequestRunner(Router router, WriteIds ids)
+internal sealed class RequestRunner(Router router, WriteIds ids, TimeProvider timers)
 {
     // An attempt that has no time left turns what was definitely not applied into something unknown.
     private const int ShortestAttemptMs = 50;
@@ -111,11 +111,11 @@ internal sealed class RequestRunner(Router router, WriteIds ids)
     /// <summary>Whether another endpoint is worth trying. A node without a cluster says nothing about the client's other endpoints.</summary>
     private bool IsAnotherLeft(in Target target, NodeChannel? asked) => router.Choose(target, 0, asked) is { IsPreferable: true };
 
-    private static async ValueTask Pause(int pauseMs, CancellationToken cancellation)
+    private async ValueTask Pause(int pauseMs, CancellationToken cancellation)
     {
         try
         {
-            await Task.Delay(pauseMs, cancellation).ConfigureAwait(false);
+            await Task.Delay(TimeSpan.FromMilliseconds(pauseMs), timers, cancellation).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -123,8 +123,14 @@ internal sealed class RequestRunner(Router router, WriteIds ids)
         }
     }
 
-    private static KvException ToException<T>(in Reply<T> reply, Outcome outcome) => reply.Error is { } error
+    private KvException ToException<T>(in Reply<T> reply, Outcome outcome) => reply.Error is { } error
         ? new KvException(error, outcome)
+        : reply.Failure == KvError.Unreachable && router.IsLockedOut
+        ? new KvException(KvError.Unauthorized, "the cluster no longer has the key of this connection string", outcome)
+        {
+            HasOtherKey = true,
+            Advice = "ask the operator for a new connection string",
+        }
         : new KvException(reply.Failure, reply.Message, outcome)
         {
             HasOtherKey = reply.DialFailure?.HasOtherKey == true,

@@ -28,6 +28,10 @@ internal sealed class Router(KvClientOptions options, ChannelPool channels)
     /// <summary>The endpoints the client was given.</summary>
     public IReadOnlyList<NodeChannel> Seeds => _seeds;
 
+    /// <summary>Whether the cluster has retired the key of the client's connection string. No retry can help then.</summary>
+    public bool IsLockedOut => (Table?.All ?? _seeds) is var members
+        && members.Count(member => member.HasRetiredKey) * 2 > members.Length && !members.Any(member => member.HasOpenConnection);
+
     /// <summary>Fetches the topology. The client sets it once.</summary>
     public Func<Task<TopologyReply>>? Fetch { get; set; }
 
@@ -80,8 +84,9 @@ internal sealed class Router(KvClientOptions options, ChannelPool channels)
     /// <param name="avoid">The node at which the previous attempt failed. It is chosen only if there is no other.</param>
     public NodeChannel? Choose(in Target target, int attempt, NodeChannel? avoid)
     {
+        // A cluster with fewer partitions may have replaced the one for which the target was computed.
         var chosen = Table is not { } table ? ConnectedSeed(avoid) ?? FirstUsable(_seeds, 0, avoid)
-            : target.Partition is not { } partition
+            : target.Partition is not { } partition || partition >= table.Topology.PartitionCount
                 ? FirstUsable(table.All, (int)(Interlocked.Increment(ref _spread) % (uint)table.All.Length), avoid) ?? FirstUsable(_seeds, 0, avoid)
             : target.ToPrimary ? ChoosePrimary(table, partition, avoid)
             : ChooseReplica(table, partition, attempt, avoid);

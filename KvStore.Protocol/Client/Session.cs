@@ -17,6 +17,7 @@ internal sealed class Session(UInt128 clusterId, int partitionCount)
 
     public WireRevision Newest(ushort partition)
     {
+        if (partition >= _newest.Length) return WireRevision.None;
         lock (_gates[partition % _gates.Length]) return _newest[partition];
     }
 

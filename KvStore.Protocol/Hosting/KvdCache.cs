@@ -5,20 +5,23 @@ using Microsoft.Extensions.Logging;
 
 namespace KvStore.Protocol.Hosting;
 
-/// <summary>Keeps each cache entry as a record with an expiry. The client never resumes on its caller's context, so blocking cannot deadlock.</summary>
+/// <summary>Keeps each cache entry as a record with an expiry.</summary>
 /// <remarks>It reads with a quorum, because a node that is cut off would still serve a session that has been removed.</remarks>
 internal sealed class KvdCache(KvClient client, string prefix, ILogger logger) : IDistributedCache
 {
     /// <summary>Records expire by the cluster time. The host's clock stands in for it only until the client has connected.</summary>
     private ulong NowMs => client.ClusterTimeMs is > 0 and var nowMs ? nowMs : (ulong)DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
 
-    public byte[]? Get(string key) => GetAsync(key).GetAwaiter().GetResult();
+    /// <summary>Serves the synchronous calls. Their callers block the threads of the pool, which replies would otherwise need.</summary>
+    private KvdCache Blocking => field ??= new KvdCache(client.OnOwnThreads, prefix, logger);
 
-    public void Set(string key, byte[] value, DistributedCacheEntryOptions options) => SetAsync(key, value, options).GetAwaiter().GetResult();
+    public byte[]? Get(string key) => Blocking.GetAsync(key).GetAwaiter().GetResult();
 
-    public void Refresh(string key) => RefreshAsync(key).GetAwaiter().GetResult();
+    public void Set(string key, byte[] value, DistributedCacheEntryOptions options) => Blocking.SetAsync(key, value, options).GetAwaiter().GetResult();
 
-    public void Remove(string key) => RemoveAsync(key).GetAwaiter().GetResult();
+    public void Refresh(string key) => Blocking.RefreshAsync(key).GetAwaiter().GetResult();
+
+    public void Remove(string key) => Blocking.RemoveAsync(key).GetAwaiter().GetResult();
 
     public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
     {

@@ -4,18 +4,12 @@ using Microsoft.Extensions.Configuration;
 
 namespace KvStore.Protocol.Hosting;
 
-/// <summary>The arguments of <c>configuration.AddKvd</c>.</summary>
-internal sealed record KvdConfigurationSource(KvClientOptions Options, string Prefix, bool IsOptional, Action<string> OnProblem) : IConfigurationSource
-{
-    public IConfigurationProvider Build(IConfigurationBuilder builder) => new KvdConfigurationProvider(this);
-}
-
 /// <summary>Keeps settings equal to a watch's copy of a prefix. It has a client of its own, because configuration is loaded before services exist.</summary>
-internal sealed class KvdConfigurationProvider(KvdConfigurationSource source) : ConfigurationProvider, IDisposable
+internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, KvClientOptions options) : ConfigurationProvider, IDisposable
 {
     private static readonly TimeSpan s_retryPause = TimeSpan.FromSeconds(1);
 
-    private readonly KvClient _client = new(source.Options);
+    private readonly KvClient _client = new(options);
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _firstAttempt = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task? _following;
@@ -113,6 +107,8 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source) : 
         var settings = new Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
         foreach (var record in records)
         {
+            // Consul keeps an empty record for each folder.
+            if (record.Value.IsEmpty && record.Key.Span.EndsWith("/"u8)) continue;
             var name = record.KeyText[source.Prefix.Length..].Replace('/', ':');
             if (!settings.TryAdd(name, record.ValueText))
                 throw new FormatException($"'{(KvBytes)record.Key}' and another key name the same setting, since case and / or : do not count: delete one");

@@ -53,8 +53,8 @@ public static class KvdHostingExtensions
         this IConfigurationBuilder configuration, string prefix, string? connection = null, bool optional = false, Action<string>? onProblem = null)
     {
         if (!prefix.EndsWith('/')) throw new ArgumentException("the prefix of settings must end with a slash, as in \"app/\"", nameof(prefix));
-        var options = OptionsOf(connection, configuration as IConfiguration);
-        return configuration.Add(new KvdConfigurationSource(options, prefix, optional, onProblem ?? Console.Error.WriteLine));
+        connection ??= (configuration as IConfiguration)?[KvdConfigurationSource.ConnectionKey];
+        return configuration.Add(new KvdConfigurationSource(connection, prefix, optional, onProblem ?? Console.Error.WriteLine));
     }
 
     private static IServiceCollection WithClient(IServiceCollection services)
@@ -65,13 +65,13 @@ public static class KvdHostingExtensions
 
     private static KvClient CreateClient(IServiceProvider provider, string? connection, Func<KvClientOptions, KvClientOptions>? configure)
     {
-        var options = OptionsOf(connection, provider.GetService<IConfiguration>());
+        var options = OptionsOf(connection ?? provider.GetService<IConfiguration>()?[KvdConfigurationSource.ConnectionKey]);
         options = configure?.Invoke(options) ?? options;
         return new KvClient(options with { ConnectionChanged = LoggerOf(provider).ConnectionChanged + options.ConnectionChanged });
     }
 
-    private static KvClientOptions OptionsOf(string? connection, IConfiguration? configuration) =>
-        (connection ?? configuration?.GetConnectionString(Name)) is { } text ? KvClientOptions.Parse(text) : KvClientOptions.FromEnvironment();
+    internal static KvClientOptions OptionsOf(string? connection) =>
+        connection is null ? KvClientOptions.FromEnvironment() : KvClientOptions.Parse(connection);
 
     private static ILogger LoggerOf(IServiceProvider provider) =>
         (provider.GetService<ILoggerFactory>() ?? NullLoggerFactory.Instance).CreateLogger(KvClient.ActivitySourceName);

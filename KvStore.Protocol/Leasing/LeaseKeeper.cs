@@ -1,4 +1,5 @@
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -16,7 +17,8 @@ internal sealed class LeaseKeeper : IAsyncDisposable
     private readonly bool _isLock;
     private readonly Lock _gate = new();
     private readonly CancellationTokenSource _lost = new();
-    private readonly Timer _timer;
+    private readonly ITimer _timer;
+    private int _unanswered;
     private string _lastFailure = "no reply came";
     private bool _isRevoked;
 
@@ -28,7 +30,7 @@ internal sealed class LeaseKeeper : IAsyncDisposable
 
         // A duplicate only prolongs the lease, so a renewal needs no idempotency id.
         _renewal = new OtherRequest(FrameType.Write, output => WriteRequest.Encode(output, WriteMode.Strong, operations), isRepeatable: true);
-        _timer = new Timer(_ => Advance());
+        _timer = TimerThread.Shared.CreateTimer(_ => Advance(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         Advance();
     }
 
@@ -100,7 +102,7 @@ internal sealed class LeaseKeeper : IAsyncDisposable
             isDue = nowMs >= _schedule.RenewAtMs;
             if (isDue) _schedule.OnSending(nowMs);
             var nextMs = _isLock ? Math.Min(_schedule.RenewAtMs, _schedule.StopAtMs) : _schedule.RenewAtMs;
-            _timer.Change(Math.Clamp(nextMs - nowMs, 1, LongestSleepMs), Timeout.Infinite);
+            _timer.Change(TimeSpan.FromMilliseconds(Math.Clamp(nextMs - nowMs, 1, LongestSleepMs)), Timeout.InfiniteTimeSpan);
         }
 
         if (isDue) _ = RenewAsync(nowMs);
@@ -115,9 +117,12 @@ internal sealed class LeaseKeeper : IAsyncDisposable
 
     private async Task RenewAsync(long sentMs)
     {
+        // The reply to an earlier renewal may wait for a thread of the pool.
+        var isStarved = Interlocked.Increment(ref _unanswered) > 1 && ThreadPool.PendingWorkItemCount > 0;
+        var client = isStarved ? _client.OnOwnThreads : _client;
         try
         {
-            await _client.AskAsync(_client.PrimaryOf(Name.Span), _renewal, WriteReply.DecodeAtomic, TimeSpan.FromMilliseconds(_schedule.TimeoutMs), default)
+            await client.AskAsync(client.PrimaryOf(Name.Span), _renewal, WriteReply.DecodeAtomic, TimeSpan.FromMilliseconds(_schedule.TimeoutMs), default)
                 .ConfigureAwait(false);
             lock (_gate)
             {
@@ -129,6 +134,10 @@ internal sealed class LeaseKeeper : IAsyncDisposable
         {
             lock (_gate) OnFailure(failure);
             Advance();
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _unanswered);
         }
     }
 

@@ -38,16 +38,18 @@ public static class Dialler
             if (endpoint is IPEndPoint only) return await DialAnyAsync([only], call, cancellation).ConfigureAwait(false);
             if (endpoint is DnsEndPoint name)
             {
-                var addresses = await names.ResolveAsync(name.Host, cancellation).ConfigureAwait(false);
+                var addresses = await names.ResolveAsync(name.Host, call.Timers, cancellation).ConfigureAwait(false);
                 var dialled = await DialAnyAsync([.. addresses.Select(each => new IPEndPoint(each, name.Port))], call, cancellation).ConfigureAwait(false);
                 names.Prefer(name.Host, dialled.Connection.Remote!.Address);
                 return dialled;
             }
 
             var local = await call.StepAsync(
-                limit => ConnectAsync(new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified), endpoint, limit), cancellation)
+                limit => ConnectAsync(new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified), endpoint, call.HasOwnThreads, limit),
+                cancellation)
                 .ConfigureAwait(false);
-            return await ExchangeHelloAsync(new FrameConnection(local), call, cancellation).ConfigureAwait(false);
+            var connection = new FrameConnection(local, socket => LinkOf(socket, call.HasOwnThreads));
+            return await ExchangeHelloAsync(connection, call, cancellation).ConfigureAwait(false);
         }
         catch (Exception exception) when (exception is not KvException)
         {
@@ -112,17 +114,23 @@ public static class Dialler
         }
     }
 
-    internal static async Task<(ILink Link, IPEndPoint Remote)> ConnectAsync(EndPoint to, CancellationToken cancellation)
+    internal static Task<(ILink Link, IPEndPoint Remote)> ConnectAsync(EndPoint to, CancellationToken cancellation) =>
+        ConnectAsync(to, hasOwnThreads: false, cancellation);
+
+    internal static async Task<(ILink Link, IPEndPoint Remote)> ConnectAsync(EndPoint to, bool hasOwnThreads, CancellationToken cancellation)
     {
-        var socket = await ConnectAsync(new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true }, to, cancellation).ConfigureAwait(false);
-        return (new SocketLink(socket), (IPEndPoint)to);
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        return (LinkOf(await ConnectAsync(socket, to, hasOwnThreads, cancellation).ConfigureAwait(false), hasOwnThreads), (IPEndPoint)to);
     }
 
-    private static async Task<Socket> ConnectAsync(Socket socket, EndPoint to, CancellationToken cancellation)
+    private static ILink LinkOf(Socket socket, bool hasOwnThreads) => hasOwnThreads ? new ThreadLink(socket) : new SocketLink(socket);
+
+    private static async Task<Socket> ConnectAsync(Socket socket, EndPoint to, bool hasOwnThreads, CancellationToken cancellation)
     {
         try
         {
-            await socket.ConnectAsync(to, cancellation).ConfigureAwait(false);
+            if (hasOwnThreads) await ThreadLink.ConnectAsync(socket, to, cancellation).ConfigureAwait(false);
+            else await socket.ConnectAsync(to, cancellation).ConfigureAwait(false);
             return socket;
         }
         catch
@@ -220,11 +228,16 @@ public static class Dialler
     internal sealed record Call(
         Hello Hello, TimeSpan Timeout, Func<EndPoint, CancellationToken, Task<(ILink Link, IPEndPoint Remote)>> Connect, Credentials? Credentials)
     {
+        /// <summary>Whether the dial and the connection must work without the thread pool.</summary>
+        public bool HasOwnThreads { get; init; }
+
+        public TimeProvider Timers => HasOwnThreads ? TimerThread.Shared : TimeProvider.System;
+
         /// <exception cref="OperationCanceledException">The step has timed out, or was cancelled.</exception>
         public async Task<T> StepAsync<T>(Func<CancellationToken, Task<T>> step, CancellationToken cancellation)
         {
-            using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-            limit.CancelAfter(Timeout);
+            using var timeout = new CancellationTokenSource(Timeout, Timers);
+            using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timeout.Token);
             return await step(limit.Token).ConfigureAwait(false);
         }
     }

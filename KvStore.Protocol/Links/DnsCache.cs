@@ -29,7 +29,10 @@ public sealed class DnsCache
     /// </summary>
     /// <param name="host">A name or an IP address.</param>
     /// <exception cref="SocketException">The name does not exist, or no name server has ever answered.</exception>
-    public async Task<IReadOnlyList<IPAddress>> ResolveAsync(string host, CancellationToken cancellation)
+    public Task<IReadOnlyList<IPAddress>> ResolveAsync(string host, CancellationToken cancellation) =>
+        ResolveAsync(host, TimeProvider.System, cancellation);
+
+    internal async Task<IReadOnlyList<IPAddress>> ResolveAsync(string host, TimeProvider timers, CancellationToken cancellation)
     {
         if (IPAddress.TryParse(host, out var literal)) return [literal];
         var entry = _entries.GetOrAdd(host, static _ => new Entry());
@@ -42,14 +45,13 @@ public sealed class DnsCache
 
                 // The resolver blocks for seconds if a name server is down. On the thread pool, that would delay timers and new connections.
                 entry.Lookup = Task.Factory.StartNew(
-                    () => LookUp(host, entry), CancellationToken.None, TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously,
-                    TaskScheduler.Default);
+                    () => LookUp(host, entry), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
             }
 
             lookup = entry.Lookup;
         }
 
-        await lookup.WaitAsync(entry.Addresses.Length > 0 ? SlowAfter : Timeout.InfiniteTimeSpan, cancellation)
+        await lookup.WaitAsync(entry.Addresses.Length > 0 ? SlowAfter : Timeout.InfiniteTimeSpan, timers, cancellation)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         cancellation.ThrowIfCancellationRequested();
         lock (entry) return entry.Addresses.Length > 0 ? Order(entry.Addresses, entry.Preferred) : throw new SocketException((int)entry.Error);

@@ -170,7 +170,8 @@ public sealed class TlsLink : ILink
     private static async Task<TlsLink> HandshakeAsync(
         ILink below, Func<SslStream, Task> authenticate, Func<KeyPin> key, Func<Task>? switchThread = null)
     {
-        var stream = new LinkStream(below, switchThread ?? SwitchToPoolAsync);
+        Func<Task> leaveThread = below is ThreadLink ? () => Task.CompletedTask : SwitchToPoolAsync;
+        var stream = new LinkStream(below, switchThread ?? leaveThread);
         var tls = new SslStream(stream, leaveInnerStreamOpen: true);
         try
         {
@@ -187,7 +188,7 @@ public sealed class TlsLink : ILink
         stream.EndHandshake();
 
         // Other handshakes wait for this thread, and a client that sends without a pause would keep it.
-        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        if (below is not ThreadLink) await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         return new TlsLink(below, stream, tls, key());
     }
 

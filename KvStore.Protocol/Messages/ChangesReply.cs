@@ -51,6 +51,7 @@ public sealed record PartitionChanges
 /// <code>
 /// u16 node, u8 flags (1 incomplete), u64 time, list of partitions with news, each: u8 flags (1 begins a listing, 2 elsewhere), u16 primary, u64 time,
 ///       a position as in the request, u32 count of changes, each: u8 kind, a record as in a ScanReply
+/// u128 cluster id
 /// </code>
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -67,6 +68,9 @@ public sealed record ChangesReply
 
     public IReadOnlyList<PartitionChanges> Partitions { get; init; } = [];
 
+    /// <summary>0 from a node of release 0.2.</summary>
+    internal UInt128 ClusterId { get; init; }
+
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -74,6 +78,7 @@ public sealed record ChangesReply
         writer.Bool(IsIncomplete);
         writer.UInt64(TimeMs);
         writer.List(Partitions, WritePartition);
+        writer.UInt128(ClusterId);
         writer.Complete();
     }
 
@@ -88,6 +93,7 @@ public sealed record ChangesReply
             IsIncomplete = (reader.ReadUInt8() & 1) != 0,
             TimeMs = reader.ReadUInt64(),
             Partitions = reader.ReadList(ReadPartition, Limits.MaxPartitions),
+            ClusterId = reader.ReadUInt128(),
         };
     }
 

@@ -3,24 +3,19 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Protocol.Watching;
 
-/// <summary>Carries polls over the connections of a client.</summary>
-internal sealed class ClientPolls(KvClient client) : IPollTransport
+/// <summary>Carries polls over the connections of a client, to one cluster.</summary>
+internal sealed class ClientPolls(KvClient client, TopologyReply topology) : IPollTransport
 {
     public bool IsClosed => client.IsDisposed;
 
-    public async ValueTask<IReadOnlyList<ushort>> PrimariesAsync(TimeSpan timeout, CancellationToken cancellation)
-    {
-        if (client.KnownTopology is { Level.Trial: >= FeatureLevel.Coordination } known) return known.Leaders;
-        try
-        {
-            var topology = await client.FetchTopologyAsync(timeout, cancellation).ConfigureAwait(false);
-            return topology.Level.Trial >= FeatureLevel.Coordination ? topology.Leaders : throw IPollTransport.NeedsUpgrade();
-        }
-        catch (KvException failure) when (failure.Code == KvError.Cancelled)
-        {
-            throw new OperationCanceledException(failure.Message, failure, cancellation);
-        }
-    }
+    public ValueTask<IReadOnlyList<ushort>> PrimariesAsync(TimeSpan timeout, CancellationToken cancellation) =>
+        topology.Level.Trial >= FeatureLevel.Coordination ? new(topology.Leaders) : throw IPollTransport.NeedsUpgrade();
 
-    public ValueTask<ChangesReply> PollAsync(ChangesRequest poll) => client.PollAsync(poll);
+    public async ValueTask<ChangesReply> PollAsync(ChangesRequest poll)
+    {
+        var reply = await client.PollAsync(poll).ConfigureAwait(false);
+        return reply.ClusterId == 0 || reply.ClusterId == topology.ClusterId
+            ? reply
+            : throw new KvException(KvError.WrongCluster, "a node of another cluster answers");
+    }
 }

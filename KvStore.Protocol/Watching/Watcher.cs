@@ -11,9 +11,6 @@ internal static class Watcher
     /// <summary>The end of a poll. Without a poll, only time has passed.</summary>
     private readonly record struct Input(ChangesRequest? Poll, ChangesReply? Reply = null, KvException? Failure = null);
 
-    public static IAsyncEnumerable<WatchUpdate> RunAsync(KvClient client, byte[] prefix, WatchOptions options, CancellationToken cancellation) =>
-        RunAsync(new ClientPolls(client), prefix, options, cancellation);
-
     public static async IAsyncEnumerable<WatchUpdate> RunAsync(
         IPollTransport transport, byte[] prefix, WatchOptions options, [EnumeratorCancellation] CancellationToken cancellation)
     {

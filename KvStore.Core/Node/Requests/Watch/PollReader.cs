@@ -39,6 +39,7 @@ internal sealed class PollReader(Coordinator coordinator, Feed feed, ReplyBudget
             IsIncomplete = read < positions.Length,
             TimeMs = (ulong)_wallMs,
             Partitions = partitions,
+            ClusterId = coordinator.ThisNode.Topology.ClusterId,
         };
     }
 

@@ -59,18 +59,25 @@ internal sealed class Registration(CtlContext context, WriteOperation[] records,
         await RepeatAsync(all, async () =>
         {
             await using var client = await connecting.ConnectToAllAsync();
-            var partitions = all.GroupBy(place => KeyPartition.Of(records[place].Key.Span, client.KnownTopology!.PartitionCount));
-            await Task.WhenAll(partitions.Select(places => KeepPartitionAsync(client, [.. places])));
+            using var grouped = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token);
+            var count = client.KnownTopology!.PartitionCount;
+            var partitions = all.GroupBy(place => KeyPartition.Of(records[place].Key.Span, count));
+            await Task.WhenAll(partitions.Select(places => RepeatAsync([.. places], async () =>
+            {
+                // A restored cluster may have other partitions, and then needs other leases.
+                if (client.KnownTopology.PartitionCount != count) await grouped.CancelAsync();
+                else await KeepPartitionAsync(client, [.. places], grouped.Token);
+            }, grouped.Token)));
         }, _stop.Token);
     }
 
-    private Task KeepPartitionAsync(KvClient client, int[] places) => RepeatAsync(places, async () =>
+    private async Task KeepPartitionAsync(KvClient client, int[] places, CancellationToken stop)
     {
-        await using var lease = await client.GrantAsync(records[places[0]].Key, ttl, _stop.Token);
-        using var kept = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token, lease.Lost);
+        await using var lease = await client.GrantAsync(records[places[0]].Key, ttl, stop);
+        using var kept = CancellationTokenSource.CreateLinkedTokenSource(stop, lease.Lost);
         await Task.WhenAll(places.Select(place => RepeatAsync([place], () => KeepRecordAsync(client, place, lease.Id, kept), kept.Token)));
-        if (!_stop.IsCancellationRequested) Report(places, lease.LostReason ?? "the lease has expired, or was revoked");
-    }, _stop.Token);
+        if (!stop.IsCancellationRequested) Report(places, lease.LostReason ?? "the lease has expired, or was revoked");
+    }
 
     /// <summary>Waits until a record is missing, and writes it again.</summary>
     /// <param name="kept">Is cancelled when the lease is gone.</param>

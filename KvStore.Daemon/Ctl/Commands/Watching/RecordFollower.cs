@@ -135,7 +135,7 @@ internal sealed class RecordFollower : IAsyncDisposable
     {
         var before = _latest;
         _latest = update;
-        if (update.IsStale != (before?.IsStale ?? false))
+        if (update.StaleReason != before?.StaleReason)
         {
             _context.Say(update.IsStale ? $"kvctl: the watch is stale: {update.StaleReason}" : "kvctl: the watch is current again");
             ShowProgress(null);
