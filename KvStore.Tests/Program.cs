@@ -1,4 +1,5 @@
 using KvStore.Tests.Chaos.Runs;
+using KvStore.Tests.Processes;
 using KvStore.Tests.Simulation.Runs;
 using Microsoft.Testing.Platform.Builder;
 
@@ -11,6 +12,7 @@ internal static class Program
     {
         ["simulate", ..] => Task.FromResult(SimulateCommand.Run(args.AsSpan(1))),
         ["chaos", ..] => ChaosCommand.RunAsync(args[1..]),
+        [StarvedPoolTests.Verb, var connection] => Task.FromResult(StarvedPoolTests.Run(connection)),
         _ => RunTestsAsync(args),
     };
 

@@ -21,7 +21,6 @@ internal sealed record NodeData(
     IReadOnlyDictionary<PartitionId, ReplicaRecovery> Replicas, IReadOnlyCollection<PartitionId> Abandoned, DetachedRecovery Detached)
 {
     /// <summary>Client writes are refused below this much free disk space. The WAL still grows without them, so several segments must fit.</summary>
-    private const long MinReservedBytes = 256L << 20;
     private const long ReservedSegments = 4;
 
     /// <exception cref="DurableStateLostException">The WAL is corrupt, or the store is an older copy than the WAL.</exception>
@@ -59,7 +58,7 @@ internal sealed record NodeData(
         {
             MemTableBytes = options.MemTableBytes,
             BlockCacheBytes = options.BlockCacheBytes,
-            ReservedSpaceBytes = Math.Max(MinReservedBytes, ReservedSegments * options.WalSegmentBytes),
+            ReservedSpaceBytes = Math.Max(options.Storage.ReservedSpaceBytes, ReservedSegments * options.WalSegmentBytes),
         },
         seams.Scheduler, seams.Clock, listener);
 }

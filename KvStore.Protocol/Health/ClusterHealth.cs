@@ -220,7 +220,11 @@ public sealed class ClusterHealth
         : $"{Rollback()}{MemberSummary()}; {Consequence()}{Expiring()}{Moving()}{NearLimit()}";
 
     /// <summary>Whether any one node may fail, if partitions take writes at all.</summary>
-    private bool IsSound => _withMissing + Differing == 0 && Members.All(member => member.IsWell);
+    private bool IsSound => _withMissing + Differing == 0 && Members.All(member => member.IsWell) && !MayLackReplicas;
+
+    /// <summary>Whether a node is being replaced, and a primary has not said yet that the new one lacks its data.</summary>
+    private bool MayLackReplicas => Topology.Operations.Any(operation => operation is { IsOpen: true, Kind: OperationKind.Replace })
+        && !Enumerable.Range(0, Topology.PartitionCount).All(KnowsVotersOf);
 
     /// <summary>The number of partitions whose replicas differ, with no majority to say which is right.</summary>
     private int Differing => Members.Sum(member => member.Status?.Differing.Count ?? 0);
@@ -282,6 +286,7 @@ public sealed class ClusterHealth
         if (Enumerable.Range(0, Topology.PartitionCount).Count(partition => !KeepsMajority(partition, silent)) is > 0 and var unconfirmed)
             return $"{unconfirmed} {of} may have lost their majority, because most of their replicas did not answer";
         if (_withMissing > 0) return $"everything works, but {_withMissing} {of} would refuse strong writes after one more failure";
+        if (MayLackReplicas) return "everything works, but a replacement may not have its replicas yet";
         if (Differing > 0) return $"everything works, but the replicas of {Differing} {of} differ";
         if (!IsSound && Members.All(member => member.State <= HealthState.Merging)) return "everything works, but these writes would be lost with that disk";
         if (!IsSound && Members.All(member => member.State <= HealthState.WrongAddress)) return "everything works as long as the known address stays reachable";

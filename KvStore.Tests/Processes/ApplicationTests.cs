@@ -73,6 +73,55 @@ internal sealed class ApplicationTests
     }
 
     [Test]
+    public async Task A_plain_builder_takes_the_connection_string_from_its_other_sources_and_skips_folders()
+    {
+        await Kv.PutAsync("generic/Hosts/", "");
+        await Kv.PutAsync("generic/Hosts/0", "a");
+        using var settings = (ConfigurationRoot)new ConfigurationBuilder()
+            .AddInMemoryCollection([new("ConnectionStrings:kvd", "127.0.0.1:1")])
+            .AddCommandLine([$"--ConnectionStrings:kvd={_cluster.Endpoints}"]).AddKvd("generic/").Build();
+        settings.GetSection("Hosts").GetChildren().Select(host => host.Value).ShouldBe(["a"]);
+    }
+
+    [Test]
+    public async Task A_failed_batch_names_the_key_and_the_condition()
+    {
+        await Kv.PutAsync("{failed}b", "v");
+        var batch = Kv.BatchAsync([WriteOperation.Put("{failed}a", "v"), WriteOperation.Put("{failed}b", "v", WriteCondition.IfAbsent)]);
+        (await Should.ThrowAsync<KvException>(batch.AsTask())).Message.ShouldStartWith("'{failed}b' must be absent, but the record's revision");
+    }
+
+    [Test]
+    public async Task A_get_of_several_keys_never_shows_half_a_batch([Values] bool isQuorum)
+    {
+        string[] keys = [.. Enumerable.Range(0, 200).Select(i => $"{{half}}{i}")];
+        await WriteAsync(0);
+        using var stop = new CancellationTokenSource();
+        var writing = Task.Run(async () =>
+        {
+            for (var i = 1; !stop.IsCancellationRequested; i++) await WriteAsync(i);
+        });
+        try
+        {
+            for (var i = 0; i < 100; i++)
+            {
+                var reads = await Kv.GetManyAsync(["other", .. keys], isQuorum ? ReadOptions.Quorum : default);
+                reads.Skip(1).DistinctBy(read => read.ValueText).ShouldHaveSingleItem();
+                if (i % 20 != 0) continue;
+                var printed = Kvctl.Run(_cluster.Endpoints, ["get", isQuorum ? "--quorum" : "--local", .. keys]).Out;
+                printed.Split('\n').CountBy(line => line).First().Value.ShouldBe(keys.Length);
+            }
+        }
+        finally
+        {
+            await stop.CancelAsync();
+            await writing;
+        }
+
+        ValueTask<WriteResult[]> WriteAsync(int value) => Kv.BatchAsync(Array.ConvertAll(keys, key => WriteOperation.Put(key, $"{value}")));
+    }
+
+    [Test]
     public async Task A_scan_of_records_goes_through_all_pages()
     {
         string[] keys = ["scan/a", "scan/b", "scan/c"];

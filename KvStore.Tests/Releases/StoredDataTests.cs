@@ -95,7 +95,7 @@ internal sealed class StoredDataTests
         KvdCluster.Order(() => node.LocalSocket, "cluster", "finalize-upgrade");
         Kvctl.Run(node.Endpoint, "--token-file", release.PathOf("token.txt"), "get", "tables/plain").ExitCode.ShouldBe(0);
         Kvctl.Run(node.Endpoint, "--token-file", release.PathOf("token.txt"), "get", "log/plain").ExitCode.ShouldBe(7);
-        Kvctl.Run(node.Endpoint, "leases").Out.ShouldMatch(@"\nlock .* 30 days .* holder\n\{etcd} +0{15}7 +30 days ");
+        Kvctl.Run(node.Endpoint, "leases").Out.ShouldMatch(@"\nlock .* 720 h .* holder\n\{etcd} +0{15}7 +720 h ");
 
         using var http = new HttpClient();
         (await CallAsync("kv/range", """{"key":"YQ=="}""")).ShouldContain(

@@ -26,7 +26,7 @@ internal sealed class StaticBootstrapTests
 
         AwaitAll(cluster, withinSeconds: 2);
         (cluster.Topology.IsSecured, cluster.Topology.PartitionCount).ShouldBe((true, 16));
-        cluster.Topology.Members.Select(member => member.Address).ShouldBe(["sim1:7400", "sim2:7400", "sim3:7400"], ignoreOrder: true);
+        cluster.Topology.Members.Select(member => member.Address).ShouldBe(["sim1:7400", "sim2:7400", "sim3:7400"]);
     }
 
     [Test]
@@ -150,6 +150,25 @@ internal sealed class StaticBootstrapTests
             AwaitAll(cluster, withinSeconds: 10);
             cluster.Topology.Version.ShouldBe(1ul, $"step {step}");
         }
+    }
+
+    [Test]
+    public void A_rolling_replacement_that_waits_for_readiness_keeps_the_quorum([Range(1, 3)] int seed)
+    {
+        using var cluster = Configured(3, (ulong)seed);
+        cluster.Options = cluster.Options with { MoveRate = 64 << 10 };
+        foreach (var host in cluster.Hosts) cluster.Start(host);
+        AwaitAll(cluster, withinSeconds: 5);
+        var value = new string('v', 4_000);
+        for (var i = 0; i < 100; i++) cluster.BodyOf(cluster.Put(1, $"k{i}", value));
+        foreach (var host in cluster.Hosts)
+        {
+            Wipe(cluster, host);
+            cluster.World.RunUntil(() => host.Node is { HasCaughtUp: true, Coordinator.Health.HasItsReplicas: true }, 120 * Second)
+                .ShouldBeTrue(cluster.Told);
+        }
+
+        for (var i = 0; i < 100; i++) cluster.Await(cluster.Get(cluster.Hosts[0].Id, $"k{i}")).Value.ShouldBe(value);
     }
 
     private static SimCluster Configured(int hosts, ulong seed = 1)
