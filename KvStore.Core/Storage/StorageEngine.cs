@@ -120,6 +120,9 @@ public sealed class StorageEngine : IDisposable
     /// </summary>
     internal bool FlushNeedsSpace => _space.IsShort && _flush.AwaitedBytes == 0 && _space.Ask() < MemTables.Bytes;
 
+    /// <summary>Whether a merge is about to take the space that <see cref="TakesDeletions"/> needs.</summary>
+    internal bool DeletionsNeedSpace => _space.Ask() < _options.ReservedSpaceBytes / 3;
+
     /// <summary>Whether writes are being held up, so that compaction need not spare the disk.</summary>
     internal bool IsBehind => _tree.Level0Tables >= 2 * _options.Level0CompactionTables;
 

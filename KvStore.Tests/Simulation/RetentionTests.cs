@@ -74,7 +74,13 @@ internal sealed class RetentionTests
         using var cluster = Started(SmallReserve);
         for (var i = 0; i < 500; i++) Write(cluster, WriteOperation.Put($"k{i}", Noise(i)) with { TtlMs = expires ? 30_000ul : 0 });
         Fill(cluster);
-        for (var i = 0; i < 500 && !expires; i++) Write(cluster, WriteOperation.Delete($"k{i}"));
+        for (var i = 0; i < 500 && !expires; i++)
+        {
+            // The log of a full disk has only its two segments, and reuses one after a flush.
+            Write(cluster, WriteOperation.Delete($"k{i}"));
+            cluster.World.RunFor(Second / 20);
+        }
+
         AwaitSpace(cluster);
     }
 

@@ -8,6 +8,9 @@ namespace KvStore.Core.Storage.Compaction;
 /// <param name="Lower">Every table of the target level that overlaps them, in its order.</param>
 internal sealed record CompactionPlan(int Level, int TargetLevel, TableFile[] Upper, TableFile[] Lower)
 {
+    /// <summary>Whether the merge only tries to free space. Its result may be as large as its inputs.</summary>
+    public bool IsOptional { get; init; }
+
     public IEnumerable<TableFile> Inputs => Upper.Concat(Lower);
 
     public long InputBytes => Inputs.Sum(table => table.Info.Bytes);

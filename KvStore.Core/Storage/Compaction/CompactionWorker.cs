@@ -98,7 +98,7 @@ internal sealed class CompactionWorker : IWorkItem
             if (_lacksSpace) return false;
             _job ??= Begin();
             if (_job is null) return false;
-            if (_engine.FlushNeedsSpace)
+            if (_engine.FlushNeedsSpace || (_job.Plan.IsOptional && _engine.DeletionsNeedSpace))
             {
                 BackOff(_job);
                 return false;
@@ -186,7 +186,7 @@ internal sealed class CompactionWorker : IWorkItem
         if (_tree.RewriteBelow == 0 || _tree.Running.Count > 0) return null;
         var plan = _engine.LacksSpace ? _picker.PickOfAll(_tree.Current, _tree.RewriteBelow, maxBytes) : null;
         if (plan is null) _tree.RewriteBelow = 0;
-        return plan;
+        return plan is null ? null : plan with { IsOptional = true };
     }
 
     private void Commit(CompactionJob job)

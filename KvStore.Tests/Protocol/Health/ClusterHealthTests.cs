@@ -101,8 +101,8 @@ public sealed class ClusterHealthTests
         old = old with { Status = old.Status! with { DetachedWrites = 1, DetachedOldestMs = 60_000 } };
         var cluster = new ClusterHealth(topology,
             [old, Samples.Silent(topology, 2) with { HasOtherKey = true }, Samples.Silent(topology, 3) with { HasOtherKey = true }]);
-        cluster.Sentence.ShouldBe("most nodes have a different cluster key than n1, so n1 cannot report their health");
-        cluster.Members[1].Findings[0].What.ShouldBe("has a different cluster key");
+        cluster.Sentence.ShouldBe("most nodes have no data or a different cluster key than n1, so n1 cannot report their health");
+        cluster.Members[1].Findings[0].What.ShouldBe("runs without its data, or with a different cluster key");
         cluster.Members[0].Findings.ShouldSatisfyAllConditions(found => found.ShouldNotBeEmpty(), found => found.ShouldAllBe(finding => finding.Advice == ""));
         cluster.Advice.ShouldStartWith("Either the other nodes run without their data directories");
         cluster.Advice.ShouldContain("will not be merged");

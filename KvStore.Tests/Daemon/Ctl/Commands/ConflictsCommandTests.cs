@@ -77,6 +77,19 @@ public sealed class ConflictsCommandTests
         (await CtlRun.AtAsync(node, "conflicts", "show", "5.318.0")).Out.ShouldNotContain("newer than the write that won");
     }
 
+    [TestCase("5.318.0", ExitCode.Done, "Deleted 1 conflict.\n")]
+    [TestCase("--all", ExitCode.Done, "Deleted 1 conflict.\n")]
+    [TestCase("5.319.0", ExitCode.Done, "Deleted 0 conflicts.\n")]
+    [TestCase("", ExitCode.Usage, "")]
+    public async Task Delete_removes_only_what_is_named(string word, int code, string output)
+    {
+        await using var node = With(Samples.Conflict)
+            .On(FrameType.Conflicts, body => Page(more: false, ConflictId.Decode(body).Partition == 5 ? [Samples.Conflict] : []));
+        var run = await CtlRun.AtAsync(node, "conflicts", "delete", word);
+        (run.Code, run.Out).ShouldBe((code, output), run.Error);
+        if (output.Contains('1')) ConflictId.Decode(node.Only(FrameType.EndConflict)).ShouldBe(Samples.Conflict.Id);
+    }
+
     private static ScriptedNode With(KeptConflict kept, ReadResult? now = null) => ScriptedNode.Whole()
         .On(FrameType.Conflicts, _ => Page(more: false, kept))
         .On(FrameType.Get, _ => ScriptedReply.Of(FrameType.GetReply, output => GetReply.Encode(output, [now ?? Samples.LocalRead])))
