@@ -29,12 +29,13 @@ internal static class SecretFile
     {
         try
         {
-            var text = ConfigText.Read(path, followsByteOrderMark: true).Trim();
+            var lines = ConfigText.Read(path, followsByteOrderMark: true).Split('\n', '\r');
+            var text = string.Concat(lines.Select(line => line.Split('#', 2)[0].Trim()));
             if (File.GetUnixFileMode(path).HasFlag(UnixFileMode.OtherRead))
                 throw Refuse(path, $"all users may read it. Type 'sudo chmod o= {path}', and use a new secret if this host has other users");
             return Parse(text) switch
             {
-                null => throw Refuse(path, $"it must hold {2 * Bytes} hexadecimal digits, or {Bytes} bytes in base64, and nothing else. {Remedy}"),
+                null => throw Refuse(path, $"it must hold {2 * Bytes} hexadecimal digits, or {Bytes} bytes in base64, besides # comments. {Remedy}"),
                 { Length: not Bytes } other => throw Refuse(path, $"the secret has {other.Length} bytes, and must have {Bytes}. {Remedy}"),
                 var secret => IsValid(secret) ? secret : throw Refuse(path, $"the secret is not random. {Remedy}"),
             };

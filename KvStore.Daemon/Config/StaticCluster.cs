@@ -55,7 +55,8 @@ public sealed record StaticCluster(IReadOnlyList<string> Members, string SecretP
             : throw ConfigValues.Refuse(value, $"a list of {Limits.MinNodes} to {Limits.MaxNodes} nodes, because every partition has three replicas");
     }
 
-    private static bool IsReachable(string host) => host is not ("0.0.0.0" or "::") && (ConfigValues.IsAddress(host) || ConfigValues.IsDnsName(host));
+    private static bool IsReachable(string host) => host is not ("0.0.0.0" or "::")
+        && (ConfigValues.IsAddress(host) || ConfigValues.IsDnsName(host.EndsWith('.') ? host[..^1] : host));
 
     private static int PartitionsOf(ConfigValue value)
     {

@@ -37,12 +37,22 @@ internal sealed class StaticClusterTests
         Load("fd00::1, fd00::2, c", ("KVD_NETWORK__LISTEN", $"0.0.0.0:{port}")).Members[0].ShouldBe($"[fd00::1]:{port}", "an IPv6 address is no port");
     }
 
+    [Test]
+    public void The_report_shows_the_members_as_they_were_understood()
+    {
+        var variables = new Dictionary<string, string> { ["KVD_CLUSTER__MEMBERS"] = "fd00::1:7400, A.example.org., b" };
+        using var report = new StringWriter();
+        ConfigReport.Write(report, KvdConfig.Load(new() { DefaultFile = "/nonexistent", Environment = variables }));
+        report.ToString().ShouldContain("= [fd00::1:7400]:7400, a.example.org.:7400, b:7400 ");
+    }
+
     [TestCase("a, b", "a list of 3 to 100 nodes")]
     [TestCase("a, b, A:7400", "it has a:7400 twice")]
     [TestCase("a, b, http://c:7400", "'http://c:7400' is neither")]
     [TestCase("a=10.0.0.1, b, c", "'a=10.0.0.1' is neither")]
     [TestCase("a, b, 0.0.0.0", "'0.0.0.0' is neither")]
     [TestCase("a, b, 10.0.3", "'10.0.3' is neither")]
+    [TestCase("a, b, c..", "'c..' is neither")]
     [TestCase("a, b, c:0", "'c:0' is neither")]
     public void A_wrong_list_is_refused(string members, string reason) => Should.Throw<ConfigException>(() => Load(members)).Message.ShouldContain(reason);
 
@@ -66,7 +76,7 @@ internal sealed class StaticClusterTests
     public void A_secret_is_read_as_editors_and_vaults_save_it()
     {
         string[] texts = [s_hex, $"{s_hex}\n", $"  {s_hex.ToUpperInvariant()}\r\n\r\n", $"{Convert.ToBase64String(s_secret)}\n"];
-        foreach (var text in texts)
+        foreach (var text in texts.Append($"# of production\r\n{s_hex} # since May\n#{s_hex}"))
         {
             foreach (var encoding in (Encoding[])[new UTF8Encoding(false), new UTF8Encoding(true), Encoding.Unicode])
             {
