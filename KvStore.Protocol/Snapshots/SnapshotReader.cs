@@ -19,7 +19,8 @@ public sealed class SnapshotReader
     {
         _input = input;
         var magic = new byte[SnapshotBlock.Magic.Length];
-        if (!TryFill(magic) || !SnapshotBlock.Magic.SequenceEqual(magic)) throw new SnapshotException("this is not a snapshot of kvd");
+        var count = input.ReadAtLeast(magic, magic.Length, throwOnEndOfStream: false);
+        if (!SnapshotBlock.Magic.SequenceEqual(magic)) throw new SnapshotException(RefusalOf(magic.AsSpan(0, count)));
         Position = magic.Length;
         if (ReadBlock(mayPass: false) != SnapshotBlockKind.Head) throw Corrupt("the head is missing");
         Head = Decode(SnapshotHead.Decode);
@@ -80,7 +81,7 @@ public sealed class SnapshotReader
                     return true;
                 case SnapshotBlockKind.End:
                     End = Decode(SnapshotEnd.Decode);
-                    if (_input.ReadByte() >= 0) throw Corrupt("something follows the end");
+                    if (_input.ReadByte() >= 0) throw Followed();
                     break;
                 case var kind:
                     throw Corrupt($"there is a block of kind {(byte)kind}, which this release does not know");
@@ -140,6 +141,22 @@ public sealed class SnapshotReader
             throw Corrupt(malformed.Message);
         }
     }
+
+    /// <summary>Says what an input is that does not begin as a snapshot.</summary>
+    private string RefusalOf(ReadOnlySpan<byte> first)
+    {
+        if (first.IsEmpty) return "the input is empty: check the command that has saved or copied the snapshot";
+        Span<byte> more = stackalloc byte[1024];
+        ReadOnlySpan<byte> start = [.. first, .. more[.._input.ReadAtLeast(more, more.Length, false)]];
+        if (FileSignature.RefusalOf(start) is { } refusal) return refusal;
+        return start.IndexOf(SnapshotBlock.Magic) is > 0 and var at
+            ? $"{at} other bytes precede the snapshot. Cut them off with 'tail -c +{at + 1} FILE > NEW'"
+            : "this is not a snapshot of kvd";
+    }
+
+    private SnapshotException Followed() => new(
+        $"the first {Position} bytes are a whole snapshot, but something follows the end, such as a message or "
+        + $"another snapshot. Cut it off with 'head -c {Position} FILE > NEW'");
 
     private SnapshotException Corrupt(string what) => new($"the snapshot is corrupt at byte {Position}: {what}");
 

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.IO.Compression;
 using System.IO.Pipelines;
 using System.Text;
+using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Ctl.Input;
 
@@ -27,12 +28,12 @@ internal static class TextInput
         return EncodingOf(signature) is { } encoding ? Encoding.CreateTranscodingStream(stream, encoding, Encoding.UTF8) : stream;
     }
 
-    /// <summary>The first bytes, and a stream that still has them.</summary>
+    /// <summary>The bytes that have arrived, and a stream that still has them.</summary>
     private static async Task<(Stream Stream, byte[] Signature)> PeekAsync(Stream input, CancellationToken cancellation)
     {
         var pipe = PipeReader.Create(input, new StreamPipeReaderOptions(bufferSize: 64 << 10, leaveOpen: true));
         var start = (await pipe.ReadAtLeastAsync(SignatureBytes, cancellation)).Buffer;
-        var signature = start.Slice(0, Math.Min(start.Length, SignatureBytes)).ToArray();
+        var signature = start.ToArray();
         pipe.AdvanceTo(start.Start);
         return (pipe.AsStream(), signature);
     }
@@ -40,8 +41,8 @@ internal static class TextInput
     /// <summary>Null for UTF-8. Without a byte order mark the zeros tell, because JSON begins with an ASCII character.</summary>
     private static Encoding? EncodingOf(byte[] signature) => signature switch
     {
-        [0xFF, 0xFE, 0, 0] or [> 0, 0, 0, 0] => new UTF32Encoding(bigEndian: false, byteOrderMark: false, throwOnInvalidCharacters: true),
-        [0, 0, 0xFE, 0xFF] or [0, 0, 0, > 0] => new UTF32Encoding(bigEndian: true, byteOrderMark: false, throwOnInvalidCharacters: true),
+        [0xFF, 0xFE, 0, 0, ..] or [> 0, 0, 0, 0, ..] => new UTF32Encoding(bigEndian: false, byteOrderMark: false, throwOnInvalidCharacters: true),
+        [0, 0, 0xFE, 0xFF, ..] or [0, 0, 0, > 0, ..] => new UTF32Encoding(bigEndian: true, byteOrderMark: false, throwOnInvalidCharacters: true),
         [0xFF, 0xFE, ..] or [> 0, 0, ..] => new UnicodeEncoding(bigEndian: false, byteOrderMark: false, throwOnInvalidBytes: true),
         [0xFE, 0xFF, ..] or [0, > 0, ..] => new UnicodeEncoding(bigEndian: true, byteOrderMark: false, throwOnInvalidBytes: true),
         _ => null,
@@ -49,14 +50,8 @@ internal static class TextInput
 
     private static string? RefusalOf(byte[] signature) => signature switch
     {
-        [0x1F, 0x8B, ..] => Packed("compressed with gzip twice", "zcat"),
-        [0x28, 0xB5, 0x2F, 0xFD] => Packed("compressed with zstd", "zstdcat"),
-        [0xFD, 0x37, 0x7A, 0x58] => Packed("compressed with xz", "xzcat"),
-        [0x42, 0x5A, 0x68, _] => Packed("compressed with bzip2", "bzcat"),
-        [0x50, 0x4B, 0x03, 0x04] => Packed("a zip archive", "unzip -p"),
-        _ when signature.AsSpan().SequenceEqual("KVDS"u8) => "the input is a snapshot, not JSON: use 'kvctl snapshot restore'",
-        _ => null,
+        [0x1F, 0x8B, ..] => "the input is compressed with gzip twice: pipe the output of 'zcat FILE' into kvctl",
+        _ when signature.AsSpan().StartsWith("KVDS"u8) => "the input is a snapshot, not JSON: use 'kvctl snapshot restore'",
+        _ => FileSignature.RefusalOf(signature),
     };
-
-    private static string Packed(string what, string command) => $"the input is {what}: pipe the output of '{command} FILE' into kvctl";
 }

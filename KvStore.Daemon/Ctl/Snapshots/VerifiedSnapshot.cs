@@ -70,7 +70,7 @@ internal sealed class VerifiedSnapshot(string name, Stream input, SnapshotReader
             if (e is not SnapshotException) throw;
             throw new KvException(KvError.BadFile, $"{SnapshotPath.Spoken(name)}: {e.Message}", Outcome.NotApplied)
             {
-                Advice = name == "-" ? "nothing was changed; check the command that writes into the pipe" : "nothing was changed; use another snapshot",
+                Advice = name == "-" ? "nothing was changed; check the command that writes into the pipe" : "nothing was changed",
             };
         }
     }

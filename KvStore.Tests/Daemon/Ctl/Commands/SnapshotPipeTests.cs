@@ -88,6 +88,31 @@ internal sealed class SnapshotPipeTests
         directory.Delete(recursive: false);
     }
 
+    [TestCase("", "the input is empty")]
+    [TestCase("\x1f\x8b\x08", "compressed with gzip: pipe the output of 'zcat FILE'")]
+    [TestCase("\x28\xb5\x2f\xfd", "compressed with zstd")]
+    [TestCase("age-encryption.org/v1\n", "encrypted with age")]
+    [TestCase("\x8c\x0d\x04\x09", "encrypted with OpenPGP")]
+    [TestCase("Salted__", "encrypted with OpenSSL")]
+    [TestCase("nohup: ignoring input\nKVDSNAP1", "'tail -c +23 FILE > NEW'")]
+    public Task Every_reader_says_what_other_input_is(string input, string message) =>
+        AllRefuseAsync(Encoding.Latin1.GetBytes(input), message);
+
+    [Test]
+    public Task Every_reader_says_how_to_cut_off_what_follows() =>
+        AllRefuseAsync([.. s_snapshot, .. "done\n"u8], $"'head -c {s_snapshot.Length} FILE > NEW'");
+
+    private static async Task AllRefuseAsync(byte[] input, string message)
+    {
+        await using var node = ScriptedNode.Whole();
+        foreach (var reader in (string[])["info", "verify", "export", "restore", "drill"])
+        {
+            var run = await CtlRun.OfAsync(["snapshot", reader, "-", "--endpoints", node.Address], [], input);
+            run.Code.ShouldNotBe(ExitCode.Done);
+            run.Error.ShouldContain(message, customMessage: reader);
+        }
+    }
+
     private static byte[] Part(int number)
     {
         var value = new byte[100_000];
