@@ -82,4 +82,17 @@ internal sealed class RunOnceCommandTests : ServiceFixture
         var refused = Run("run-once", Key, "--every", "1h", "--", "echo", "ran");
         (refused.ExitCode, refused.Out).ShouldBe((4, ""));
     }
+
+    [Test]
+    public void Hosts_that_have_waited_accept_a_slow_success_and_a_later_one_runs_the_job()
+    {
+        string[] job = ["run-once", Key, "--every", "1ms", "--", "echo", "ran"];
+        using var slow = Start([.. job[..4], .. Obedient]).Prints("running");
+        using var first = Start(job).Prints("waiting for the lock");
+        using var second = Start(job).Prints("waiting for the lock");
+        slow.Type("0\n");
+        slow.End().ExitCode.ShouldBe(0);
+        (first.End().ExitCode, second.End().ExitCode, first.Out + second.Out).ShouldBe((0, 0, ""));
+        Run(job).Out.ShouldBe("ran\n");
+    }
 }

@@ -38,4 +38,25 @@ internal sealed class ServiceOutageTests
 
         BackgroundProcess Start(params string[] arguments) => BackgroundProcess.Kvctl(cluster.Endpoints, arguments);
     }
+
+    [Test]
+    [Slow]
+    public void A_job_that_succeeds_during_an_outage_is_not_repeated()
+    {
+        using var cluster = new KvdCluster(partitions: 16);
+        using var job = Start("run-once", "job", "--every", "1h").Prints("running");
+        using var waiter = Start("run-once", "job", "--every", "1h").Prints("waiting for the lock");
+
+        // This lock is lost only after that of the job, so it measures the outage.
+        using var clock = Start("lock", "clock", "--ttl", "30s").Prints("running");
+        foreach (var node in cluster.Nodes) node.Kill();
+        job.Type("\n");
+        waiter.Type("\n");
+        clock.End().ExitCode.ShouldBe(11);
+        foreach (var node in cluster.Nodes) node.Start(cluster.Options);
+        (job.End().ExitCode, waiter.End().ExitCode, waiter.Out).ShouldBe((0, 0, ""), job.Error);
+
+        BackgroundProcess Start(params string[] words) =>
+            BackgroundProcess.Kvctl(cluster.Endpoints, [.. words, "--", "sh", "-c", "echo running; read line"]);
+    }
 }

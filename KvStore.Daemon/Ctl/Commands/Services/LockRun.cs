@@ -17,6 +17,7 @@ internal sealed class LockRun(CtlContext context, byte[] key, TimeSpan ttl, Time
     private readonly string _name = ServiceStatus.Text(key);
     private KvClient? _client;
     private KvLock? _held;
+    private bool _hasSeenHolder;
 
     public KvClient Client => _client!;
 
@@ -34,7 +35,8 @@ internal sealed class LockRun(CtlContext context, byte[] key, TimeSpan ttl, Time
     /// <exception cref="KvException">The cluster has refused the lock, or was unavailable for the whole wait.</exception>
     public async Task<bool> AcquireAsync(byte[]? value, bool waitsForPlainRecord)
     {
-        _client = await _status.RetryOutagesAsync(context.ConnectToAllAsync, wait);
+        Blocker = null;
+        _client ??= await _status.RetryOutagesAsync(context.ConnectToAllAsync, wait);
         _status.Show($"waiting for the lock {_name}");
         var options = new LockOptions
         {
@@ -46,6 +48,7 @@ internal sealed class LockRun(CtlContext context, byte[] key, TimeSpan ttl, Time
             Waiting = record =>
             {
                 Blocker = record;
+                _hasSeenHolder |= record.Lease != 0;
                 if (wait != TimeSpan.Zero && (record.Lease != 0 || waitsForPlainRecord)) _status.Say($"waiting for the lock {_name}: {Describe(record)}");
             },
         };
@@ -60,6 +63,19 @@ internal sealed class LockRun(CtlContext context, byte[] key, TimeSpan ttl, Time
             return false;
         }
     }
+
+    /// <summary>Whether this process was waiting, for a holder or the cluster, when a record was written.</summary>
+    public bool HasWaitedFor(in ScanRecord record)
+    {
+        // The client's estimate of the cluster's time may lag.
+        const long MarginMs = 1_000;
+        var ageMs = (long)Client.ClusterTimeMs - record.Revision.WallMs;
+        return _hasSeenHolder
+            || (_status.HasSaid && ageMs + MarginMs < Stopwatch.GetElapsedTime(_start).TotalMilliseconds);
+    }
+
+    /// <inheritdoc cref="ServiceStatus.Say"/>
+    public void Say(string status) => _status.Say(status);
 
     /// <summary>Reports that <see cref="AcquireAsync"/> has returned false, and returns the exit status.</summary>
     public int FailAsBlocked()

@@ -1,6 +1,4 @@
 using System.CommandLine;
-using System.Globalization;
-using System.Text;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Children;
 using KvStore.Protocol.Client;
@@ -8,7 +6,7 @@ using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Services;
 
-/// <summary>`run-once KEY --every D -- CMD`: a lock that a success turns into a plain record, which expires D after the lock was acquired.</summary>
+/// <summary>`run-once KEY --every D -- CMD`: a lock that a success turns into a <see cref="JobSuccess"/>.</summary>
 internal sealed class RunOnceCommand : CtlCommand
 {
     private static readonly TimeSpan s_retryPause = TimeSpan.FromMilliseconds(200);
@@ -30,7 +28,7 @@ internal sealed class RunOnceCommand : CtlCommand
 
     public override string Details =>
         "One host runs CMD as 'kvctl lock' does, and the others wait. After a success they exit with 0; after a failure the next one tries. "
-        + "A job can run twice if its host dies before it records the success.";
+        + "A job can run twice if its host dies or loses the lock before it records the success.";
 
     public override bool IsService => true;
 
@@ -42,12 +40,19 @@ internal sealed class RunOnceCommand : CtlCommand
         var every = parse.GetValue(_every) ?? throw new UsageException("--every is missing: say how long a success counts, such as 20h for a daily job");
         var command = context.Settings.Child ?? throw new UsageException("'run-once' needs -- CMD: the job to run");
         await using var run = new LockRun(context, key, parse.GetValue(_ttl), parse.GetValue(_wait));
-        if (!await run.AcquireAsync(value: null, waitsForPlainRecord: false))
+        while (!await run.AcquireAsync(value: null, waitsForPlainRecord: false))
         {
-            // A record that never expires is not one of this command. To skip the job for good would hide the mistake.
-            if (run.Blocker is not { Lease: 0, ExpiresAtMs: { } dueMs } done) return run.FailAsBlocked();
-            context.Say($"kvctl: skipping {ServiceStatus.Text(key)} until {Time((long)dueMs)}: {ServiceStatus.Text(done.Value)}");
-            if ((long)dueMs - done.Revision.WallMs > every.TotalMilliseconds)
+            if (run.Blocker is not { } done || JobSuccess.DueMsOf(done) is not { } dueMs) return run.FailAsBlocked();
+            var isDue = dueMs <= Math.Max((long)run.Client.ClusterTimeMs, done.Revision.WallMs);
+            if (isDue && !run.HasWaitedFor(done))
+            {
+                await TryDeleteAsync(run, done, context);
+                continue;
+            }
+
+            var until = isDue ? "this time" : $"until {JobSuccess.Time(dueMs)}";
+            context.Say($"kvctl: skipping {ServiceStatus.Text(key)} {until}: {ServiceStatus.Text(done.Value)}");
+            if (dueMs - done.Revision.WallMs > every.TotalMilliseconds)
                 context.Say($"kvctl: that run had a longer --every. To run the job sooner: kvctl delete {ServiceStatus.Text(key)}");
             return ExitCode.Done;
         }
@@ -63,52 +68,64 @@ internal sealed class RunOnceCommand : CtlCommand
         return exit.IsSuccess && !context.Interrupted.IsCancellationRequested ? await RecordSuccessAsync(run, every, context) : exit.OwnCode;
     }
 
+    private static bool MayPass(KvException failure) => failure.Code.IsRetryable() || failure.Code == KvError.IdExpired;
+
+    /// <summary>Frees the key of a success that has only stayed for the hosts that waited.</summary>
+    private static async Task TryDeleteAsync(LockRun run, ScanRecord done, CtlContext context)
+    {
+        try
+        {
+            var unchanged = new WriteOptions(Condition: WriteCondition.IfRevision(done.Revision));
+            await run.Client.DeleteAsync(done.Key, unchanged, context.Interrupted);
+        }
+        catch (KvException failure) when (failure.Code == KvError.ConditionFailed || MayPass(failure))
+        {
+            if (MayPass(failure)) await Task.Delay(s_retryPause, context.Interrupted);
+        }
+    }
+
+    /// <summary>Retries until the log decides, because a lease that was not renewed survives an outage.</summary>
     private static async Task<int> RecordSuccessAsync(LockRun run, TimeSpan every, CtlContext context)
     {
-        var (held, startMs) = (run.Held, run.Held.Revision.WallMs);
-        var dueMs = (ulong)(startMs + every.TotalMilliseconds);
-        if (dueMs <= run.Client.ClusterTimeMs)
-        {
-            context.Say("kvctl: the job took longer than --every, so it is due again");
-            return ExitCode.Done;
-        }
-
-        var value = Encoding.UTF8.GetBytes($"succeeded on {Environment.MachineName}, started {Time(startMs)}");
-        WriteOperation[] operations = [held.Check, new(WriteKind.Put, held.Key, value) { ExpiresAtMs = dueMs }, WriteOperation.Revoke(held.Key, held.Lease)];
+        var success = new JobSuccess(run.Held.Revision.WallMs, every);
+        if (success.DueMs <= (long)run.Client.ClusterTimeMs)
+            context.Say("kvctl: the job took longer than --every, so only the hosts that have waited for it skip it");
         while (true)
         {
             try
             {
-                await run.Client.BatchAsync(operations);
-                return ExitCode.Done;
+                return await TryStoreAsync(run.Client, run.Held, success) ? ExitCode.Done : Fail("the lock was lost");
             }
             catch (KvException failure)
             {
-                if (failure.Code.IsVerdict() && await IsStoredAsync(run, value)) return ExitCode.Done;
-                if (!failure.Code.IsRetryable() || held.Lost.IsCancellationRequested || context.Interrupted.IsCancellationRequested)
-                {
-                    var reason = failure.Code.IsVerdict() ? "the lock was lost" : failure.Message;
-                    context.Say($"kvctl: the job succeeded, but may run again, because its success was not recorded: {reason}");
-                    return ExitCode.LockLost;
-                }
+                if (!MayPass(failure) || context.Interrupted.IsCancellationRequested) return Fail(failure.Message);
+                run.Say("the job succeeded; waiting for the cluster to record that");
             }
 
             await Task.Delay(s_retryPause);
         }
+
+        int Fail(string reason)
+        {
+            context.Say($"kvctl: the job succeeded, but may run again, because its success was not recorded: {reason}");
+            return ExitCode.LockLost;
+        }
     }
 
-    /// <summary>Whether an earlier attempt, whose answer was lost, has taken effect.</summary>
-    private static async Task<bool> IsStoredAsync(LockRun run, byte[] value)
+    /// <returns>False if the lock is no longer held.</returns>
+    private static async Task<bool> TryStoreAsync(KvClient client, KvLock held, JobSuccess success)
     {
         try
         {
-            return (await run.Client.GetAsync(run.Held.Key, ReadOptions.Quorum)).Value.Span.SequenceEqual(value);
+            var put = success.Put(held.Key, (long)client.ClusterTimeMs);
+            WriteOperation[] operations = [held.Check, put, WriteOperation.Revoke(held.Key, held.Lease)];
+            await client.BatchAsync(operations);
+            return true;
         }
-        catch (KvException)
+        catch (KvException failure) when (failure.Code.IsVerdict())
         {
-            return false;
+            // An earlier attempt, whose answer was lost, may have taken effect.
+            return success.Wrote((await client.GetAsync(held.Key, ReadOptions.Quorum)).Value);
         }
     }
-
-    private static string Time(long ms) => DateTimeOffset.FromUnixTimeMilliseconds(ms).ToString("yyyy-MM-dd'T'HH:mm:ss'Z'", CultureInfo.InvariantCulture);
 }
