@@ -63,6 +63,8 @@ internal static class CtlMain
             if (settings.Trace && !command.KnowsTrace) throw new UsageException("--trace works with put, get, delete and add");
             if (child is { Words: [] }) throw new UsageException("a command must follow --");
             var context = new CtlContext(streams, settings with { Child = child?.Checked(streams.Environment) }, endsUnread: true, interrupted);
+            if (command.WarnsOfFallback) GlobalOptions.WarnOfFallback(context);
+            using var standby = child is null ? null : new Standby(streams.Environment);
             return Deliver(streams, await RunAsync(command, parse, context));
         }
         catch (UsageException e)

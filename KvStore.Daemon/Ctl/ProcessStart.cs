@@ -17,6 +17,7 @@ internal static partial class ProcessStart
     /// <returns>The exit status.</returns>
     public static int Run(string[] args, Func<string[], int> main)
     {
+        PipeSignal.Ignore();
         StandardDescriptors.Reserve();
         if (Guard.IsCalled(args)) return Guard.Run(args);
         foreach (var variable in s_authorities) _ = SetVariable(variable, "/dev/null", overwrite: 1);

@@ -99,6 +99,25 @@ internal sealed class SystemdTests
     }
 
     [Test]
+    public void A_service_under_a_lock_gets_its_socket_and_must_feed_the_watchdog_itself()
+    {
+        const string Script = """
+            #!/bin/sh
+            [ "$LISTEN_PID" = $$ ] && [ -S /dev/fd/3 ] && [ -z "$WATCHDOG_PID" ] || exit 1
+            systemd-notify --ready
+            exec sleep infinity
+            """;
+        var (host, page) = (Hosts[0], new HowTo("run-one-copy.md"));
+        Install("billing", Script, _ => page["billing.service"].Replace("Restart=always", "WatchdogSec=3"));
+        SaveToken("billing", "--prefix {billing}/");
+        foreach (var file in (string[])["billing.service.d/notify.conf", "billing.service.d/socket.conf"])
+            host.Install($"{Units}/{file}", page[file]);
+        host.Install($"{Units}/billing.socket", "[Socket]\nListenStream=/run/billing.sock");
+        host.Run("systemctl start billing.socket billing.service");
+        Await("the watchdog ends it", () => host.Run("systemctl show --property Result --value billing") == "watchdog");
+    }
+
+    [Test]
     public void The_API_has_valid_certificates_under_the_restrictions_of_the_unit()
     {
         var (server, client) = (Hosts[0], Hosts[1]);
@@ -195,7 +214,7 @@ internal sealed class SystemdTests
         var forms = EnvironmentSyntaxTests.Forms.Select((form, i) => (Name: $"V_{i:d2}", form.Text, form.Value)).ToList();
         var expected = Convert.ToBase64String(Encoding.UTF8.GetBytes(string.Concat(forms.Select(form => $"{form.Name}={form.Value}\0"))));
         host.Install("/root/typed.env", string.Concat(forms.Select(form => $"{form.Name}={form.Text}\n")));
-        host.Run("kvctl import /root/typed.env --format env --prefix shop/env/; kvctl export shop/env/ --format env > /root/exported.env");
+        host.Run("kvctl import /root/typed.env --format env --prefix {shop}/env/; kvctl export {shop}/env/ --format env > /root/exported.env");
         host.Run($"set -a; . /root/exported.env; {Values}").ShouldBe(expected);
         foreach (var file in (string[])["typed", "exported"])
         {
@@ -206,12 +225,13 @@ internal sealed class SystemdTests
 
         var script = $"#!/bin/sh\necho \"$(id -u) ${{PORT:-none}} $({Values})\" >> /var/log/shop\nexec sleep infinity";
         Install("shop", script, _ => new HowTo("configure-a-service.md")["shop.service"]);
-        SaveToken("shop", "--role read --prefix shop/env/");
+        SaveToken("shop", "--role read --prefix {shop}/env/");
         host.Install("/var/log/shop", "", "666");
         host.Install($"{Units}/shop.service.d/notes.conf", "[Service]\nReadWritePaths=/var/log/shop");
         host.Run("systemctl start shop");
         Await("the service starts", () => host.Run("wc -l < /var/log/shop") == "1");
-        host.Run("kvctl put shop/env/PORT 8081");
+        host.Install("/root/release.jsonl", """{"op":"put","key":"{shop}/env/PORT","value":"8081"}""");
+        host.Run("kvctl batch @/root/release.jsonl");
         Await("the service restarts", () => host.Run("wc -l < /var/log/shop") == "2");
         host.Run("systemctl stop shop; systemctl show --property Result --property NRestarts shop | sort").ShouldBe("NRestarts=0\nResult=success");
 

@@ -73,8 +73,24 @@ internal sealed class GlobalOptions
             Trace = parse.GetValue(Trace),
             NoColor = parse.GetValue(_noColor) || environment(NoColorVariable) is { Length: > 0 },
             Inherited = [.. VariablesFor(endpoints, tokenFile)],
+            EmptyVariable = isForOwnNode || (endpoints ?? tokenFile) is not null ? null : EmptyVariableOf(environment),
         };
     }
+
+    public static void WarnOfFallback(CtlContext context)
+    {
+        if (context.Settings.EmptyVariable is not { } name) return;
+        var used = string.Join(',', context.Settings.Endpoints);
+        context.Say($"kvctl: {name} is empty, so kvctl uses the cluster at {used}. If you mean that, unset {name}");
+    }
+
+    private static string? EmptyVariableOf(Func<string, string?> environment) =>
+        (environment(ConnectionSource.EndpointsVariable), environment(ConnectionSource.TokenFileVariable)) switch
+        {
+            ("", _) => ConnectionSource.EndpointsVariable,
+            (null, "") => ConnectionSource.TokenFileVariable,
+            _ => null,
+        };
 
     private static KvClientOptions? FindCluster(Func<string, string?> environment, string? endpoints, string? tokenFile)
     {
@@ -89,14 +105,14 @@ internal sealed class GlobalOptions
     }
 
     /// <summary>Paths become absolute, because a child may change its directory.</summary>
-    private static IEnumerable<(string Name, string Value)> VariablesFor(string? endpoints, string? tokenFile)
+    private static IEnumerable<(string Name, string? Value)> VariablesFor(string? endpoints, string? tokenFile)
     {
         if (tokenFile is not null) yield return (ConnectionSource.TokenFileVariable, Path.GetFullPath(tokenFile));
         if (endpoints is not null && EndpointText.Parse(endpoints, out _) is { } addresses)
             endpoints = string.Join(',', addresses.Select(one => NodeAddress.IsPath(one) ? Path.GetFullPath(one) : one));
 
         // An inherited KVCTL_ENDPOINTS would override the token file in the child.
-        if (endpoints is not null || tokenFile is not null) yield return (ConnectionSource.EndpointsVariable, endpoints ?? "");
+        if (endpoints is not null || tokenFile is not null) yield return (ConnectionSource.EndpointsVariable, endpoints);
     }
 
     private static (string Value, string Source) Pick(string? option, string optionName, string variable, Func<string, string?> environment)
@@ -132,7 +148,10 @@ internal sealed class GlobalOptions
         /// <summary>The command after `--`, whose program exists. Null if none was given.</summary>
         public ChildCommand? Child { get; init; }
 
-        /// <summary>The variables that make a kvctl inside <see cref="Child"/> reach the same cluster.</summary>
-        public IReadOnlyList<(string Name, string Value)> Inherited { get; init; } = [];
+        /// <summary>The variables that make a kvctl inside <see cref="Child"/> use this cluster. Null unsets.</summary>
+        public IReadOnlyList<(string Name, string? Value)> Inherited { get; init; } = [];
+
+        /// <summary>The variable that would have named the cluster, if it is set but empty.</summary>
+        public string? EmptyVariable { get; init; }
     }
 }

@@ -45,14 +45,16 @@ internal static class Parameters
     };
 
     /// <summary>An option that is repeated for each of its words. If it took several at once, it would also take a mistyped option behind them.</summary>
-    public static Option<string[]> Repeated(string name, string helpName, string description) => new(name)
+    public static Option<string[]> Repeated(
+        string name, string helpName, string description, bool takesDashes = false) => new(name)
     {
         Description = $"{description}; may be repeated",
         HelpName = helpName,
         Arity = ArgumentArity.OneOrMore,
         CustomParser = result =>
         {
-            foreach (var token in result.Tokens.Where(token => RawArguments.LooksLikeOption(token.Value)))
+            var options = result.Tokens.Where(token => !takesDashes && RawArguments.LooksLikeOption(token.Value));
+            foreach (var token in options)
                 result.AddError($"{name} needs {helpName}, but '{token.Value}' is an option");
             return [.. result.Tokens.Select(TextOf)];
         },
@@ -90,6 +92,18 @@ internal static class Parameters
             HelpName = name,
             CustomParser = result => TextOf(result.Tokens[0]),
         });
+
+    /// <summary>A positional argument that must not be empty, as it is after an unset shell variable.</summary>
+    public static Argument<string> Name(string name, string description)
+    {
+        var argument = Operand(name, description);
+        argument.Validators.Add(result =>
+        {
+            if (result.Tokens.Any(token => TextOf(token) == ""))
+                result.AddError($"{name} is empty: give the {description}");
+        });
+        return argument;
+    }
 
     /// <summary>A positional argument of a certain form.</summary>
     public static Argument<T> Operand<T>(string name, string description, string expected, WordParser<T> parse) => new(name)

@@ -7,6 +7,8 @@ namespace KvStore.Daemon.Ctl.Children;
 
 internal sealed record ChildOptions
 {
+    public static readonly TimeSpan UsualStopTimeout = TimeSpan.FromSeconds(30);
+
     /// <summary>Added to the environment that kvctl was started with.</summary>
     public IReadOnlyList<(string Name, string Value)> Variables { get; init; } = [];
 
@@ -21,6 +23,15 @@ internal sealed record ChildOptions
 
     /// <summary>Sends SIGTERM to the command and its descendants. From then on, <see cref="Remaining"/> is not extended.</summary>
     public CancellationToken Stop { get; init; }
+
+    /// <summary>
+    /// For a command without <see cref="Remaining"/>: the time from <see cref="Stop"/> to SIGKILL. Its descendants then
+    /// get SIGTERM only when it has ended, so that it can stop its workers itself.
+    /// </summary>
+    public TimeSpan? StopTimeout { get; init; }
+
+    /// <summary>Whether descendants in a session of their own may outlive the command and kvctl.</summary>
+    public bool SparesDaemons { get; init; }
 }
 
 /// <summary>Runs the command after `--` under a <see cref="Guard"/>, and forwards kvctl's signals to it. Only one may run at a time.</summary>
@@ -31,6 +42,11 @@ internal static class ChildProcess
 
     private static readonly int[] s_forwarded = [SigHup, SigInt, SigQuit, SigUsr1, SigUsr2, SigAlrm, SigTerm];
 
+    private static volatile bool s_isServing;
+
+    /// <summary>Whether a command runs that kvctl has not begun to stop.</summary>
+    public static bool IsServing => s_isServing;
+
     /// <summary>Runs the command until it and all its descendants have ended. SIGINT and SIGTERM also cancel <see cref="CtlContext.Interrupted"/>.</summary>
     /// <exception cref="CannotRunException">It could not be started.</exception>
     /// <exception cref="OperationCanceledException">kvctl was interrupted before the start.</exception>
@@ -40,13 +56,22 @@ internal static class ChildProcess
         var signals = Forward(channel);
         try
         {
+            if (options.SparesDaemons) channel.Send(new GuardMessage(GuardMessageKind.SpareDaemons));
             int guard;
             using (guardsEnd) guard = StartGuard(command, options, guardsEnd, context);
-            var ended = Task.Factory.StartNew(() => AwaitReport(channel, guard), default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+            var ended = Task.Factory.StartNew(
+                () => AwaitReport(channel, guard, options.SparesDaemons),
+                default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+            s_isServing = true;
             await SuperviseAsync(channel, options, ended);
+            s_isServing = false;
             var report = await ended;
             if (report.Kind == GuardMessageKind.EndedEarly)
-                context.Say($"kvctl: '{command.Name}' left processes running, which were terminated: it must wait for them, or stop them");
+            {
+                context.Say($"kvctl: '{command.Name}' left processes running, which were terminated: it must wait "
+                    + $"for them, or {(options.SparesDaemons ? "start them with setsid" : "stop them")}");
+            }
+
             return report.Kind switch
             {
                 GuardMessageKind.Ended => ChildExit.OfWaitStatus((int)report.Value),
@@ -67,12 +92,11 @@ internal static class ChildProcess
     /// <exception cref="OperationCanceledException">kvctl was interrupted before.</exception>
     public static CannotRunException Become(ChildCommand command, IReadOnlyList<(string Name, string Value)> variables, CtlContext context)
     {
-        const nint Default = 0, Ignored = 1;
         var spawn = new Spawn(RawArguments.ToBytes(command.Location), [.. command.Words.Select(RawArguments.ToBytes)], Variables(variables, context));
 
         // From here on, kvctl's handlers would swallow a signal that is meant to stop the service.
         foreach (var signal in (int[])[SigInt, SigTerm])
-            if (SetHandler(signal, Default) == Ignored) _ = SetHandler(signal, Ignored);
+            if (SetHandler(signal, DefaultHandler) == IgnoreHandler) _ = SetHandler(signal, IgnoreHandler);
         context.Interrupted.ThrowIfCancellationRequested();
         return command.Failure(spawn.Replace());
     }
@@ -98,9 +122,13 @@ internal static class ChildProcess
 
         // Signals are forwarded by now, so none falls between this check and the start.
         context.Interrupted.ThrowIfCancellationRequested();
-        BecomeSubreaper();
+        if (!options.SparesDaemons) BecomeSubreaper();
+
+        // The command has another pid, and would conclude that the watchdog is not its own.
+        var variables = Variables(options.Variables, context);
+        if (Standby.OwnsWatchdog(context.Streams.Environment)) Set(variables, Standby.WatchdogPidVariable, null);
         var spawn = Guard.For(
-            [.. command.Words.Select(RawArguments.ToBytes)], Variables(options.Variables, context), channel, DeadlineNs(options),
+            [.. command.Words.Select(RawArguments.ToBytes)], variables, channel, DeadlineNs(options),
             (int?)input?.SafeFileHandle.DangerousGetHandle());
         return spawn.Start(out var guard) is var error and not 0
             ? throw new CannotRunException($"cannot run '{command.Name}': {Marshal.GetPInvokeErrorMessage(error)}", ExitCode.CannotRun)
@@ -130,14 +158,16 @@ internal static class ChildProcess
     private static List<byte[]> Variables(IReadOnlyList<(string Name, string Value)> added, CtlContext context)
     {
         var variables = Spawn.OwnStrings("environ");
-        foreach (var (name, value) in context.Settings.Inherited.Concat(added))
-        {
-            var start = RawArguments.ToBytes($"{name}=");
-            variables.RemoveAll(variable => variable.AsSpan().StartsWith(start));
-            variables.Add([.. start, .. RawArguments.ToBytes(value)]);
-        }
-
+        foreach (var (name, value) in context.Settings.Inherited) Set(variables, name, value);
+        foreach (var (name, value) in added) Set(variables, name, value);
         return variables;
+    }
+
+    private static void Set(List<byte[]> variables, string name, string? value)
+    {
+        var start = RawArguments.ToBytes($"{name}=");
+        variables.RemoveAll(variable => variable.AsSpan().StartsWith(start));
+        if (value is not null) variables.Add([.. start, .. RawArguments.ToBytes(value)]);
     }
 
     /// <summary>Reads the clock first, so that a pause between the two readings makes the deadline earlier and not later.</summary>
@@ -149,6 +179,14 @@ internal static class ChildProcess
         while (!ended.IsCompleted)
         {
             var isStopped = options.Stop.IsCancellationRequested;
+            if (isStopped && options.StopTimeout is { } timeout)
+            {
+                var killAtNs = BootTimeNs() + (long)timeout.TotalNanoseconds;
+                channel.Send(new GuardMessage(GuardMessageKind.Deadline, killAtNs));
+                channel.Send(new GuardMessage(GuardMessageKind.TerminateCommand));
+                return;
+            }
+
             channel.Send(new GuardMessage(GuardMessageKind.Deadline, DeadlineNs(options)));
             if (isStopped)
             {
@@ -163,13 +201,17 @@ internal static class ChildProcess
         }
     }
 
-    private static GuardMessage AwaitReport(GuardChannel channel, int guard)
+    private static GuardMessage AwaitReport(GuardChannel channel, int guard, bool sparesDaemons)
     {
         var report = channel.Receive(waits: true)!.Value;
         while (Wait(guard, out _, 0) < 0 && Marshal.GetLastPInvokeError() == InterruptedCall) continue;
 
+        // As the first process of a container, kvctl inherits the daemons, and must reap those that have ended.
+        while (sparesDaemons && Wait(-1, out _, NoHang) > 0) continue;
+        if (sparesDaemons) return report;
+
         // If the guard was killed, its children are now those of kvctl.
-        while (report.Kind == GuardMessageKind.Closed && ProcessStatus.Descendants() is [var child, ..] all)
+        while (report.Kind == GuardMessageKind.Closed && ProcessStatus.Descendants([]) is [var child, ..] all)
         {
             foreach (var pid in all) _ = Kill(pid, SigKill);
             _ = Wait(child, out _, 0);

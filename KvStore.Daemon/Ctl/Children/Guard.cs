@@ -8,7 +8,7 @@ namespace KvStore.Daemon.Ctl.Children;
 
 /// <summary>
 /// The process between kvctl and a command: this executable under another name. It ensures that neither the command nor a descendant outlives kvctl or
-/// its lock. As a subreaper it remains the ancestor of them all, even of daemons.
+/// its lock. As a subreaper it remains the ancestor of them all, even of daemons, unless it is told to spare those.
 /// <list type="bullet">
 /// <item>If kvctl dies, the channel closes, and the guard kills them.</item>
 /// <item>If kvctl is stopped or hangs, the deadline that it last sent passes, and the guard kills them.</item>
@@ -32,14 +32,22 @@ internal sealed unsafe class Guard
 
     private const int KillAgainMs = 200;
 
+    /// <summary>No signal tells that a descendant has started a session, so the guard looks this often.</summary>
+    private const int LookAgainMs = 50;
+
     private readonly GuardChannel _channel;
     private readonly int _signals = Checked(OpenSignals(-1, SignalSet.Of(SigChld, SigInt, SigQuit), CloseOnExec | NonBlocking));
     private readonly int _timer = Checked(OpenTimer(BootClock, CloseOnExec));
     private readonly HashSet<int> _unkillable = [];
+    private readonly ProcessStatus _start = ProcessStatus.Own;
+
+    /// <summary>The sessions whose processes must end with the command. Empty for all.</summary>
+    private int[] _sessions = [];
     private long _deadlineNs;
     private long _graceEndNs = NoDeadline;
     private long _lingerEndNs = NoDeadline;
     private bool _isToldToStop;
+    private bool _hasGraceUntilDeadline;
     private int _command;
     private bool _isTerminating;
     private GuardMessage? _report;
@@ -98,16 +106,16 @@ internal sealed unsafe class Guard
     private GuardMessage Supervise(List<byte[]> command)
     {
         if (BootTimeNs() >= _deadlineNs) return new GuardMessage(GuardMessageKind.Expired);
-        var spawn = new Spawn(command[0], command, Spawn.OwnStrings("environ")) { HasOwnGroup = !ProcessStatus.Own.HasTerminal };
+        var spawn = new Spawn(command[0], command, Spawn.OwnStrings("environ")) { HasOwnGroup = !_start.HasTerminal };
         if (spawn.Start(out _command) is var error and not 0) return new GuardMessage(GuardMessageKind.NotStarted, error);
         KillAtOwnDeath(spawn.HasOwnGroup ? -_command : _command);
         _ = StartSession();
         while (true)
         {
             ReadSignals();
-            if (!Reap()) return _report!.Value;
             var isOrphaned = !ReadOrders();
-            var killAtNs = Math.Min(_deadlineNs, _graceEndNs);
+            if (!Reap()) return _report!.Value;
+            var killAtNs = _hasGraceUntilDeadline ? _deadlineNs : Math.Min(_deadlineNs, _graceEndNs);
             if (isOrphaned || BootTimeNs() >= killAtNs) break;
             if (_report is { } ended && (_isToldToStop || BootTimeNs() >= _lingerEndNs))
             {
@@ -115,7 +123,9 @@ internal sealed unsafe class Guard
                 Terminate();
             }
 
-            Wait([new(_signals), new(_channel.Descriptor), new(TimerAt(_isTerminating ? killAtNs : Math.Min(killAtNs, _lingerEndNs)))], timeoutMs: -1);
+            var timer = TimerAt(_isTerminating ? killAtNs : Math.Min(killAtNs, _lingerEndNs));
+            var timeoutMs = _report is null || _sessions is [] ? -1 : LookAgainMs;
+            Wait([new(_signals), new(_channel.Descriptor), new(timer)], timeoutMs);
         }
 
         _report ??= new GuardMessage(GuardMessageKind.Expired);
@@ -139,7 +149,7 @@ internal sealed unsafe class Guard
             if (info[0] != SigChld) SignalCommand(info[0]);
     }
 
-    /// <returns>Whether a child is left.</returns>
+    /// <returns>Whether a child is left that must end.</returns>
     private bool Reap()
     {
         int pid;
@@ -151,7 +161,7 @@ internal sealed unsafe class Guard
             _graceEndNs = _lingerEndNs + GraceNs;
         }
 
-        return pid == 0;
+        return pid == 0 && (_report is null || _sessions is [] || ProcessStatus.Descendants(_sessions).Count > 0);
     }
 
     /// <returns>False if kvctl has gone.</returns>
@@ -161,11 +171,20 @@ internal sealed unsafe class Guard
         {
             if (order.Kind == GuardMessageKind.Signal) SignalCommand((int)order.Value);
             else if (order.Kind == GuardMessageKind.Terminate) Terminate();
+            else if (order.Kind == GuardMessageKind.TerminateCommand) TerminateCommand();
+            else if (order.Kind == GuardMessageKind.SpareDaemons) _sessions = [_start.Session, _command];
             else if (order.Kind == GuardMessageKind.Deadline) _deadlineNs = order.Value;
             else return false;
         }
 
         return true;
+    }
+
+    /// <summary>If the command is a script that dies at once, its program still gets the whole time.</summary>
+    private void TerminateCommand()
+    {
+        _hasGraceUntilDeadline = true;
+        SignalCommand(SigTerm);
     }
 
     private void Terminate()
@@ -183,7 +202,7 @@ internal sealed unsafe class Guard
 
     private void SignalAll(int signal)
     {
-        foreach (var pid in ProcessStatus.Descendants())
+        foreach (var pid in ProcessStatus.Descendants(_sessions))
         {
             if (Kill(pid, signal) == 0 || Marshal.GetLastPInvokeError() != NotPermitted || !_unkillable.Add(pid)) continue;
             CtlStreams.OfProcess().Error.WriteLine($"kvctl: cannot stop process {pid}, which runs as another user; waiting for it to end");

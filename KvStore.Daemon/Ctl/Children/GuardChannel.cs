@@ -14,6 +14,12 @@ internal enum GuardMessageKind : long
     /// <summary>To the guard: send SIGTERM to the command and all its descendants.</summary>
     Terminate,
 
+    /// <summary>To the guard: send SIGTERM to the command, and to its descendants when it has ended.</summary>
+    TerminateCommand,
+
+    /// <summary>To the guard: leave descendants alone that have started a session.</summary>
+    SpareDaemons,
+
     /// <summary>To the guard: kill them all at this boot time, in nanoseconds.</summary>
     Deadline,
 

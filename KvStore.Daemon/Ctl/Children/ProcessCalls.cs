@@ -8,6 +8,8 @@ internal static unsafe partial class ProcessCalls
     public const int SigHup = 1, SigInt = 2, SigQuit = 3, SigKill = 9, SigUsr1 = 10, SigUsr2 = 12, SigPipe = 13, SigAlrm = 14, SigTerm = 15;
     public const int SigChld = 17, SigTstp = 20, SigTtin = 21, SigTtou = 22;
 
+    public const nint DefaultHandler = 0, IgnoreHandler = 1;
+
     public const int NotPermitted = 1, NoSuchFile = 2, InterruptedCall = 4, BadFormat = 8, AccessDenied = 13;
 
     public const int CloseOnExec = 0x80000, NonBlocking = 0x800, NoHang = 1, BootClock = 7;

@@ -5,7 +5,7 @@ namespace KvStore.Daemon.Ctl.Children;
 /// <summary>The first fields of /proc/PID/stat.</summary>
 /// <param name="Terminal">The controlling terminal, or 0.</param>
 /// <param name="ForegroundGroup">The process group that gets the terminal's input and signals.</param>
-internal readonly record struct ProcessStatus(int Pid, int Parent, int Group, int Terminal, int ForegroundGroup)
+internal readonly record struct ProcessStatus(int Pid, int Parent, int Group, int Session, int Terminal, int ForegroundGroup)
 {
     public static ProcessStatus Own => Of(Environment.ProcessId) ?? default;
 
@@ -14,11 +14,13 @@ internal readonly record struct ProcessStatus(int Pid, int Parent, int Group, in
     public bool IsInForeground => HasTerminal && Group == ForegroundGroup;
 
     /// <summary>Returns the children of this process, their children, and so on. Parents come first.</summary>
-    public static List<int> Descendants()
+    /// <param name="sessions">If any are given, other sessions are left out, with their descendants.</param>
+    public static List<int> Descendants(int[] sessions)
     {
         var children = Directory.EnumerateDirectories("/proc")
             .Select(path => int.TryParse(Path.GetFileName(path), NumberStyles.None, null, out var pid) ? Of(pid) : null)
-            .OfType<ProcessStatus>().ToLookup(process => process.Parent, process => process.Pid);
+            .OfType<ProcessStatus>().Where(process => sessions is [] || sessions.Contains(process.Session))
+            .ToLookup(process => process.Parent, process => process.Pid);
         var found = children[Environment.ProcessId].ToList();
         for (var i = 0; i < found.Count; i++) found.AddRange(children[found[i]].Where(pid => pid != Environment.ProcessId));
         return found;
@@ -31,8 +33,9 @@ internal readonly record struct ProcessStatus(int Pid, int Parent, int Group, in
         {
             // The name stands in parentheses, and may contain any character.
             var text = File.ReadAllText($"/proc/{pid}/stat");
-            if (text[(text.LastIndexOf(')') + 1)..].Split(' ', 8) is not [_, _, var parent, var group, _, var terminal, var foreground, _]) return null;
-            return new ProcessStatus(pid, Number(parent), Number(group), Number(terminal), Number(foreground));
+            if (text[(text.LastIndexOf(')') + 1)..].Split(' ', 8)
+                is not [_, _, var parent, var group, var session, var terminal, var foreground, _]) return null;
+            return new(pid, Number(parent), Number(group), Number(session), Number(terminal), Number(foreground));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

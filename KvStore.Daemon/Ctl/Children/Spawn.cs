@@ -16,10 +16,11 @@ internal sealed unsafe partial record Spawn(byte[] Executable, IReadOnlyList<byt
     private const int OpaqueWords = 128;
 
     /// <summary>
-    /// The runtime ignores SIGPIPE, posix_spawn ignores the two signals that glibc reserves, and an ignored SIGCHLD would discard exit statuses. Any other
-    /// signal that is ignored stays so, as nohup expects.
+    /// kvctl ignores SIGPIPE, posix_spawn ignores the two signals that glibc reserves, and an ignored SIGCHLD would
+    /// discard exit statuses. Any other signal that was ignored at the start stays so, as nohup and systemd expect.
     /// </summary>
-    private static readonly SignalSet s_defaults = SignalSet.Of(SigPipe, SigChld, 32, 33);
+    private static SignalSet Defaults =>
+        PipeSignal.WasIgnored ? SignalSet.Of(SigChld, 32, 33) : SignalSet.Of(SigPipe, SigChld, 32, 33);
 
     public SignalSet Blocked { get; init; }
 
@@ -49,7 +50,7 @@ internal sealed unsafe partial record Spawn(byte[] Executable, IReadOnlyList<byt
         try
         {
             _ = SetFlags(attributes, (short)(SetDefaults | SetMask | (HasOwnGroup ? SetGroup : 0)));
-            _ = SetDefaultSignals(attributes, in s_defaults);
+            _ = SetDefaultSignals(attributes, Defaults);
             var blocked = Blocked;
             _ = SetBlockedSignals(attributes, in blocked);
             pid = 0;
@@ -69,9 +70,7 @@ internal sealed unsafe partial record Spawn(byte[] Executable, IReadOnlyList<byt
     public int Replace()
     {
         var (arguments, variables) = (Allocate(Arguments), Allocate(Variables));
-
-        // The runtime ignores SIGPIPE, and the program would inherit that.
-        var pipeHandler = SetHandler(SigPipe, handler: 0);
+        var pipeHandler = SetHandler(SigPipe, PipeSignal.WasIgnored ? IgnoreHandler : DefaultHandler);
         _ = Execute([.. Executable, 0], arguments, variables);
         var error = Marshal.GetLastPInvokeError();
         _ = SetHandler(SigPipe, pipeHandler);

@@ -30,6 +30,9 @@ internal abstract class CtlCommand(string name, string description, string examp
     /// <summary>Whether it moves so much data that one thread for all sockets could limit it.</summary>
     public virtual bool NeedsThroughput => false;
 
+    /// <summary>Whether an empty KVCTL_ENDPOINTS gets a warning. Commands that use no cluster need none.</summary>
+    public virtual bool WarnsOfFallback => true;
+
     /// <summary>Whether the command supports --trace.</summary>
     public virtual bool KnowsTrace => false;
 

@@ -24,7 +24,7 @@ internal sealed record ImportDocument(long Written, long Kept, long Expired = 0,
         Schema, ok: true, "A completed import.",
         [
             new("written", Shape.Wide, "records that were written"),
-            new("kept", Shape.Wide, "with --if-absent: records skipped because their keys exist"),
+            new("kept", Shape.Wide, "with --if-absent, or from etcd without values: records skipped because their keys exist"),
             new("expired", Shape.Wide, "records skipped because they have expired"),
             new("leased", Shape.Wide, "keys skipped because they have a lease, in etcd or in the output of a scan"),
             new("flags_dropped", Shape.Wide, "records of Consul whose flags were not 0; kvd stores no flags"),

@@ -12,26 +12,54 @@ namespace KvStore.Daemon.Ctl.Input;
 /// </summary>
 internal static class EnvironmentRecords
 {
+    /// <summary>The most faults, and the most warnings, that one run names.</summary>
+    private const int MaxMessages = 200;
+
     /// <summary>Reads the whole input, so that a mistake anywhere is found before the first write.</summary>
     /// <param name="prefix">Is put before every name.</param>
-    /// <exception cref="FormatException">It names the line and the cause.</exception>
-    public static async Task<IReadOnlyCollection<WriteOperation>> LoadAsync(Stream input, byte[] prefix, CancellationToken cancellation)
+    /// <param name="warn">Gets each doubt about a line that is accepted.</param>
+    /// <returns>The put of each variable, by its name.</returns>
+    /// <exception cref="FormatException">It names each refused line, and the cause.</exception>
+    public static async Task<IReadOnlyDictionary<string, WriteOperation>> LoadAsync(
+        Stream input, byte[] prefix, EnvironmentDialect dialect, Action<string> warn, CancellationToken cancellation)
     {
+        var text = await TextAsync(input, cancellation).WaitAsync(cancellation);
         var puts = new Dictionary<string, WriteOperation>();
-        foreach (var statement in EnvironmentSyntax.Parse(await TextAsync(input, cancellation).WaitAsync(cancellation)))
+        List<string> faults = [], warnings = [];
+        foreach (var statement in EnvironmentSyntax.Parse(text, dialect))
         {
-            var name = statement.Name.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries) is ["export", var exported] ? exported : statement.Name;
-            var fault = statement.Value is null ? "expected NAME=VALUE, or a comment that begins with #"
-                : !EnvironmentSyntax.IsName(name) ? "the name before = must consist of ASCII letters, digits and _, and not begin with a digit"
-                : prefix.Length + name.Length > Limits.KeyBytes ? $"the key has more than {Limits.KeyBytes} bytes"
-                : statement.Doubt is { } doubt ? $"{name}: {doubt}"
-                : null;
-            if (fault is not null) throw new FormatException($"line {statement.Line}: {fault}");
+            if (FaultOf(statement, prefix.Length, dialect) is { } fault)
+            {
+                Note(faults, statement.Line, fault);
+                continue;
+            }
+
+            var (line, name, value, doubts) = statement;
+            foreach (var doubt in doubts.Texts(dialect)) Note(warnings, line, $"{name}: {doubt}");
             byte[] key = [.. prefix, .. Encoding.ASCII.GetBytes(name)];
-            puts[name] = new WriteOperation(WriteKind.Put, key, Encoding.UTF8.GetBytes(statement.Value!));
+            puts[name] = new WriteOperation(WriteKind.Put, key, Encoding.UTF8.GetBytes(value!));
         }
 
-        return puts.Values;
+        warnings.ForEach(warn);
+        return faults.Count == 0 ? puts : throw new FormatException(string.Join("\n  ", faults));
+    }
+
+    private static string? FaultOf(Assignment statement, int prefixBytes, EnvironmentDialect dialect)
+    {
+        var (_, name, value, doubts) = statement;
+        if (value is null) return "expected NAME=VALUE, or a comment that begins with #";
+        if (!EnvironmentSyntax.IsName(name))
+            return "the name before = must consist of ASCII letters, digits and _, and not begin with a digit";
+        if (prefixBytes + name.Length > Limits.KeyBytes) return $"the key has more than {Limits.KeyBytes} bytes";
+        if (Encoding.UTF8.GetByteCount(value) > Limits.ValueBytes)
+            return $"{name}: a value has at most {Limits.ValueBytes} bytes";
+        return (doubts & EnvironmentDoubts.Faults).Texts(dialect).Select(fault => $"{name}: {fault}").FirstOrDefault();
+    }
+
+    private static void Note(List<string> messages, int line, string message)
+    {
+        if (messages.Count < MaxMessages) messages.Add($"line {line}: {message}");
+        else if (messages.Count == MaxMessages) messages.Add($"further messages, from line {line} on, are left out");
     }
 
     private static async Task<string> TextAsync(Stream input, CancellationToken cancellation)

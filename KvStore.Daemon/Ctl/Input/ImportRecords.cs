@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
+using System.Text.Unicode;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Notation;
 using KvStore.Protocol.Messages;
@@ -17,11 +18,14 @@ internal enum ImportFormat
     /// <summary>`etcdctl get -w json`: keys and values are base64, and an empty value is left out.</summary>
     Etcd,
 
-    /// <summary>`consul kv export`: values are base64.</summary>
+    /// <summary>`consul kv export`, or the answer of Consul's HTTP API: values are base64.</summary>
     Consul,
 
     /// <summary>NAME=VALUE lines, which <see cref="EnvironmentRecords"/> reads.</summary>
     Env,
+
+    /// <summary>The same, by the rules of the dotenv libraries.</summary>
+    Dotenv,
 }
 
 /// <summary>Turns the records of one import into puts, and counts what it leaves out.</summary>
@@ -34,8 +38,9 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
     private const int MaxBytes = (6 * (Limits.ValueBytes + Limits.KeyBytes)) + 1_000;
 
     private ImportFormat? _recognised;
-    private long _etcdRecords;
     private bool _hasEtcdValue;
+    private bool _mayBeConsul = stated is null;
+    private bool _hasEncodedValue;
 
     /// <summary>Records that were left out because they have expired. Writing one would delete what its key has now.</summary>
     public long Expired { get; private set; }
@@ -48,8 +53,11 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
     /// <summary>Records of Consul that lose their flags.</summary>
     public long Flagged { get; private set; }
 
-    /// <summary>Whether there were several records of etcd and none had a value, as after `etcdctl get --keys-only`.</summary>
-    public bool LacksEtcdValues => _etcdRecords > 1 && !_hasEtcdValue;
+    /// <summary>Whether the records are of etcd, and none so far had a value.</summary>
+    public bool LacksEtcdValues => (stated ?? _recognised) == ImportFormat.Etcd && !_hasEtcdValue;
+
+    /// <summary>Whether the values were taken as text, although all look like those of Consul.</summary>
+    public bool LooksLikeConsul => _mayBeConsul && _hasEncodedValue;
 
     /// <summary>The tools of etcd and Consul print JSON even for an empty store. When they fail they print nothing, and a pipe hides their exit code.</summary>
     public bool NeedsInput => stated is ImportFormat.Etcd or ImportFormat.Consul;
@@ -65,20 +73,21 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
     {
         ImportFormat.Etcd => FromEtcd(fields),
         ImportFormat.Consul => FromConsul(fields),
-        _ => FromKvd(fields),
+        _ => FromKvd(fields, record.IsInArray),
     });
 
     private ImportFormat Recognise(JsonElement record, bool isInEtcdResponse)
     {
         var format = isInEtcdResponse || record.TryGetProperty("mod_revision"u8, out _) ? ImportFormat.Etcd
-            : record.TryGetProperty("flags"u8, out _) ? ImportFormat.Consul : ImportFormat.Kvd;
+            : record.TryGetProperty("flags"u8, out _) || record.TryGetProperty("Flags"u8, out _) ? ImportFormat.Consul
+            : ImportFormat.Kvd;
         _recognised ??= format;
         return format == _recognised ? format : throw new FormatException(
             $"this record has the format {NameOf(format)}, but those before it have {NameOf(_recognised.Value)}; "
             + "import each format by itself, or name one with --format");
     }
 
-    private WriteOperation? FromKvd(JsonElement record)
+    private WriteOperation? FromKvd(JsonElement record, bool isInArray)
     {
         var schema = record.TryGetProperty("schema"u8, out var named) ? named.ToString() : RecordDocument.Schema;
         if (schema is not (RecordDocument.Schema or ScanDocument.Schema))
@@ -96,6 +105,7 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
                     throw new FormatException("\"value\" is null: repeat the scan without --keys-only");
                 case "value":
                     value = JsonFields.Bytes(field);
+                    _mayBeConsul = _mayBeConsul && isInArray && NoteBase64(field.Value);
                     break;
                 case "expires_at":
                     expiresAtMs = ExpiryOf(field.Value);
@@ -117,6 +127,14 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
         else if (expiresAtMs == 0 || expiresAtMs > nowMs()) return put;
         else Expired++;
         return null;
+    }
+
+    /// <summary>Whether a value is base64. So are 8080 and true, so only padding or decoded text is evidence.</summary>
+    private bool NoteBase64(JsonElement value)
+    {
+        if (value.ValueKind != JsonValueKind.String || !value.TryGetBytesFromBase64(out var bytes)) return false;
+        _hasEncodedValue |= bytes.Length % 3 != 0 || (bytes.Length > 0 && Utf8.IsValid(bytes));
+        return true;
     }
 
     private WriteOperation? FromEtcd(JsonElement record)
@@ -143,7 +161,6 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
         }
 
         var put = Put(key, value);
-        _etcdRecords++;
         _hasEtcdValue |= value.Length > 0;
         if (!isLeased) return put;
         Leased++;
@@ -155,7 +172,7 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
         byte[]? key = null, value = null;
         foreach (var field in record.EnumerateObject())
         {
-            switch (field.Name)
+            switch (field.Name.ToLowerInvariant())
             {
                 case "key":
                     key = Encoding.UTF8.GetBytes(JsonFields.Text(field));
@@ -166,7 +183,7 @@ internal sealed class ImportRecords(ImportFormat? stated, byte[] prefix, Func<ul
                 case "flags":
                     Flagged += IsSet(field) ? 1 : 0;
                     break;
-                case not ("namespace" or "partition"):
+                case not ("namespace" or "partition" or "lockindex" or "createindex" or "modifyindex" or "session"):
                     throw JsonFields.Unknown(field, "a record of Consul has key, flags, value");
             }
         }

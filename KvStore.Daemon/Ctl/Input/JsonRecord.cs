@@ -6,7 +6,8 @@ namespace KvStore.Daemon.Ctl.Input;
 /// <param name="Text">Valid until the next record is read.</param>
 /// <param name="Line">The line on which it begins, counted from 1.</param>
 /// <param name="IsInEtcdResponse">It is one of the `kvs` of a response of etcd.</param>
-internal readonly record struct JsonRecord(ReadOnlyMemory<byte> Text, long Line, bool IsInEtcdResponse)
+/// <param name="IsInArray">It is an element of an array.</param>
+internal readonly record struct JsonRecord(ReadOnlyMemory<byte> Text, long Line, bool IsInEtcdResponse, bool IsInArray)
 {
     private static readonly JsonDocumentOptions s_options = new() { AllowDuplicateProperties = false };
 

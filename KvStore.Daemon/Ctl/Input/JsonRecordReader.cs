@@ -108,7 +108,7 @@ internal sealed class JsonRecordReader(TextWindow input, int maxBytes, string ex
     {
         await ExpectAsync('{', $"an object such as {example}", cancellation);
         _recordBytes = await ValueAsync(cancellation);
-        return new JsonRecord(_text.Bytes[.._recordBytes], _text.Line, _isInResponse);
+        return new JsonRecord(_text.Bytes[.._recordBytes], _text.Line, _isInResponse, _place == Place.BehindElement);
     }
 
     private async ValueTask CommaAsync(char closing, CancellationToken cancellation)

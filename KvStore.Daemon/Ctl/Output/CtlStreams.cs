@@ -21,6 +21,9 @@ internal sealed record CtlStreams
     /// <summary>Returns a token that is cancelled when the reader of <see cref="Out"/> closes it, even if nothing is written.</summary>
     public Func<CancellationToken> WhenOutCloses { get; init; } = () => CancellationToken.None;
 
+    /// <summary>Tells where standard output (1) or standard error (2) leads. Null if that is unknown.</summary>
+    public Func<int, DescriptorStatus?> StatusOf { get; init; } = _ => null;
+
     /// <summary>The clock for pauses between attempts.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
@@ -41,6 +44,7 @@ internal sealed record CtlStreams
     {
         Out = new DescriptorStream(StandardDescriptors.OrInvalid(1)),
         WhenOutCloses = () => DescriptorStream.WhenClosed(StandardDescriptors.OrInvalid(1)),
+        StatusOf = DescriptorStatus.Of,
         // Closed or on a full disk, it must not cost the exit status. Progress bars are written by threads of their own.
         Error = TextWriter.Synchronized(
             new StreamWriter(new DescriptorStream(StandardDescriptors.OrInvalid(2), dispensable: true), new UTF8Encoding(false), 1024) { AutoFlush = true }),

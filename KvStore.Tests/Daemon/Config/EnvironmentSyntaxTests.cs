@@ -1,5 +1,6 @@
 using CsCheck;
 using KvStore.Daemon.Config;
+using KvStore.Daemon.Ctl.Documents;
 using NUnit.Framework;
 using Shouldly;
 
@@ -18,13 +19,19 @@ public sealed class EnvironmentSyntaxTests
     [Test]
     public void Values_are_read_as_systemd_reads_them()
     {
-        foreach (var (text, value) in Forms)
-            EnvironmentSyntax.Parse($"; it's a comment\n\n A ={text}\n").ShouldBe([new Assignment(3, "A", value)], text);
+        foreach (var (text, value) in Forms.Concat([("a # b", "a # b"), ("'a' # b", "a# b")]))
+        {
+            var statement = EnvironmentSyntax.Parse($"; it's a comment\n\n A ={text}\n").ShouldHaveSingleItem();
+            (statement.Line, statement.Name, statement.Value).ShouldBe((3, "A", value), text);
+        }
     }
 
     [Test]
     public void A_formatted_value_is_read_back_without_doubt() =>
         Gen.String[Gen.Char["ab1 \t\r\n\"'`$\\#;=~é"], 0, 12].Array[1, 4].Sample(values =>
-            EnvironmentSyntax.Parse(string.Concat(values.Select(value => EnvironmentSyntax.Format("A", value))))
-                .Select(statement => (statement.Value, statement.Doubt)).SequenceEqual(values.Select(value => ((string?)value, (string?)null))));
+            EnvironmentSyntax.Parse(
+                    string.Concat(values.Select(value => EnvironmentDocument.Statement("A", value))),
+                    EnvironmentDialect.Env)
+                .Select(statement => (statement.Value, statement.Doubts))
+                .SequenceEqual(values.Select(value => ((string?)value, EnvironmentDoubts.None))));
 }

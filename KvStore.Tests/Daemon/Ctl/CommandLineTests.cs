@@ -70,7 +70,7 @@ public sealed class CommandLineTests
     [TestCase("delete --prefix a --if-version 1.1", "--prefix and --if-version cannot be used together")]
     [TestCase("delete --prefix a --trace", "--trace and --prefix cannot be used together")]
     [TestCase("scan -0 --count", "--null and --count cannot be used together")]
-    [TestCase("import - --format redis", "--format: 'redis' is not kvd, etcd, consul or env")]
+    [TestCase("import - --format redis", "--format: 'redis' is not kvd, etcd, consul, env or dotenv")]
     [TestCase("import - --format env --offset 5", "--offset does not work with --format env")]
     [TestCase("export env/ --format env --json", "--format env and --json cannot be used together")]
     [TestCase("export --format etcd", "--format: 'etcd' is not kvd or env")]

@@ -20,9 +20,15 @@ internal sealed record CtlRun(int Code, byte[] OutBytes, string Error)
     /// <summary>Against one node, with an ample deadline.</summary>
     public static Task<CtlRun> AtAsync(ScriptedNode node, params string[] words) => OfAsync(["--endpoints", node.Address, "--timeout", "30s", .. words], []);
 
+    /// <param name="answer">What the user types on a terminal. Null runs without one.</param>
+    public static Task<CtlRun> AnsweringAsync(string? answer, string[] words, Dictionary<string, string> environment) =>
+        OfAsync(
+            [.. words, "--timeout", "30s"], environment, Encoding.UTF8.GetBytes(answer ?? ""),
+            isTerminal: answer is not null, errorIsTerminal: answer is not null);
+
     public static async Task<CtlRun> OfAsync(
         string[] words, Dictionary<string, string> environment, byte[]? input = null, bool isTerminal = false, bool outIsTerminal = false,
-        CancellationToken interrupted = default)
+        bool errorIsTerminal = false, CancellationToken interrupted = default)
     {
         using var output = new MemoryStream();
         var error = new StringWriter { NewLine = "\n" };
@@ -33,6 +39,7 @@ internal sealed record CtlRun(int Code, byte[] OutBytes, string Error)
             OpenInput = () => new MemoryStream(input ?? []),
             InIsTerminal = isTerminal,
             OutIsTerminal = outIsTerminal,
+            ErrorIsTerminal = errorIsTerminal,
             Environment = name => environment.GetValueOrDefault(name),
             Time = new TimeWithoutPauses(),
         };

@@ -105,7 +105,7 @@ internal static class DaemonTargets
             typeof(UsageException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
         Text("ctl-import", ["ImportRecords.PutOf", "JsonRecordReader.NextAsync"], RecordTexts, ReadRecord,
             typeof(FormatException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
-        Text("ctl-env", ["EnvironmentSyntax.Parse", "EnvironmentRecords"], ["# a\nexport A='1\n2'\nB=\"\\$x\"\r\nC=a\\ b\\\nc"], ReadVariables,
+        Text("ctl-env", ["EnvironmentSyntax.Parse", "EnvironmentRecords"], ["# a\nexport A='1\n2'\nB=\"\\$x\"\r\nC=a\\ b\\\nc=${A}${D:-x}"], ReadVariables,
             typeof(FormatException)) with { StatedBytes = 1 << 20, BytesPerByte = 2000 },
         Text("ctl-value", ["ValueSource.Key", "ValueSource.Text"], ["YWJj", "YQ=="], t => Convert.ToHexString(ValueSource.Key(t, base64: true)),
             typeof(UsageException)) with { BytesPerByte = 100 },
@@ -145,7 +145,9 @@ internal static class DaemonTargets
 
     private static string ReadVariables(string text) => string.Join(
         '\0',
-        EnvironmentRecords.LoadAsync(new MemoryStream(Encoding.UTF8.GetBytes(text)), [], default).GetAwaiter().GetResult().Select(put => put.Value.Length));
+        ((EnvironmentDialect[])[EnvironmentDialect.Dotenv, EnvironmentDialect.Env]).SelectMany(dialect =>
+            EnvironmentRecords.LoadAsync(new MemoryStream(Encoding.UTF8.GetBytes(text)), [], dialect, _ => { }, default)
+                .GetAwaiter().GetResult().Values.Select(put => put.Value.Length)));
 
     /// <summary>No input may ask the network.</summary>
     private static IPAddress[] NoAddress(string name) => [IPAddress.Loopback];

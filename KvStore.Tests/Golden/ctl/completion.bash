@@ -87,13 +87,13 @@ _kvctl() {
         'scan') asks=keys words='--start --end --limit --keys-only --null --count --quorum --local --nearest --cursor --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'batch') words='--strong --fast --if-present --if-held --print-old --request-id --per-partition --quiet --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'outcome') words='--key --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'export') asks=keys words='--format --key-base64 --local --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'import') words='--format --prefix --strong --fast --if-absent --offset --quiet --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'export') asks=keys words='--format --map-names --key-base64 --local --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'import') words='--format --prefix --strong --fast --if-absent --allow-empty --offset --quiet --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts') words='list show restore --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts list') words='--key --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts show') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts restore') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'exec') words='--env --allow --wait --restart-on-change --settle --stop-timeout --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'exec') words='--env --map-names --allow --wait --restart-on-change --settle --stop-timeout --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'watch') asks=keys words='--key --keys-only --from --settle --max-memory --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'lock') asks=keys words='--ttl --wait --value --evict --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'register') asks=keys words='--ttl --key-base64 --value-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;

@@ -241,6 +241,7 @@ _kvctl() {
             ) ;;
         'export') asks=keys offers=(
             '--format:kvd is JSON lines (default); env is NAME=VALUE lines for systemd and sh, where NAME is the key without PREFIX'
+            '--map-names:write variable names in upper case, with _ for punctuation\: db-host becomes DB_HOST'
             '--key-base64:PREFIX is base64-encoded'
             '--local:do not require a quorum\: partitions without a primary are read from any replica, and may be stale'
             '--help:show help'
@@ -252,11 +253,12 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'import') offers=(
-            '--format:input format; env is NAME=VALUE lines (default\: JSON, detected from the fields)'
+            '--format:kvd, etcd or consul for JSON (default\: detected from the fields); env or dotenv for NAME=VALUE lines by the rules of systemd or of the dotenv libraries'
             '--prefix:prepend this to every key'
             '--strong:acknowledge when a quorum (two of three replicas) has the write on disk; linearizable (default)'
             '--fast:acknowledge when the primary has the write on disk; it is replicated asynchronously'
             '--if-absent:skip keys that already exist; implies --strong'
+            '--allow-empty:let an export of etcd without any values replace existing values'
             '--offset:resume an interrupted import at this byte offset'
             '--quiet:print only errors'
             '--help:show help'
@@ -309,7 +311,8 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'exec') offers=(
-            '--env:required\: each key with this prefix becomes a variable, without the prefix'
+            '--env:required\: each key with this prefix becomes a variable, and a later prefix wins; may be repeated'
+            '--map-names:write variable names in upper case, with _ for punctuation\: db-host becomes DB_HOST'
             '--allow:accept this reserved name, such as PATH or LD_LIBRARY_PATH; may be repeated'
             '--wait:give up if the cluster is unavailable for this long; 0 tries once (default\: no limit)'
             '--restart-on-change:run CMD as a child, and restart it when the variables have changed'

@@ -1,3 +1,5 @@
+using System.Net.Sockets;
+using System.Text;
 using NUnit.Framework;
 using Shouldly;
 using static KvStore.Tests.Processes.BackgroundProcess;
@@ -126,5 +128,54 @@ internal sealed class ChildProcessTests : ServiceFixture
         terminal.Prints("interrupted1").Type("q\n");
         terminal.Prints("status 7>").Out.ShouldNotContain("interrupted2");
         ValueOf(Key).ShouldBeNull();
+    }
+
+    [Test]
+    public void A_reload_script_may_leave_a_daemon_but_no_other_process()
+    {
+        const string Script = "sleep 600 & child=$!; setsid sleep 600 > /dev/null 2>&1 & echo $child $!";
+        using var watch = Start("watch", Key, "--", "sh", "-c", Script);
+        var pids = watch.Pids();
+        watch.Prints("left processes running").Signal(SigTerm);
+        watch.End();
+        var alive = pids.Where(IsAlive).ToList();
+        alive.ForEach(pid => Signal(pid, SigKill));
+        alive.ShouldBe([pids[1]]);
+    }
+
+    [Test]
+    public void A_standby_feeds_the_watchdog_survives_a_reload_and_hands_the_watchdog_over()
+    {
+        var name = $"kvd-test-{Guid.NewGuid()}";
+        using var systemd = new Socket(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
+        systemd.ReceiveTimeout = 60_000;
+        systemd.Bind(new UnixDomainSocketEndPoint($"\0{name}"));
+        using var holder = Start(["lock", Key, .. Obedient]).Prints("running");
+        using var standby = new BackgroundProcess(
+            $"KVCTL_ENDPOINTS={Cluster.Endpoints}", $"NOTIFY_SOCKET=@{name}", "WATCHDOG_USEC=400000", "sh", "-c",
+            $"WATCHDOG_PID=$$ exec kvctl lock {Key} -- sh -c 'echo $WATCHDOG_USEC $WATCHDOG_PID'");
+        Await("STATUS=waiting for the lock");
+        standby.Signal(SigHup);
+        for (var ping = 0; ping < 3; ping++) Await("WATCHDOG=1");
+        systemd.Close();
+        holder.Type("0\n");
+        (standby.End().ExitCode, standby.Out).ShouldBe((0, "400000\n"));
+
+        void Await(string start)
+        {
+            var bytes = new byte[1024];
+            Eventually.Holds(
+                () => bytes.AsSpan(0, systemd.Receive(bytes)).StartsWith(Encoding.ASCII.GetBytes(start)),
+                TimeSpan.FromSeconds(60));
+        }
+    }
+
+    [TestCase("lock $KEY")]
+    [TestCase("exec --env $KEY/")]
+    public void An_ignored_SIGPIPE_stays_ignored(string wrapper)
+    {
+        if (File.Exists($"{KvdBinary.Path}.dll")) Assert.Ignore("only a native build knows what it has inherited");
+        var command = $"kvctl {wrapper} -- sh -c 'kill -PIPE $$'; echo $?";
+        Shell($"{command}; trap '' PIPE; {command}").Out.ShouldBe("141\n0\n");
     }
 }

@@ -79,5 +79,58 @@ internal sealed class ExecCommandTests : ServiceFixture
         overflow.ExitCode.ShouldBe(4);
     }
 
+    [Test]
+    public void The_command_keeps_its_variables_until_keys_return()
+    {
+        Put("A", "1");
+        Put("folder/", "");
+        using var service = Restarting(Service).Prints("start 1\n");
+        Run("delete", $"{Prefix}A").ExitCode.ShouldBe(0);
+        service.Prints("no key is left");
+        Put("A", "2");
+        service.Prints("start 2\n").Out.ShouldBe("start 1\nstop 1\nstart 2\n");
+    }
+
+    [Test]
+    public void A_later_prefix_wins_and_each_is_followed()
+    {
+        Put("db-host", "base");
+        Put("port", "1");
+        Put("prod/DB_HOST", "one");
+        const string Script = "echo $DB_HOST $PORT $PROD_DB_HOST; exec sleep 600";
+        using var service = Restarting(Script, "--env", $"{Prefix}prod/", "--map-names").Prints("one 1\n");
+        Put("prod/DB_HOST", "two");
+        service.Prints("two 1\n");
+        Run("delete", "--prefix", $"{Prefix}prod/").ExitCode.ShouldBe(0);
+        Put("port", "2");
+        service.Prints("two 2\n").Out.ShouldBe("one 1\ntwo 1\ntwo 2\n");
+    }
+
+    [Test]
+    public void A_restart_leaves_it_to_the_command_to_stop_its_workers()
+    {
+        Put("A", "1");
+        using var service = Restarting(
+            "exec 3<&0; head -n 1 <&3 & trap 'echo draining; wait $!; echo worker $?; exit' TERM; echo start $A; wait");
+        service.Prints("start 1\n");
+        Put("A", "2");
+        service.Prints("draining\n").Type("work\n");
+        service.Prints("start 2\n").Out.ShouldBe("start 1\ndraining\nwork\nworker 0\nstart 2\n");
+    }
+
+    [Test]
+    [Slow]
+    public void The_program_of_a_wrapper_script_gets_the_whole_stop_timeout()
+    {
+        Put("A", "1");
+        using var service = Restarting("(trap 'sleep 3; echo drained; exit' TERM; sleep 600 & echo start $A; wait); :");
+        service.Prints("start 1\n");
+        Put("A", "2");
+        service.Prints("start 2\n").Out.ShouldBe("start 1\ndrained\nstart 2\n");
+    }
+
+    private BackgroundProcess Restarting(string script, params string[] options) =>
+        Start(["exec", "--env", Prefix, .. options, "--restart-on-change", "--", "sh", "-c", script]);
+
     private void Put(string name, string value) => Run("put", Prefix + name, value).ExitCode.ShouldBe(0);
 }

@@ -1,3 +1,4 @@
+using KvStore.Tests.Daemon.Ctl;
 using NUnit.Framework;
 using Shouldly;
 
@@ -37,17 +38,37 @@ internal sealed class ServiceTokenTests
         using var shell = new BackgroundProcess("KVCTL_ENDPOINTS=/nonexistent", "sh", "-c",
             $"cd {_cluster.PathOf("")}; kvctl --token-file token exec --env app/env/ -- sh -c 'cd /; kvctl get $NAME --timeout 30s'");
         shell.End().Out.ShouldBe("app/env/NAME\n", shell.Error);
+        shell.Error.ShouldNotContain("is empty");
     }
 
     [Test]
-    public void A_revoked_token_leaves_the_command_of_exec_running()
+    public void A_revoked_token_stops_the_commands_of_exec_and_watch()
     {
         var token = _cluster.LineOf("token", "create", "brief", "--role", "read");
-        using var service = BackgroundProcess.Kvctl(token, "exec", "--env", "none/", "--restart-on-change", "--", "sh", "-c", "echo running; read line")
-            .Prints("running\n");
+        string[] command = ["--", "sh", "-c", "trap 'echo stopped; exit 0' TERM; sleep 600 & echo running; wait"];
+        using var service =
+            BackgroundProcess.Kvctl(token, ["exec", "--env", "none/", "--restart-on-change", .. command]);
+        using var script = BackgroundProcess.Kvctl(token, ["watch", "none/", .. command]).Prints("running\n");
+        service.Prints("running\n");
         _cluster.Operate("token", "revoke", "brief", "--timeout", "30s").ExitCode.ShouldBe(0);
-        service.Prints("changes no longer restart it").Type("\n");
-        service.End().ExitCode.ShouldBe(0);
+        foreach (var ended in new[] { service.End(), script.End() })
+            (ended.ExitCode, ended.Out).ShouldBe((7, "running\nstopped\n"), ended.Error);
+    }
+
+    [TestCase("KVCTL_ENDPOINTS")]
+    [TestCase("KVCTL_TOKEN_FILE")]
+    public async Task An_empty_variable_falls_back_with_a_warning_and_a_question(string variable)
+    {
+        await File.WriteAllTextAsync(_cluster.PathOf("kvd"), _token);
+        (await RunAsync(null, "put app/e/1 v")).Error.ShouldContain($"{variable} is empty");
+        (await RunAsync(null, "version")).Error.ShouldBe("");
+        (await RunAsync("n\n", "snapshot restore f --prefix app/ --overwrite")).Error.ShouldContain("is not yes");
+        (await RunAsync("n\n", "delete --prefix app/e/")).Code.ShouldBe(2);
+        (await RunAsync("yes\n", "delete --prefix app/e/")).Out.ShouldBe("Records deleted: 1.\n");
+        (await RunAsync(null, "delete --prefix app/e/")).Out.ShouldBe("Records deleted: 0.\n");
+
+        Task<CtlRun> RunAsync(string? answer, string line) => CtlRun.AnsweringAsync(
+            answer, line.Split(' '), new() { [variable] = "", ["CREDENTIALS_DIRECTORY"] = _cluster.PathOf("") });
     }
 
     [TestCase("exec --env other/")]

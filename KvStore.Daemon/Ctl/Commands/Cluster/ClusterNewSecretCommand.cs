@@ -9,6 +9,8 @@ internal sealed class ClusterNewSecretCommand() : CtlCommand("new-secret", "prin
 {
     public override string Details => "Nodes with this secret and the same cluster.members bootstrap a cluster without a command. It gives full access.";
 
+    public override bool WarnsOfFallback => false;
+
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var secret = SecretFile.Draw();

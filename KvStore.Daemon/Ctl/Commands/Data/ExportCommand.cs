@@ -25,12 +25,15 @@ internal sealed class ExportCommand : CtlCommand
         "--format", "kvd|env", "kvd is JSON lines (default); env is NAME=VALUE lines for systemd and sh, where NAME is the key without PREFIX", "kvd or env",
         (string word, out string format) => (format = word) is "kvd" or "env", otherwise: "kvd");
 
+    private readonly Option<bool> _mapNames = VariableNames.MapOption();
+
     public ExportCommand() : base("export", "export records as JSON lines or an env file", "kvctl export user/")
     {
         Arguments.Add(_prefix);
         _format.CompletionSources.Clear();
         _format.CompletionSources.Add("kvd", "env");
         Options.Add(_format);
+        Options.Add(_mapNames);
         Options.Add(_keyBase64);
         Options.Add(_local);
     }
@@ -43,6 +46,7 @@ internal sealed class ExportCommand : CtlCommand
     {
         var isEnv = parse.GetValue(_format) == "env";
         if (isEnv && context.Settings.Json) throw new UsageException("--format env and --json cannot be used together");
+        if (!isEnv && parse.GetValue(_mapNames)) throw new UsageException("--map-names needs --format env");
         var prefix = parse.GetValue(_prefix) is { } word ? ValueSource.Text(word, parse.GetValue(_keyBase64)) : [];
         var consistency = parse.GetValue(_local) ? ReadConsistency.Local : ReadConsistency.Quorum;
         var request = new ScanRequest { Consistency = consistency, Prefix = prefix, LimitRecords = Limits.ScanRecords, LimitBytes = PageBytes };
@@ -50,15 +54,21 @@ internal sealed class ExportCommand : CtlCommand
         if (consistency == ReadConsistency.Quorum) await ClusterSurvey.AwaitMergesAsync(client, context);
 
         // An environment file is printed only when it is complete, because a part of one looks like a whole.
-        var file = isEnv ? new StringBuilder() : null;
+        var file = isEnv ? new EnvironmentDocument(new VariableNames(prefix, parse.GetValue(_mapNames))) : null;
         var (achieved, leased) = await ScanAsync(client, request, context, record =>
         {
             if (file is null) context.Print(RecordDocument.Json(record.Key.Span, record.Value.Span, record.ExpiresAtMs));
-            else if (file.Append(RecordVariable.Statement(record, prefix)).Length > Limits.ValueBytes)
-                throw RecordVariable.Refusal(record, $"with it, the file has more than {Limits.ValueBytes >> 20} MiB", "export these records as JSON");
+            else file.Add(record);
         });
-        if (file?.ToString() is { } text) context.Print(context.Streams.OutIsTerminal ? KeyText.DisplayLines(Encoding.UTF8.GetBytes(text)) : text);
-        if (file is { Length: 0 } && leased == 0) context.Say($"kvctl: no key begins with '{KeyText.Display(prefix)}', so the output is empty");
+        var text = file?.Text();
+        if (text is not null) context.Print(context.Streams.OutIsTerminal ? KeyText.DisplayLines(Encoding.UTF8.GetBytes(text)) : text);
+        if (file is { Unportable: [_, ..] names })
+        {
+            context.Say($"kvctl: dotenv libraries may misread {CommandLine.Shortened(string.Join(", ", names))}, "
+                + "unlike sh and systemd. 'kvctl exec' passes any value exactly");
+        }
+
+        if (text is "" && leased == 0) context.Say($"kvctl: no key begins with '{KeyText.Display(prefix)}', so the output is empty");
         if (leased > 0) context.Say($"kvctl: left out {(leased == 1 ? "1 record" : $"{HumanText.Count(leased)} records")} with a lease");
         if (ReadModeOptions.Warning(consistency, achieved, stalenessMs: null) is { } warning) context.Say($"kvctl: {warning}");
         return ExitCode.Done;

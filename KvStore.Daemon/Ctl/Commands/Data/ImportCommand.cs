@@ -1,5 +1,7 @@
 using System.CommandLine;
+using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Commands.Exec;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Input;
 using KvStore.Daemon.Ctl.Output;
@@ -16,11 +18,16 @@ internal sealed class ImportCommand : CtlCommand
         "FILE|-", "records as JSON lines or a JSON array, or an environment file, optionally gzipped; - reads standard input");
     private readonly WriteModeOptions _mode = new();
     private readonly Option<bool> _ifAbsent = Parameters.Flag("--if-absent", "skip keys that already exist; implies --strong");
+    private readonly Option<bool> _allowEmpty =
+        Parameters.Flag("--allow-empty", "let an export of etcd without any values replace existing values");
     private readonly Option<long?> _offset = Parameters.Number("--offset", "BYTES", "resume an interrupted import at this byte offset", 0, long.MaxValue);
     private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "prepend this to every key");
 
     private readonly Option<ImportFormat?> _format = Parameters.Word<ImportFormat?>(
-        "--format", "kvd|etcd|consul|env", "input format; env is NAME=VALUE lines (default: JSON, detected from the fields)", "kvd, etcd, consul or env",
+        "--format", "FORMAT",
+        "kvd, etcd or consul for JSON (default: detected from the fields); "
+        + "env or dotenv for NAME=VALUE lines by the rules of systemd or of the dotenv libraries",
+        "kvd, etcd, consul, env or dotenv",
         (string word, out ImportFormat? format) =>
         {
             format = Enum.GetValues<ImportFormat>().Cast<ImportFormat?>().FirstOrDefault(known => ImportRecords.NameOf(known!.Value) == word);
@@ -33,7 +40,8 @@ internal sealed class ImportCommand : CtlCommand
         Arguments.Add(_source);
         _format.CompletionSources.Clear();
         _format.CompletionSources.Add([.. Enum.GetValues<ImportFormat>().Select(ImportRecords.NameOf)]);
-        foreach (Option option in (Option[])[_format, _prefix, _mode.Strong, _mode.Fast, _ifAbsent, _offset, _mode.Quiet]) Options.Add(option);
+        foreach (Option option in (Option[])[_format, _prefix, _mode.Strong, _mode.Fast, _ifAbsent, _allowEmpty, _offset, _mode.Quiet])
+            Options.Add(option);
         Exclusive(_mode.Strong, _mode.Fast);
     }
 
@@ -45,11 +53,12 @@ internal sealed class ImportCommand : CtlCommand
         var ifAbsent = parse.GetValue(_ifAbsent);
         var mode = _mode.Mode(parse, context.Settings.Write, ifAbsent);
         var (format, prefix) = (parse.GetValue(_format), RawArguments.ToBytes(parse.GetValue(_prefix) ?? ""));
-        if (format == ImportFormat.Env && parse.GetValue(_offset) is not null)
-            throw new UsageException("--offset does not work with --format env: import the whole file again");
-        var advice = AdviceFor(format, path);
+        var isEnv = format is ImportFormat.Env or ImportFormat.Dotenv;
+        if (isEnv && parse.GetValue(_offset) is not null)
+            throw new UsageException("--offset does not work with --format env or dotenv: import the whole file again");
         context = _mode.OutputOf(parse, context);
         await using var input = path == "-" ? context.Streams.OpenInput() : SnapshotPath.Open(path);
+        await ConfirmAsync(hasEmptyPrefix: parse.GetValue(_prefix) is "", replaces: !ifAbsent, context);
         BulkWriter? writer = null;
         try
         {
@@ -57,9 +66,9 @@ internal sealed class ImportCommand : CtlCommand
             var records = new ImportRecords(format, prefix, () => BulkWriter.NowMs(client));
             await using (writer = new BulkWriter(client, client.KnownTopology!.PartitionCount, mode, ifAbsent, context.Retry, context.Interrupted))
             {
-                return format == ImportFormat.Env
-                    ? await ImportVariablesAsync(input, prefix, writer, context)
-                    : await ImportAsync(input, records, parse.GetValue(_offset) ?? 0, advice, writer, context);
+                return isEnv
+                    ? await ImportVariablesAsync(input, prefix, format == ImportFormat.Dotenv, writer, context)
+                    : await ImportAsync(input, records, parse, writer, context);
             }
         }
         catch (KvException e)
@@ -68,19 +77,37 @@ internal sealed class ImportCommand : CtlCommand
         }
     }
 
+    private static async Task ConfirmAsync(bool hasEmptyPrefix, bool replaces, CtlContext context)
+    {
+        if (hasEmptyPrefix)
+        {
+            context.Say("kvctl: --prefix is empty, so the keys stay as in the input. If you mean that, leave it out");
+            await Confirmation.AskAsync(context, "Import without a prefix?");
+        }
+
+        if (replaces) await Confirmation.AskAfterFallbackAsync(context, "Add and replace records");
+    }
+
     private static string AdviceFor(ImportFormat? format, string path) => format switch
     {
         ImportFormat.Etcd => "the input must be the output of 'etcdctl get -w json'",
         ImportFormat.Consul => "the input must be the output of 'consul kv export'",
-        null when path.Contains(".env", StringComparison.Ordinal) => "for NAME=VALUE lines, give --format env",
+        null when path.Contains(".env", StringComparison.Ordinal) => "for NAME=VALUE lines, give --format env or --format dotenv",
         _ => "",
     };
 
-    private static async Task<int> ImportVariablesAsync(Stream input, byte[] prefix, BulkWriter writer, CtlContext context)
+    private static async Task<int> ImportVariablesAsync(
+        Stream input, byte[] prefix, bool isDotenv, BulkWriter writer, CtlContext context)
     {
         try
         {
-            foreach (var put in await EnvironmentRecords.LoadAsync(input, prefix, context.Interrupted)) await writer.AddAsync(put, position: 0);
+            var dialect = isDotenv ? EnvironmentDialect.Dotenv : EnvironmentDialect.Env;
+            var puts = await EnvironmentRecords.LoadAsync(
+                input, prefix, dialect, doubt => context.Say($"kvctl: {doubt}"), context.Interrupted);
+            if (puts.Count == 0) context.Say("kvctl: the input has no variables");
+            if (CommandEnvironment.RefusalOfReserved(puts.Keys) is { } reserved)
+                context.Say($"kvctl: {reserved.Message}. For 'kvctl exec', {reserved.Advice}");
+            foreach (var put in puts.Values) await writer.AddAsync(put, position: 0);
         }
         catch (FormatException e)
         {
@@ -95,27 +122,49 @@ internal sealed class ImportCommand : CtlCommand
         return ExitCode.Done;
     }
 
-    /// <param name="advice">What to do if the first record is not understood.</param>
-    private static async Task<int> ImportAsync(Stream input, ImportRecords records, long offset, string advice, BulkWriter writer, CtlContext context)
+    /// <summary>Writes all records from an offset on.</summary>
+    /// <param name="valueless">Null if records without values need not be held back.</param>
+    private static async Task CopyAsync(
+        JsonRecordReader reader, long offset, ImportRecords records, ValuelessRecords? valueless, BulkWriter writer,
+        CancellationToken interrupted)
     {
+        var next = await reader.FirstAsync(offset, interrupted);
+        for (; next is { } record; next = await reader.NextAsync(interrupted))
+        {
+            var decoded = records.PutOf(record);
+            if (valueless is { Count: > 0 } && !records.LacksEtcdValues)
+                await valueless.WriteAsync(WriteCondition.None);
+            if (decoded is not { } put) continue;
+            if (valueless is not null && records.LacksEtcdValues) valueless.Hold(put.Key, reader.Position);
+            else await writer.AddAsync(put, reader.Position);
+        }
+
+        if (valueless is not null) await valueless.WriteAsync(WriteCondition.IfAbsent);
+        await writer.CompleteAsync();
+    }
+
+    private async Task<int> ImportAsync(
+        Stream input, ImportRecords records, ParseResult parse, BulkWriter writer, CtlContext context)
+    {
+        var (offset, allowsEmpty) = (parse.GetValue(_offset) ?? 0, parse.GetValue(_allowEmpty));
+        var valueless = allowsEmpty || parse.GetValue(_ifAbsent) ? null : new ValuelessRecords(writer);
         var reader = records.ReaderOf(input);
         var length = input.CanSeek ? input.Length : 0;
         var canContinue = true;
         try
         {
             using (new Progress(context, "importing", () => (reader.Position, length > 0 ? (double)input.Position / length : null)))
-            {
-                for (var next = await reader.FirstAsync(offset, context.Interrupted); next is { } record; next = await reader.NextAsync(context.Interrupted))
-                    if (records.PutOf(record) is { } put) await writer.AddAsync(put, reader.Position);
-                await writer.CompleteAsync();
-            }
+                await CopyAsync(reader, offset, records, valueless, writer, context.Interrupted);
 
             canContinue = false;
             if (reader.Position < offset)
                 throw new UsageException($"--offset {offset}: the input has only {reader.Position} bytes, so it is not the one whose import stopped there");
             if (reader.Position == 0 && records.NeedsInput) throw new FormatException("the input is empty, so the export has probably failed");
             if (reader.IsEtcdResponsePartial) context.Say("kvctl: etcd has more keys than the input holds (\"more\": true): export them again without --limit");
-            if (records.LacksEtcdValues) context.Say("kvctl: all values were empty: if that is wrong, export the keys from etcd again without --keys-only");
+            if (records.LacksEtcdValues && !allowsEmpty && (writer.Written > 1 || writer.Kept > 0))
+                context.Say($"kvctl: all values were empty, so existing keys were kept: {ValuelessRecords.Advice}");
+            if (records.LooksLikeConsul)
+                context.Say("kvctl: all values look like base64, but are stored as text. --format consul decodes them");
             var result = new ImportDocument(writer.Written, writer.Kept, records.Expired, records.Leased, records.Flagged);
             context.Print(result.Json(), result.Text());
             return ExitCode.Done;
@@ -124,13 +173,14 @@ internal sealed class ImportCommand : CtlCommand
         {
             await writer.CompleteAsync();
             canContinue = writer.Written + writer.Kept > 0;
+            var advice = AdviceFor(parse.GetValue(_format), parse.GetRequiredValue(_source));
             return context.Fail(new CtlError(KvError.BadFile, e.Message, Outcome.None) { IsHalfDone = writer.HasWritten, Advice = canContinue ? "" : advice });
         }
         finally
         {
             if (canContinue)
             {
-                var next = await writer.SettleAsync(Math.Max(offset, reader.Position));
+                var next = await writer.SettleAsync(valueless?.Position ?? Math.Max(offset, reader.Position));
                 context.Say($"kvctl: records written: {writer.Written}; continue with --offset {next}");
             }
         }

@@ -1,4 +1,6 @@
 using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Input;
+using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
@@ -12,6 +14,7 @@ internal static class PrefixDeletion
 {
     public static async Task<int> RunAsync(byte[] prefix, WriteMode mode, CtlContext context)
     {
+        await Confirmation.AskAfterFallbackAsync(context, $"Delete all keys under '{KeyText.Display(prefix)}'");
         BulkWriter? writer = null;
         try
         {

@@ -1,13 +1,14 @@
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Exec;
 
-/// <summary>Turns the records under a prefix into the variables of a command.</summary>
+/// <summary>Turns the records under some prefixes into the variables of a command. A later prefix wins.</summary>
 /// <param name="allowed">The names of --allow.</param>
-internal sealed class CommandEnvironment(byte[] prefix, IReadOnlyCollection<string> allowed)
+internal sealed class CommandEnvironment(byte[][] prefixes, IReadOnlyCollection<string> allowed, bool mapsNames)
 {
     /// <summary>Half of what Linux usually gives to arguments and variables together, so that a restart cannot fail for lack of room.</summary>
     public const int MaxBytes = 1 << 20;
@@ -39,32 +40,64 @@ internal sealed class CommandEnvironment(byte[] prefix, IReadOnlyCollection<stri
     /// <summary>Common settings that match a reserved pattern, but load nothing.</summary>
     private static readonly string[] s_harmless = ["DOTNET_ENVIRONMENT", "PYTHONUNBUFFERED", "PYTHONDONTWRITEBYTECODE"];
 
-    public byte[] Prefix => prefix;
+    public IReadOnlyList<byte[]> Prefixes => prefixes;
 
-    /// <returns>The values are as <see cref="RawArguments.Decode"/> gives them.</returns>
-    /// <exception cref="KvException">A record cannot or may not be a variable.</exception>
-    public List<(string Name, string Value)> Of(IEnumerable<ScanRecord> records)
+    /// <summary>Names all reserved variables, and the options that allow them. Null if there is none.</summary>
+    public static KvException? RefusalOfReserved(IEnumerable<string> names)
     {
-        var (variables, total) = (new List<(string, string)>(), 0);
-        foreach (var record in records)
+        var reserved = names.Where(IsReserved).ToList();
+        if (reserved.Count == 0) return null;
+        var message = $"{Spoken.And(reserved)} can make a program run other code or trust other servers";
+        var options = string.Join(' ', reserved.Select(name => $"--allow {name}"));
+        return new KvException(KvError.InvalidRequest, message)
         {
-            if (RecordVariable.NameOf(record, prefix) is not { } name) continue;
-            if (IsReserved(name) && !allowed.Contains(name))
-            {
-                throw RecordVariable.Refusal(
-                    record, $"{name} can make a program run other code or trust other servers",
-                    $"delete the key, or give --allow {name} if you trust every writer of this prefix");
-            }
+            Advice = $"delete such keys, or give {options} if you trust every writer of the prefix",
+        };
+    }
 
-            var bytes = name.Length + record.Value.Length + "=\0".Length;
-            if (bytes > MaxVariableBytes)
-                throw RecordVariable.Refusal(record, $"a variable has at most {MaxVariableBytes >> 10} KiB", "move the key, and read it with 'kvctl get'");
-            if ((total += bytes) > MaxBytes)
-                throw RecordVariable.Refusal(record, $"with it, the variables have more than {MaxBytes >> 20} MiB", "use a prefix that holds only variables");
-            variables.Add((name, RawArguments.Decode(record.Value.Span)));
+    /// <summary>Leaves out folders, and the records of a subfolder that is itself one of the prefixes.</summary>
+    public ScanRecord[] Select(byte[] prefix, IEnumerable<ScanRecord> records) =>
+    [
+        .. records.Where(record => !VariableNames.IsFolder(record, prefix) && !prefixes.Any(
+            other => other.Length > prefix.Length && other[^1] == '/' && record.Key.Span.StartsWith(other))),
+    ];
+
+    /// <param name="records">Those of each prefix.</param>
+    /// <returns>In the order of names. The values are as <see cref="RawArguments.Decode"/> gives them.</returns>
+    /// <exception cref="KvException">A record cannot or may not be a variable.</exception>
+    public List<(string Name, string Value)> Of(IEnumerable<IEnumerable<ScanRecord>> records)
+    {
+        var (variables, total) = (new SortedDictionary<string, string>(StringComparer.Ordinal), 0);
+        foreach (var (prefix, ofPrefix) in prefixes.Zip(records))
+        {
+            var names = new VariableNames(prefix, mapsNames);
+            foreach (var record in ofPrefix)
+            {
+                if (names.Add(record) is not { } name) continue;
+                var bytes = name.Length + record.Value.Length + "=\0".Length;
+                total += bytes;
+                RequireRoom(record, bytes, total);
+                variables[name] = RawArguments.Decode(record.Value.Span);
+            }
         }
 
-        return variables;
+        if (RefusalOfReserved(variables.Keys.Except(allowed)) is { } refusal) throw refusal;
+        return [.. variables.Select(variable => (variable.Key, variable.Value))];
+    }
+
+    private static void RequireRoom(in ScanRecord record, int bytes, int totalBytes)
+    {
+        if (bytes > MaxVariableBytes)
+        {
+            throw VariableNames.Refusal(
+                record, $"a variable has at most {MaxVariableBytes >> 10} KiB",
+                "move the key, and read it with 'kvctl get'");
+        }
+
+        if (totalBytes <= MaxBytes) return;
+        throw VariableNames.Refusal(
+            record, $"with it, the variables have more than {MaxBytes >> 20} MiB",
+            "use a prefix that holds only variables");
     }
 
     private static bool IsReserved(string name) => !s_harmless.Contains(name)

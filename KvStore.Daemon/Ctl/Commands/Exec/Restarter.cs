@@ -5,38 +5,34 @@ using KvStore.Daemon.Ctl.Commands.Watching;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
 using Variables = System.Collections.Generic.List<(string Name, string Value)>;
 
 namespace KvStore.Daemon.Ctl.Commands.Exec;
 
 /// <summary>
-/// Runs a command, and restarts it when its variables have changed. It stops the command only for valid new variables: an outage, a revoked token or a bad
-/// record leaves the service running.
+/// Runs a command, and restarts it when its variables have changed. An outage, a refused record or an emptied prefix
+/// leaves the command running. The end of a watch stops it, because it would miss all later changes.
 /// </summary>
-/// <param name="stopTimeout">The time from SIGTERM to SIGKILL.</param>
-internal sealed class Restarter(ChildCommand command, CommandEnvironment environment, TimeSpan stopTimeout, ServiceStatus status, CtlContext context)
+/// <param name="records">For each prefix, the last records that were accepted.</param>
+internal sealed class Restarter(
+    ChildCommand command, CommandEnvironment environment, ScanRecord[][] records, FollowerGroup watches,
+    CtlContext context)
 {
-    /// <summary>Stands for no limit until the command is told to stop.</summary>
-    private static readonly TimeSpan s_century = TimeSpan.FromDays(36_500);
-
     private readonly string _name = $"'{RawArguments.Printable(command.Name)}'";
 
     /// <summary>Returns when the command ends by itself, or after a signal to kvctl.</summary>
+    /// <param name="stopTimeout">The time from SIGTERM to SIGKILL.</param>
     /// <returns>The exit status of kvctl.</returns>
-    public async Task<int> RunAsync(Variables variables, TimeSpan? settle)
+    /// <exception cref="KvException">A watch has ended, and so has the command.</exception>
+    public async Task<int> RunAsync(Variables variables, TimeSpan stopTimeout)
     {
-        await using var follower = new RecordFollower(environment.Prefix, new WatchOptions(), settle, status, context);
         while (true)
         {
-            using var restart = new CancellationTokenSource();
+            using var stop = CancellationTokenSource.CreateLinkedTokenSource(watches.Failed);
             using var ended = new CancellationTokenSource();
-            var changing = AwaitChangeAsync(follower, variables, restart, ended.Token);
-            var options = new ChildOptions
-            {
-                Variables = variables,
-                Stop = restart.Token,
-                Remaining = () => restart.IsCancellationRequested ? stopTimeout : s_century,
-            };
+            var changing = AwaitChangeAsync(variables, stop, ended.Token);
+            var options = new ChildOptions { Variables = variables, Stop = stop.Token, StopTimeout = stopTimeout };
             ChildExit exit;
             try
             {
@@ -48,68 +44,72 @@ internal sealed class Restarter(ChildCommand command, CommandEnvironment environ
                 await ended.CancelAsync();
             }
 
-            if (await changing is not { } changed) return exit.OwnCode;
-            if (exit.IsExpired) context.Say($"kvctl: {_name} was killed, because it did not end within {SpokenDuration.Of(stopTimeout)} of SIGTERM");
+            var isChanged = await changing;
+            if (exit.IsExpired)
+                Say($"{_name} was killed, because it did not end within {SpokenDuration.Of(stopTimeout)} of SIGTERM");
+            watches.ThrowIfFailed();
+            if (!isChanged) return exit.OwnCode;
             context.Interrupted.ThrowIfCancellationRequested();
 
             // The records may have changed again while the command stopped.
-            variables = Latest(follower, out _) ?? changed;
+            variables = Latest(out _);
         }
     }
 
-    /// <summary>Cancels <paramref name="restart"/> when the records give other valid variables.</summary>
-    /// <returns>Those variables. Null if the command ends first, or the watch does.</returns>
-    private async Task<Variables?> AwaitChangeAsync(RecordFollower follower, Variables current, CancellationTokenSource restart, CancellationToken ended)
+    /// <summary>Cancels <paramref name="stop"/> when the records give other valid variables.</summary>
+    /// <returns>False if the command ends first, or a watch does.</returns>
+    private async Task<bool> AwaitChangeAsync(Variables current, CancellationTokenSource stop, CancellationToken ended)
     {
         var running = $"running {_name}; variables: {HumanText.Count(current.Count)}";
-        follower.ShowProgress(running);
-        try
+        watches.ShowProgress(running);
+        while (await watches.AwaitChangeAsync(ended))
         {
-            while (await follower.AwaitChangeAsync(Timeout.InfiniteTimeSpan, ended))
-            {
-                var latest = Latest(follower, out var refusal);
-                if (latest is not null && !latest.SequenceEqual(current))
-                {
-                    var names = latest.Except(current).Concat(current.Except(latest)).Select(variable => variable.Name).Distinct();
-                    Say(follower, $"restarting {_name}; changed: {CommandLine.Shortened(string.Join(", ", names))}");
-                    await restart.CancelAsync();
-                    return latest;
-                }
-
-                if (latest is null) Say(follower, $"{_name} keeps its old variables: {refusal}");
-                else follower.ShowProgress(running);
-            }
-        }
-        catch (OperationCanceledException)
-        {
-            // The command has ended, or kvctl has forwarded a signal to it.
-        }
-        catch (KvException failure)
-        {
-            status.Say($"{_name} keeps running, but changes no longer restart it: {ServiceStatus.Text(failure)}");
+            var latest = Latest(out var problem);
+            if (problem is not null) Say(problem);
+            else watches.ShowProgress(running);
+            if (latest.SequenceEqual(current)) continue;
+            var names = latest.Except(current).Concat(current.Except(latest)).Select(variable => variable.Name);
+            Say($"restarting {_name}; changed: {CommandLine.Shortened(string.Join(", ", names.Distinct()))}");
+            await stop.CancelAsync();
+            return true;
         }
 
-        return null;
+        if (watches.Failed.IsCancellationRequested) Say($"stopping {_name}, because the watch of its keys has ended");
+        return false;
     }
 
-    /// <returns>Null if the records are refused.</returns>
-    private Variables? Latest(RecordFollower follower, out string refusal)
+    /// <param name="problem">Why some or all variables are the old ones, or null.</param>
+    private Variables Latest(out string? problem)
     {
-        refusal = "";
+        problem = null;
+        var latest = environment.Prefixes
+            .Zip(watches.Followers, (prefix, follower) => environment.Select(prefix, follower.Records.Values))
+            .ToArray();
+        for (var place = 0; place < latest.Length; place++)
+        {
+            // To replace a configuration, users delete it and then import the new one.
+            if (latest[place] is not [] || records[place] is []) continue;
+            latest[place] = records[place];
+            problem = $"{_name} keeps its old variables from '{ServiceStatus.Text(environment.Prefixes[place])}', "
+                + "where no key is left, until keys return";
+        }
+
         try
         {
-            return environment.Of(follower.Records.Values);
+            var variables = environment.Of(latest);
+            records = latest;
+            return variables;
         }
-        catch (KvException failure)
+        catch (KvException refusal)
         {
-            refusal = ServiceStatus.Text(failure);
-            return null;
+            problem = $"{_name} keeps its old variables: {ServiceStatus.Text(refusal)}";
+            return environment.Of(records);
         }
     }
 
-    private void Say(RecordFollower follower, string progress)
+    private void Say(string progress)
     {
-        follower.ShowProgress(progress);
+        watches.ShowProgress(progress);
         context.Say($"kvctl: {progress}");
     }
 }

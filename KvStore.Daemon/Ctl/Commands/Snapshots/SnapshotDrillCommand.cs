@@ -18,6 +18,8 @@ internal sealed class SnapshotDrillCommand : CtlCommand
 
     public override bool NeedsThroughput => true;
 
+    public override bool WarnsOfFallback => false;
+
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         using var snapshot = await VerifiedSnapshot.OfAsync(parse.GetRequiredValue(_file), context);

@@ -21,6 +21,8 @@ internal sealed class SnapshotExportCommand : CtlCommand
 
     public override string Details => "The lines are those of 'kvctl export', but in key order only within a partition. They include expired records.";
 
+    public override bool WarnsOfFallback => false;
+
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var prefix = parse.GetValue(_prefix) is { } word ? ValueSource.Text(word, parse.GetValue(_keyBase64)) : [];

@@ -23,6 +23,8 @@ internal sealed class SnapshotFileCommand : CtlCommand
 
     public static SnapshotFileCommand Verify() => new("verify", "verify all checksums of a snapshot file", verifies: true);
 
+    public override bool WarnsOfFallback => false;
+
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var (name, input) = VerifiedSnapshot.Open(parse.GetRequiredValue(_file), context);

@@ -1,5 +1,7 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Input;
+using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Protocol.Client;
 
@@ -36,6 +38,8 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
         var prefix = PrefixOf(parse);
         var (merges, tokens) = (parse.GetValue(_merge), parse.GetValue(_tokens));
         if (tokens && !merges) throw new UsageException("--tokens needs --merge: without it, the tokens are restored anyway");
+        if (parse.GetValue(_overwrite) && !parse.GetValue(_plan))
+            await Confirmation.AskAfterFallbackAsync(context, $"Overwrite all keys under '{KeyText.Display(prefix)}'");
         using var snapshot = await VerifiedSnapshot.OfAsync(parse.GetRequiredValue(_file), context, needsOneCluster: prefix is null);
         await using var client = await context.ConnectToAllAsync();
         return prefix is null

@@ -31,6 +31,9 @@ internal sealed class SnapshotSaveCommand : CtlCommand
 
     public override bool NeedsThroughput => true;
 
+    /// <summary>The command warns by itself, once it knows that no message can get into the snapshot.</summary>
+    public override bool WarnsOfFallback => false;
+
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var path = SnapshotPath.Of(parse.GetRequiredValue(_path));
@@ -51,6 +54,8 @@ internal sealed class SnapshotSaveCommand : CtlCommand
 
     private static async Task SaveToFileAsync(string? directory, string path, long? keep, CtlContext context)
     {
+        if (Path.Exists(path))
+            throw new IOException($"'{path}' exists already: name another file, or - for standard output");
         if (directory is not null) SnapshotDirectory.DeleteLeftovers(directory, context.Say);
         Saved saved;
         using (var file = new CompleteFile(path))
@@ -69,6 +74,7 @@ internal sealed class SnapshotSaveCommand : CtlCommand
     {
         if (context.Streams.OutIsTerminal) throw new UsageException("standard output is a terminal: pipe the snapshot into a command, or name a file");
         if (context.Settings.Json) throw new UsageException("--json and - cannot be used together, because the snapshot takes standard output");
+        context = ApartFromOutput(context);
         await using var client = await ConnectAsync(context);
         try
         {
@@ -83,9 +89,27 @@ internal sealed class SnapshotSaveCommand : CtlCommand
         }
     }
 
+    /// <summary>Returns a context without messages if they would get into the snapshot, as after 2>&amp;1.</summary>
+    private static CtlContext ApartFromOutput(CtlContext context)
+    {
+        const string NotEmpty = "standard output is a file that has other bytes already, so it cannot be restored: "
+            + "use > and not >>, and keep messages out of it";
+        if (context.Streams.StatusOf(1) is not { } output) return context;
+        if (output.Name != context.Streams.StatusOf(2)?.Name)
+        {
+            if (output.Bytes > 0) context.Say($"kvctl: {NotEmpty}");
+            return context;
+        }
+
+        if (output.Bytes > 0) throw new UsageException(NotEmpty);
+        var silent = context.Streams with { Error = TextWriter.Null };
+        return new CtlContext(silent, context.Settings, endsUnread: true, context.Interrupted);
+    }
+
     /// <summary>Connects with retries, because the nightly job is unattended and must not fail when a node happens to restart.</summary>
     private static async Task<KvClient> ConnectAsync(CtlContext context)
     {
+        GlobalOptions.WarnOfFallback(context);
         var client = await context.Retry.RunAsync(_ => context.ConnectToAllAsync(), context.Interrupted);
         await ClusterSurvey.AwaitMergesAsync(client, context);
         return client;

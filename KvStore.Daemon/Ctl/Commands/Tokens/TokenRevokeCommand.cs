@@ -11,7 +11,7 @@ namespace KvStore.Daemon.Ctl.Commands.Tokens;
 /// <summary>`token revoke`: revokes a token. The nodes refuse it within a second.</summary>
 internal sealed class TokenRevokeCommand : OrderCommand
 {
-    private readonly Argument<string> _name = Parameters.Operand("NAME", "name of the token, from 'kvctl token list'");
+    private readonly Argument<string> _name = Parameters.Name("NAME", "name of the token, from 'kvctl token list'");
     private readonly Option<bool> _ifPresent = Parameters.Flag("--if-present", "succeed without a change if there is no such token");
 
     public TokenRevokeCommand() : base("revoke", "revoke a token and close its connections", "sudo kvctl token revoke shop")

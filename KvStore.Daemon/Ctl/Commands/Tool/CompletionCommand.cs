@@ -17,6 +17,8 @@ internal sealed class CompletionCommand : CtlCommand
         Arguments.Add(_shell);
     }
 
+    public override bool WarnsOfFallback => false;
+
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         context.Print(parse.GetRequiredValue(_shell) switch

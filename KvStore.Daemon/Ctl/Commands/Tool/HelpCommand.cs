@@ -20,6 +20,8 @@ internal sealed class HelpCommand : CtlCommand
         Options.Add(_manual);
     }
 
+    public override bool WarnsOfFallback => false;
+
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         context.Print(HelpRequest.Answer(_root, parse.GetValue(_command) ?? [], parse.GetValue(_manual)));

@@ -15,6 +15,8 @@ internal sealed class SchemaCommand : CtlCommand
         Arguments.Add(_name);
     }
 
+    public override bool WarnsOfFallback => false;
+
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var name = parse.GetRequiredValue(_name);

@@ -6,6 +6,8 @@ namespace KvStore.Daemon.Ctl.Commands.Tool;
 /// <summary>`version`: prints the version without contacting a node.</summary>
 internal sealed class VersionCommand() : CtlCommand("version", "print the version of kvctl", "kvctl version")
 {
+    public override bool WarnsOfFallback => false;
+
     public override Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         context.Print(VersionDocument.Json(), VersionDocument.Text());

@@ -11,39 +11,59 @@ namespace KvStore.Daemon.Ctl.Commands.Watching;
 /// Runs a command with all watched records on its standard input, until it has succeeded with the latest ones. The watch continues during a run, and the
 /// changes of that time lead to one more run.
 /// </summary>
-internal sealed class ChangeRunner(ChildCommand command, RecordFollower follower, CtlContext context)
+internal sealed class ChangeRunner(ChildCommand command, FollowerGroup watch, CtlContext context)
 {
     private static readonly TimeSpan s_shortestPause = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(30);
 
-    /// <summary>Ends only by an exception. A run that has begun is completed first.</summary>
+    /// <summary>Ends only by an exception. If the watch ends during a run, the command is stopped first.</summary>
     public async Task RunAsync()
     {
         Records? applied = null;
         var pause = s_shortestPause;
-        await follower.AwaitChangeAsync(Timeout.InfiniteTimeSpan);
+        await AwaitChangeAsync(Timeout.InfiniteTimeSpan);
         while (true)
         {
-            var records = follower.Records;
+            var records = watch.Followers[0].Records;
 
             // A failed run may have done half of its work, so it is repeated even if the records return to those of the last good run.
             if (applied is null || !AreEqual(applied, records)) applied = await TryRunAsync(records, pause) ? records : null;
-            await follower.AwaitChangeAsync(applied is null ? pause : Timeout.InfiniteTimeSpan);
+            await AwaitChangeAsync(applied is null ? pause : Timeout.InfiniteTimeSpan);
             pause = applied is null ? Shorter(2 * pause, s_longestPause) : s_shortestPause;
         }
+    }
+
+    private async Task AwaitChangeAsync(TimeSpan time)
+    {
+        using var limit = new CancellationTokenSource(time);
+        await watch.AwaitChangeAsync(limit.Token);
+        ThrowIfEnded();
+    }
+
+    private void ThrowIfEnded()
+    {
+        context.Interrupted.ThrowIfCancellationRequested();
+        watch.ThrowIfFailed();
     }
 
     /// <param name="pause">The time until a failed run is repeated.</param>
     private async Task<bool> TryRunAsync(Records records, TimeSpan pause)
     {
         var name = $"'{RawArguments.Printable(command.Name)}'";
-        follower.ShowProgress($"running {name}");
-        var exit = await ChildProcess.RunAsync(command, new ChildOptions { WriteInput = input => Write(records, input) }, context);
-        context.Interrupted.ThrowIfCancellationRequested();
+        watch.ShowProgress($"running {name}");
+        var options = new ChildOptions
+        {
+            WriteInput = input => Write(records, input),
+            Stop = watch.Failed,
+            StopTimeout = ChildOptions.UsualStopTimeout,
+            SparesDaemons = true,
+        };
+        var exit = await ChildProcess.RunAsync(command, options, context);
+        ThrowIfEnded();
         var progress = exit.IsSuccess
             ? $"{name} is up to date; records: {HumanText.Count(records.Count)}"
             : $"{name} {exit}; it runs again in {SpokenDuration.Of(pause)}, or after a change";
-        follower.ShowProgress(progress);
+        watch.ShowProgress(progress);
         if (!exit.IsSuccess) context.Say($"kvctl: {progress}");
         return exit.IsSuccess;
     }

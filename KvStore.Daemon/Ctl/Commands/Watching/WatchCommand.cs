@@ -72,8 +72,9 @@ internal sealed class WatchCommand : CtlCommand
         }
 
         using var status = new ServiceStatus(context);
-        await using var follower = new RecordFollower(prefix, options, settle, status, context);
-        await new ChangeRunner(command, follower, context).RunAsync();
+        await using var watch =
+            new FollowerGroup([new RecordFollower(prefix, options, settle, status, context)], context.Interrupted);
+        await new ChangeRunner(command, watch, context).RunAsync();
         return ExitCode.Done;
     }
 

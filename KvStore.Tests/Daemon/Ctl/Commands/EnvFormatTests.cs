@@ -10,7 +10,7 @@ namespace KvStore.Tests.Daemon.Ctl.Commands;
 internal sealed class EnvFormatTests
 {
     private const string Typed = "# shop\nPORT=1\n\nexport NAME = 'Café \"$x\"'\nKEY=\"one\ntwo\"\nEMPTY=\nPORT=8080";
-    private const string Exported = "EMPTY=\nKEY=\"one\ntwo\"\nNAME=\"Café \\\"\\$x\\\"\"\nPORT=8080\n";
+    private const string Exported = "EMPTY=\nKEY='one\ntwo'\nNAME='Café \"$x\"'\nPORT=8080\n";
 
     [TestCase(Typed, "utf-8", false)]
     [TestCase(Typed, "utf-8", true)]
@@ -29,9 +29,7 @@ internal sealed class EnvFormatTests
     [TestCase("secret", "line 3: expected NAME=VALUE")]
     [TestCase("db.password=secret", "line 3: the name before = must")]
     [TestCase("=secret", "line 3: the name before = must")]
-    [TestCase("B=\"secret\nC=1", "line 3: B: the quote \" is never closed")]
-    [TestCase("B=secret # comment", "line 3: B: systemd takes # for a part of the value")]
-    [TestCase("B='secret'# comment", "line 3: B: systemd takes # for a part of the value")]
+    [TestCase("B=\"secret\nC=1", "line 3: B: a quote is never closed")]
     [TestCase("B=\"{\"a\": \"secret\"}\"", "line 3: B: text follows the closing quote")]
     [TestCase(@"B=C:\secret", "line 3: B: systemd drops a backslash")]
     [TestCase("B=secret é", "line 3: it is not UTF-8 text")]
@@ -67,6 +65,14 @@ internal sealed class EnvFormatTests
         var run = await CtlRun.OfAsync(["import", "-", "--format", "env", "--prefix", "env", "--endpoints", node.Address], [], "A=1"u8.ToArray());
         run.Error.ShouldContain("the keys look like 'envNAME'");
         (await CtlRun.AtAsync(node, "export", "evn/", "--format", "env", "--local")).Error.ShouldContain("no key begins with 'evn/'");
+    }
+
+    [Test]
+    public async Task An_empty_file_gets_a_warning()
+    {
+        await using var node = ScriptedNode.Whole();
+        var run = await ImportAsync(node, []);
+        (run.Code, run.Error).ShouldBe((ExitCode.Done, "kvctl: the input has no variables\n"));
     }
 
     private static Task<CtlRun> ImportAsync(ScriptedNode node, byte[] input) =>

@@ -26,7 +26,12 @@ internal sealed class ImportFormatTests
     [TestCase("{'key':'L2c=','mod_revision':'3','value':'eA==','lease':'0'}", "", "/g\tx\n", "Records written: 1.\n")]
     [TestCase("{'key':'a','value':'eA=='}", "--format consul", "a\tx\n", "Records written: 1.\n")]
     [TestCase("{'key':'YQ==','value':null}", "--format etcd", "a\t\n", "Records written: 1.\n")]
-    [TestCase("[{'key':'YQ==','value':'eA=='}]", "", "YQ==\teA==\n", "Records written: 1.\n")]
+    [TestCase("[{'LockIndex':0,'Key':'a','Flags':0,'Value':'eA==','ModifyIndex':5},"
+        + "{'Key':'b/','Flags':0,'Value':null}]", "", "a\tx\nb/\t\n", "Records written: 2.\n")]
+    [TestCase("[{'key':'a','value':'8080'},{'key':'b','value':'true'}]", "", "a\t8080\nb\ttrue\n",
+        "Records written: 2.\n")]
+    [TestCase("[{'key':'a','value':'eA=='},{'key':'b','value':'x'}]", "", "a\teA==\nb\tx\n", "Records written: 2.\n")]
+    [TestCase("[{'key':'YQ==','value':'eA=='}]", "--format kvd", "YQ==\teA==\n", "Records written: 1.\n")]
     [TestCase("{'header':{'revision':1}}", "", "", "Records written: 0.\n")]
     [TestCase("[]", "--format consul", "", "Records written: 0.\n")]
     [TestCase("", "", "", "Records written: 0.\n")]
@@ -62,6 +67,14 @@ internal sealed class ImportFormatTests
     {
         await using var node = ScriptedNode.Whole();
         (await ImportAsync(node, input)).Error.ShouldContain(warning);
+    }
+
+    [Test]
+    public async Task An_array_of_base64_stays_text_and_gets_a_hint()
+    {
+        await using var node = ScriptedNode.Whole();
+        (await ImportAsync(node, "[{'key':'city','value':'T3Nsbw=='}]")).Error.ShouldContain("--format consul");
+        (await CtlRun.AtAsync(node, "scan")).Out.ShouldBe("city\tT3Nsbw==\n");
     }
 
     [TestCase(Etcd, "--format etcd")]
