@@ -34,6 +34,7 @@ esac
 for target in "${targets[@]}"; do
   machine=${target%:*}
   publish "$machine" "${target#*:}"
+  packaging/check-glibc.sh "out/$machine"/{kvd,kvctl}
   package=$(packaging/build-deb.sh "out/$machine/kvd" "$output" "out/$here/kvd")
   packaging/check-deb.sh "$package" >&2
   packaging/build-tarball.sh "$package"
