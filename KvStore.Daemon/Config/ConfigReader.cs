@@ -72,7 +72,7 @@ internal sealed class ConfigReader
             var setting = Find($"{parts[0]}.{parts[1]}".ToLowerInvariant(), origin);
             _values[setting.Key] = new ConfigValue(setting, value.Trim(), origin);
         }
-        else if (Settings.All.FirstOrDefault(s => IsMistyped(name, s)) is { } near)
+        else if (!IsServiceLink(name) && Settings.All.FirstOrDefault(s => IsMistyped(name, s)) is { } near)
         {
             // KVD_NODE_NAME would otherwise be ignored in silence. Other KVD_ variables belong to other programs (KVD_BINARY).
             var meant = NearestName.Of(ConfigText.Excerpt($"{near.Section}.{name[(VariablePrefix.Length + near.Section.Length + 1)..]}"));
@@ -81,8 +81,12 @@ internal sealed class ConfigReader
         }
     }
 
+    /// <summary>For a Service named kvd-node, Kubernetes sets KVD_NODE_PORT, KVD_NODE_SERVICE_HOST and more.</summary>
+    private static bool IsServiceLink(string variable) =>
+        variable.EndsWith("_SERVICE_HOST", StringComparison.Ordinal) || variable.Split('_').Contains("PORT");
+
     /// <summary>Names such as KVD_API_URL and KVD_TLS_CA are common in applications, so in these sections only the name of a real key counts.</summary>
-    private static bool IsMistyped(string variable, Setting setting) => setting.Section is "api" or "tls"
+    private static bool IsMistyped(string variable, Setting setting) => setting.Section is "api" or "etcd" or "tls"
         ? variable == setting.EnvironmentVariable.Replace("__", "_", StringComparison.Ordinal)
         : variable.StartsWith($"{VariablePrefix}{setting.Section}_".ToUpperInvariant(), StringComparison.Ordinal);
 

@@ -47,6 +47,12 @@ public sealed class ApiSettingsTests
     public void A_wrong_value_is_refused(string variable, string remedy) => Should.Throw<ConfigException>(() => Load(variable)).Message.ShouldContain(remedy);
 
     [Test]
+    public void Variables_of_Kubernetes_Services_are_left_alone(
+        [Values("ETCD", "CLUSTER", "NODE_1")] string service,
+        [Values("PORT", "PORT_2379_TCP_ADDR", "SERVICE_HOST", "SERVICE_PORT_GRPC")] string name) =>
+        Load($"KVD_{service}_{name}=x").Values.ShouldAllBe(value => value.Origin == "default");
+
+    [Test]
     public void Variables_of_applications_are_left_alone() => Load("KVD_API_URL=http://localhost:7402", "KVD_TLS_CA=ca.pem").Api.ShouldBeNull();
 
     private static KvdConfig Load(params string[] variables) => KvdConfig.Load(new ConfigSources
