@@ -14,8 +14,8 @@ namespace KvStore.Daemon.Listeners.Certificates;
 
 /// <summary>
 /// The CA of a cluster. Its key and subject are a function of one of the cluster's secrets, so every member has the same CA, and stores nothing. Only the
-/// signature of its certificate is random. Operators keep that certificate in files: a release that changes the key or the subject locks their
-/// clients out.
+/// signature and the serial number of its certificate are random. Operators keep that certificate in files:
+/// a release that changes the key or the subject locks their clients out.
 /// </summary>
 internal sealed class CertificateAuthority : IDisposable
 {
@@ -51,7 +51,9 @@ internal sealed class CertificateAuthority : IDisposable
         request.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForCertificateAuthority(pathLengthConstraint: 0));
         request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign, critical: true));
         request.CertificateExtensions.Add(keyId);
-        _certificate = request.Create(name, _signer, s_begin, s_end, keyId.SubjectKeyIdentifierBytes.Span[..SerialBytes]);
+
+        // NSS refuses a second certificate that has the issuer and serial number of a different one.
+        _certificate = request.Create(name, _signer, s_begin, s_end, RandomNumberGenerator.GetBytes(SerialBytes));
     }
 
     /// <summary>The certificates of the cluster's CAs. During a key rotation there are two, and the old one comes first.</summary>

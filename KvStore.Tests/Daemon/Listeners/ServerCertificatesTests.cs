@@ -90,6 +90,14 @@ public sealed class ServerCertificatesTests
     }
 
     [Test]
+    public void Different_certificates_of_one_CA_have_different_serial_numbers()
+    {
+        using var one = X509Certificate2.CreateFromPem(CertificateAuthority.PemOf(ClusterOf(1, "a.example")));
+        using var other = X509Certificate2.CreateFromPem(CertificateAuthority.PemOf(ClusterOf(1, "a.example")));
+        one.SerialNumber.ShouldNotBe(other.SerialNumber);
+    }
+
+    [Test]
     public async Task A_broken_file_keeps_the_last_certificate_and_is_logged_once()
     {
         using var pem = new PemFiles();
