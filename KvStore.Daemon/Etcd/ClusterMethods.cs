@@ -1,5 +1,6 @@
 using KvStore.Core.Node.Etcd;
 using KvStore.Core.Node.Etcd.Messages;
+using KvStore.Core.Primitives;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Etcd.Transport;
 using KvStore.Daemon.Listeners.Http;
@@ -23,7 +24,24 @@ internal static class ClusterMethods
             ? Json("""{"health":"true","reason":""}""")
             : Json("""{"health":"false","reason":"RAFT NO LEADER"}""") with { Status = 503 };
 
-    public static async Task<StatusResponse> StatusAsync(EtcdNode node)
+    /// <summary>
+    /// A caller without a token learns the leader, but nothing about the data or how often it changes.
+    /// </summary>
+    public static async Task<StatusResponse> StatusAsync(EtcdNode node, EtcdExchange exchange)
+    {
+        if (exchange is { Login: null, Token.Length: > 0 }) throw EtcdAccess.InvalidToken;
+        var status = await StatusAsync(node);
+        return exchange.Login is not null ? status : new StatusResponse
+        {
+            Header = node.Header(term: status.RaftTerm),
+            Version = Version,
+            Leader = status.Leader,
+            RaftTerm = status.RaftTerm,
+            Errors = { status.Errors },
+        };
+    }
+
+    private static async Task<StatusResponse> StatusAsync(EtcdNode node)
     {
         StatusResponse status;
         try
@@ -73,17 +91,21 @@ internal static class ClusterMethods
         new() { Header = node.Header(), Enabled = node.Host.Cluster is { Topology.IsSecured: true }, AuthRevision = node.Host.TopologyVersion };
 
     private static string CalledAddressOf(HttpExchange http, EtcdNode node) =>
-        http.Authority.Length == 0 && HostPort.TryParse(node.Host.EtcdListenOf(node.Host.Self), out var listen)
+        http.Authority.Length == 0 && HostPort.TryParse(ListenOf(node.Host.Self, node), out var listen)
             ? $"{listen with { Host = $"{http.Connection.LocalAddress}" }}"
             : http.Authority;
 
     /// <summary>Returns null if the member has no listener, or only one on a loopback address that is not the caller's.</summary>
     private static string? AddressOf(ClusterMember member, EtcdNode node, EtcdConnection caller)
     {
-        if (!HostPort.TryParse(node.Host.EtcdListenOf(member.Id), out var listen) || !HostPort.TryParse(member.Address, out var advertised)) return null;
+        if (!HostPort.TryParse(ListenOf(member.Id, node), out var listen)
+            || !HostPort.TryParse(member.Address, out var advertised)) return null;
         if (listen.Host is "0.0.0.0" or "::") return $"{listen with { Host = advertised.Host }}";
         return !listen.IsLoopback || (caller.IsLoopback && (advertised.IsLoopback || member.Id == node.Host.Self)) ? $"{listen}" : null;
     }
+
+    private static string ListenOf(NodeId member, EtcdNode node) => node.Host.EtcdListenOf(member)
+        ?? throw new EtcdException(GrpcCode.Unavailable, "kvd: this node has not heard from the other members yet");
 
     private static HttpResponse Json(string text) => HttpResponse.Json(System.Text.Encoding.UTF8.GetBytes(text));
 }

@@ -29,8 +29,7 @@ internal sealed class EtcdAccess(IListenerHost host, ILogger log)
     /// <exception cref="EtcdException">The caller is not admitted, or the node has no connection slot.</exception>
     public void Admit(EtcdExchange exchange, bool isPublic)
     {
-        var (http, connection) = (exchange.Http, exchange.Connection);
-        var shown = http.Header("token") ?? http.Header("Authorization") ?? http.Header("Grpc-Metadata-token");
+        var (shown, connection) = (exchange.Token, exchange.Connection);
         if (connection.LoginOf(shown) is { } known && known.Revalidate())
         {
             exchange.Login = known;

@@ -34,6 +34,9 @@ internal sealed class EtcdConnection : ClientConnection
         (limits.Http2.KeepAlivePingDelay, limits.Http2.KeepAlivePingTimeout) = (TimeSpan.FromMinutes(1), TimeSpan.FromSeconds(30));
     }
 
+    /// <summary>Each message checks its token, so there is time for a GOAWAY.</summary>
+    public override void OnRevoked() => _ = EvictAsync();
+
     /// <summary>Returns false if there is no memory for another call.</summary>
     public bool TryBeginCall()
     {

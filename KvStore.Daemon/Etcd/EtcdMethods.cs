@@ -4,6 +4,7 @@ using KvStore.Core.Node.Etcd;
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Daemon.Etcd.Transport;
 using KvStore.Daemon.Etcd.Watching;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Etcd;
 
@@ -39,7 +40,8 @@ internal static class EtcdMethods
         // Patroni asks for the members before it authenticates.
         Local<EmptyRequest>("Cluster/MemberList", "cluster/member/list", (node, exchange, _) =>
             new(ClusterMethods.Members(node, exchange))) with { IsPublic = true },
-        Local<EmptyRequest>("Maintenance/Status", "maintenance/status", async (node, _, _) => await ClusterMethods.StatusAsync(node)),
+        Local<EmptyRequest>("Maintenance/Status", "maintenance/status", async (node, exchange, _) =>
+            await ClusterMethods.StatusAsync(node, exchange)) with { IsPublic = true },
         Local<AlarmRequest>("Maintenance/Alarm", "maintenance/alarm", (node, _, request) => new(ClusterMethods.Alarms(node, request))),
         Local<EmptyRequest>("Maintenance/Defragment", "maintenance/defragment", (node, _, _) => new(new EmptyResponse { Header = node.Header() })),
         Local<EmptyRequest>("Auth/AuthStatus", "auth/status", (node, _, _) => new(ClusterMethods.AuthStatus(node))) with { IsPublic = true },
@@ -95,5 +97,10 @@ internal static class EtcdMethods
     /// <summary>A method that this node answers.</summary>
     private static EtcdMethod Local<T>(string name, string path, Func<EtcdNode, EtcdExchange, T, ValueTask<IMessage>> answer)
         where T : class, IMessage<T>, new() => new(name, path, async (node, exchange) =>
-            await exchange.WriteAsync(await answer(node, exchange, await exchange.ReadAsync<T>() ?? new T())));
+        {
+            // A caller without a token may keep its connection, but not the memory of an unfinished request.
+            using var late = exchange.Login is null ? new CancellationTokenSource(Limits.HandshakeTimeoutMs) : null;
+            var request = await exchange.ReadAsync<T>(late?.Token ?? default) ?? new T();
+            await exchange.WriteAsync(await answer(node, exchange, request));
+        });
 }

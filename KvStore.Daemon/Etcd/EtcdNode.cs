@@ -35,6 +35,7 @@ internal sealed class EtcdNode : IDisposable
     {
         (Host, _clock, Access) = (host, clock, new EtcdAccess(host, log));
         Watches = new WatchHub(request => HistoryAsync(null, request), log);
+        Leader = new LeaderProbe(() => HistoryAsync(null, new HistoryRequest(default, Revision: 0)));
         _ = EnableAtStartAsync();
     }
 
@@ -43,6 +44,8 @@ internal sealed class EtcdNode : IDisposable
     public EtcdAccess Access { get; }
 
     public WatchHub Watches { get; }
+
+    public LeaderProbe Leader { get; }
 
     /// <summary>Returns the id by which etcd's clients know a node. That of no node is the cluster's.</summary>
     public ulong IdOf(NodeId node)

@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using KvStore.Core.Node.Etcd;
 using KvStore.Core.Node.Etcd.Messages;
 using KvStore.Daemon.Etcd.Transport;
 
@@ -18,6 +19,7 @@ internal static class KeepAliveStream
         var renewals = Channel.CreateBounded<Task<byte[]>>(MaxInFlight);
         var started = new Queue<Task>();
         var reading = ReadAsync();
+        var probing = exchange.RequiresLeader ? EndWithoutLeaderAsync() : Task.CompletedTask;
         try
         {
             while (await renewals.Reader.WaitToReadAsync(end.Token))
@@ -36,7 +38,13 @@ internal static class KeepAliveStream
             // Renewals use the exchange's memory, so none may outlive it.
             await end.CancelAsync();
             await reading;
-            await Task.WhenAll(started).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.WhenAll([probing, .. started]).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        async Task EndWithoutLeaderAsync()
+        {
+            await node.Leader.AwaitLossAsync(end.Token);
+            renewals.Writer.TryComplete(EtcdException.NoLeader);
         }
 
         async Task ReadAsync()
@@ -51,11 +59,11 @@ internal static class KeepAliveStream
                     renewals.Writer.TryWrite(renewal);
                 }
 
-                renewals.Writer.Complete();
+                renewals.Writer.TryComplete();
             }
             catch (Exception failure)
             {
-                renewals.Writer.Complete(failure);
+                renewals.Writer.TryComplete(failure);
             }
         }
     }

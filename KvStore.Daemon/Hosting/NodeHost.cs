@@ -37,6 +37,9 @@ internal sealed class NodeHost : IListenerHost, IDisposable
 
     private const long LiveWithinNs = 10_000_000_000;
 
+    /// <summary>For so long after a start, a silent member may only be waiting to redial this node.</summary>
+    private const long ReconnectMs = 5_000;
+
     private readonly KvdConfig _config;
     private readonly ILogger _log;
     private readonly Action<Exception> _fatal;
@@ -57,6 +60,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     private Listener? _listener;
     private HttpEndpoint? _http;
     private HttpListeners? _listeners;
+    private long _readyMs;
     private long _accessRefusals;
     private long _framesReceived;
     private long _framesSent;
@@ -163,6 +167,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
             Lifecycle.Open();
         }
 
+        _readyMs = Environment.TickCount64;
         _starting = false;
         _membershipHandler.OnListening();
         _ = _addressMonitor.WatchAsync(_fatal);
@@ -231,7 +236,15 @@ internal sealed class NodeHost : IListenerHost, IDisposable
 
     public bool AwaitsTokens => _config.Cluster is not null && Cluster?.Topology is { Version: Topology.FirstVersion, Tokens.Length: 0 };
 
-    public string EtcdListenOf(NodeId member) => Node?.EtcdListenOf(member) ?? "";
+    public string? EtcdListenOf(NodeId member)
+    {
+        if (Node is not { } node || _starting) return null;
+        var seen = node.Health?.Members.FirstOrDefault(known => known.Member.Node == member.Value);
+        var listen = node.EtcdListenOf(member);
+        if (listen.Length > 0 || seen?.Status is not null) return listen;
+        var isDown = seen?.Member.Liveness == Liveness.Down && !node.IsAlive(member);
+        return isDown && node.ReachesMajority && Environment.TickCount64 - _readyMs > ReconnectMs ? "" : null;
+    }
 
     public void NoteOverload(string reason) => Node?.Coordinator.NoteOverload(reason);
 

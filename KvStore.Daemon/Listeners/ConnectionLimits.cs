@@ -101,7 +101,11 @@ internal sealed class ConnectionLimits : IDisposable
     ];
 
     /// <inheritdoc cref="IClientConnection.DrainAsync"/>
-    public Task DrainAsync() => Task.WhenAll(Clients().Select(client => client.DrainAsync()));
+    public Task DrainAsync()
+    {
+        Handshakes.EvictIdle();
+        return Task.WhenAll(Clients().Select(client => client.DrainAsync()));
+    }
 
     /// <summary>Closes all connections.</summary>
     public void Dispose()
@@ -122,7 +126,7 @@ internal sealed class ConnectionLimits : IDisposable
         foreach (var client in Clients())
         {
             if (client.Login.Revalidate()) client.Tick();
-            else client.Close();
+            else client.OnRevoked();
         }
     }
 }

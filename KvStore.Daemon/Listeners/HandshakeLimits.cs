@@ -85,6 +85,20 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
         lock (_gate) return _pending.Replace(plain, encrypted, NowMs);
     }
 
+    /// <summary>Lets a connection stay until its place is needed, because gRPC clients connect in advance.</summary>
+    public void KeepIdle(IDisposable connection, IClientConnection client)
+    {
+        lock (_gate) _pending.KeepIdle(connection, new Eviction(client));
+    }
+
+    /// <summary>Begins a graceful close of the connections of <see cref="KeepIdle"/>.</summary>
+    public void EvictIdle()
+    {
+        List<IDisposable> idle;
+        lock (_gate) idle = [.. _pending.Idle];
+        Close(idle);
+    }
+
     /// <summary>Stops counting a connection that is authenticated or closed. It may be called twice.</summary>
     public void End(IDisposable connection)
     {
@@ -108,6 +122,11 @@ internal sealed class HandshakeLimits(IListenerHost node, IClock clock, ILogger 
     }
 
     private static void Close(List<IDisposable> connections) => connections.ForEach(connection => connection.Dispose());
+
+    private sealed class Eviction(IClientConnection client) : IDisposable
+    {
+        public void Dispose() => _ = client.EvictAsync();
+    }
 
     /// <summary>The addresses are parsed once for each cluster file.</summary>
     private sealed record KnownMembers(ClusterFile? Cluster, MemberHosts Hosts);

@@ -25,4 +25,7 @@ internal interface IClientConnection
 
     /// <summary>Closes at once.</summary>
     void Close();
+
+    /// <summary>Ends the connection, because its token is no longer valid.</summary>
+    void OnRevoked() => Close();
 }

@@ -38,7 +38,8 @@ internal interface IListenerHost
     (KvError Code, string Message) WhyNot { get; }
 
     /// <summary>Returns the <see cref="StatusReply.EtcdListen"/> that a member has last reported since this node's start.</summary>
-    string EtcdListenOf(NodeId member);
+    /// <returns>Null if this node still expects the report. Empty if the member is down, and has sent none.</returns>
+    string? EtcdListenOf(NodeId member);
 
     /// <summary>This node's side of a client handshake.</summary>
     HelloAck Introduce();

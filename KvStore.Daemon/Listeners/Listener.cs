@@ -126,7 +126,8 @@ internal sealed class Listener : IDisposable
         {
             channel.SendError(0, KvError.InvalidRequest, malformed.Message);
         }
-        catch (Exception e) when (e is IOException or SocketException or InvalidOperationException or OperationCanceledException)
+        catch (Exception e)
+            when (e is IOException or SocketException or InvalidOperationException or OperationCanceledException)
         {
             // The caller has disconnected, or this node has closed the connection.
         }

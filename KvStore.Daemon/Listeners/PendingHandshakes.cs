@@ -29,17 +29,23 @@ internal sealed class PendingHandshakes<T>
 
     public IEnumerable<T> All => _entries.Keys;
 
+    /// <summary>What <see cref="KeepIdle"/> was given for each idle connection.</summary>
+    public IEnumerable<T> Idle => _entries.Values.Select(entry => entry.Graceful).OfType<T>();
+
     /// <summary>Whether a host has reached its limit.</summary>
     public bool IsFullFor(ulong host) => _hosts.TryGetValue(host, out var own) && own.Count >= MaxOfHost;
 
-    /// <summary>Removes and returns a host's connections that are older than a second and have not begun TLS. The caller closes them.</summary>
-    public List<T> TakeSilent(ulong host, long nowMs) => Take(_hosts.GetValueOrDefault(host, []).Where(entry => entry.IsSilent(nowMs)));
+    /// <summary>
+    /// Removes and returns a host's connections that are older than a second and are idle or without TLS. The caller
+    /// closes them.
+    /// </summary>
+    public List<T> TakeSilent(ulong host, long nowMs) =>
+        Take(_hosts.GetValueOrDefault(host, []).Where(entry => entry.IsSilent(nowMs)), nowMs);
 
     /// <summary>Adds a connection, and returns those that are evicted for it. The caller closes them.</summary>
     public List<T> Enter(T connection, ulong host, long nowMs)
     {
-        var evicted = Count < Max ? [] : Take(_hosts.Values.MaxBy(own => (own.Count, -own[0].SinceMs))!
-            .OrderByDescending(entry => (entry.IsSilent(nowMs), entry.SinceMs)).Take(EvictionBatch));
+        var evicted = Count < Max ? [] : Take(VictimsAt(nowMs).Take(EvictionBatch), nowMs);
         var entered = _entries[connection] = new Entry(connection, host, nowMs);
         if (!_hosts.TryAdd(host, [entered])) _hosts[host].Add(entered);
         return evicted;
@@ -60,6 +66,15 @@ internal sealed class PendingHandshakes<T>
         return true;
     }
 
+    /// <summary>Lifts the timeout of a connection. In return, it is the first to be evicted.</summary>
+    /// <param name="graceful">Is returned in its place then.</param>
+    public void KeepIdle(T connection, T graceful)
+    {
+        if (!_entries.TryGetValue(connection, out var entry)) return;
+        entry.Graceful = graceful;
+        entry.DeadlineMs = long.MaxValue;
+    }
+
     public void Leave(T connection)
     {
         if (!_entries.Remove(connection, out var entry)) return;
@@ -70,11 +85,20 @@ internal sealed class PendingHandshakes<T>
     /// <summary>The connections whose handshake has timed out.</summary>
     public IEnumerable<T> Late(long nowMs) => _entries.Values.Where(entry => nowMs > entry.DeadlineMs).Select(entry => entry.Connection);
 
-    private List<T> Take(IEnumerable<Entry> entries)
+    private IEnumerable<Entry> VictimsAt(long nowMs)
     {
-        List<T> taken = [.. entries.Select(entry => entry.Connection)];
-        taken.ForEach(Leave);
-        return taken;
+        var idle = _entries.Values.Where(entry => entry.IsIdle(nowMs)).ToList();
+        if (idle.Count > 0) return idle.OrderByDescending(entry => _hosts[entry.Host].Count);
+        return _hosts.Values.MaxBy(own => (own.Count, -own[0].SinceMs))!
+            .OrderByDescending(entry => (entry.IsSilent(nowMs), entry.SinceMs));
+    }
+
+    /// <summary>A graceful close may take a second. New connections get none, so a flood cannot pile them up.</summary>
+    private List<T> Take(IEnumerable<Entry> entries, long nowMs)
+    {
+        var taken = entries.ToList();
+        taken.ForEach(entry => Leave(entry.Connection));
+        return taken.ConvertAll(entry => entry.IsIdle(nowMs) ? entry.Graceful! : entry.Connection);
     }
 
     private sealed class Entry(T connection, ulong host, long sinceMs)
@@ -89,6 +113,10 @@ internal sealed class PendingHandshakes<T>
 
         public bool SpeaksTls { get; set; }
 
-        public bool IsSilent(long nowMs) => !SpeaksTls && nowMs - SinceMs > SilentMs;
+        public T? Graceful { get; set; }
+
+        public bool IsSilent(long nowMs) => (!SpeaksTls || Graceful is not null) && nowMs - SinceMs > SilentMs;
+
+        public bool IsIdle(long nowMs) => Graceful is not null && IsSilent(nowMs);
     }
 }

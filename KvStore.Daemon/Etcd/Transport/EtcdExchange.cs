@@ -23,6 +23,10 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
 
     public HttpExchange Http => http;
 
+    /// <summary>The session token. etcd reads only the first, and Python's etcd3 sends it twice.</summary>
+    public string? Token =>
+        http.FirstOf("token") ?? http.FirstOf("Authorization") ?? http.FirstOf("Grpc-Metadata-token");
+
     /// <summary>Null if the method needs no token, and the caller has shown none.</summary>
     public Login? Login { get; set; }
 
@@ -34,7 +38,7 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
     public TimeSpan? Timeout { get; } = GrpcTimeout.Parse(http.Header("grpc-timeout"));
 
     /// <summary>Whether the client wants its stream to fail without a leader, instead of trying another node.</summary>
-    public bool RequiresLeader => (http.Header("hasleader") ?? http.Header("Grpc-Metadata-hasleader")) == "true";
+    public bool RequiresLeader => (http.FirstOf("hasleader") ?? http.FirstOf("Grpc-Metadata-hasleader")) == "true";
 
     /// <summary>Whether the client takes the end of the stream as the end of its last watch.</summary>
     public virtual bool EndsWithLastWatch => false;
@@ -111,7 +115,13 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
     {
         if (_unflushed == 0) return;
         _unflushed = 0;
-        if ((await Output.FlushAsync()).IsCompleted) throw new OperationCanceledException();
+        var flush = Output.FlushAsync();
+
+        // A watch may stay unread, as in etcd. A single response is reset, which frees its memory.
+        using var stall =
+            flush.IsCompleted || IsStream ? null : new CancellationTokenSource(Limits.StalledConnectionMs);
+        using var reset = stall?.Token.Register(http.Feature<IHttpRequestLifetimeFeature>().Abort);
+        if ((await flush).IsCompleted) throw new OperationCanceledException();
     }
 
     public void Dispose() => Release(Interlocked.Read(ref _reserved));

@@ -59,7 +59,9 @@ internal sealed class GatewayExchange : EtcdExchange
     {
         if (!_hasMessages)
         {
-            if (!IsStream) Response.Headers.ContentLength = document.Length;
+            // By default, nginx holds events back until its buffer is full.
+            if (IsStream) Response.Headers["X-Accel-Buffering"] = "no";
+            else Response.Headers.ContentLength = document.Length;
 
             // A connection without a slot would be closed at its handshake timeout, perhaps under a later request.
             if (!Connection.HasSlot && !Http.IsHttp2) Response.Headers.Connection = "close";

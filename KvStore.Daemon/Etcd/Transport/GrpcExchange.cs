@@ -26,6 +26,7 @@ internal sealed class GrpcExchange : EtcdExchange
     {
         var fields = _hasMessages ? Http.Feature<IHttpResponseTrailersFeature>().Trailers : Response.Headers;
         fields.GrpcStatus = failure is null ? "0" : $"{(int)failure.Code}";
+        if (failure?.Code == GrpcCode.Unimplemented) fields.GrpcAcceptEncoding = "identity";
         if (failure is not null) fields.GrpcMessage = PercentEncoded(failure.Message);
         return default;
     }

@@ -1,6 +1,11 @@
+using System.Buffers;
 using System.Text;
+using System.Text.Json;
 using Google.Protobuf;
+using Google.Protobuf.Reflection;
 using KvStore.Core.Node.Etcd;
+using KvStore.Core.Node.Etcd.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Etcd.Transport;
 
@@ -19,6 +24,14 @@ internal sealed class JsonFraming : IMessageFraming
     private static readonly JsonParser s_strict = new(JsonParser.Settings.Default);
     private static readonly JsonParser s_lenient = new(JsonParser.Settings.Default.WithIgnoreUnknownFields(true));
     private static readonly JsonFormatter s_formatter = new(JsonFormatter.Settings.Default.WithPreserveProtoFieldNames(true));
+
+    /// <summary>The names of the 64-bit fields. No request has a field of another type with such a name.</summary>
+    private static readonly HashSet<string> s_wideFields =
+    [
+        .. RangeRequest.Descriptor.File.MessageTypes.SelectMany(type => type.Fields.InDeclarationOrder())
+            .Where(field => field.FieldType is FieldType.Int64 or FieldType.UInt64)
+            .SelectMany(field => (string[])[field.Name, field.JsonName]),
+    ];
 
     private StringState _strings;
     private int _depth;
@@ -59,7 +72,7 @@ internal sealed class JsonFraming : IMessageFraming
     public T Parse<T>(ReadOnlySpan<byte> message)
         where T : IMessage<T>, new()
     {
-        var text = Encoding.UTF8.GetString(message);
+        var text = WithWideNumbersQuoted(message);
         try
         {
             try
@@ -75,6 +88,36 @@ internal sealed class JsonFraming : IMessageFraming
         {
             throw Malformed(malformed.Message);
         }
+    }
+
+    /// <summary>Protobuf's parser rounds a number to a double, but reads a string exactly.</summary>
+    private static string WithWideNumbersQuoted(ReadOnlySpan<byte> message)
+    {
+        var reader = new Utf8JsonReader(message, new JsonReaderOptions { MaxDepth = MaxDepth });
+        using var text = new FrameBuffer();
+        var (copied, isWide) = (0, false);
+        try
+        {
+            while (reader.Read())
+            {
+                if (isWide && reader.TokenType == JsonTokenType.Number)
+                {
+                    text.Write(message[copied..(int)reader.TokenStartIndex]);
+                    text.Write<byte>([(byte)'"', .. reader.ValueSpan, (byte)'"']);
+                    copied = (int)reader.BytesConsumed;
+                }
+
+                isWide = reader.TokenType == JsonTokenType.PropertyName && s_wideFields.Contains(reader.GetString()!);
+            }
+        }
+        catch (Exception malformed) when (malformed is JsonException or InvalidOperationException)
+        {
+            throw Malformed(malformed.Message);
+        }
+
+        if (copied == 0) return Encoding.UTF8.GetString(message);
+        text.Write(message[copied..]);
+        return Encoding.UTF8.GetString(text.Written);
     }
 
     private static EtcdException Malformed(string reason) => new(GrpcCode.InvalidArgument, reason.Length > 200 ? $"{reason[..200]}..." : reason);

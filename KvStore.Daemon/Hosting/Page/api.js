@@ -57,8 +57,8 @@ const request = async (path, parameters, { headers = {}, expected = [], signal, 
 
 const documentsOf = ({ body }) => new TextDecoder().decode(body).split('\n').filter(Boolean).map(line => JSON.parse(line));
 
-// A proxy that compresses an answer marks its ETag as weak.
-const tagOf = ({ headers }) => headers.get('ETag')?.replace(/^W\//, '');
+// A proxy that compresses an answer marks its ETag as weak, or appends the encoding.
+const tagOf = ({ headers }) => headers.get('ETag')?.replace(/^W\/|-+[a-z]+(?="$)/g, '');
 
 /** Null on a port without the API. */
 export const whoami = async () => {

@@ -7,6 +7,9 @@ namespace KvStore.Daemon.Listeners.Http;
 /// <param name="mayBeOpen">Whether other hosts may use this listener while the cluster is open.</param>
 internal sealed class AnonymousAccess(IListenerHost host, HostCheck hosts, bool mayBeOpen)
 {
+    private const string ForeignOrigin = "a web page of another origin has sent this request, or a proxy has replaced "
+        + "its Host header. A proxy must keep that header; in nginx: 'proxy_set_header Host $http_host;'";
+
     /// <summary>Whether the caller has shown no secret.</summary>
     public static bool IsAnonymous(Principal principal) => principal.Identity == Identity.Anonymous || principal.Token?.Name == AccessToken.Anybody;
 
@@ -25,9 +28,18 @@ internal sealed class AnonymousAccess(IListenerHost host, HostCheck hosts, bool 
         if (exchange.Header("TE") == "trailers" && exchange.IsHttp2) return null;
         var authority = exchange.Authority;
         if (!await hosts.AllowsAsync(path, authority, exchange.Connection.LocalAddress)) return (421, HttpPages.UnknownHost);
-        var isForeign = exchange.Header("Origin") is { } origin
-            ? !origin.EndsWith($"://{authority}", StringComparison.OrdinalIgnoreCase)
-            : principal is not null && exchange.Header("Sec-Fetch-Site") is "cross-site" or "same-site";
-        return isForeign ? (403, "a web page of another origin has sent this request") : null;
+        return principal is not null && IsForeign(exchange) ? (403, ForeignOrigin) : null;
+    }
+
+    /// <summary>
+    /// A browser's own verdict also holds behind a proxy that replaces the Host field. It sends one only over TLS or
+    /// to loopback, where no other site can rebind a name.
+    /// </summary>
+    private static bool IsForeign(HttpExchange exchange)
+    {
+        var site = exchange.Header("Sec-Fetch-Site");
+        if (exchange.Header("Origin") is not { } origin) return site is "cross-site" or "same-site";
+        return site != "same-origin"
+            && !origin.EndsWith($"://{exchange.Authority}", StringComparison.OrdinalIgnoreCase);
     }
 }

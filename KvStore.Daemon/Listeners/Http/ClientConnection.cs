@@ -109,6 +109,8 @@ internal abstract class ClientConnection : IClientConnection, IDisposable
         Link.Dispose();
     }
 
+    public virtual void OnRevoked() => Close();
+
     /// <summary>Returns the slot and the memory of a connection that has ended.</summary>
     public void Dispose()
     {

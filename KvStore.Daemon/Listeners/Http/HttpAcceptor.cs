@@ -21,6 +21,8 @@ internal sealed record HttpService(
 /// </summary>
 internal sealed class HttpAcceptor : IDisposable
 {
+    private const int MaxCorrectedHeadBytes = 16 << 10;
+
     /// <summary>The first byte of a TLS handshake. No HTTP method begins with it.</summary>
     private static readonly byte[] s_tls = [0x16];
 
@@ -113,9 +115,12 @@ internal sealed class HttpAcceptor : IDisposable
             using var owned = link;
             var server = _http2 is not null && await BeginsWithAsync(link, s_http2) ? _http2 : _http1;
             using var connection = _service.Connect(new AcceptedConnection(plain, new HttpConnection(link, local), remote, isTls, _limits));
+            if (server == _http2) _limits.Handshakes.KeepIdle(plain, connection);
+            else await RequestHead.CorrectAsync(link.Input, MaxCorrectedHeadBytes, RequestHead.TryAllowMissingLength);
             await server.ServeAsync(connection.Http);
         }
-        catch (Exception e) when (e is IOException or SocketException or InvalidOperationException or OperationCanceledException)
+        catch (Exception e)
+            when (e is IOException or SocketException or InvalidOperationException or OperationCanceledException)
         {
             // The caller has disconnected, or this node has closed the connection.
         }
@@ -133,7 +138,8 @@ internal sealed class HttpAcceptor : IDisposable
     /// <summary>Returns null if the caller is refused.</summary>
     private async Task<ILink?> SecureAsync(LoopLink plain, IPEndPoint remote)
     {
-        var encrypted = await _tls.AcceptAsync(plain, plain, remote, () => plain.HasEnded, _ => (TlsOptions(), default));
+        var encrypted =
+            await _tls.AcceptAsync(plain, plain, remote, () => plain.HasEnded, _ => (TlsOptions(), default));
         if (encrypted is null) return null;
         if (_limits.Handshakes.TryFinishTls(plain, plain, remote)) return encrypted;
         encrypted.Dispose();

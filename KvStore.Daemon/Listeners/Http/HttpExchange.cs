@@ -53,6 +53,9 @@ internal sealed class HttpExchange(IFeatureCollection features)
     /// <summary>Returns null if the field is absent. Repeated fields are joined with commas.</summary>
     public string? Header(string name) => _request.Headers[name];
 
+    /// <summary>Returns the first value of a field that a client may repeat, or null.</summary>
+    public string? FirstOf(string name) => Header(name)?.Split(',', 2)[0];
+
     /// <summary>Returns when the socket has taken the response, or the client has left.</summary>
     /// <param name="isLast">Whether the connection closes afterwards.</param>
     /// <param name="betweenParts">Lets other connections have the thread during a large body.</param>
@@ -83,10 +86,10 @@ internal sealed class HttpExchange(IFeatureCollection features)
         head.StatusCode = response.Status;
         if (response.Status != StatusCodes.Status304NotModified)
             (fields.ContentType, fields.ContentLength) = (response.ContentType, response.IsBodyOmitted ? null : response.Body.Length);
-        (fields.CacheControl, fields.XContentTypeOptions) = ("no-store", "nosniff");
+        (fields.CacheControl, fields.XContentTypeOptions) = ("no-store, no-transform", "nosniff");
         if (response.ContentType.StartsWith("text/html", StringComparison.Ordinal)) fields.ContentSecurityPolicy = Policy;
         if (isLast) fields.Connection = "close";
         foreach (var (name, value) in response.Headers)
-            if (value is not null) fields[name] = value;
+            if (value is not null) fields.Append(name, value);
     }
 }

@@ -24,6 +24,9 @@ internal sealed class HttpServer : IAsyncDisposable
         var options = new KestrelServerOptions { AddServerHeader = false, AllowHostHeaderOverride = true, AllowAlternateSchemes = true };
         if (protocol == HttpProtocols.Http2) options.RequestHeaderEncodingSelector = AuthorityEncoding.Select;
         limit(options.Limits);
+
+        // Kestrel would close the whole connection for one stream that its client does not read.
+        if (protocol == HttpProtocols.Http2) options.Limits.MinResponseDataRate = null;
         options.Listen(_handover.EndPoint, listener => listener.Protocols = protocol);
         _kestrel = new KestrelServer(Options.Create(options), _handover, NullLoggerFactory.Instance);
         _kestrel.StartAsync(new Application(respond), default).GetAwaiter().GetResult();

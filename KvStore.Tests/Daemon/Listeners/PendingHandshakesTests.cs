@@ -55,6 +55,18 @@ public sealed class PendingHandshakesTests
     }
 
     [Test]
+    public void An_idle_connection_has_no_timeout_and_is_the_first_to_be_evicted([Values] bool byItsHost)
+    {
+        Fill(host: 1, 256, speakTls: true);
+        Fill(host: 2, 256, speakTls: true);
+        _pendingHandshakes.KeepIdle("2.7", "graceful");
+        _pendingHandshakes.Late(60_000).ShouldNotContain("2.7");
+        var evicted = byItsHost ? _pendingHandshakes.TakeSilent(2, 2_000) : _pendingHandshakes.Enter("new", 3, 2_000);
+        evicted.ShouldBe(["graceful"]);
+        _pendingHandshakes.All.ShouldNotContain("2.7");
+    }
+
+    [Test]
     public void Among_hosts_with_one_connection_each_the_oldest_is_evicted()
     {
         for (var host = 0; host < 512; host++) _pendingHandshakes.Enter($"{host}", (ulong)host, host).ShouldBeEmpty();

@@ -9,6 +9,7 @@ using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Input;
 using KvStore.Daemon.Ctl.Load;
+using KvStore.Daemon.Listeners.Http;
 using KvStore.Daemon.Listeners.Http.Legacy;
 using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Daemon.Notation;
@@ -120,8 +121,10 @@ internal static class DaemonTargets
         new DecoderTarget
         {
             Name = "http-head",
-            Covers = ["LenientRequests.TryCorrect"],
-            Valid = random => Encoding.ASCII.GetBytes($"GET /{(random.Next(2) == 0 ? "metrics" : "readyz?x=1")} HTTP/1.1\r\nHost: x\r\n\r\n"),
+            Covers = ["LenientRequests.TryCorrect", "RequestHead.TryAllowMissingLength"],
+            Valid = random => Encoding.ASCII.GetBytes(random.Next(2) == 0
+                ? "GET /readyz?x=1 HTTP/1.1\r\nHost: x\r\n\r\n"
+                : "POST /v1/add/n HTTP/1.0\r\nHost: x\r\nConnection: close\r\n\r\n"),
             Read = ReadHead,
         },
         Text(
@@ -225,6 +228,7 @@ internal static class DaemonTargets
     private static Decoded ReadHead(ReadOnlyMemory<byte> input)
     {
         var head = input.ToArray();
-        return LenientRequests.TryCorrect(head) ? Decoded.Of(head) : Decoded.Refused;
+        var isComplete = RequestHead.TryAllowMissingLength(head) & LenientRequests.TryCorrect(head);
+        return isComplete ? Decoded.Of(head) : Decoded.Refused;
     }
 }

@@ -41,10 +41,12 @@ internal sealed class EtcdAccessTests
     }
 
     [Test]
-    public async Task Only_three_methods_serve_a_caller_without_a_valid_token([Values(null, "mine", "mine.AAAA", "all.")] string? token)
+    public async Task Only_four_methods_serve_a_caller_without_a_valid_token(
+        [Values(null, "mine", "mine.AAAA", "all.")] string? token)
     {
         using var http = new ApiClient(_cluster.EtcdUrl(0));
-        EtcdMethods.All.Where(method => method.IsPublic).Select(method => method.Name).ShouldBe(["Cluster/MemberList", "Auth/AuthStatus", "Auth/Authenticate"]);
+        EtcdMethods.All.Where(method => method.IsPublic).Select(method => method.Name)
+            .ShouldBe(["Cluster/MemberList", "Maintenance/Status", "Auth/AuthStatus", "Auth/Authenticate"]);
         foreach (var method in EtcdMethods.All.Where(method => !method.IsPublic))
         {
             var reply = await http.SendAsync($"POST /v3/{method.Path}", """{"key":"YQ=="}""", token is null ? [] : [$"Authorization: {token}"]);
@@ -134,6 +136,31 @@ internal sealed class EtcdAccessTests
             (await RefusalOf(etcd.GrantAsync())).ShouldBe(Denied);
             if (etcd != reader) (await RefusalOf(etcd.GetAsync("theirs/k"))).ShouldBe(Denied);
         }
+    }
+
+    [Test]
+    public async Task The_first_of_several_tokens_counts([Values] bool areEqual)
+    {
+        using var etcd = _cluster.Etcd();
+        etcd.Token = _mine.Token;
+        etcd.Headers.Add("token", (areEqual ? _mine : _all).Token!);
+        await etcd.PutAsync("mine/twice");
+        (await RefusalOf(etcd.GetAsync("theirs/k"))).ShouldBe(Denied);
+    }
+
+    [Test]
+    public async Task Status_without_a_token_names_the_leader_and_nothing_of_the_data()
+    {
+        using var etcd = _cluster.Etcd();
+        var status = await StatusAsync(etcd);
+        status.Leader.ShouldNotBe(0UL);
+        (status.Version, status.DbSize, status.RaftIndex, status.Header.Revision).ShouldBe(("3.5.16", 0, 0UL, 0));
+        (await StatusAsync(_mine)).Header.Revision.ShouldBeGreaterThan(_past);
+        etcd.Token = "mine.AAAA";
+        (await RefusalOf(StatusAsync(etcd))).ShouldEndWith("invalid auth token");
+
+        static Task<StatusResponse> StatusAsync(EtcdClient client) =>
+            client.CallAsync<StatusResponse>("Maintenance/Status", new EmptyRequest());
     }
 
     [Test]

@@ -20,7 +20,11 @@ internal sealed class EtcdClient(string url, SocketsHttpHandler? handler = null)
 
     public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(90);
 
-    private CallOptions Options => new(Token is null ? [] : [new("token", Token)], DateTime.UtcNow + Timeout);
+    /// <summary>Further metadata of each call.</summary>
+    public Metadata Headers { get; } = [];
+
+    private CallOptions Options =>
+        new(Token is null ? Headers : [new("token", Token), .. Headers], DateTime.UtcNow + Timeout);
 
     public static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 

@@ -154,6 +154,28 @@ internal sealed class EtcdDataTests
         lines[1].GetProperty("result").GetProperty("canceled").ValueKind.ShouldBe(JsonValueKind.True);
     }
 
+    [TestCase("1234567890123456789", "1234567890123456789")]
+    [TestCase("9223372036854775807", "9223372036854775807")]
+    [TestCase("-9007199254740993", "-9007199254740993")]
+    [TestCase("9123456789e9", "9123456789000000000")]
+    public async Task The_gateway_rounds_no_number(string written, string id)
+    {
+        using var http = new ApiClient(_cluster.EtcdUrl(2));
+        (await http.SendAsync("POST /v3/lease/grant", $$"""{"ID": {{written}},"TTL":600}"""))
+            .Expect(200)["ID"].ShouldBe(id);
+        (await http.SendAsync("POST /v3/kv/put", $$"""{"key":"aWQ=","lease":{{written}}}""")).Expect(200);
+        var txn = $$"""{"compare":[{"key":"aWQ=","target":4,"lease":{{written}}}]}""";
+        (await http.SendAsync("POST /v3/kv/txn", txn))["succeeded"].ShouldBe("True");
+        (await http.SendAsync("POST /v3/kv/put", """{"key":1234567890123456}""")).Expect(400);
+    }
+
+    [Test]
+    public async Task The_refusal_of_a_compressed_message_names_the_accepted_encoding()
+    {
+        using var response = await StatusAsync("x", isCompressed: true);
+        response.Headers.GetValues("grpc-accept-encoding").ShouldBe(["identity"]);
+    }
+
     [Test]
     public async Task Each_member_lists_all_and_names_the_same_leader()
     {
@@ -181,16 +203,22 @@ internal sealed class EtcdDataTests
     [TestCase("127.0.0.1:2379%2C127.0.0.2:2379")]
     public async Task The_target_of_a_client_passes_as_its_authority(string target)
     {
+        using var response = await StatusAsync(target, isCompressed: false);
+        response.TrailingHeaders.GetValues("grpc-status").ShouldBe(["0"]);
+    }
+
+    private async Task<HttpResponseMessage> StatusAsync(string target, bool isCompressed)
+    {
+        byte[] message = [Convert.ToByte(isCompressed), 0, 0, 0, 0];
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
         using var request = new HttpRequestMessage(HttpMethod.Post, $"{_cluster.EtcdUrl(0)}/etcdserverpb.Maintenance/Status")
         {
             Version = HttpVersion.Version20,
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
-            Content = new ByteArrayContent(new byte[5]) { Headers = { ContentType = new("application/grpc") } },
+            Content = new ByteArrayContent(message) { Headers = { ContentType = new("application/grpc") } },
             Headers = { TE = { new("trailers") } },
         };
         request.Headers.TryAddWithoutValidation("Host", target);
-        using var response = await http.SendAsync(request);
-        response.TrailingHeaders.GetValues("grpc-status").ShouldBe(["0"]);
+        return await http.SendAsync(request);
     }
 }

@@ -36,20 +36,47 @@ internal sealed class EtcdFaultTests
     }
 
     [Test]
-    public async Task A_node_without_a_majority_ends_its_watches_and_serves_only_serializable_reads()
+    public async Task A_node_without_a_majority_ends_its_streams_and_serves_only_serializable_reads()
     {
         var primary = await _cluster.EtcdPrimaryAsync();
         using var etcd = _cluster.Etcd(primary);
         using var http = new ApiClient(_cluster.EtcdUrl(primary));
         await etcd.PutAsync("k", "1");
         using var stream = (await etcd.WatchAsync(Watch("k"))).Stream;
+        etcd.Headers.Add("hasleader", "true");
+        using var renewals = etcd.Open<LeaseResponse>("Lease/LeaseKeepAlive");
+        await renewals.SendAsync(new LeaseId { ID = await etcd.GrantAsync() });
+        await renewals.NextAsync();
         foreach (var other in _cluster.Nodes.Where((_, node) => node != primary)) other.Kill();
         (await RefusalOf(stream.NextAsync())).ShouldStartWith($"{StatusCode.Unavailable}");
+        (await RefusalOf(renewals.NextAsync())).ShouldBe("Unavailable: etcdserver: no leader");
         foreach (var refusal in await Task.WhenAll(RefusalOf(etcd.GetAsync("k")), RefusalOf(etcd.PutAsync("k", "2"))))
             refusal.ShouldBe("Unavailable: etcdserver: no leader");
         (await etcd.SendAsync(new RangeRequest(Range("k")) { Serializable = true })).Kvs.Single().Value.ShouldBe(Bytes("1"));
         (await http.SendAsync("GET /health")).Expect(503);
         (await http.SendAsync("GET /health?exclude=NOSPACE&serializable=true")).Expect(200);
+    }
+
+    [Test]
+    public async Task The_first_member_list_of_a_starting_node_has_every_member_that_runs()
+    {
+        (await CountAfterRestartAsync()).ShouldBe(3);
+        _cluster.Nodes[1].Kill();
+        (await CountAfterRestartAsync()).ShouldBe(2);
+
+        async Task<int> CountAfterRestartAsync()
+        {
+            _cluster.Nodes[2].Kill();
+            _cluster.Start(2);
+            Task<MemberListResponse> list = null!;
+            await Eventually.HoldsAsync(async () =>
+            {
+                using var etcd = _cluster.Etcd(2);
+                list = etcd.CallAsync<MemberListResponse>("Cluster/MemberList", new EmptyRequest());
+                return await SucceedsAsync(list);
+            }, TimeSpan.FromMinutes(1));
+            return (await list).Members.Count;
+        }
     }
 
     [Test]

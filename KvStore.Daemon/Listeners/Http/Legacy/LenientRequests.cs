@@ -1,6 +1,4 @@
-using System.Buffers;
 using System.IO.Pipelines;
-using System.Runtime.InteropServices;
 using System.Text;
 
 namespace KvStore.Daemon.Listeners.Http.Legacy;
@@ -10,19 +8,9 @@ namespace KvStore.Daemon.Listeners.Http.Legacy;
 /// </summary>
 internal static class LenientRequests
 {
-    /// <summary>Waits for the head of the first request, and corrects it in place. It consumes nothing.</summary>
-    public static async Task CorrectAsync(PipeReader input, int maxHeadBytes)
-    {
-        while (true)
-        {
-            var read = await input.ReadAsync();
-            var head = read.Buffer.Slice(0, Math.Min(read.Buffer.Length, maxHeadBytes)).ToArray();
-            var isDone = TryCorrect(head) || head.Length == maxHeadBytes || read.IsCompleted;
-            if (isDone) Overwrite(read.Buffer, head);
-            input.AdvanceTo(read.Buffer.Start, isDone ? read.Buffer.Start : read.Buffer.End);
-            if (isDone) return;
-        }
-    }
+    /// <inheritdoc cref="RequestHead.CorrectAsync"/>
+    public static Task CorrectAsync(PipeReader input, int maxHeadBytes) =>
+        RequestHead.CorrectAsync(input, maxHeadBytes, TryCorrect);
 
     /// <summary>Returns false if the head is not complete yet.</summary>
     internal static bool TryCorrect(Span<byte> received)
@@ -35,14 +23,5 @@ internal static class LenientRequests
         var hasHost = Encoding.Latin1.GetString(received[..end]).Contains("\nhost:", StringComparison.OrdinalIgnoreCase);
         if (!hasHost && line.EndsWith(" HTTP/1.1"u8)) line[^1] = (byte)'0';
         return true;
-    }
-
-    private static void Overwrite(ReadOnlySequence<byte> buffer, ReadOnlySpan<byte> head)
-    {
-        foreach (var segment in buffer.Slice(0, head.Length))
-        {
-            head[..segment.Length].CopyTo(MemoryMarshal.AsMemory(segment).Span);
-            head = head[segment.Length..];
-        }
     }
 }

@@ -1,0 +1,57 @@
+using System.Buffers.Binary;
+using System.Net.Sockets;
+using System.Text;
+using Google.Protobuf;
+
+namespace KvStore.Tests.Processes.Etcd;
+
+/// <summary>A gRPC client that shows its frames. It accepts no data on a stream before <see cref="Resume"/>.</summary>
+internal sealed class RawHttp2 : IDisposable
+{
+    public const byte Data = 0, Reset = 3, GoAway = 7;
+
+    private const byte Headers = 1, Settings = 4, WindowUpdate = 8, EndHeaders = 4, InitialWindow = 4;
+
+    private readonly TcpClient _client;
+
+    /// <summary>Returns when the server has answered with its settings.</summary>
+    public RawHttp2(int port)
+    {
+        _client = new TcpClient("127.0.0.1", port) { ReceiveTimeout = 90_000 };
+        _client.GetStream().Write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8);
+        Send(Settings, 0, 0, [0, InitialWindow, 0, 0, 0, 0]);
+        Await(Settings);
+    }
+
+    public void Call(byte stream, string method, IMessage request, string token = "")
+    {
+        string[][] fields =
+        [
+            [":method", "POST"], [":scheme", "http"], [":authority", "x"], [":path", $"/etcdserverpb.{method}"],
+            ["content-type", "application/grpc"], ["te", "trailers"], ["token", token],
+        ];
+        var block = fields.Select(field => $"\0{(char)field[0].Length}{field[0]}{(char)field[1].Length}{field[1]}");
+        Send(Headers, EndHeaders, stream, Encoding.ASCII.GetBytes(string.Concat(block)));
+        Send(Data, 0, stream, [0, 0, 0, 0, (byte)request.CalculateSize(), .. request.ToByteArray()]);
+    }
+
+    public void Resume(byte stream) => Send(WindowUpdate, 0, stream, [0, 1, 0, 0]);
+
+    /// <summary>Returns the stream of the next frame of a type. Throws if the connection ends first.</summary>
+    public int Await(byte type)
+    {
+        var head = new byte[9];
+        do
+        {
+            _client.GetStream().ReadExactly(head);
+            _client.GetStream().ReadExactly(new byte[BinaryPrimitives.ReadInt32BigEndian(head) >> 8]);
+        }
+        while (head[3] != type);
+        return head[^1];
+    }
+
+    public void Dispose() => _client.Dispose();
+
+    private void Send(byte type, byte flags, byte stream, byte[] body) =>
+        _client.GetStream().Write([0, 0, checked((byte)body.Length), type, flags, 0, 0, 0, stream, .. body]);
+}
