@@ -104,15 +104,22 @@ need_test_tools() {
   command -v promtool > /dev/null || apt_install_idle prometheus || say "going on without"
 }
 
+# need_dotnet_tool COMMAND PACKAGE VERSION: out/tools/COMMAND
+need_dotnet_tool() {
+  [[ -x out/tools/$1 ]] || dotnet tool install --tool-path out/tools "$2" --version "$3" > /dev/null
+}
+
 # Without Chromium, the tests of the status page are skipped; without systemd and nginx, those of the how-tos' units; without podman, those of the image.
 need_slow_test_tools() {
   need apt-ftparchive apt-utils
   need gpg gpg
   need git git
+  need_dotnet_tool nswag NSwag.ConsoleCore 14.8.0
+  need_dotnet_tool kiota Microsoft.OpenApi.Kiota 1.38.0
   need_rpm_tools
   if [[ $(id -u) != 0 ]]; then return; fi
   (need chromium chromium) || say "going on without"
-  (need curl curl && need node nodejs && need python3 python3) || say "going on without"
+  (need curl curl && need node nodejs && need python3 python3 && need wget wget) || say "going on without"
   [[ -x /usr/bin/etcd && -x /usr/bin/etcdctl && -x /usr/bin/patroni && -d /usr/lib/python3/dist-packages/etcd && -d /usr/lib/postgresql ]] ||
     apt_install_idle --no-install-recommends etcd-server etcd-client patroni python3-etcd postgresql || say "going on without"
   [[ -x /usr/lib/systemd/systemd && -x /usr/sbin/nginx ]] || apt_install_idle systemd nginx || say "going on without"

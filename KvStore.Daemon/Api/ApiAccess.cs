@@ -37,6 +37,15 @@ internal sealed class ApiAccess(IListenerHost host, ILogger log)
         }
     }
 
+    /// <summary>
+    /// Many clients send a password only after a challenge. A browser gets none: it would keep the password, and send
+    /// it with the requests of other sites too. Every browser's User-Agent names Gecko.
+    /// </summary>
+    public static bool MayOfferBasic(HttpExchange exchange, ApiConnection connection) =>
+        (connection.IsEncrypted || connection.IsLoopback)
+        && exchange.Header("Sec-Fetch-Site") is null
+        && exchange.Header("User-Agent")?.Contains("Gecko", StringComparison.Ordinal) != true;
+
     /// <summary>A connection keeps its login while its requests have the same Authorization field.</summary>
     /// <exception cref="KvException">The caller is not admitted, or the node has no connection slot.</exception>
     public Principal Authenticate(HttpExchange exchange, ApiConnection connection)

@@ -18,7 +18,8 @@ internal static class ApiErrors
         (403, "the token does not allow the request, or a web page of another origin has sent it"),
         (404, "the key or the route does not exist"),
         (405, "the route has no such method"),
-        (409, "the lease is gone, the value is not a number, or the idempotency key belongs to another request, or has expired with an unknown outcome"),
+        (409, "the lease is gone or has another hash tag, the value is not a number, "
+            + "or the idempotency key belongs to another request, or has expired with an unknown outcome"),
         (412, "the condition does not hold, or the lock is held by another client"),
         (413, "the request exceeds a limit"),
         (421, "the node does not know the name in the Host header, and the request has no token"),
@@ -35,17 +36,20 @@ internal static class ApiErrors
 
     public static KvException Closing() => new(KvError.ShuttingDown, "the node has cancelled the wait, because the connection is closing");
 
+    public static string WhereTheKeyGoes(string path) => $"the key follows a slash: {path}/KEY, or {path}/?key=KEY";
+
     /// <summary>Text of the request, as a message repeats it.</summary>
     public static string Shown(string text) => JsonFields.Shown(text);
 
     /// <summary>A failure that the node has not reported with an outcome has happened before anything was sent.</summary>
     /// <param name="status">0 means the one that belongs to the error.</param>
-    public static HttpResponse Response(KvException failure, bool isWrite, NodeNames names, byte[]? key = null, int status = 0)
+    public static HttpResponse Response(
+        KvException failure, bool isWrite, NodeNames names, ApiRequest? request, int status = 0)
     {
-        var error = ForHttp(CtlError.Of(failure));
+        var error = ForHttp(CtlError.Of(failure), request);
         error = error with { Outcome = !isWrite ? Outcome.None : error.Outcome == Outcome.None ? Outcome.NotApplied : error.Outcome };
         if (status == 0) status = StatusOf(error);
-        using var document = ErrorDocument.Json(key, error, requested: null, names);
+        using var document = ErrorDocument.Json(request?.Subject, error, requested: null, names);
         return HttpResponse.Json(document.Finish()) with
         {
             Status = status,
@@ -54,10 +58,19 @@ internal static class ApiErrors
     }
 
     /// <summary>Replaces advice that names kvctl's flags.</summary>
-    public static CtlError ForHttp(CtlError error) => error switch
+    public static CtlError ForHttp(CtlError error, ApiRequest? request) => error switch
     {
+        _ when request?.AdviceFor(error.Code, error.Outcome) is { } advice => error with { Advice = advice },
         { Code: KvError.IdExpired } => error with { Advice = "read the key to learn whether an earlier attempt was applied, and use a later TIME" },
-        { Outcome: Outcome.Unknown } => error with { Advice = "repeat the request with the same Idempotency-Key, or read the key with read=quorum first" },
+        { Outcome: Outcome.Unknown } => error with
+        {
+            Advice = "the write may still take effect: read the key with read=quorum before you repeat it. "
+                + "A write that has an Idempotency-Key from its first attempt is safe to repeat",
+        },
+        { Code: KvError.NotInitialized } => error with
+        {
+            Advice = "ask another node. 'sudo kvctl cluster status' on this node's host says how it gets a cluster",
+        },
         { Code: KvError.DeadlineExceeded } => error with { Advice = "try again, or with a longer timeout parameter" },
         _ => error,
     };

@@ -64,13 +64,16 @@ internal sealed class ApiHandler(
             if (route is null) return path.StartsWith(RouteTable.Root, StringComparison.Ordinal) ? NoRoute(exchange, path) : await PageAsync(exchange, path);
             request = new ApiRequest(route, exchange, node, principal);
             await request.ReadBodyAsync();
-            return await route.Serve(request);
+            return await request.NegotiateAsync(await route.Serve(request));
         }
         catch (KvException failure)
         {
             if (failure.Code == KvError.Overloaded) node.Host.NoteOverload("the HTTP API has answered with 429");
             var needsToken = failure.Code == KvError.Unauthorized && (principal is null || AnonymousAccess.IsAnonymous(principal));
-            return Failure(exchange, failure, request?.Subject, needsToken ? 401 : 0);
+            var response = Failure(exchange, failure, request, needsToken ? 401 : 0);
+            return needsToken && ApiAccess.MayOfferBasic(exchange, connection)
+                ? response with { Headers = [.. response.Headers, ("WWW-Authenticate", "Basic realm=\"kvd\"")] }
+                : response;
         }
         catch (Exception bug)
         {
@@ -92,11 +95,14 @@ internal sealed class ApiHandler(
     private HttpResponse NoRoute(HttpExchange exchange, string path)
     {
         var allowed = string.Join(", ", RouteTable.MethodsOf(path));
-        var advice = $"GET {RouteTable.DescriptionPath} lists the routes";
+        var advice = RouteTable.Find(exchange.Method, $"{path}/") is null
+            ? $"GET {RouteTable.DescriptionPath} lists the routes"
+            : ApiErrors.WhereTheKeyGoes(path);
         if (allowed.Length == 0) return Failure(exchange, new KvException(KvError.InvalidRequest, "there is no such route") { Advice = advice }, status: 404);
         return Failure(exchange, ApiErrors.Invalid($"this route takes {allowed}", advice), status: 405) with { Headers = [("Allow", allowed)] };
     }
 
-    private HttpResponse Failure(HttpExchange exchange, KvException failure, byte[]? key = null, int status = 0) =>
-        ApiErrors.Response(failure, IsWrite(exchange), node.Names, key, status);
+    private HttpResponse Failure(
+        HttpExchange exchange, KvException failure, ApiRequest? request = null, int status = 0) =>
+        ApiErrors.Response(failure, IsWrite(exchange), node.Names, request, status);
 }

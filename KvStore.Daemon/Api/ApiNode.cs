@@ -33,6 +33,8 @@ internal sealed class ApiNode(string name, IListenerHost host, IClock clock, ISc
 
     public AbandonedLocks AbandonedLocks { get; } = new();
 
+    public MisplacedLeases MisplacedLeases { get; } = new();
+
     public NodeNames Names
     {
         get

@@ -8,6 +8,7 @@ using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
+using Microsoft.Net.Http.Headers;
 
 namespace KvStore.Daemon.Api;
 
@@ -16,6 +17,8 @@ internal sealed class ApiRequest : IDisposable
 {
     /// <summary>An event loop copies or renders so many bytes itself.</summary>
     private const int SmallBytes = 64 << 10;
+
+    private const string HowToList = "to list keys, use GET /v1/keys?prefix=PREFIX, without a slash after keys";
 
     /// <summary>A write that ignored one of these would do something else than the client has asked for. Only the first binds a read.</summary>
     private static readonly string[] s_bindingHeaders =
@@ -61,6 +64,17 @@ internal sealed class ApiRequest : IDisposable
 
     public long ElapsedUs => (long)Stopwatch.GetElapsedTime(_started).TotalMicroseconds;
 
+    /// <summary>Returns null unless the usual advice for a failure would mislead on this route.</summary>
+    public string? AdviceFor(KvError code, Outcome outcome) => (code, outcome) switch
+    {
+        (KvError.LeaseGone, _) when _route.Method == "DELETE" => "if name and id are those of the grant, it has ended",
+        (KvError.LeaseGone, _) when _route == LockRoutes.Renew => "stop the work that the lock protects",
+        (KvError.IdExpired, _) or (_, not Outcome.Unknown) => null,
+        _ when !_route.Parameters.Contains(Parameters.IdempotencyKey) => "repeat the request",
+        _ when Text(Parameters.IdempotencyKey) is not null => "repeat the request with the same Idempotency-Key",
+        _ => null,
+    };
+
     /// <summary>Returns null if the parameter is absent.</summary>
     public byte[]? Bytes(Parameter parameter)
     {
@@ -78,6 +92,33 @@ internal sealed class ApiRequest : IDisposable
     public T? Get<T>(Parameter<T> parameter)
         where T : struct => Text(parameter) is not { } text ? null
         : parameter.Convert(text) ?? throw ApiErrors.Invalid($"{parameter.Name} must be {parameter.Expected}, not '{ApiErrors.Shown(text)}'");
+
+    /// <summary>
+    /// Whether Accept ranks JSON above a media type. Many libraries send "application/json, */*", a tie.
+    /// </summary>
+    public bool PrefersJsonTo(string type)
+    {
+        if (_exchange.Header("Accept") is not ({ } field and not "*/*")) return false;
+        if (!MediaTypeHeaderValue.TryParseList([field], out var ranges)) return false;
+
+        // A wildcard with a low quality is a default of some libraries too, and their users expect the usual type.
+        var usual = QualityOf(type) ?? ((QualityOf("application/*") ?? QualityOf("*/*")) > 0 ? 1 : 0);
+        return QualityOf(Success.Json) > usual;
+
+        double? QualityOf(string name) => ranges
+            .Where(range => range.MediaType.Equals(name, StringComparison.OrdinalIgnoreCase))
+            .Max(range => (double?)(range.Quality ?? 1));
+    }
+
+    /// <summary>Turns JSON lines into an array, if the client prefers that.</summary>
+    public async ValueTask<HttpResponse> NegotiateAsync(HttpResponse response)
+    {
+        if (response.ContentType != Success.JsonLines || !PrefersJsonTo(Success.JsonLines)) return response;
+        await LeaveLoopForAsync(response.Body.Length);
+        byte[] array = [(byte)'[', .. response.Body.Span.TrimEnd((byte)'\n'), (byte)']'];
+        array.AsSpan().Replace((byte)'\n', (byte)',');
+        return response with { ContentType = Success.Json, Body = array };
+    }
 
     /// <summary>Continues on the node's worker if there are too many bytes for an event loop.</summary>
     public async ValueTask LeaveLoopForAsync(long bytes)
@@ -116,7 +157,10 @@ internal sealed class ApiRequest : IDisposable
         await LeaveLoopForAsync(bytes + otherBytes);
         var needed = copies * (otherBytes + fields.Sum(field => DocumentWriter.EstimateSize(field.Span)));
         if (bytes + needed > Limits.ConnectionBytes - Limits.LargeFrameBytes)
-            throw new KvException(KvError.TooLarge, "a value is too large for JSON") { Advice = "list with keys_only=true, and read the value as it is" };
+            throw new KvException(KvError.TooLarge, "a value is too large for JSON")
+            {
+                Advice = "read it with format=raw, and list with keys_only=true",
+            };
         if (!Connection.TryReserve(needed)) throw ApiErrors.NoMemory();
     }
 
@@ -170,7 +214,8 @@ internal sealed class ApiRequest : IDisposable
         for (var i = 0; i < _query.Count; i++)
         {
             var name = _query[i].Name;
-            if (!Declares(name, isHeader: false)) throw ApiErrors.Invalid($"this route has no parameter '{ApiErrors.Shown(name)}'", Declared());
+            if (!Declares(name, isHeader: false))
+                throw ApiErrors.Invalid($"this route has no parameter '{ApiErrors.Shown(name)}'", AdviceFor(name));
             if (_query.FindIndex(parameter => parameter.Name == name) < i) throw ApiErrors.Invalid($"the parameter {name} appears twice");
         }
 
@@ -183,8 +228,10 @@ internal sealed class ApiRequest : IDisposable
     private bool Declares(string name, bool isHeader) =>
         Array.Exists(_route.Parameters, parameter => parameter.IsHeader == isHeader && parameter.Name == name);
 
-    private string Declared()
+    private string AdviceFor(string unknown)
     {
+        if (_route == GetRoute.Route && unknown == Parameters.Prefix.Name) return HowToList;
+        if (_route == ListRoute.Route && unknown == Parameters.Key.Name) return ApiErrors.WhereTheKeyGoes(_route.Path);
         var names = string.Join(", ", _route.Parameters.Where(parameter => !parameter.IsHeader).Select(parameter => parameter.Name));
         return $"it takes {(names.Length == 0 ? "none" : names)}{(_route.HasKey ? ". Write a question mark in a key as %3F" : "")}";
     }
@@ -194,7 +241,12 @@ internal sealed class ApiRequest : IDisposable
         var inQuery = Bytes(Parameters.Key);
         if (inQuery is not null && !encoded.IsEmpty) throw ApiErrors.Invalid("the URL has a key in its path, and another in its query");
         var key = inQuery ?? RequestTarget.Decode(encoded, isForm: false);
-        if (key.Length == 0) throw ApiErrors.Invalid($"the URL has no key after {_route.Stem}", "to list keys, use GET /v1/keys?prefix=PREFIX");
+        if (key.Length == 0)
+        {
+            var advice = _route == GetRoute.Route ? HowToList : ApiErrors.WhereTheKeyGoes(_route.Stem[..^1]);
+            throw ApiErrors.Invalid($"the URL has no key after {_route.Stem}", advice);
+        }
+
         Require.Key(key, Outcome.None);
         return key;
     }

@@ -18,6 +18,20 @@ internal sealed class HttpHowToTests
     private readonly HowTo _page = new("use-the-http-api.md");
     private readonly string _directory = Directory.CreateTempSubdirectory("kvd-test-").FullName;
     private ApiCluster _cluster = null!;
+    private Nginx? _proxy;
+
+    /// <summary>Where the examples find the API.</summary>
+    private string _address = "";
+
+    public enum Via
+    {
+        Node,
+        NginxOfTheGuide,
+        DefaultNginx,
+    }
+
+    /// <summary>The first lines of the curl example, which define url and api.</summary>
+    private string Curl => _page["example.sh"].Split("\n\n")[0] + "\n";
 
     [OneTimeSetUp]
     public void StartCluster()
@@ -25,6 +39,16 @@ internal sealed class HttpHowToTests
         _cluster = new ApiCluster(isSecured: true);
         Operate("put", "shop/1", "book");
         Run(_page["setup.sh"]);
+    }
+
+    [SetUp]
+    public void UseTheFirstNode() => _address = "host1:7402";
+
+    [TearDown]
+    public void StopProxy()
+    {
+        _proxy?.Dispose();
+        _proxy = null;
     }
 
     [OneTimeTearDown]
@@ -40,19 +64,107 @@ internal sealed class HttpHowToTests
     public void An_example_writes_reads_scans_and_sees_a_change(string tool, string file, string command, string replaced)
     {
         Require(tool);
-        File.WriteAllText(Path.Combine(_directory, file), Localized(_page[file]));
-        Run(command, onScan: () =>
+        foreach (var via in Enum.GetValues<Via>())
         {
-            Operate("get", "shop/motd", "--quorum").Out.Trim().ShouldBe(replaced);
-            Operate("put", "shop/news", $"for {tool}");
-        }).ShouldContain($"for {tool}");
+            Connect(via);
+            File.WriteAllText(Path.Combine(_directory, file), Localized(_page[file]));
+            Run(command, onScan: () =>
+            {
+                Operate("get", "shop/motd", "--quorum").Out.Trim().ShouldBe(replaced);
+                Operate("put", "shop/news", $"for {tool} via {via}");
+            }).ShouldContain($"for {tool} via {via}");
+        }
     }
 
     [Test]
-    public void Curl_holds_a_lock()
+    public void Curl_writes_the_key_that_it_names([Values] Via via)
+    {
+        Connect(via);
+        var form = via == Via.DefaultNginx ? "?key=" : "";
+        Run($$"""{{Curl}}api -X PUT -d {{via}} "$url/keys/{{form}}shop/{db}//%2Fx" """);
+        Operate("get", "shop/{db}///x", "--quorum").Out.Trim().ShouldBe($"{via}");
+    }
+
+    [Test]
+    public void The_curl_example_does_not_write_after_a_failed_read()
+    {
+        var failing = _page["example.sh"].Replace("motd?read=quorum", "motd?read=wrong");
+        File.WriteAllText(Path.Combine(_directory, "failing.sh"), Localized(failing));
+        Run("rm -f motd.etag; ! sh failing.sh").ShouldContain("the read failed");
+        Operate("get", "shop/motd", "--quorum").Out.Trim().ShouldBe("hello");
+    }
+
+    [Test]
+    public void The_nginx_of_the_guide_passes_large_values_and_the_longest_keys_and_cursors()
+    {
+        Connect(Via.NginxOfTheGuide);
+        Run($"""
+            {Curl}key=$url/keys/shop/{string.Concat(Enumerable.Repeat("%21", 4091))}
+            head -c 2000000 /dev/urandom > large
+            api -X PUT --data-binary @large "$key"
+            api "$key?read=quorum" | cmp - large
+            api -I "$url/keys?prefix=shop/&limit=1&keys_only"
+            api -X DELETE "$key"
+            """).ShouldMatch(@"Kvd-Cursor: \S{5000}");
+    }
+
+    [Test]
+    public async Task The_page_follows_and_edits_a_key_behind_nginx()
+    {
+        using var browser = new Chromium("--ignore-certificate-errors");
+        Operate("token", "create", "anybody", "--prefix", "open/");
+        try
+        {
+            foreach (var via in (Via[])[Via.NginxOfTheGuide, Via.DefaultNginx])
+            {
+                Connect(via);
+                await EditAsync(browser, $"shop//{via}", await File.ReadAllTextAsync($"{_directory}/shop.token"));
+                await EditAsync(browser, $"open//{via}", token: null);
+            }
+        }
+        finally
+        {
+            Operate("token", "revoke", "anybody");
+        }
+    }
+
+    [Test]
+    public void Wget_and_urllib_answer_the_challenge_for_a_password()
+    {
+        Require("wget");
+        Run("""
+            export secret=$(cut -d: -f3 shop.token | cut -d@ -f1) url=https://host1:7402/v1/keys/shop/1
+            wget -qO- --ca-certificate ca.pem --user shop --password "$secret" "$url"
+            SSL_CERT_FILE=ca.pem python3 -c 'import os, urllib.request as r
+            basic = r.HTTPBasicAuthHandler()
+            basic.add_password("kvd", os.environ["url"], "shop", os.environ["secret"])
+            print(r.build_opener(basic).open(os.environ["url"]).read().decode())'
+            """).ShouldBe("bookbook\n");
+    }
+
+    [Test]
+    public void Generated_clients_use_every_route()
+    {
+        var tools = Path.Combine(SourceFiles.Root, "out/tools");
+        if (!File.Exists($"{tools}/kiota")) Assert.Ignore("'./build.sh test --slow' installs the generators");
+        Run($"""
+            export PATH='{tools}':$PATH KIOTA_OFFLINE_ENABLED=true KIOTA_CLI_TELEMETRY_OPTOUT=true
+            mkdir generated; cp ca.pem generated; cd generated
+            {_page["generate.sh"]}
+            cp '{SourceFiles.Root}/KvStore.Tests/Manual/GeneratedClients/Program.cs.txt' Program.cs
+            cp '{SourceFiles.Root}/KvStore.Tests/Manual/GeneratedClients/project.xml' clients.csproj
+            dotnet build -o out -v quiet --disable-build-servers
+            token=$(kvctl token create generated)
+            SSL_CERT_FILE=ca.pem dotnet out/clients.dll https://host1:7402 "$token"
+            """).ShouldEndWith("NSwag passed\nKiota passed\n");
+    }
+
+    [Test]
+    public void Curl_holds_a_lock([Values] Via via)
     {
         Require("curl");
-        var output = Run(_page["example.sh"].Split("\n\n")[0] + "\n" + _page["lock.sh"]);
+        Connect(via);
+        var output = Run(Curl + _page["lock.sh"]);
         output.ShouldMatch(@"step 3, with the fencing token \d+\n");
         Kvctl.Run(_cluster.Nodes[0].LocalSocket, "get", "shop/report", "--quorum").ExitCode.ShouldNotBe(0, "the lock was released");
     }
@@ -92,10 +204,48 @@ internal sealed class HttpHowToTests
         if (!SystemTool.Exists(tool)) Assert.Ignore($"{tool} is not installed");
     }
 
+    private void Connect(Via via)
+    {
+        if (via == Via.Node) return;
+        StopProxy();
+        UseTheFirstNode();
+        var site = _page["/etc/nginx/conf.d/kvd.conf"];
+        if (via == Via.DefaultNginx)
+            site = site.Split("client_max_body_size")[0] + "location /kv/ { proxy_pass https://host1:7402/; } }";
+        Run("kvctl cluster ca > ca.pem");
+        _proxy = new Nginx(_directory, Localized(site));
+        _address = via == Via.DefaultNginx ? $"{_proxy.Address}/kv" : _proxy.Address;
+        Run("cat fullchain.pem >> ca.pem");
+    }
+
+    private async Task EditAsync(Chromium browser, string key, string? token)
+    {
+        Operate("put", key, "first");
+        await using var tab = await browser.OpenAsync(Localized($"https://host1:7402/#keys?key={key}"));
+        if (token is not null)
+        {
+            await tab.ClickAsync("#session");
+            await tab.FillAsync("#secret", token.Trim());
+            await tab.PressAsync("Enter");
+        }
+
+        await tab.ShowsAsync("#value", "first");
+        Operate("put", key, "second");
+        await tab.ShowsAsync("#value", "second");
+        await tab.ClickAsync("#edit");
+        await tab.FillAsync("#editor-value", "third");
+        await tab.ClickAsync("#save");
+        await tab.ShowsAsync("#value", "third");
+        await tab.ClickAsync("#status-tab");
+        await tab.MentionsAsync("#nodes", "n3");
+    }
+
     private CtlResult Operate(params string[] words) => KvdCluster.Order(() => _cluster.Nodes[0].LocalSocket, words);
 
     private string Localized(string text) =>
-        _cluster.Ports.Index().Aggregate(text, (changed, node) => changed.Replace($"host{node.Index + 1}:7402", $"127.0.0.1:{node.Item}"));
+        _cluster.Ports.Index().Aggregate(
+            text.Replace("https://host1:7402", $"https://{_address}"),
+            (changed, node) => changed.Replace($"host{node.Index + 1}:7402", $"127.0.0.1:{node.Item}"));
 
     /// <summary>Runs a script that must succeed, and returns its output.</summary>
     /// <param name="onScan">Called when the script has printed its first scan.</param>

@@ -214,11 +214,16 @@ public sealed class KeyBrowserTests
     }
 
     [Test]
-    public async Task The_json_view_keeps_numbers_and_repeated_names()
+    public async Task The_json_view_and_the_editor_keep_numbers_and_repeated_names()
     {
         await PutAsync("json", """{"a":12345678901234567890,"a":[1.0,{ },"\"]"]}""");
         await using var tab = await SignInAsync("#keys?key=json");
         await tab.ShowsAsync("#value", "{\n  \"a\": 12345678901234567890,\n  \"a\": [\n    1.0,\n    {},\n    \"\\\"]\"\n  ]\n}");
+        await tab.ClickAsync("#edit");
+        await tab.TypeAsync(" ");
+        await tab.ClickAsync("#save");
+        await tab.ShowsAsync("#editor");
+        Encoding.UTF8.GetString((await GetAsync("json")).Value.Span).ShouldStartWith(" {\"a\":12345678901234567890,");
     }
 
     [Test]

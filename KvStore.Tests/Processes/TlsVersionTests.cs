@@ -81,7 +81,8 @@ internal sealed class TlsVersionTests
         CtlResult Run(int node, params string[] words)
         {
             var line = Regex.Replace(token, "@.*/", $"@{_cluster.Nodes[node].Endpoint}/");
-            using var ctl = new BackgroundProcess([$"OPENSSL_CONF={file}", $"KVCTL_ENDPOINTS={line}", "kvctl", .. words]);
+            using var ctl =
+                new BackgroundProcess([$"OPENSSL_CONF={file}", $"KVCTL_ENDPOINTS={line}", "kvctl", .. words]);
             return ctl.End();
         }
     }

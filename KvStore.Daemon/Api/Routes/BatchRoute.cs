@@ -58,7 +58,8 @@ internal static class BatchRoute
         {
             using var document = result.Error == KvError.None
                 ? WriteDocument.Json(operation.Key.Span, operation.Kind, result, names, elapsedUs, id, operation.ReturnsPrevious)
-                : ErrorDocument.Json(operation.Key.ToArray(), ApiErrors.ForHttp(CtlError.Of(result)), mode.Name(), names);
+                : ErrorDocument.Json(
+                    operation.Key.ToArray(), ApiErrors.ForHttp(CtlError.Of(result), request), mode.Name(), names);
             body.Write(document.Finish().Span);
         }
 

@@ -9,7 +9,7 @@ namespace KvStore.Daemon.Api.Routes;
 /// <param name="Render">Null if the client has this reading already.</param>
 internal readonly record struct Reading(string Tag, ulong? ExpiresAtMs = null, Func<ValueTask<HttpResponse>>? Render = null);
 
-/// <summary>A read that honours If-None-Match, and can wait until its ETag changes.</summary>
+/// <summary>A read that honours If-Match and If-None-Match, and can wait until its ETag changes.</summary>
 /// <remarks>
 /// A key is watched without its value, and read only when its revision differs. A page has a watch without a copy, and is read again after each update. The
 /// first update comes when all primaries report changes, so a change after any read causes another read. These are quorum reads, because a lagging replica
@@ -20,8 +20,13 @@ internal sealed class ConditionalRead(ApiRequest request, byte[] prefix, bool is
     /// <summary>The clocks of this node and the primary may differ, so a record may outlive its expiry for a moment.</summary>
     private const long ShortestSleepMs = 50;
 
-    /// <summary>A page may stay the same while its prefix changes all the time. Reading it then takes at most a tenth of the time.</summary>
+    /// <summary>
+    /// A page may stay the same while its prefix changes all the time. Reading it then takes about a tenth of the time.
+    /// </summary>
     private const int PauseFactor = 9;
+
+    /// <summary>A read may have taken long only because it waited for an election.</summary>
+    private const long LongestPauseMs = 500;
 
     private readonly string? _known = request.Text(Parameters.IfNoneMatch);
 
@@ -39,7 +44,19 @@ internal sealed class ConditionalRead(ApiRequest request, byte[] prefix, bool is
         var waits = _known is not null && wait > TimeSpan.Zero;
         var reading = waits && isKey ? await WatchKeyAsync(untilMs) : await ReadAsync(wait is null ? consistency : ReadConsistency.Quorum, Peek);
         while (waits && !isKey && reading.Render is null && Environment.TickCount64 < untilMs) reading = await WatchPageAsync(reading, untilMs);
+
+        // The watch may have been pausing, or without its primary, when the time ran out.
+        if (waits && reading.Render is null) reading = await ReadAsync(ReadConsistency.Quorum, Peek);
+        RequireMatch(reading.Tag);
         return reading.Render is { } render ? await render() : new HttpResponse(304, "", default) { Headers = [EntityTag.Header(reading.Tag)] };
+    }
+
+    /// <summary>An absent key gets 404 whatever the condition (RFC 9110, section 13.2.1).</summary>
+    private void RequireMatch(string tag)
+    {
+        if (request.Text(Parameters.IfMatch) is not { } wanted || tag == EntityTag.Absent) return;
+        if (EntityTag.IsIn(tag, wanted, orVersion: true)) return;
+        throw new KvException(KvError.ConditionFailed, $"the ETag is {tag}") { Advice = "read without If-Match" };
     }
 
     private bool IsKnown(string tag) => _known is not null && EntityTag.IsIn(tag, _known);
@@ -82,7 +99,8 @@ internal sealed class ConditionalRead(ApiRequest request, byte[] prefix, bool is
             reading = await ReadAsync(ReadConsistency.Quorum);
             if (reading.Render is not null) return false;
             stop.CancelAfter(SleepOf(reading, untilMs));
-            if (!isFirst) await Task.Delay(TimeSpan.FromMilliseconds(PauseFactor * (Environment.TickCount64 - startedMs + 1)), stop.Token);
+            var pauseMs = Math.Min(LongestPauseMs, PauseFactor * (Environment.TickCount64 - startedMs + 1));
+            if (!isFirst) await Task.Delay(TimeSpan.FromMilliseconds(pauseMs), stop.Token);
             isFirst = false;
             return true;
         }, stop.Token);

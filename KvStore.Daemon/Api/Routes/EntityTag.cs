@@ -12,10 +12,24 @@ internal static class EntityTag
 
     public static (string, string?) Header(in WireRevision revision) => Header(revision.ToString());
 
-    /// <summary>Shell scripts leave the quotes out, and a proxy that compresses marks the tag as weak.</summary>
-    public static string Unquoted(string tag) => (tag.StartsWith("W/", StringComparison.Ordinal) ? tag[2..] : tag).Trim('"');
+    public static string Of(in ReadResult record) => record.Found ? record.Revision.ToString() : Absent;
 
-    /// <summary>Whether an If-None-Match field has a tag.</summary>
-    public static bool IsIn(string tag, string field) =>
-        field == "*" ? tag != Absent : Array.Exists(field.Split(',', StringSplitOptions.TrimEntries), listed => Unquoted(listed) == tag);
+    /// <summary>
+    /// Scripts leave the quotes out. A proxy that compresses marks the tag as weak, or adds a suffix.
+    /// </summary>
+    public static string Unquoted(string tag)
+    {
+        tag = (tag.StartsWith("W/", StringComparison.Ordinal) ? tag[2..] : tag).Trim('"');
+        while (tag.LastIndexOf('-') is > 0 and var dash && tag[dash..] is "-gzip" or "-br" or "-zstd" or "-deflate")
+            tag = tag[..dash].TrimEnd('-', '"');
+        return tag;
+    }
+
+    public static string[] ListOf(string field) =>
+        field.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+
+    /// <summary>Whether an If-Match or If-None-Match field has a tag.</summary>
+    /// <param name="orVersion">Whether a record's version counts as well.</param>
+    public static bool IsIn(string tag, string field, bool orVersion = false) => ListOf(field).Select(Unquoted)
+        .Any(listed => listed == "*" ? tag != Absent : listed == tag || (orVersion && listed == tag.Split('@')[0]));
 }

@@ -10,15 +10,20 @@ namespace KvStore.Daemon.Api.Routes;
 /// <summary>Reads one key.</summary>
 internal static class GetRoute
 {
-    private static readonly Parameter<bool> s_isJson =
-        Parameters.OneOf("format", "raw (the default) returns the value alone; json returns a document with its metadata", ("raw", false), ("json", true));
+    private static readonly Parameter<bool> s_isJson = Parameters.OneOf(
+        "format", "raw returns the value alone, and json a document; default raw, unless Accept prefers JSON",
+        ("raw", false), ("json", true));
 
     public static Route Route { get; } = new("GET", "/v1/keys/{key}", "get", "Reads a key, or waits until it changes.", ServeAsync)
     {
-        Parameters = [Parameters.Read, s_isJson, Parameters.Wait, Parameters.IfNoneMatch, Parameters.Key, Parameters.Timeout],
+        Parameters =
+        [
+            Parameters.Read, s_isJson, Parameters.Wait, Parameters.IfNoneMatch, Parameters.IfMatch, Parameters.Key,
+            Parameters.Timeout,
+        ],
         Successes =
         [
-            new(200, "the record", (Success.Bytes, []), (Success.Json, [ReadDocument.Schema]))
+            new(200, "the record", (Success.Json, [ReadDocument.Schema]), (Success.Bytes, []))
             {
                 Headers =
                 [
@@ -33,7 +38,7 @@ internal static class GetRoute
 
     private static ValueTask<HttpResponse> ServeAsync(ApiRequest request)
     {
-        var isJson = request.Get(s_isJson) ?? false;
+        var isJson = request.Get(s_isJson) ?? request.PrefersJsonTo(Success.Bytes);
         return new ConditionalRead(request, request.Key, isKey: true, consistency => ReadAsync(request, consistency, isJson, sizeOnly: request.IsHead))
         {
             Peek = MayHaveValue(request) ? consistency => ReadAsync(request, consistency, isJson, sizeOnly: true) : null,
@@ -46,7 +51,7 @@ internal static class GetRoute
     private static async ValueTask<Reading> ReadAsync(ApiRequest request, ReadConsistency consistency, bool isJson, bool sizeOnly)
     {
         var result = await (sizeOnly ? request.Calls.GetSizeAsync(request.Key, consistency) : request.Calls.GetAsync(request.Key, consistency));
-        var tag = result.Found ? result.Revision.ToString() : EntityTag.Absent;
+        var tag = EntityTag.Of(result);
         if (result.Found && request.IsHead) return new Reading(tag, Render: () => new(HeadOf(result, tag, isJson)));
         if (result.OmittedBytes > 0) return new Reading(tag);
         return new Reading(tag, Render: async () =>
@@ -65,7 +70,12 @@ internal static class GetRoute
 
     private static HttpResponse BodyOf(ApiRequest request, in ReadResult result, ReadConsistency consistency, bool isJson)
     {
-        if (!result.Found) return ApiErrors.Response(new KvException(KvError.NotFound, "the key does not exist"), false, request.Node.Names, request.Key);
+        if (!result.Found)
+        {
+            var absent = new KvException(KvError.NotFound, "the key does not exist");
+            return ApiErrors.Response(absent, false, request.Node.Names, request);
+        }
+
         if (!isJson) return new HttpResponse(200, Success.Bytes, result.Value);
         using var document = ReadDocument.Json(request.Key, result, consistency, request.Node.Names, request.ElapsedUs);
         return HttpResponse.Json(document.Finish());

@@ -34,7 +34,7 @@ internal static class ListRoute
         Parameters =
         [
             Parameters.Prefix, s_start, s_delimiter, s_limit, s_cursor, s_keysOnly, Parameters.Read, Parameters.Wait, Parameters.IfNoneMatch,
-            Parameters.Timeout,
+            Parameters.IfMatch, Parameters.Timeout,
         ],
         Successes =
         [

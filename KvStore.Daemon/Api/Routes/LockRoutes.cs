@@ -42,7 +42,10 @@ internal static class LockRoutes
         var wait = request.Get(s_wait) ?? TimeSpan.Zero;
         if (await TryAcquireAsync(request) is { } held) return held;
         if (wait > TimeSpan.Zero && await WaitAsync(request, wait) is { } later) return later;
-        throw new KvException(KvError.ConditionFailed, "the lock is held") { Advice = "use a longer wait. A GET of the key shows its holder" };
+        throw new KvException(KvError.ConditionFailed, "the lock is held")
+        {
+            Advice = "wait for it, as with wait=30s. GET /v1/keys/KEY shows its holder",
+        };
     }
 
     /// <summary>Tries again whenever the key has no record. Returns null when the wait is over.</summary>
@@ -54,7 +57,9 @@ internal static class LockRoutes
         await request.FollowAsync(
             request.Key, new WatchOptions { IsKey = true, IsQueued = true },
             async update => update.Records.Count > 0 || (held = await TryAcquireAsync(request)) is null, stop.Token);
-        return held;
+
+        // The watch may have been without its primary when the time ran out.
+        return held ?? (request.Connection.HasEnded ? throw ApiErrors.Closing() : await TryAcquireAsync(request));
     }
 
     private static async Task<HttpResponse?> TryAcquireAsync(ApiRequest request)

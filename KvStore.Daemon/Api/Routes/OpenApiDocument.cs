@@ -1,9 +1,8 @@
 using System.Buffers;
-using System.Globalization;
 using System.Text.Encodings.Web;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using KvStore.Daemon.Ctl.Documents;
-using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Api.Routes;
 
@@ -14,10 +13,9 @@ internal sealed class OpenApiDocument(Utf8JsonWriter json)
         + "An empty {key} takes the key from the query parameter key. Every GET also works as HEAD. "
         + "In application/x-ndjson, the schema is that of each line. Documents may gain fields.";
 
-    /// <summary>Only options of kvctl add these fields to a document.</summary>
-    private static readonly string[] s_kvctlFields = [RecordFields.EtcdRevisionName, TraceDocument.Field.Name];
-
     private static readonly JsonWriterOptions s_options = new() { Indented = true, NewLine = "\n", Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+
+    private readonly OpenApiSchemas _schemas = new();
 
     public static byte[] Of(IReadOnlyList<Route> routes)
     {
@@ -25,9 +23,6 @@ internal sealed class OpenApiDocument(Utf8JsonWriter json)
         using (var json = new Utf8JsonWriter(bytes, s_options)) new OpenApiDocument(json).Write(routes);
         return [.. bytes.WrittenSpan, (byte)'\n'];
     }
-
-    /// <summary>"kvd.write/1" becomes "Write".</summary>
-    public static string ComponentOf(string schema) => $"{char.ToUpperInvariant(schema[4])}{schema[5..schema.IndexOf('/', StringComparison.Ordinal)]}";
 
     private void Write(IReadOnlyList<Route> routes) => Object(null, () =>
     {
@@ -39,7 +34,7 @@ internal sealed class OpenApiDocument(Utf8JsonWriter json)
         {
             foreach (var path in routes.GroupBy(route => route.Path)) Object(path.Key, () => path.ToList().ForEach(WriteOperation));
         });
-        Object("components", () => WriteComponents(routes));
+        Object("components", WriteComponents);
     });
 
     private void WriteOperation(Route route) => Object(route.Method.ToLowerInvariant(), () =>
@@ -53,10 +48,10 @@ internal sealed class OpenApiDocument(Utf8JsonWriter json)
         foreach (var parameter in route.Parameters.Where(parameter => parameter != Parameters.Key))
             WriteParameter(parameter, parameter.IsHeader ? "header" : "query");
         json.WriteEndArray();
-        if (route.Body is var (type, meaning)) Object("requestBody", () => WriteContent(meaning, [(type, [])]));
+        if (route.Body is var (type, meaning)) Object("requestBody", () => WriteBody(type, meaning));
         Object("responses", () =>
         {
-            foreach (var success in route.Successes) WriteSuccess(success);
+            foreach (var success in route.Successes) WriteSuccess(route, success);
             Texts("default", ("$ref", "#/components/responses/Failure"));
         });
     });
@@ -70,6 +65,7 @@ internal sealed class OpenApiDocument(Utf8JsonWriter json)
         Object("schema", () =>
         {
             json.WriteString("type", parameter.Type);
+            if (parameter.Type == "integer") json.WriteString("format", "int64");
             if (parameter.Words.Length == 0) return;
             json.WriteStartArray("enum");
             foreach (var word in parameter.Words) json.WriteStringValue(word);
@@ -77,9 +73,9 @@ internal sealed class OpenApiDocument(Utf8JsonWriter json)
         });
     });
 
-    private void WriteSuccess(Success success) => Object(success.Status.ToString(CultureInfo.InvariantCulture), () =>
+    private void WriteSuccess(Route route, Success success) => Object($"{success.Status}", () =>
     {
-        WriteContent(success.Meaning, success.Contents);
+        WriteContent(success.Meaning, [.. success.Contents.SelectMany(content => FormsOf(route, content))]);
         if (success.Headers.Length == 0) return;
         Object("headers", () => Array.ForEach(success.Headers, header => Object(header.Name, () =>
         {
@@ -88,27 +84,30 @@ internal sealed class OpenApiDocument(Utf8JsonWriter json)
         })));
     });
 
-    private void WriteContent(string meaning, (string Type, string[] Schemas)[] contents)
+    private void WriteBody(string type, string meaning) => WriteContent(meaning, type == Success.JsonLines
+        ? [(Success.Json, OpenApiSchemas.ArrayOf(_schemas.BatchOperation())), (type, _schemas.BatchOperation())]
+        : [(type, new JsonObject { ["type"] = "string", ["format"] = "binary" })]);
+
+    /// <summary>A generated client asks for the first media type, and has one result type for all statuses.</summary>
+    private (string, JsonObject?)[] FormsOf(Route route, (string Type, string[] Schemas) content)
+    {
+        var (type, own) = content;
+        if (own.Length == 0) return [(type, type == Success.Json ? new JsonObject { ["type"] = "object" } : null)];
+        if (type != Success.JsonLines) return [(type, _schemas.Of(own))];
+        var all = route.Successes.SelectMany(success => success.Contents).SelectMany(each => each.Schemas).Distinct();
+        var line = new JsonObject { ["anyOf"] = new JsonArray([.. own.Select(name => _schemas.Of([name]))]) };
+        var array = OpenApiSchemas.ArrayOf(_schemas.Of(all));
+        return [(Success.Json, array), (type, own.Length > 1 ? line : _schemas.Of(own))];
+    }
+
+    private void WriteContent(string meaning, (string Type, JsonObject? Schema)[] contents)
     {
         json.WriteString("description", meaning);
-        if (contents.Length > 0) Object("content", () => Array.ForEach(contents, content => Object(content.Type, () => WriteSchema(content.Schemas))));
+        if (contents.Length == 0) return;
+        Object("content", () => Array.ForEach(contents, form => Object(form.Type, () => Copy("schema", form.Schema))));
     }
 
-    private void WriteSchema(string[] schemas)
-    {
-        if (schemas is [var only]) Texts("schema", Reference(only));
-        if (schemas.Length < 2) return;
-        Object("schema", () =>
-        {
-            json.WriteStartArray("anyOf");
-            foreach (var schema in schemas) Texts(null, Reference(schema));
-            json.WriteEndArray();
-        });
-
-        static (string, string) Reference(string schema) => ("$ref", $"#/components/schemas/{ComponentOf(schema)}");
-    }
-
-    private void WriteComponents(IReadOnlyList<Route> routes)
+    private void WriteComponents()
     {
         Object("securitySchemes", () =>
         {
@@ -116,28 +115,16 @@ internal sealed class OpenApiDocument(Utf8JsonWriter json)
             Texts("basic", ("type", "http"), ("scheme", "basic"), ("description", "NAME and SECRET"));
         });
         var statuses = string.Join("\n", ApiErrors.Statuses.Select(status => $"- {status.Status}: {status.Meaning}"));
-        Object("responses", () => Object("Failure", () => WriteContent(statuses, [(Success.Json, [ErrorDocument.Schema])])));
-        var used = routes.SelectMany(route => route.Successes).SelectMany(success => success.Contents).SelectMany(content => content.Schemas);
-        Object("schemas", () =>
-        {
-            foreach (var name in used.Append(ErrorDocument.Schema).Distinct()) Object(ComponentOf(name), () => CopySchema(name));
-        });
+        var failure = _schemas.Of([ErrorDocument.Schema]);
+        Object("responses", () => Object("Failure", () => WriteContent(statuses, [(Success.Json, failure)])));
+        Copy("schemas", _schemas.Components);
     }
 
-    private void CopySchema(string name)
+    private void Copy(string name, JsonObject? value)
     {
-        using var schema = JsonDocument.Parse(Schemas.Find(name)!);
-        foreach (var keyword in schema.RootElement.EnumerateObject())
-        {
-            if (keyword.Name == "properties") Object(keyword.Name, () => CopyFields(keyword.Value));
-            else if (!keyword.Name.StartsWith('$')) keyword.WriteTo(json);
-        }
-    }
-
-    private void CopyFields(JsonElement fields)
-    {
-        foreach (var field in fields.EnumerateObject())
-            if (!s_kvctlFields.Contains(field.Name)) field.WriteTo(json);
+        if (value is null) return;
+        json.WritePropertyName(name);
+        value.WriteTo(json);
     }
 
     private void Texts(string? name, params (string Name, string Value)[] fields) =>

@@ -31,6 +31,9 @@ internal static class Parameters
         "lease", "the id of a lease", "the 16 hexadecimal digits of a lease",
         text => text.Length == 16 && ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id) && id != 0 ? id : null);
 
+    public static readonly Parameter IfMatch =
+        new("If-Match", "412 unless the ETag is one of these") { IsHeader = true };
+
     public static readonly Parameter IfNoneMatch = new("If-None-Match", "the ETag that the client has; 304 if it is still current") { IsHeader = true };
 
     public static readonly Parameter<IdempotencyId> IdempotencyKey = new(

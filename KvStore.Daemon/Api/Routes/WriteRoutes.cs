@@ -2,6 +2,7 @@ using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Listeners.Http;
 using KvStore.Daemon.Notation;
+using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -10,21 +11,6 @@ namespace KvStore.Daemon.Api.Routes;
 /// <summary>The writes of one key: put, delete and add.</summary>
 internal static class WriteRoutes
 {
-    private static readonly Parameter<WriteCondition> s_ifMatch = new(
-        "If-Match", "write only if the key has this ETag; * means any record", "one ETag of the key, or *",
-        text => EntityTag.Unquoted(text) switch
-        {
-            "*" => WriteCondition.IfPresent,
-            EntityTag.Absent => WriteCondition.IfAbsent,
-            var tag => Conditions.TryParse(tag, out var condition) ? condition : null,
-        })
-    {
-        IsHeader = true,
-    };
-
-    private static readonly Parameter<WriteCondition> s_ifNoneMatch =
-        Parameters.OneOf("If-None-Match", "write only if the key does not exist", ("*", WriteCondition.IfAbsent)) with { IsHeader = true };
-
     private static readonly Parameter<ulong> s_expiresAt = new(
         "expires_at", "when the record expires, instead of ttl", "a time such as 2031-12-24T18:00:00Z",
         text => MomentText.TryParse(text, out var unixMs) && unixMs > 0 ? (ulong)unixMs : null);
@@ -32,7 +18,11 @@ internal static class WriteRoutes
     private static readonly Parameter<long> s_by =
         new("by", "the amount; default 1", Amounts.Expected, text => Amounts.TryParse(text, out var amount) ? amount : null) { Type = "integer" };
 
-    private static readonly Parameter[] s_common = [s_ifMatch, s_ifNoneMatch, Parameters.IdempotencyKey, Parameters.Key, Parameters.Timeout];
+    private static readonly Parameter[] s_common =
+    [
+        ConditionalWrite.IfMatch, ConditionalWrite.IfNoneMatch, Parameters.IdempotencyKey, Parameters.Key,
+        Parameters.Timeout,
+    ];
 
     public static Success[] Applied { get; } = [new(200, "the write was applied", (Success.Json, [WriteDocument.Schema]))];
 
@@ -52,7 +42,7 @@ internal static class WriteRoutes
 
     public static Route Delete { get; } = new(
         "DELETE", "/v1/keys/{key}", "delete", "Deletes a key. An absent key is no error.",
-        request => WriteAsync(request, new WriteOperation(WriteKind.Delete, request.Key)))
+        request => ConditionalWrite.ApplyAsync(request, new WriteOperation(WriteKind.Delete, request.Key)))
     {
         Parameters = [Parameters.Write, .. s_common],
         Successes = Applied,
@@ -60,7 +50,8 @@ internal static class WriteRoutes
 
     public static Route Add { get; } = new(
         "POST", "/v1/add/{key}", "add", "Adds to a counter, and returns the sum. An absent key counts as 0.",
-        request => WriteAsync(request, WriteOperation.Add(request.Key, request.Get(s_by) ?? 1) with { TtlMs = TtlMsOf(request) }))
+        request => ConditionalWrite.ApplyAsync(
+            request, WriteOperation.Add(request.Key, request.Get(s_by) ?? 1) with { TtlMs = TtlMsOf(request) }))
     {
         Parameters = [s_by, Parameters.Ttl with { Meaning = "the time until the counter expires, if this request creates it" }, .. s_common],
         Successes = Stored,
@@ -75,20 +66,21 @@ internal static class WriteRoutes
         return HttpResponse.Json(document.Finish()) with { Headers = kind is WriteKind.Put or WriteKind.Add ? [EntityTag.Header(result.Revision)] : [] };
     }
 
-    private static ValueTask<HttpResponse> PutAsync(ApiRequest request)
+    private static async ValueTask<HttpResponse> PutAsync(ApiRequest request)
     {
         var (ttlMs, expiresAtMs, lease) = (TtlMsOf(request), request.Get(s_expiresAt) ?? 0, request.Get(Parameters.Lease) ?? 0);
         if ((ttlMs, expiresAtMs, lease) is not ((0, 0, _) or (0, _, 0) or (_, 0, 0)))
             throw ApiErrors.Invalid("a put takes only one of ttl, expires_at and lease");
-        return WriteAsync(request, new WriteOperation(WriteKind.Put, request.Key, request.Body, ttlMs) { ExpiresAtMs = expiresAtMs, Lease = lease });
+        var put = new WriteOperation(WriteKind.Put, request.Key, request.Body, ttlMs);
+        try
+        {
+            return await ConditionalWrite.ApplyAsync(request, put with { ExpiresAtMs = expiresAtMs, Lease = lease });
+        }
+        catch (KvException failure) when (failure.Code == KvError.LeaseGone)
+        {
+            throw await request.Node.MisplacedLeases.ExplainAsync(request, lease) ?? failure;
+        }
     }
 
     private static ulong TtlMsOf(ApiRequest request) => (ulong)(request.Get(Parameters.Ttl)?.TotalMilliseconds ?? 0);
-
-    private static ValueTask<HttpResponse> WriteAsync(ApiRequest request, WriteOperation operation)
-    {
-        var (ifMatch, ifNoneMatch) = (request.Get(s_ifMatch), request.Get(s_ifNoneMatch));
-        if (ifMatch is not null && ifNoneMatch is not null) throw ApiErrors.Invalid("a write takes only one of If-Match and If-None-Match");
-        return ApplyAsync(request, operation with { Condition = ifMatch ?? ifNoneMatch ?? default });
-    }
 }

@@ -5,6 +5,7 @@ using KvStore.Core.Io;
 using KvStore.Core.Io.Loops;
 using KvStore.Core.Node.Requests;
 using KvStore.Daemon.Api;
+using KvStore.Daemon.Api.Routes;
 using KvStore.Daemon.Listeners;
 using KvStore.Daemon.Listeners.Http;
 using KvStore.Protocol.Messages;
@@ -102,7 +103,7 @@ internal sealed class ApiListenerTests
         var put = _api.SendAsync("PUT /v1/keys/k", "v");
         await Eventually.HoldsAsync(() => !_host.Requests.IsEmpty);
         _host.Requests.Single().Context.Reply(FrameType.WriteReply, []);
-        (await put).Expect(504);
+        (await put).Expect(504)["advice"].ShouldContain("read the key");
     }
 
     [Test]
@@ -110,7 +111,7 @@ internal sealed class ApiListenerTests
     {
         var acquiring = _api.SendAsync("POST /v1/locks/k?ttl=5m");
         var granted = await RefuseNextAsync(ErrorReply.Refusal(KvError.DeadlineExceeded, "late", isWrite: true) with { Outcome = Outcome.Unknown });
-        (await acquiring).Expect(504);
+        (await acquiring).Expect(504)["advice"].ShouldBe("repeat the request");
         (await RefuseNextAsync(ErrorReply.Refusal(KvError.NoQuorum, "outage", isWrite: true))).ShouldBe((WriteKind.Revoke, granted.Lease));
         (await RefuseNextAsync(ErrorReply.Refusal(KvError.LeaseGone, "gone", isWrite: true))).ShouldBe((WriteKind.Revoke, granted.Lease));
 
@@ -192,6 +193,25 @@ internal sealed class ApiListenerTests
         var found = new ReadResult { Found = true, Value = Encoding.ASCII.GetBytes(new string(letter, bytes)), Achieved = ReadConsistency.Local };
         _host.Requests.Single().Context.Reply(FrameType.GetReply, output => GetReply.Encode(output, [found]));
         (await get).Expect(status);
+    }
+
+    [Test]
+    public async Task A_listing_whose_watch_was_silent_ends_with_a_read_and_not_with_304()
+    {
+        var empty = new ScanPage { Records = [], Achieved = ReadConsistency.Quorum };
+        var tag = new KeyListing(new ScanRequest(), []);
+        tag.Add(new ScanRequest(), empty);
+        var waiting = _api.SendAsync("GET /v1/keys?wait=200ms", null, $"If-None-Match: {tag.Hash()}");
+        (await ScanAsync(0)).Reply(FrameType.ScanReply, output => ScanReply.Encode(output, empty));
+        (await ScanAsync(1)).Reply(ErrorReply.Refusal(KvError.NoQuorum, "outage", isWrite: false));
+        (await waiting).Expect(503);
+
+        async Task<RequestContext> ScanAsync(int number)
+        {
+            var scans = _host.Requests.Where(request => request.Type == FrameType.Scan).Skip(number);
+            await Eventually.HoldsAsync(scans.Any);
+            return scans.First().Context;
+        }
     }
 
     [Test]

@@ -19,6 +19,10 @@ internal static class JsonSchemaCheck
             switch (word.Name)
             {
                 case "$schema" or "$id" or "description": break;
+                case "format": Require(word.Value.GetString() == "int64", "has an unknown format"); break;
+                case "type" when word.Value.ValueKind == JsonValueKind.Array:
+                    Require(word.Value.EnumerateArray().Any(type => HasType(value, $"{type}")), $"is no {word.Value}");
+                    break;
                 case "type": Require(HasType(value, word.Value.GetString()!), $"is no {word.Value}"); break;
                 case "const": Require(JsonElement.DeepEquals(word.Value, value), $"is not {word.Value}"); break;
                 case "enum": Require(word.Value.EnumerateArray().Any(v => JsonElement.DeepEquals(v, value)), $"is not among {word.Value}"); break;

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
@@ -79,6 +80,28 @@ internal sealed class ApiAccessTests
         _cluster.Operate("token", "revoke", "brief");
         (await ApiClient.ReadToEndAsync(waiting)).ShouldNotContain("never");
         (await api.SendAsync("GET /v1/keys/never")).Expect(401);
+    }
+
+    [Test]
+    public async Task Basic_is_offered_to_all_but_browsers()
+    {
+        var handler = new SocketsHttpHandler { Credentials = new NetworkCredential("shop", _shop) };
+        using var api = new ApiClient($"http://127.0.0.1:{_cluster.Ports[0]}", handler: handler);
+        (await api.SendAsync("PUT /v1/keys/shop/basic", "v")).Expect(200);
+        foreach (var header in (string[])["Sec-Fetch-Site: none", "User-Agent: Mozilla/5.0 (KHTML, like Gecko)"])
+            (await api.SendAsync("GET /v1/whoami", null, header)).Expect(401);
+    }
+
+    [Test]
+    public async Task A_lease_of_another_hash_tag_is_named_only_to_a_token_that_may_list_it()
+    {
+        using var api = _cluster.Client(secret: _shop);
+        using var other = _cluster.Client(secret: _cluster.Secret("narrow", "--prefix", "shop/{b}"));
+        var lease = (await api.SendAsync("POST /v1/leases/shop/%7Ba%7D?ttl=1h"))["lease"];
+        var put = $"PUT /v1/keys/shop/%7Bb%7D?lease={lease}";
+        (await api.SendAsync(put, "v")).Expect(409)["message"]
+            .ShouldBe("the lease exists, but its hash tag is 'a', and that of the key is 'b'");
+        (await other.SendAsync(put, "v")).Expect(409)["message"].ShouldNotContain("'a'");
     }
 
     [Test]

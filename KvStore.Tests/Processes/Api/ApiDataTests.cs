@@ -90,7 +90,7 @@ internal sealed class ApiDataTests
         var first = (await _api.SendAsync("PUT /v1/keys/cas", "1", "If-Match: \"absent\"")).Expect(200);
         (await _api.SendAsync("PUT /v1/keys/cas", "x", "If-None-Match: *")).Expect(412)["current_revision"].ShouldBe(first["revision"]);
         var second = (await _api.SendAsync("PUT /v1/keys/cas", "2", $"If-Match: {first.ETag}")).Expect(200);
-        (await _api.SendAsync("GET /v1/keys/cas", null, $"If-Match: {first.ETag}")).Expect(400);
+        (await _api.SendAsync("GET /v1/keys/cas", null, $"If-Match: {first.ETag}")).Expect(412);
         (await _api.SendAsync("DELETE /v1/keys/cas", null, $"If-Match: {first.ETag}")).Expect(412)["outcome"].ShouldBe("not_applied");
         (await _api.SendAsync("DELETE /v1/keys/cas", null, $"If-Match: {second["revision"]}")).Expect(200);
     }
@@ -115,8 +115,9 @@ internal sealed class ApiDataTests
     [TestCase("PUT /v1/keys/bad?ttl=5s&lease=0123456789abcdef", "", 400, "only one of")]
     [TestCase("PUT /v1/keys/bad?lease=0123456789abcdef", "", 409, "the lease has expired")]
     [TestCase("PUT /v1/keys/bad?write=fast", "If-Match: *", 400, "strong")]
-    [TestCase("PUT /v1/keys/bad", "If-Match: \"7\"", 400, "If-Match must be")]
-    [TestCase("PUT /v1/keys/bad", "If-None-Match: \"1.2\"", 400, "If-None-Match must be *")]
+    [TestCase("PUT /v1/keys/bad", "If-Match: null", 400, "If-Match must be")]
+    [TestCase("PUT /v1/keys/bad", "If-Match: ", 400, "If-Match must be")]
+    [TestCase("PUT /v1/keys/bad", "If-None-Match: \"\"", 400, "If-None-Match must be *")]
     [TestCase("PUT /v1/keys/bad", "Idempotency-Key: 6f9619ff", 400, "TIME:NAME")]
     [TestCase("PUT /v1/keys/bad", "Content-Encoding: gzip", 400, "no Content-Encoding header")]
     [TestCase("PUT /v1/keys/bad", "Transfer-Encoding: gzip, chunked", 400, "only Transfer-Encoding")]
@@ -199,6 +200,89 @@ internal sealed class ApiDataTests
             (await _api.SendAsync(request, null, header)).Expect(status);
         (await _api.SendAsync("GET /v1/whoami", null, $"Origin: http://127.0.0.1:{_cluster.Ports[0]}")).Expect(200)["secured"].ShouldBe("False");
     }
+
+    [TestCase("If-Match: \"REV-gzip\"", 200, 200)]
+    [TestCase("If-Match: W/\"REV-zstd\"", 200, 200)]
+    [TestCase("If-Match: \"REV-other\"", 412, 412)]
+    [TestCase("If-Match: \"abc\"", 412, 412)]
+    [TestCase("If-Match: \"abc\", \"absent\", \"REV\"", 200, 200)]
+    [TestCase("If-Match: \"abc\", \"absent\"", 412, 412)]
+    [TestCase("If-None-Match: \"REV-gzip\"", 304, 412)]
+    [TestCase("If-None-Match: \"abc\", \"REV-br\"", 304, 412)]
+    [TestCase("If-None-Match: \"abc\"", 200, 200)]
+    public async Task Any_list_of_ETags_is_evaluated(string header, int ofGet, int ofPut)
+    {
+        header = header.Replace("REV", (await _api.SendAsync("PUT /v1/keys/tags", "old"))["revision"]);
+        var get = (await _api.SendAsync("GET /v1/keys/tags?wait=10ms", null, header)).Expect(ofGet);
+        get.Headers["Cache-Control"].ShouldBe("no-store, no-transform");
+        (await _api.SendAsync("PUT /v1/keys/tags", "new", header)).Expect(ofPut);
+        (await _api.SendAsync("GET /v1/keys/tags")).Text.ShouldBe(ofPut == 200 ? "new" : "old");
+    }
+
+    [Test]
+    public async Task Only_one_of_many_writes_with_a_list_of_ETags_wins()
+    {
+        var header = $"If-Match: \"absent\", {(await _api.SendAsync("PUT /v1/keys/race", "0")).ETag}";
+        var puts =
+            await Task.WhenAll(Enumerable.Range(0, 8).Select(_ => _api.SendAsync("PUT /v1/keys/race", "1", header)));
+        puts.Select(put => put.Status).Order().ShouldBe([200, .. Enumerable.Repeat(412, 7)]);
+    }
+
+    [TestCase("application/json", true)]
+    [TestCase("text/plain;q=0.9, Application/JSON; charset=utf-8", true)]
+    [TestCase("application/json, text/plain, */*", false)]
+    [TestCase("application/json, */*;q=0.5", false)]
+    [TestCase("application/json;q=0", false)]
+    [TestCase(";;", false)]
+    public async Task A_client_that_accepts_only_JSON_gets_documents_and_arrays(string accepted, bool isJson)
+    {
+        await _api.SendAsync("PUT /v1/keys/accept/a", "1\n2");
+        await _api.SendAsync("PUT /v1/keys/accept/b/c", "3");
+        (await GetAsync("/accept/a")).Text.ShouldStartWith(isJson ? "{\"schema\":\"kvd.read/1\"" : "1\n2");
+        (await GetAsync("/accept/a?format=raw")).Text.ShouldBe("1\n2");
+        (await GetAsync("?prefix=accept/none")).Text.ShouldBe(isJson ? "[]" : "");
+        var lines = (await GetAsync("?prefix=accept/&delimiter=/")).Lines;
+        (isJson ? lines.Single().GetArrayLength() : lines.Length).ShouldBe(2);
+
+        Task<ApiReply> GetAsync(string rest) => _api.SendAsync($"GET /v1/keys{rest}", null, $"Accept: {accepted}");
+    }
+
+    [TestCase("POST /v1/add/old", "", 200)]
+    [TestCase("PUT /v1/keys/older", "", 200)]
+    [TestCase("PUT /v1/keys/older", "a body", 400)]
+    public async Task A_write_in_HTTP_10_needs_a_length_only_for_a_body(string request, string body, int status)
+    {
+        using var socket = await _api.BeginAsync($"{request} HTTP/1.0\r\nHost: x\r\nConnection: close\r\n\r\n{body}");
+        (await ApiClient.ReadToEndAsync(socket)).ShouldStartWith($"HTTP/1.1 {status}");
+    }
+
+    [Test]
+    public async Task Behind_a_proxy_that_replaces_Host_the_page_loads_and_writes_or_names_the_remedy()
+    {
+        const string origin = "Origin: http://proxy";
+        (await _api.SendAsync("GET /page/main.js", null, origin)).Expect(200);
+        (await _api.SendAsync("PUT /v1/keys/page", "v", origin, "Sec-Fetch-Site: same-origin")).Expect(200);
+        (await _api.SendAsync("PUT /v1/keys/page", "v", origin, "Sec-Fetch-Site: same-site")).Expect(403);
+        (await _api.SendAsync("PUT /v1/keys/page", "v", origin))
+            .Expect(403)["message"].ShouldContain("Host $http_host");
+    }
+
+    [Test]
+    public async Task An_amount_keeps_all_64_bits()
+    {
+        (await _api.SendAsync("POST /v1/add/wide?by=1234567890123456789"))["sum"].ShouldBe("1234567890123456789");
+        var batch = await BatchAsync("", ["""{"op":"add","key":"wide","value":1234567890123456789}"""], 200);
+        batch["sum"].ShouldBe("2469135780246913578");
+    }
+
+    [TestCase("PUT /v1/keys?key=k", "/v1/keys/?key=KEY")]
+    [TestCase("GET /v1/keys?key=k", "/v1/keys/?key=KEY")]
+    [TestCase("POST /v1/add?key=k", "/v1/add/?key=KEY")]
+    [TestCase("POST /v1/locks/", "/v1/locks/KEY")]
+    [TestCase("GET /v1/keys/?prefix=k", "without a slash")]
+    [TestCase("DELETE /v1/locks/k?lease=0123456789abcdef", "it has ended")]
+    public async Task The_advice_fits_the_route(string request, string advice) =>
+        (await _api.SendAsync(request))["advice"].ShouldContain(advice);
 
     [Test]
     public async Task The_node_serves_the_description_in_the_manual_and_its_other_port_serves_no_data()

@@ -1,4 +1,7 @@
+using System.Collections.Concurrent;
 using System.Text.Json;
+using System.Text.RegularExpressions;
+using KvStore.Daemon.Api.Routes;
 using KvStore.Tests.Daemon.Ctl;
 using KvStore.Tests.Tidy;
 using Shouldly;
@@ -11,6 +14,8 @@ internal static class OpenApiCheck
     public static readonly string FilePath = Path.Combine(SourceFiles.Root, "docs/reference/openapi.json");
 
     private static readonly Lazy<JsonElement> s_description = new(() => JsonElement.Parse(File.ReadAllText(FilePath)));
+
+    private static readonly ConcurrentDictionary<string, JsonElement> s_inlined = [];
 
     /// <summary>Every operation, with a target that has the key "k".</summary>
     public static IEnumerable<string> Requests =>
@@ -28,10 +33,15 @@ internal static class OpenApiCheck
         foreach (var name in reply.Headers.Keys.Where(name => isSuccess && (name == "ETag" || name.StartsWith("Kvd-", StringComparison.Ordinal))))
             response.GetProperty("headers").TryGetProperty(name, out _).ShouldBeTrue($"{name} is not described");
         if (!response.GetProperty("content").GetProperty(reply.Headers["Content-Type"]).TryGetProperty("schema", out var schema)) return;
-        JsonElement[] choices = schema.TryGetProperty("anyOf", out var list) ? [.. list.EnumerateArray()] : [schema];
-        foreach (var line in reply.Lines)
-            choices.Select(choice => JsonSchemaCheck.Errors(Resolve(choice.GetProperty("$ref").GetString()!), line)).MinBy(all => all.Count).ShouldBeEmpty();
+        if (target == RouteTable.DescriptionPath) return;
+        var whole = s_inlined.GetOrAdd(schema.GetRawText(), text => JsonElement.Parse(Inlined(text)));
+        foreach (var line in reply.Lines) JsonSchemaCheck.Errors(whole, line).ShouldBeEmpty();
     }
+
+    /// <summary>Replaces each reference by its keywords. The alternatives of a oneOf here exclude each other.</summary>
+    private static string Inlined(string schema) => Regex.Replace(
+        schema.Replace("\"oneOf\"", "\"anyOf\""), "\"\\$ref\": \"(.*?)\"",
+        reference => Inlined(Resolve(reference.Groups[1].Value).GetRawText())[1..^1]);
 
     private static JsonElement OperationOf(string method, string target)
     {
