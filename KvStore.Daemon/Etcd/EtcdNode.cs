@@ -210,6 +210,7 @@ internal sealed class EtcdNode : IDisposable
             Id = 1,
             DeadlineNs = deadlineNs,
             Principal = s_listener,
+            TokenName = exchange?.Login?.Token?.Name ?? "",
             Client = exchange?.Connection.Address ?? default,
         },
     });

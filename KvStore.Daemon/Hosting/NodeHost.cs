@@ -52,6 +52,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     private readonly MembershipHandler _membershipHandler;
     private readonly AddressMonitor _addressMonitor;
     private readonly KeyCheck _keyCheck;
+    private readonly ForeignClusterCheck _foreignClusterCheck;
     private readonly Lazy<TlsKey> _keyWithoutCluster = new(TlsKey.Draw);
 
     /// <summary>This lock is held while the ports are opened, and from the moment when the process exits before it is ready.</summary>
@@ -91,6 +92,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _membershipHandler = new MembershipHandler(Lifecycle, platform, config, _log);
         _addressMonitor = new AddressMonitor(Lifecycle, files, config, _log);
         _keyCheck = new KeyCheck(Lifecycle, _log);
+        _foreignClusterCheck = new ForeignClusterCheck(Lifecycle, _log);
         Overview = new OverviewSource(config, () => Node, _metrics, _clock);
     }
 
@@ -172,6 +174,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _membershipHandler.OnListening();
         _ = _addressMonitor.WatchAsync(_fatal);
         _ = _keyCheck.RunAsync();
+        _ = _foreignClusterCheck.RunAsync();
         if (isMember) Lifecycle.Begin();
         else if (_config.Cluster is { Members: var members }) _log.LogInformation("no cluster yet: looking for {Members}", string.Join(", ", members));
         else
@@ -234,7 +237,8 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         else Refuse(request);
     }
 
-    public bool AwaitsTokens => _config.Cluster is not null && Cluster?.Topology is { Version: Topology.FirstVersion, Tokens.Length: 0 };
+    public bool AwaitsTokens => Cluster?.Topology is { } topology
+        && (topology.Restore.IsRunning || (_config.Cluster is not null && topology is { Version: Topology.FirstVersion, Tokens.Length: 0 }));
 
     public string? EtcdListenOf(NodeId member)
     {
@@ -304,6 +308,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _membershipHandler.Dispose();
         _addressMonitor.Dispose();
         _keyCheck.Dispose();
+        _foreignClusterCheck.Dispose();
         _listener?.StopAccepting();
         _listeners?.StopAccepting();
         _limits?.Dispose();

@@ -14,7 +14,7 @@ internal sealed class StoredDataTests
     public async Task A_cluster_starts_on_the_directories_of_a_release(string commit)
     {
         using var release = new Release(commit);
-        
+
         // A cluster with tokens also has its addresses in the log, so it keeps the ports of record.sh.
         var hasTokens = Release.WithListeners.Contains(commit);
         KvdProcess[] nodes =

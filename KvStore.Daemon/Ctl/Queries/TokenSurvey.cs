@@ -1,6 +1,7 @@
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Queries;
 
@@ -29,15 +30,21 @@ internal sealed record TokenSurvey(TokensReply Known, IReadOnlyDictionary<string
     /// Waits, for a limited time, until all reachable nodes know of a change. A node that does not know it yet could refuse a new secret, or accept an old one.
     /// </summary>
     /// <param name="knows">Whether this is the answer of a node that knows.</param>
-    public static async Task SpreadAsync(KvClient client, Func<TokensReply, bool> knows, CancellationToken interrupted)
+    public static Task SpreadAsync(KvClient client, Func<TokensReply, bool> knows, CancellationToken interrupted) =>
+        SpreadAsync(client, FrameType.Tokens, body => knows(TokensReply.Decode(body)), interrupted);
+
+    /// <summary>The same for any change that the reply to a request without a body shows.</summary>
+    public static async Task SpreadAsync(KvClient client, FrameType request, Func<ReadOnlySpan<byte>, bool> knows, CancellationToken interrupted)
     {
         try
         {
             var topology = await client.Admin.TopologyAsync(cancellation: interrupted);
             for (var left = SpreadPolls; left > 0; left--)
             {
-                var answers = await Task.WhenAll(topology.Members.Select(member => AskAsync(client, member.Address, interrupted)));
-                if (answers.OfType<TokensReply>().All(knows)) return;
+                var answers = topology.Members
+                    .Select(member => client.AskAsync(member.Address, new OtherRequest(request), knows, s_timeout, interrupted).AsTask()).ToList();
+                await Task.WhenAll((IEnumerable<Task>)answers).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                if (answers.TrueForAll(answer => !answer.IsCompletedSuccessfully || answer.Result)) return;
                 await Task.Delay(s_spreadPause, interrupted);
             }
         }

@@ -5,6 +5,7 @@ using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Snapshots;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Snapshots;
 
@@ -16,6 +17,12 @@ internal sealed class ClusterRestore(KvClient client, VerifiedSnapshot snapshot,
 
     /// <summary>Whether a record or a token has been written.</summary>
     public bool HasWritten { get; private set; }
+
+    /// <summary>Whether the snapshot is of another cluster.</summary>
+    public bool IsForeign => snapshot.Head.ClusterId != client.KnownTopology!.ClusterId;
+
+    /// <summary>Whether an earlier restore was interrupted.</summary>
+    public bool Resumes { get; } = client.KnownTopology!.Restore.IsRunning;
 
     /// <summary>Whether the snapshot has tokens that fit this cluster.</summary>
     public bool HasTokens => snapshot.Tokens is { Tokens.Count: > 0 } saved && saved.Key == client.Credentials?.Cluster;
@@ -30,6 +37,25 @@ internal sealed class ClusterRestore(KvClient client, VerifiedSnapshot snapshot,
         {
             Advice = "to recover lost keys, add --merge: it writes only keys that do not exist. To finish an interrupted restore, add --merge --tokens",
         };
+    }
+
+    /// <summary>Tells the cluster that the restore begins or has ended, so that no running watch takes a part for the whole.</summary>
+    public async Task MarkAsync(bool isRunning)
+    {
+        if (client.KnownTopology!.Level.Number < FeatureLevel.Retention) return;
+        var mark = new ChangeRequest.MarkRestore(isRunning);
+        try
+        {
+            await context.Retry.RunAsync(async _ => await client.Admin.ChangeAsync(mark, cancellation: context.Interrupted), context.Interrupted);
+        }
+        catch (KvException refusal) when (refusal.Code == KvError.Unauthorized)
+        {
+            // A token may write the records, but not change the topology.
+            return;
+        }
+
+        HasBegun = true;
+        await TokenSurvey.SpreadAsync(client, FrameType.Topology, body => TopologyReply.Decode(body).Restore.IsRunning == isRunning, context.Interrupted);
     }
 
     public async Task<RestoreDocument> RestoreRecordsAsync()

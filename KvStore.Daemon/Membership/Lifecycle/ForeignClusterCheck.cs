@@ -12,13 +12,18 @@ namespace KvStore.Daemon.Membership.Lifecycle;
 /// Detects that a node of another cluster answers at the address of a silent member, as when hosts have bootstrapped again
 /// without their data. In a secured cluster it must have the same key, because clients refuse any other.
 /// </summary>
-internal sealed class ForeignClusterCheck(NodeLifecycle lifecycle, ILogger log)
+internal sealed class ForeignClusterCheck(NodeLifecycle lifecycle, ILogger log) : IDisposable
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>Checks every second until it is cancelled.</summary>
-    public async Task RunAsync(CancellationToken stop)
+    private readonly CancellationTokenSource _stop = new();
+
+    public void Dispose() => _stop.Cancel();
+
+    /// <summary>Checks every second until it is disposed.</summary>
+    public async Task RunAsync()
     {
+        var stop = _stop.Token;
         while (!stop.IsCancellationRequested)
         {
             await Task.Delay(WholeSeconds.UntilNext, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -23,7 +23,6 @@ internal sealed class KeyCheck(NodeLifecycle lifecycle, ILogger log) : IDisposab
     /// <summary>Checks every second until it is disposed. That is well below the three seconds after which a node accepts detached writes.</summary>
     public async Task RunAsync()
     {
-        _ = new ForeignClusterCheck(lifecycle, log).RunAsync(_stop.Token);
         var stop = _stop.Token;
         for (; !stop.IsCancellationRequested; await Task.Delay(WholeSeconds.UntilNext, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing))
         {

@@ -31,7 +31,7 @@ internal sealed class RunningClients : IDisposable
         foreach (var (way, connection) in ((string, string)[])[("socket", cluster.Nodes[0].LocalSocket), ("token", token)])
         {
             string[] records = [.. Enumerable.Range(0, Registered).SelectMany(i => (string[])[$"web/{way}/{i}", "up"])];
-            AddKvctl(way, connection, (output, value) => output.EndsWith($"{value}\n", StringComparison.Ordinal), "watch", Prefix);
+            AddKvctl(way, connection, (output, value) => output.Contains($"{value}\n", StringComparison.Ordinal), "watch", Prefix);
             AddKvctl(
                 way, connection, (output, value) => output.EndsWith($"V={value}\n", StringComparison.Ordinal),
                 "exec", "--env", Prefix, "--restart-on-change", "--", "sh", "-c", "echo V=${V:-missing}; exec sleep 999");

@@ -26,7 +26,7 @@ internal sealed class RoutedGet : RoutedRequest, IBarrierCompletion, IReplySink
     private readonly WireRevision _atLeast;
     private readonly ReadConsistency _consistency;
     private readonly bool _sizesOnly;
-    
+
     /// <summary>The body of a get of several keys. Null for one key.</summary>
     private readonly byte[]? _group;
 

@@ -22,8 +22,8 @@ internal sealed class RegisterCommand : CtlCommand
     public override string ChildUsage => ChildCommand.Usage;
 
     public override string Details =>
-        "CMD starts even if the cluster is down, and is never stopped. A record is written whenever its key has none, and never replaces "
-        + "another. This is no health check. The exit status is that of CMD.";
+        "CMD starts even if the cluster is down, and is stopped only if the token becomes invalid. A record is written whenever its "
+        + "key has none, and never replaces another. This is no health check. The exit status is that of CMD.";
 
     public override bool IsService => true;
 
@@ -35,7 +35,9 @@ internal sealed class RegisterCommand : CtlCommand
         var command = context.Settings.Child ?? throw new UsageException("'register' needs -- CMD: the command whose lifetime the records share");
         await using var registration = new Registration(context, records, parse.GetValue(_ttl));
         await registration.StartAsync();
-        return (await ChildProcess.RunAsync(command, new ChildOptions(), context)).OwnCode;
+        var options = new ChildOptions { Stop = registration.Refused, StopTimeout = ChildOptions.UsualStopTimeout };
+        var exit = await ChildProcess.RunAsync(command, options, context);
+        return registration.Refusal is { } refusal ? throw refusal.As(Outcome.None) : exit.OwnCode;
     }
 
     private WriteOperation[] Records(ParseResult parse)

@@ -16,6 +16,7 @@ internal sealed class Registration(CtlContext context, WriteOperation[] records,
 
     private readonly ServiceStatus _status = new(context);
     private readonly CancellationTokenSource _stop = new();
+    private readonly CancellationTokenSource _refused = new();
 
     /// <summary>Completes when all records are written, or with the first failure.</summary>
     private readonly TaskCompletionSource _firstAttempt = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -23,6 +24,11 @@ internal sealed class Registration(CtlContext context, WriteOperation[] records,
     /// <summary>For each record, why it is not registered. Null if it is, and empty before its first attempt has ended.</summary>
     private readonly string?[] _problems = [.. records.Select(_ => "")];
     private Task _keeping = Task.CompletedTask;
+
+    /// <summary>Is cancelled when the cluster no longer accepts the token. The records can then never be written again.</summary>
+    public CancellationToken Refused => _refused.Token;
+
+    public KvException? Refusal { get; private set; }
 
     /// <summary>Waits for the first attempt, so that a mistake shows before the command starts. An outage only delays it by the timeout.</summary>
     /// <exception cref="KvException">The cluster has refused a record, and would do so again.</exception>
@@ -47,6 +53,7 @@ internal sealed class Registration(CtlContext context, WriteOperation[] records,
         await _stop.CancelAsync();
         await _keeping;
         _stop.Dispose();
+        _refused.Dispose();
         _status.Dispose();
     }
 
@@ -120,8 +127,14 @@ internal sealed class Registration(CtlContext context, WriteOperation[] records,
             }
             catch (KvException failure)
             {
-                // A node that refuses the first attempt for good keeps the command from starting. Later, no failure stops it.
+                // A node that refuses the first attempt for good keeps the command from starting. Later, only that of the token stops it.
                 if (!ServiceStatus.IsOutage(failure) && _firstAttempt.TrySetException(failure)) return;
+                if (failure.Code == KvError.Unauthorized)
+                {
+                    Refusal = failure;
+                    await _refused.CancelAsync();
+                }
+
                 if (!_firstAttempt.Task.IsFaulted) Report(places, ServiceStatus.Text(failure));
                 await Task.Delay(s_retryPause, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }

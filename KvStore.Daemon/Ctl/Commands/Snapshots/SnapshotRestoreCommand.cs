@@ -53,7 +53,12 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
         try
         {
             if (!merges) await restore.RequireEmptyAsync();
+
+            // With --merge, the cluster is in use, unless it also gets the tokens of a lost one.
+            var replacesAll = !merges || restore.Resumes || (withTokens && restore.IsForeign);
+            if (replacesAll) await restore.MarkAsync(isRunning: true);
             var result = await restore.RestoreRecordsAsync() with { Tokens = await restore.RestoreTokensAsync(withTokens) };
+            if (replacesAll) await restore.MarkAsync(isRunning: false);
             isFinished = true;
             context.Print(result.Json(), result.Text());
             return result.IsEqual ? ExitCode.Done : ExitCode.Partial;
