@@ -74,12 +74,8 @@ internal sealed class RetentionTests
         using var cluster = Started(SmallReserve);
         for (var i = 0; i < 500; i++) Write(cluster, WriteOperation.Put($"k{i}", Noise(i)) with { TtlMs = expires ? 30_000ul : 0 });
         Fill(cluster);
-        for (var i = 0; i < 500 && !expires; i++)
-        {
-            // The log of a full disk has only its two segments, and reuses one after a flush.
-            Write(cluster, WriteOperation.Delete($"k{i}"));
-            cluster.World.RunFor(Second / 20);
-        }
+        WriteOperation[] deletions = [.. Enumerable.Range(0, 500).Select(i => WriteOperation.Delete($"k{i}"))];
+        if (!expires) cluster.BodyOf(cluster.Send(1, FrameType.Write, body => WriteRequest.Encode(body, WriteMode.Strong, deletions, perPartition: true)));
 
         AwaitSpace(cluster);
     }

@@ -142,8 +142,7 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
             {
                 ConditionKind.IfAbsent => "be absent",
                 ConditionKind.IfPresent => "be present",
-                ConditionKind.IfVersion => $"have the version {operation.Condition.Revision.VersionText}",
-                _ => $"have the revision {operation.Condition.Revision}",
+                _ => "have the given revision",
             };
             return $"'{Utf8Text.Display(operation.Key[..Math.Min(operation.Key.Length, ShownKeyBytes)])}' must {condition}, but ";
         }
