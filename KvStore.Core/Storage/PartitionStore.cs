@@ -16,11 +16,6 @@ namespace KvStore.Core.Storage;
 /// </remarks>
 public sealed class PartitionStore
 {
-    private const long OverlayRotationBytes = 64 << 10;
-
-    /// <summary>Replaced detached records may take so much memory, beside a quarter of what the others take.</summary>
-    private const long MaxWasteBytes = ChunkPool.LargestChunk;
-
     /// <summary>For the dead ranges of all partitions together. That is enough for about 14 million short keys.</summary>
     private const long DeadRangeBytes = 16 << 20;
 
@@ -33,14 +28,13 @@ public sealed class PartitionStore
     private ulong _newestPerishable;
     private ulong _durableGcHorizon;
     private bool _inEntry;
-    private PartitionMemTable? _nextDetached;
-    private long _maxDetachedBytes;
     private Io.CorruptionException[] _corruption = [];
 
     internal PartitionStore(StorageEngine engine, PartitionRecord record, TableVersion tables)
     {
         _engine = engine;
         Id = record.Id;
+        Overlay = new PartitionOverlay(this, _gate);
         _configuration = record.Configuration!;
         _frozenThrough = record.Applied.Index;
         _newestPerishable = record.Applied.Index.Value;
@@ -81,6 +75,11 @@ public sealed class PartitionStore
     public Io.CorruptionException? Corruption => Volatile.Read(ref _corruption) is [var first, ..] ? first : null;
 
     internal StorageEngine Engine => _engine;
+
+    internal PartitionOverlay Overlay { get; }
+
+    /// <summary>The current view, without a reference.</summary>
+    internal View View => Volatile.Read(ref _view);
 
     internal DeadRanges DeadRanges { get; }
 
@@ -147,100 +146,9 @@ public sealed class PartitionStore
         var active = _view.Active;
         Invariant.Check(state.Index > active.Published.Index && state.Index >= active.LastIndex);
         active.Published.Set(state);
-        if (_view.Overlays.Length > 0) DropAppliedOverlays(state.Index);
-        if (_view.Detached is not null) ReplaceView(WithDetached(null));
+        Overlay.OnApplied(state.Index);
         _inEntry = false;
         _gate.Exit();
-    }
-
-    /// <summary>
-    /// Adds an acknowledged write that may not be committed yet. Local reads see it from <see cref="PublishOverlay"/> on, until its entry is applied
-    /// or cut.
-    /// </summary>
-    public void OverlayPut(LogIndex index, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RecordInfo info)
-    {
-        var overlays = _view.Overlays;
-        if (overlays.Length == 0 || IsOverlayFull(overlays))
-        {
-            AddOverlay();
-            overlays = _view.Overlays;
-        }
-
-        overlays[0].Put(index, key, value, info);
-    }
-
-    /// <summary>As <see cref="OverlayPut"/>, for a deletion.</summary>
-    public void OverlayDelete(LogIndex index, ReadOnlySpan<byte> key, in RecordInfo info) =>
-        OverlayPut(index, key, [], info with { IsTombstone = true });
-
-    /// <summary>Makes the overlay's entries up to <paramref name="through"/> visible in one step.</summary>
-    public void PublishOverlay(LogIndex through)
-    {
-        if (_view.Overlays.Length == 0) return;
-        var published = _view.Overlays[0].Published;
-        if (through > published.Index) published.Set(new AppliedState(through, default, 0));
-    }
-
-    /// <summary>Removes entries from <paramref name="from"/> on, because they were cut from the log.</summary>
-    public void OverlayTruncate(LogIndex from)
-    {
-        var view = _view;
-        if (view.Overlays.Length == 0 || from > view.Overlays[0].LastIndex) return;
-        var through = LogIndex.Min(view.Overlays[0].Published.Index, from.Previous);
-        var kept = NewMemTable(new AppliedState(through, default, 0));
-
-        // The oldest first, because the records of a key come in the order of their indexes.
-        for (var i = view.Overlays.Length - 1; i >= 0; i--) view.Overlays[i].CopyTo(kept, through);
-        lock (_gate) ReplaceView(WithOverlays(kept.IsEmpty ? [] : [kept]));
-        kept.Release();
-    }
-
-    /// <summary>
-    /// Whether local reads see the detached writes: either all of them, in front of everything else, or none. None after the next
-    /// entry is applied, because it may come from a primary that knows better. Any thread.
-    /// </summary>
-    public bool ShowsDetached => Volatile.Read(ref _view).Detached is not null;
-
-    /// <summary>Begins a new set of detached writes. They replace those that are shown as soon as they are published.</summary>
-    public void BeginDetached()
-    {
-        _nextDetached?.Release();
-        _nextDetached = NewMemTable(new AppliedState(new LogIndex(MemRecord.FirstDetached), default, 0));
-    }
-
-    /// <summary>Adds an operation of such a write. Of two with the same key, the later call counts.</summary>
-    public void PutDetached(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RecordInfo info)
-    {
-        var detached = _nextDetached ?? _view.Detached!;
-        detached.Put(detached.Published.Index.Next, key, value, info);
-    }
-
-    /// <summary>Makes everything visible in one step that was added since the last call.</summary>
-    public void PublishDetached()
-    {
-        var detached = _nextDetached ?? _view.Detached!;
-        detached.Published.Set(new AppliedState(detached.Published.Index.Next, default, 0));
-        if (_nextDetached is null && detached.Bytes > _maxDetachedBytes)
-        {
-            // Most of it was replaced.
-            _nextDetached = NewMemTable(detached.Published.Get());
-            detached.CopyTo(_nextDetached, detached.Published.Index);
-        }
-
-        if (_nextDetached is not { } next) return;
-        _maxDetachedBytes = next.Bytes + (next.Bytes / 4) + MaxWasteBytes;
-        lock (_gate) ReplaceView(WithDetached(next));
-        next.Release();
-        _nextDetached = null;
-    }
-
-    /// <summary>Local reads no longer see any of them.</summary>
-    public void HideDetached()
-    {
-        _nextDetached?.Release();
-        _nextDetached = null;
-        lock (_gate)
-            if (_view.Detached is not null) ReplaceView(WithDetached(null));
     }
 
     /// <summary>
@@ -353,8 +261,7 @@ public sealed class PartitionStore
             var nothing = TableVersion.Empty;
             var empty = NewMemTable(_view.Active.Published.Get());
             DropMemTables(_view);
-            _nextDetached?.Release();
-            _nextDetached = null;
+            Overlay.DropUnpublished();
             ReplaceView(new View(_view.Generation, _view.GcHorizon, [], empty, [], nothing));
             empty.Release();
             nothing.Release();
@@ -456,46 +363,8 @@ public sealed class PartitionStore
         _inEntry = true;
     }
 
-    /// <summary>
-    /// A new overlay begins when the current one is large, and not smaller than all older ones together. So their number grows only logarithmically.
-    /// </summary>
-    private static bool IsOverlayFull(PartitionMemTable[] overlays)
-    {
-        var current = overlays[0].Bytes;
-        if (current <= OverlayRotationBytes || overlays[0].Published.Index < overlays[0].LastIndex) return false;
-        long older = 0;
-        for (var i = 1; i < overlays.Length; i++) older += overlays[i].Bytes;
-        return current >= older;
-    }
-
-    private void AddOverlay()
-    {
-        lock (_gate)
-        {
-            var through = _view.Overlays.Length > 0 ? _view.Overlays[0].Published.Index : LogIndex.Zero;
-            var overlay = NewMemTable(new AppliedState(through, default, 0));
-            ReplaceView(WithOverlays([overlay, .. _view.Overlays]));
-            overlay.Release();
-        }
-    }
-
-    /// <summary>Drops overlays whose entries are all applied. The current one stays until it is large enough to be worth a new one.</summary>
-    private void DropAppliedOverlays(LogIndex applied)
-    {
-        var overlays = _view.Overlays;
-        var kept = overlays.Length;
-        while (kept > 0 && overlays[kept - 1].LastIndex <= applied && (kept > 1 || overlays[0].Bytes > OverlayRotationBytes)) kept--;
-        if (kept < overlays.Length) ReplaceView(WithOverlays(overlays[..kept]));
-    }
-
-    private View WithOverlays(PartitionMemTable[] overlays) =>
-        new(_view.Generation, _view.GcHorizon, overlays, _view.Active, _view.Frozen, _view.Tables, _view.Detached);
-
-    private View WithDetached(PartitionMemTable? detached) =>
-        new(_view.Generation, _view.GcHorizon, _view.Overlays, _view.Active, _view.Frozen, _view.Tables, detached);
-
     /// <summary>Under the gate.</summary>
-    private void ReplaceView(View view)
+    internal void ReplaceView(View view)
     {
         var old = _view;
         Volatile.Write(ref _view, view);

@@ -26,7 +26,7 @@ public readonly ref struct ReadView : IDisposable
     /// <summary>Hybrid clock ticks of the entry at <see cref="ReadIndex"/>.</summary>
     public ulong LogTime => _context.State.LogTime;
 
-    /// <summary>See <see cref="PartitionStore.ShowsDetached"/>. Only reads with the overlay see them.</summary>
+    /// <summary>See <see cref="PartitionOverlay.ShowsDetached"/>. Only reads with the overlay see them.</summary>
     public bool ShowsDetached => _context.ShowsDetached;
 
     /// <summary>The size of the value that the last search did not read. Valid only after <see cref="Lookup.ValueTooLarge"/>.</summary>

@@ -92,7 +92,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _membershipHandler = new MembershipHandler(Lifecycle, platform, config, _log);
         _addressMonitor = new AddressMonitor(Lifecycle, files, config, _log);
         _keyCheck = new KeyCheck(Lifecycle, _log);
-        _foreignClusterCheck = new ForeignClusterCheck(Lifecycle, _log);
+        _foreignClusterCheck = new ForeignClusterCheck(Lifecycle, platform, _log);
         Overview = new OverviewSource(config, () => Node, _metrics, _clock);
     }
 

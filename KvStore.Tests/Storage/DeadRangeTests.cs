@@ -109,8 +109,8 @@ internal sealed class DeadRangeTests
     {
         Delete(0, Jobs);
         Scan();
-        _store.OverlayPut(new LogIndex(_index + 1), Records.Key(Key(7)), "job"u8, Records.Info(_index + 1));
-        _store.PublishOverlay(new LogIndex(_index + 1));
+        _store.Overlay.Put(new LogIndex(_index + 1), Records.Key(Key(7)), "job"u8, Records.Info(_index + 1));
+        _store.Overlay.Publish(new LogIndex(_index + 1));
         Scan().ShouldBe((Key(7), 0));
     }
 

@@ -33,14 +33,14 @@ public sealed class EngineAllocationTests
         var store = sim.Engine.CreatePartition(new PartitionId(1), "c"u8);
         var keys = Keys();
         for (ulong index = 1; index <= 100; index++) Put(store, index, keys[0]);
-        store.OverlayPut(new LogIndex(101), keys[0], "v"u8, Records.Info(101));
+        store.Overlay.Put(new LogIndex(101), keys[0], "v"u8, Records.Info(101));
         var before = GC.GetAllocatedBytesForCurrentThread();
         for (ulong index = 101; index < 101 + Operations; index++)
         {
             if (overlay)
             {
-                store.OverlayPut(new LogIndex(index), keys[index % 1000], keys[1], Records.Info(index));
-                store.PublishOverlay(new LogIndex(index));
+                store.Overlay.Put(new LogIndex(index), keys[index % 1000], keys[1], Records.Info(index));
+                store.Overlay.Publish(new LogIndex(index));
             }
 
             Put(store, index, keys[index % 1000]);

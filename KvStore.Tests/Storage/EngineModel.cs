@@ -56,11 +56,11 @@ internal sealed class EngineModel(PartitionId id, Func<ulong, byte[]>? configura
         foreach (var operation in entry.Operations)
         {
             var info = Records.Info(Last, operation.ExpiresAtMs, entry.Term);
-            if (operation.Value is { } value) store.OverlayPut(new LogIndex(Last), Records.Key(operation.Key), value, info);
-            else store.OverlayDelete(new LogIndex(Last), Records.Key(operation.Key), info);
+            if (operation.Value is { } value) store.Overlay.Put(new LogIndex(Last), Records.Key(operation.Key), value, info);
+            else store.Overlay.Delete(new LogIndex(Last), Records.Key(operation.Key), info);
         }
 
-        store.PublishOverlay(new LogIndex(Last));
+        store.Overlay.Publish(new LogIndex(Last));
     }
 
     /// <summary>Applies an entry (again).</summary>

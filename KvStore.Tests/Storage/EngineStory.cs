@@ -137,7 +137,7 @@ internal sealed class EngineStory(ulong seed, bool crashes, EngineTally tally) :
         if (_random.Chance(1, 4) && model.Last > store.Applied.Index.Value)
         {
             var kept = store.Applied.Index.Value + (ulong)_random.Next((int)(model.Last - store.Applied.Index.Value));
-            store.OverlayTruncate(new LogIndex(kept + 1));
+            store.Overlay.Truncate(new LogIndex(kept + 1));
             model.CutAfter(kept);
         }
         else
@@ -213,7 +213,7 @@ internal sealed class EngineStory(ulong seed, bool crashes, EngineTally tally) :
     private void TakeOver(EngineModel target, EngineModel source, ulong index)
     {
         _installing = null;
-        Store(target).OverlayTruncate(new LogIndex(1));
+        Store(target).Overlay.Truncate(new LogIndex(1));
         target.BecomeCopyOf(source, index);
     }
 

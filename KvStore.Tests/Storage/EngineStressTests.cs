@@ -106,15 +106,15 @@ public sealed class EngineStressTests
             BitConverter.TryWriteBytes(value, index.Value);
             if (random.Chance(1, 2))
             {
-                store.OverlayPut(index, KeyOf(pair, 0), value, Records.Info(index.Value));
-                store.OverlayPut(index, KeyOf(pair, 1), value, Records.Info(index.Value));
-                store.PublishOverlay(index);
+                store.Overlay.Put(index, KeyOf(pair, 0), value, Records.Info(index.Value));
+                store.Overlay.Put(index, KeyOf(pair, 1), value, Records.Info(index.Value));
+                store.Overlay.Publish(index);
             }
 
             store.Put(index, KeyOf(pair, 0), value, Records.Info(index.Value));
             store.Put(index, KeyOf(pair, 1), value, Records.Info(index.Value));
             store.Publish(Records.State(index.Value));
-            if (random.Chance(1, 20_000)) store.OverlayTruncate(index.Next);
+            if (random.Chance(1, 20_000)) store.Overlay.Truncate(index.Next);
         }
     }
 

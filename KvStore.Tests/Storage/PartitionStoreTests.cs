@@ -134,14 +134,14 @@ public sealed class PartitionStoreTests
     public void The_overlay_shows_what_is_acknowledged_and_not_applied()
     {
         _store.Put(1, "a", "applied");
-        _store.OverlayPut(new LogIndex(2), "a"u8, "fast"u8, Records.Info(2));
+        _store.Overlay.Put(new LogIndex(2), "a"u8, "fast"u8, Records.Info(2));
         _store.Get("a", includeOverlay: true).ShouldBe("applied", "not published yet");
-        _store.PublishOverlay(new LogIndex(2));
+        _store.Overlay.Publish(new LogIndex(2));
         _store.Get("a", includeOverlay: true).ShouldBe("fast");
         _store.Get("a", includeOverlay: false).ShouldBe("applied");
-        _store.OverlayDelete(new LogIndex(3), "b"u8, Records.Info(3));
-        _store.OverlayPut(new LogIndex(3), "c"u8, "3"u8, Records.Info(3));
-        _store.PublishOverlay(new LogIndex(3));
+        _store.Overlay.Delete(new LogIndex(3), "b"u8, Records.Info(3));
+        _store.Overlay.Put(new LogIndex(3), "c"u8, "3"u8, Records.Info(3));
+        _store.Overlay.Publish(new LogIndex(3));
         _store.Dump(includeOverlay: true).ShouldBe("a=fast c=3");
         _store.Dump(includeOverlay: false).ShouldBe("a=applied");
     }
@@ -149,9 +149,9 @@ public sealed class PartitionStoreTests
     [Test]
     public void What_is_applied_hides_the_overlay_up_to_its_index()
     {
-        _store.OverlayPut(new LogIndex(1), "a"u8, "fast"u8, Records.Info(1));
-        _store.OverlayPut(new LogIndex(2), "b"u8, "fast"u8, Records.Info(2));
-        _store.PublishOverlay(new LogIndex(2));
+        _store.Overlay.Put(new LogIndex(1), "a"u8, "fast"u8, Records.Info(1));
+        _store.Overlay.Put(new LogIndex(2), "b"u8, "fast"u8, Records.Info(2));
+        _store.Overlay.Publish(new LogIndex(2));
         _store.Put(1, "x", "another entry took the place");
         _store.Dump(includeOverlay: true).ShouldBe("b=fast x=another entry took the place");
     }
@@ -160,20 +160,20 @@ public sealed class PartitionStoreTests
     public void Entries_truncated_from_the_log_vanish_from_the_overlay_and_may_be_appended_again()
     {
         for (ulong index = 1; index <= 4; index++)
-            _store.OverlayPut(new LogIndex(index), Records.Key($"k{index}"), Records.Key($"old{index}"), Records.Info(index));
-        _store.OverlayPut(new LogIndex(2), "k2"u8, "second of the entry"u8, Records.Info(2));
-        _store.PublishOverlay(new LogIndex(4));
+            _store.Overlay.Put(new LogIndex(index), Records.Key($"k{index}"), Records.Key($"old{index}"), Records.Info(index));
+        _store.Overlay.Put(new LogIndex(2), "k2"u8, "second of the entry"u8, Records.Info(2));
+        _store.Overlay.Publish(new LogIndex(4));
         using (var before = _store.Pin())
         {
-            _store.OverlayTruncate(new LogIndex(3));
+            _store.Overlay.Truncate(new LogIndex(3));
             before.TryGet("k3"u8, true, out _, out _).ShouldBeTrue("pinned before the cut");
         }
 
         _store.Dump(includeOverlay: true).ShouldBe("k1=old1 k2=second of the entry");
-        _store.OverlayPut(new LogIndex(3), "k4"u8, "new3"u8, Records.Info(3));
-        _store.PublishOverlay(new LogIndex(3));
+        _store.Overlay.Put(new LogIndex(3), "k4"u8, "new3"u8, Records.Info(3));
+        _store.Overlay.Publish(new LogIndex(3));
         _store.Dump(includeOverlay: true).ShouldBe("k1=old1 k2=second of the entry k4=new3");
-        _store.OverlayTruncate(new LogIndex(1));
+        _store.Overlay.Truncate(new LogIndex(1));
         _store.Dump(includeOverlay: true).ShouldBe("");
     }
 
@@ -218,8 +218,8 @@ public sealed class PartitionStoreTests
             // A hundred entries are always in flight.
             for (; written < applied + 100; written++)
             {
-                _store.OverlayPut(new LogIndex(written + 1), Records.Key($"k{written % 50}"), value, Records.Info(written + 1));
-                _store.PublishOverlay(new LogIndex(written + 1));
+                _store.Overlay.Put(new LogIndex(written + 1), Records.Key($"k{written % 50}"), value, Records.Info(written + 1));
+                _store.Overlay.Publish(new LogIndex(written + 1));
             }
 
             _store.Put(new LogIndex(applied), Records.Key($"k{(applied - 1) % 50}"), value, Records.Info(applied));
@@ -315,8 +315,8 @@ public sealed class PartitionStoreTests
 
     private void PutDetached(string key, string value)
     {
-        if (!_store.ShowsDetached) _store.BeginDetached();
-        _store.PutDetached(Records.Key(key), Records.Key(value), Records.Info(0));
-        _store.PublishDetached();
+        if (!_store.Overlay.ShowsDetached) _store.Overlay.BeginDetached();
+        _store.Overlay.PutDetached(Records.Key(key), Records.Key(value), Records.Info(0));
+        _store.Overlay.PublishDetached();
     }
 }

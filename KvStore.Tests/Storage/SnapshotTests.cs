@@ -20,8 +20,8 @@ public sealed class SnapshotTests
         var source = Fill(from, 300);
         var target = to.Engine.CreatePartition(new PartitionId(5), "old"u8);
         target.Put(1, "gone", "afterwards");
-        target.OverlayPut(new LogIndex(2), "fast"u8, "older than the snapshot"u8, Records.Info(2));
-        target.PublishOverlay(new LogIndex(2));
+        target.Overlay.Put(new LogIndex(2), "fast"u8, "older than the snapshot"u8, Records.Info(2));
+        target.Overlay.Publish(new LogIndex(2));
         Transfer(source, target, 1000).ShouldBeGreaterThan(10);
         CheckEqual(source, target);
         target.Dump(includeOverlay: true).ShouldBe(source.Dump());

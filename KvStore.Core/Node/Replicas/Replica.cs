@@ -381,7 +381,7 @@ internal sealed class Replica : IDisposable
         Log.TruncateFrom(from);
         _shard.Log.AddTruncate(this, from);
         LastLogged = default;
-        Store.OverlayTruncate(from);
+        Store.Overlay.Truncate(from);
         Writes.OnTruncated(from);
     }
 
@@ -466,7 +466,7 @@ internal sealed class Replica : IDisposable
         else
         {
             Log.Reset(installed.Index.Next);
-            Store.OverlayTruncate(installed.Index.Next);
+            Store.Overlay.Truncate(installed.Index.Next);
             LastLogged = default;
             _shard.Log.AddSnapshot(this, installed.Index, installed.Term);
         }

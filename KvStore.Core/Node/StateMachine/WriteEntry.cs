@@ -100,11 +100,11 @@ internal sealed class WriteEntry : EntryHandler
         foreach (var operation in EntryOperations.Of(payload))
         {
             var info = InfoOf(operation, new Primitives.Version(term, index), header.Timestamp, header.Fast);
-            if (operation.Kind == WriteKind.Put) store.OverlayPut(index, operation.Key, operation.Value, info);
-            else store.OverlayDelete(index, operation.Key, info);
+            if (operation.Kind == WriteKind.Put) store.Overlay.Put(index, operation.Key, operation.Value, info);
+            else store.Overlay.Delete(index, operation.Key, info);
         }
 
-        store.PublishOverlay(index);
+        store.Overlay.Publish(index);
     }
 
     /// <summary>Stores a detached write for local reads. The caller publishes it.</summary>
@@ -112,7 +112,7 @@ internal sealed class WriteEntry : EntryHandler
     public static void PutDetached(PartitionStore store, HybridTimestamp timestamp, ReadOnlySpan<byte> operations)
     {
         foreach (var operation in EntryOperations.InCounted(operations))
-            store.PutDetached(operation.Key, operation.Value, InfoOf(operation, default, timestamp, isFast: true));
+            store.Overlay.PutDetached(operation.Key, operation.Value, InfoOf(operation, default, timestamp, isFast: true));
     }
 
     private static bool DependsOnRecords(ReadOnlySpan<byte> payload, bool isAwaited)

@@ -1,9 +1,8 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Ring;
+using KvStore.Daemon.Peers;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Links;
-using KvStore.Protocol.Messages;
 using Microsoft.Extensions.Logging;
 
 namespace KvStore.Daemon.Membership.Lifecycle;
@@ -12,10 +11,8 @@ namespace KvStore.Daemon.Membership.Lifecycle;
 /// Detects that a node of another cluster answers at the address of a silent member, as when hosts have bootstrapped again
 /// without their data. In a secured cluster it must have the same key, because clients refuse any other.
 /// </summary>
-internal sealed class ForeignClusterCheck(NodeLifecycle lifecycle, ILogger log) : IDisposable
+internal sealed class ForeignClusterCheck(NodeLifecycle lifecycle, IPlatform platform, ILogger log) : IDisposable
 {
-    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(2);
-
     private readonly CancellationTokenSource _stop = new();
 
     public void Dispose() => _stop.Cancel();
@@ -26,7 +23,7 @@ internal sealed class ForeignClusterCheck(NodeLifecycle lifecycle, ILogger log) 
         var stop = _stop.Token;
         while (!stop.IsCancellationRequested)
         {
-            await Task.Delay(WholeSeconds.UntilNext, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await platform.DelayAsync(WholeSeconds.UntilNext, stop);
             if (lifecycle is not { Node: { } node, Cluster: { } cluster }) continue;
             var silent = cluster.Topology.Members.Where(member => !member.IsVacant && !node.IsAlive(member.Id)).ToList();
             var answers = await Task.WhenAll(silent.Select(member => IsForeignAsync(member, cluster, stop)));
@@ -40,11 +37,9 @@ internal sealed class ForeignClusterCheck(NodeLifecycle lifecycle, ILogger log) 
 
     private async Task<bool> IsForeignAsync(ClusterMember member, ClusterFile cluster, CancellationToken stop)
     {
-        var hello = new Hello { Incarnation = lifecycle.Identity.Incarnation, BootId = lifecycle.Identity.Boot, Name = BuildInfo.Version };
         try
         {
-            var (connection, ack) = await Dialler.DialAsync(member.Address, hello, s_timeout, stop, credentials: cluster.Handshake);
-            connection.Dispose();
+            var ack = await platform.Members.ProbeAsync(member.Address, MemberClient.HelloOf(lifecycle.Identity), cluster.Handshake, stop);
             return ack.ClusterId != 0 && ack.ClusterId != cluster.Topology.ClusterId;
         }
         catch (Exception failure) when (failure is KvException or FormatException)

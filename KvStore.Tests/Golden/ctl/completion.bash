@@ -20,7 +20,7 @@ _kvctl() {
     local cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]} path= words= asks= word
     for word in "${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
         case "${path:+$path }$word" in
-            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
                 path="${path:+$path }$word" ;;
             'exec --'|'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ $prev == -- ]]; then COMPREPLY=($(compgen -c -- "$cur")); fi; return ;;
@@ -66,6 +66,7 @@ _kvctl() {
         --secret-file) return ;;
         --members) return ;;
         --cluster-secret) return ;;
+        --owner) return ;;
         --snapshot-age) return ;;
         --clients) return ;;
         --depth) return ;;
@@ -89,10 +90,11 @@ _kvctl() {
         'outcome') words='--key --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'export') asks=keys words='--format --map-names --key-base64 --local --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'import') words='--format --prefix --strong --fast --if-absent --allow-empty --offset --quiet --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'conflicts') words='list show restore --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'conflicts') words='list show restore delete --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts list') words='--key --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts show') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts restore') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'conflicts delete') words='--all --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'exec') words='--env --map-names --allow --wait --restart-on-change --settle --stop-timeout --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'watch') asks=keys words='--key --keys-only --from --settle --max-memory --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'lock') asks=keys words='--ttl --wait --value --evict --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -146,7 +148,7 @@ _kvctl() {
         'token revoke') words='--if-present --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'explain') asks=keys words='--key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'top') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'leases') asks=keys words='--key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'leases') asks=keys words='--owner --revoke --force --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'doctor') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'check') words='--snapshot-age --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'bench') words='--clients --depth --connections --rate --ops --duration --mix --keys --value-size --strong --fast --quorum --local --nearest --zipf --no-fill --help --endpoints --token-file --json --timeout --consistency --no-color' ;;

@@ -12,7 +12,7 @@ _kvctl() {
     local -a offers
     for word in "${(@)words[2,CURRENT-1]}"; do
         case "${place:+$place }$word" in
-            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
                 place="${place:+$place }$word" ;;
             'exec --'|'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ ${words[CURRENT-1]} == -- ]]; then _command_names -e; else _files; fi; return ;;
@@ -58,6 +58,7 @@ _kvctl() {
         --secret-file) return ;;
         --members) return ;;
         --cluster-secret) return ;;
+        --owner) return ;;
         --snapshot-age) return ;;
         --clients) return ;;
         --depth) return ;;
@@ -273,6 +274,7 @@ _kvctl() {
             'list:list fast writes discarded in conflicts'
             'show:show the discarded and the current value'
             'restore:reapply a discarded write'
+            'delete:delete discarded writes for good'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -302,6 +304,16 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'conflicts restore') offers=(
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'conflicts delete') offers=(
+            '--all:delete all conflicts'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -898,6 +910,9 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'leases') asks=keys offers=(
+            '--owner:only the leases that this token has granted'
+            '--revoke:revoke these leases, which deletes their keys; needs PREFIX or --owner'
+            '--force:with --revoke\: also revoke locks, although their holders may still run'
             '--key-base64:PREFIX is base64-encoded'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'

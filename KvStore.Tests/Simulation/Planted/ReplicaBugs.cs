@@ -99,11 +99,11 @@ internal static class ReplicaBugs
                 ReplicaWrites, "Finish(writes[i], WriteEnd.Refused(verdict));", "Finish(writes[i], WriteEnd.Refused(WriteVerdict.Expired));")),
         new("fast-batch-shown-in-part", "a fast batch is shown as a whole before it is applied",
             new PlantedEdit(
-                WriteEntry, "store.OverlayPut(index, operation.Key, operation.Value, info);",
+                WriteEntry, "store.Overlay.Put(index, operation.Key, operation.Value, info);",
                 """
                 if (Planted.WallMs == (long)index.Value) continue;
                 Planted.WallMs = (long)index.Value;
-                store.OverlayPut(index, operation.Key, operation.Value, info);
+                store.Overlay.Put(index, operation.Key, operation.Value, info);
                 """)),
         new("hash-of-a-later-state", "replicas are compared as they are after one entry",
             new PlantedEdit("KvStore.Core/Node/Scrub/ReplicaReader.cs", "_records ??= state.OpenFromDisk();", "_records ??= store.PinState().Open();")),
@@ -113,7 +113,7 @@ internal static class ReplicaBugs
             Story = "DifferentReplicaTests",
         },
         new("overlay-kept-after-cut", "a fast write that was cut is not shown any more",
-            new PlantedEdit(Partition, "Store.OverlayTruncate(from);", ""))
+            new PlantedEdit(Partition, "Store.Overlay.Truncate(from);", ""))
         {
             Story = "Until_they_are_merged_they_hide_nothing",
         },

@@ -41,7 +41,7 @@ internal sealed class DetachedWrites(Shard shard, Replica replica, RaftNode raft
     /// Whether local reads show all detached writes of this node. Until they do, the replica takes no new ones: the conflict rule assumes that a
     /// writer could read this node's earlier writes.
     /// </summary>
-    public bool ShowsAll => replica.Store.ShowsDetached || shard.MergeQueues.Find(replica.Id) is not { Writes.IsEmpty: false };
+    public bool ShowsAll => replica.Store.Overlay.ShowsDetached || shard.MergeQueues.Find(replica.Id) is not { Writes.IsEmpty: false };
 
     public bool HasUnsynced => _unsynced.Count > 0;
 
@@ -56,8 +56,8 @@ internal sealed class DetachedWrites(Shard shard, Replica replica, RaftNode raft
         var replaced = queue.PredecessorOf(time, operations, (seen, raft.Log.LastIndex, raft.Log.LastTerm));
         if (queue.Writes.IsEmpty)
         {
-            replica.Store.BeginDetached();
-            replica.Store.PublishDetached();
+            replica.Store.Overlay.BeginDetached();
+            replica.Store.Overlay.PublishDetached();
         }
 
         queue.Keep(time, seen, operations, replaced, takenAt: (ulong)Math.Max(0, shard.Context.Clock.WallMs) << 16);
@@ -141,7 +141,7 @@ internal sealed class DetachedWrites(Shard shard, Replica replica, RaftNode raft
     public void Show(DetachedView view)
     {
         _isReading = false;
-        if (replica.Store.ShowsDetached) return; // The list was empty meanwhile, and new writes came.
+        if (replica.Store.Overlay.ShowsDetached) return; // The list was empty meanwhile, and new writes came.
         if (_readAt != (raft.Applied, _timesHidden) || flowControl.IsInstalling
             || shard.MergeQueues.Find(replica.Id) is not { } queue || view.IsOutdated(queue.Writes))
         {
@@ -150,7 +150,7 @@ internal sealed class DetachedWrites(Shard shard, Replica replica, RaftNode raft
         }
 
         view.Fill(replica.Store, shard.Context.Self);
-        if (view.IsAtEnd) replica.Store.PublishDetached();
+        if (view.IsAtEnd) replica.Store.Overlay.PublishDetached();
         else ReadNext(view);
     }
 
@@ -161,7 +161,7 @@ internal sealed class DetachedWrites(Shard shard, Replica replica, RaftNode raft
         shard.Log.Submit();
         _readNotBeforeNs = shard.NowNs + ReadPauseNs;
         _readAt = (raft.Applied, _timesHidden);
-        replica.Store.BeginDetached();
+        replica.Store.Overlay.BeginDetached();
         ReadNext(new DetachedView(queue.Writes));
     }
 
@@ -175,17 +175,17 @@ internal sealed class DetachedWrites(Shard shard, Replica replica, RaftNode raft
     private void Hide()
     {
         _timesHidden++;
-        replica.Store.HideDetached();
+        replica.Store.Overlay.HideDetached();
     }
 
     private void OnDurable(PendingWrite write, HybridTimestamp timestamp, LogIndex seen)
     {
         // If an entry was applied meanwhile, or a snapshot is arriving, there is a leader, and the merge decides what reads see.
         var isAwaited = _unsynced.Remove(write);
-        if (isAwaited && replica.Store.ShowsDetached && raft.Applied == seen && !flowControl.IsInstalling)
+        if (isAwaited && replica.Store.Overlay.ShowsDetached && raft.Applied == seen && !flowControl.IsInstalling)
         {
             WriteEntry.PutDetached(replica.Store, timestamp, write.Payload[EntryHeader.Size..]);
-            replica.Store.PublishDetached();
+            replica.Store.Overlay.PublishDetached();
         }
         else Hide();
 

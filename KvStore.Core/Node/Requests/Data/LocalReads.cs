@@ -80,7 +80,7 @@ internal sealed class LocalReads(NodeContext context, ReplicaMap replicaMap, Hea
         replicaMap.Find(partition) is { HasData: true } held
         && (consistency == ReadConsistency.Nearest || (consistency == ReadConsistency.Local && held.Status.Read().HoldsAllAcknowledged))
         && (IsDetached(atLeast)
-            ? held.Store.ShowsDetached && atLeast.Node == context.Self.Value
+            ? held.Store.Overlay.ShowsDetached && atLeast.Node == context.Self.Value
             : atLeast.IsNone || held.Store.Applied.Index >= new LogIndex(atLeast.Index));
 
     /// <summary>Whether a revision is that of a write without a leader: it has a time, and no place in the log.</summary>

@@ -81,7 +81,8 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
             OperationFailure.Overflow => (KvError.NotANumber, "the sum would overflow a 64-bit integer"),
             OperationFailure.PreviousTooLarge => (KvError.TooLarge,
                 $"the previous values are larger than {Limits.PreviousBytes} bytes: read them first, and write on the condition of their revisions"),
-            _ => (KvError.ConditionFailed, ConditionAt(end.FailedAt) + (end.Revision.IsNone ? "there is no record" : $"the record's revision is {end.Revision}")),
+            _ => (KvError.ConditionFailed,
+                ConditionAt(end.FailedAt) + (end.Revision.IsNone ? "there is no record" : $"the record's revision is {end.Revision}")),
         };
         var current = end.Failure == OperationFailure.Condition ? end.Revision.ToWire() : (WireRevision?)null;
         End(Failure.Refusal(code, message, isWrite: true, Partition) with { CurrentRevision = current, Operation = (ushort)end.FailedAt });
