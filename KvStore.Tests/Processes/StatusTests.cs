@@ -51,6 +51,7 @@ internal sealed class StatusTests
         Page("n3", "livez").ShouldBe((200, "ok\n"));
         Page("n3", "readyz", status: 200)
             .Text.ShouldBe("[+] replay_done\n[+] topology_known\n[+] majority_heard\n[+] primaries_known\n[+] caught_up\n"
+                + "[+] has_replicas\n[+] one_cluster\n"
                 + "[+] quorum_can_write\n[+] not_stopping\n[+] well\n");
         KvdCluster.Within(10, () => Page("n3", "clusterz"), page => page.Text.StartsWith("healthy: all 3 nodes are up", StringComparison.Ordinal))
             .Status.ShouldBe(200);

@@ -69,6 +69,7 @@ internal sealed class RetentionTests
     }
 
     [Test]
+    [Slow]
     public void A_full_disk_gets_the_space_of_deleted_and_expired_values_back([Values] bool expires)
     {
         using var cluster = Started(SmallReserve);
@@ -81,6 +82,7 @@ internal sealed class RetentionTests
     }
 
     [Test]
+    [Slow]
     public void The_log_that_is_kept_for_followers_does_not_fill_a_small_disk()
     {
         using var cluster = Started(SmallReserve with { WalRetentionBytes = 1L << 30 });

@@ -30,10 +30,10 @@ internal static class MessageTargets
         ["Join"] = [$"{nameof(JoinRequest)}.{nameof(JoinRequest.Decode)}"],
         ["Invite"] = [$"{nameof(InviteRequest)}.{nameof(InviteRequest.Decode)}"],
         ["InitReply"] = [$"{nameof(InitReply)}.{nameof(InitReply.Decode)}"],
-        ["TopologyReply"] = [$"{nameof(TopologyReply)}.{nameof(TopologyReply.Decode)}", "FormerMember.Decode", "FeatureLevel.Decode"],
+        ["TopologyReply"] = [$"{nameof(TopologyReply)}.{nameof(TopologyReply.Decode)}", "FormerMember.Decode", "FeatureLevel.Decode", "RestoreState.Decode"],
         ["TopologyChanged"] = [$"{nameof(TopologyChanged)}.{nameof(TopologyChanged.Decode)}"],
         ["StatusReply"] =
-            [$"{nameof(StatusReply)}.{nameof(StatusReply.Decode)}", "PeerView.Decode", "PartitionMove.Decode", "Traffic.Decode", "RequestCounts.Decode"],
+            ["StatusReply.Decode", "PeerView.Decode", "PartitionMove.Decode", "Traffic.Decode", "RequestCounts.Decode", "UsageReport.Decode"],
         ["Explain"] = [$"{nameof(ExplainRequest)}.{nameof(ExplainRequest.Decode)}"],
         ["Drain"] = [$"{nameof(DrainRequest)}.{nameof(DrainRequest.Decode)}"],
         ["DrainReply"] = [$"{nameof(DrainReply)}.{nameof(DrainReply.Decode)}"],

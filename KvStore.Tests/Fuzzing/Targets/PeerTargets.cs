@@ -6,6 +6,7 @@ using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Scrub;
 using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.StateMachine.History;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
@@ -64,6 +65,13 @@ internal static class PeerTargets
                     new ClientAddress((ulong)random.NextInt64(), (ushort)random.Next()), RandomMessages.All[5].Make(random))),
             Read = ReadForward,
             RoundTrips = true,
+        },
+        new DecoderTarget
+        {
+            Name = "peer-forward-token",
+            Covers = [$"{nameof(ForwardCodec)}.{nameof(ForwardCodec.TakeToken)}"],
+            Valid = random => BytesOf(buffer => ForwardCodec.WriteToken(buffer, new string('t', random.Next(1, 30)))),
+            Read = ReadToken,
         },
         new DecoderTarget
         {
@@ -151,6 +159,7 @@ internal static class PeerTargets
     /// <summary>An entry of any kind, as a leader makes it.</summary>
     public static byte[] RandomEntry(Random random)
     {
+        if (random.Next(10) == 0) return HistoryTrimEntry.Of(random.Next(1, 10), random.Next(10, 100));
         var kind = (EntryKind)random.Next(6);
         return BytesOf(buffer =>
         {
@@ -307,6 +316,15 @@ internal static class PeerTargets
         if (Heartbeat.TryDecode(input.Span) is not { } heartbeat) return Decoded.Refused;
         var isWhole = new PeerClaims(16).Apply(heartbeat);
         return new Decoded($"{isWhole} {heartbeat.Changes.Count} {heartbeat.Exceptions.Count} {heartbeat.Halted.Count}", BytesOf(heartbeat.Encode));
+    }
+
+    private static Decoded ReadToken(ReadOnlyMemory<byte> input)
+    {
+        var rest = input.Span;
+        var name = ForwardCodec.TakeToken(ref rest);
+        if (rest.Length == input.Length) return Decoded.Refused;
+        if (rest.Length != input.Length - 2 - name.Length) throw new InvalidOperationException("only the name is taken");
+        return Decoded.Of(BytesOf(buffer => ForwardCodec.WriteToken(buffer, name)));
     }
 
     private static Decoded ReadForward(ReadOnlyMemory<byte> input)

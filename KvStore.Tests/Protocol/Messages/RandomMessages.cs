@@ -172,6 +172,7 @@ internal static class RandomMessages
             IsPaused = r.Next(2) == 0,
             Operations = RandomList(r, 3, RandomOperation),
             Former = RandomList(r, 3, m => new FormerMember(U16(m), Text(m), U64(m))),
+            Restore = new RestoreState(U64(r), r.Next(2) == 0),
         };
     }
 

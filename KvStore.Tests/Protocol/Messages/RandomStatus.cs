@@ -65,6 +65,8 @@ internal static class RandomStatus
         Leases = (uint)r.Next(),
         Peers = RandomList(r, 5, RandomPeer),
         Moves = RandomList(r, 3, RandomMove),
+        Usage = new UsageReport(U64(r), U64(r), U64(r), RandomList(r, 3, x => new UsageWarning(Text(x), Text(x)))),
+        Foreign = RandomList(r, 3, U16),
     };
 
     private static PartitionMove RandomMove(Random r) => new()

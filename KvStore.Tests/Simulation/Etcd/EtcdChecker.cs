@@ -22,6 +22,8 @@ internal sealed class EtcdChecker(SimCluster cluster)
 
     public ObservedEtcdCalls History { get; } = new();
 
+    public RowRecorder Rows { get; } = new(cluster);
+
     /// <summary>Those of the last check.</summary>
     public EtcdCounts Counts { get; private set; }
 
@@ -80,7 +82,12 @@ internal sealed class EtcdChecker(SimCluster cluster)
     {
         using var view = node.Coordinator.Reads.PinBoth(Partition);
         for (var history = new HistoryView(view, mayWait: true); order.Last < history.Revision;)
-            if ((history.RowOf(order.Last + 1)?.Changes is { } row ? order.Add(row) : $"row {order.Last + 1} is missing") is { } problem) return problem;
+        {
+            var next = order.Last + 1;
+            var row = history.RowOf(next)?.Changes ?? (next < history.Compacted ? Rows.Find(next) : null);
+            if ((row is null ? $"row {next} is missing" : order.Add(row)) is { } problem) return problem;
+        }
+
         return null;
     }
 

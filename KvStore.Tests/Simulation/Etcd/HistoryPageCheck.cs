@@ -1,4 +1,5 @@
 using KvStore.Core.Node.Etcd;
+using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Tests.Simulation.Etcd;
@@ -17,6 +18,7 @@ internal sealed class HistoryPageCheck(ObservedEtcdCalls history, SerialOrder or
         if (reply.Compacted > page.Before.Compacted && reply.Compacted > history.MostCompactedBy(page.CompletedNs)) return $"no call has compacted {page}";
         var from = !request.IsLogIndex ? request.Revision
             : Math.Min(reply.Current, order.RevisionAfter((ulong)request.Revision - (request.IsAt ? 0UL : 1))) + (request.IsAt ? 0 : 1);
+        if (IsCompacted(request, reply, from)) return null;
         if (reply.Oldest != (request.IsAt && from < reply.Compacted ? reply.Compacted : 0)) return $"the oldest revision is wrong in {page}";
         var isEndRight = request.IsAt ? reply.Next == from + 1
             : from > reply.Current ? reply.Next == from : reply.Next > from && reply.Next <= reply.Current + 1;
@@ -26,6 +28,14 @@ internal sealed class HistoryPageCheck(ObservedEtcdCalls history, SerialOrder or
         var same = shown.Zip(due).TakeWhile(pair => pair.First == pair.Second).Count();
         return same == Math.Max(shown.Count, due.Count) ? null
             : $"{page} has {RowChange.Show(shown.Skip(same).Take(1))} where the history has {RowChange.Show(due.Skip(same).Take(1))}";
+    }
+
+    /// <summary>Only compacted rows may be gone. A log index between two rows needs the earlier one, too.</summary>
+    private bool IsCompacted(HistoryRequest request, HistoryReply reply, long from)
+    {
+        var needed = request.IsLogIndex ? order.RevisionAfter((ulong)request.Revision) : from;
+        return needed < reply.Oldest && reply.Oldest <= reply.Compacted && reply.Changes.Count == 0
+            && (request.IsLogIndex || (!request.IsAt && reply.Next == from));
     }
 
     private List<RowChange> RecordAt(KeyRange key, long revision) =>

@@ -26,7 +26,7 @@ internal sealed class SimHistoryWatcher(EtcdCaller caller, KeyRange keys, long f
         var link = caller.Link;
         caller.Read(link.AnyNode(), new HistoryRequest(keys, Next) { WaitMs = (uint)link.Random.Next(MaxWaitMs) }, page =>
         {
-            Next = page?.Next ?? Next;
+            if (page is not null) Next = Math.Max(page.Next, page.Oldest);
             foreach (var change in page?.Changes ?? []) onChange(change);
             link.After(link.Random.Next(1 + BusyMs + (page is null ? 200 : 0)), Poll);
         });

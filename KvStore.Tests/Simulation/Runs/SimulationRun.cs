@@ -94,6 +94,7 @@ internal sealed class SimulationRun : IDisposable
             var faults = new FaultTimes(_scenario.Faults, _cluster.World.NowNs / NsPerMs);
             foreach (var client in _clients) client.Start();
             _coordinating.Start();
+            if (_scenario.HasEtcd) _etcd.Rows.Record();
             if (_scenario.HasEtcd) _etcdClients.Start();
             var liveness = SlowPlan.IsFor(_scenario.Seed) ? new LivenessProbe(_cluster, _scenario) : null;
             _cluster.World.RunFor(_scenario.DurationMs * NsPerMs);
