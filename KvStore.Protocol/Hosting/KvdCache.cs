@@ -1,4 +1,5 @@
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Logging;
@@ -15,13 +16,14 @@ internal sealed class KvdCache(KvClient client, string prefix, ILogger logger) :
     /// <summary>Serves the synchronous calls. Their callers block the threads of the pool, which replies would otherwise need.</summary>
     private KvdCache Blocking => field ??= new KvdCache(client.OnOwnThreads, prefix, logger);
 
-    public byte[]? Get(string key) => Blocking.GetAsync(key).GetAwaiter().GetResult();
+    public byte[]? Get(string key) => OwnThreads.Start(() => Blocking.GetAsync(key)).GetAwaiter().GetResult();
 
-    public void Set(string key, byte[] value, DistributedCacheEntryOptions options) => Blocking.SetAsync(key, value, options).GetAwaiter().GetResult();
+    public void Set(string key, byte[] value, DistributedCacheEntryOptions options) =>
+        OwnThreads.Start(() => Blocking.SetAsync(key, value, options)).GetAwaiter().GetResult();
 
-    public void Refresh(string key) => Blocking.RefreshAsync(key).GetAwaiter().GetResult();
+    public void Refresh(string key) => OwnThreads.Start(() => Blocking.RefreshAsync(key)).GetAwaiter().GetResult();
 
-    public void Remove(string key) => Blocking.RemoveAsync(key).GetAwaiter().GetResult();
+    public void Remove(string key) => OwnThreads.Start(() => Blocking.RemoveAsync(key)).GetAwaiter().GetResult();
 
     public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
     {

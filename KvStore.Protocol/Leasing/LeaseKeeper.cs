@@ -105,7 +105,7 @@ internal sealed class LeaseKeeper : IAsyncDisposable
             _timer.Change(TimeSpan.FromMilliseconds(Math.Clamp(nextMs - nowMs, 1, LongestSleepMs)), Timeout.InfiniteTimeSpan);
         }
 
-        if (isDue) _ = RenewAsync(nowMs);
+        if (isDue) _ = OwnThreads.Start(() => RenewAsync(nowMs));
     }
 
     private bool IsKept(long nowMs)

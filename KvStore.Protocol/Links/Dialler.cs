@@ -38,7 +38,7 @@ public static class Dialler
             if (endpoint is IPEndPoint only) return await DialAnyAsync([only], call, cancellation).ConfigureAwait(false);
             if (endpoint is DnsEndPoint name)
             {
-                var addresses = await names.ResolveAsync(name.Host, call.Timers, cancellation).ConfigureAwait(false);
+                var addresses = await names.ResolveAsync(name.Host, call.HasOwnThreads, cancellation).ConfigureAwait(false);
                 var dialled = await DialAnyAsync([.. addresses.Select(each => new IPEndPoint(each, name.Port))], call, cancellation).ConfigureAwait(false);
                 names.Prefer(name.Host, dialled.Connection.Remote!.Address);
                 return dialled;

@@ -30,9 +30,9 @@ public sealed class DnsCache
     /// <param name="host">A name or an IP address.</param>
     /// <exception cref="SocketException">The name does not exist, or no name server has ever answered.</exception>
     public Task<IReadOnlyList<IPAddress>> ResolveAsync(string host, CancellationToken cancellation) =>
-        ResolveAsync(host, TimeProvider.System, cancellation);
+        ResolveAsync(host, hasOwnThreads: false, cancellation);
 
-    internal async Task<IReadOnlyList<IPAddress>> ResolveAsync(string host, TimeProvider timers, CancellationToken cancellation)
+    internal async Task<IReadOnlyList<IPAddress>> ResolveAsync(string host, bool hasOwnThreads, CancellationToken cancellation)
     {
         if (IPAddress.TryParse(host, out var literal)) return [literal];
         var entry = _entries.GetOrAdd(host, static _ => new Entry());
@@ -51,8 +51,11 @@ public sealed class DnsCache
             lookup = entry.Lookup;
         }
 
-        await lookup.WaitAsync(entry.Addresses.Length > 0 ? SlowAfter : Timeout.InfiniteTimeSpan, timers, cancellation)
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        var timeout = entry.Addresses.Length > 0 ? SlowAfter : Timeout.InfiniteTimeSpan;
+        var waiting = hasOwnThreads
+            ? OwnThreads.RunBlocking(() => lookup.Wait(timeout, cancellation))
+            : lookup.WaitAsync(timeout, cancellation);
+        await waiting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         cancellation.ThrowIfCancellationRequested();
         lock (entry) return entry.Addresses.Length > 0 ? Order(entry.Addresses, entry.Preferred) : throw new SocketException((int)entry.Error);
     }

@@ -33,7 +33,7 @@ internal sealed class ThreadLink : ILink
 
     public bool TakesTurns => false;
 
-    public static Task ConnectAsync(Socket socket, EndPoint to, CancellationToken cancellation) => OnNewThread(() =>
+    public static Task ConnectAsync(Socket socket, EndPoint to, CancellationToken cancellation) => OwnThreads.RunBlocking(() =>
     {
         try
         {
@@ -51,16 +51,13 @@ internal sealed class ThreadLink : ILink
     {
         null => new(false),
         { IsEmpty: true } => new(true),
-        { } rest => new(OnNewThread(() => Send(rest, mayWait: true) is not null)),
+        { } rest => new(OwnThreads.RunBlocking(() => Send(rest, mayWait: true) is not null)),
     };
 
     public void EndSending() => Shutdown(SocketShutdown.Send);
 
     /// <summary>The receiving thread wakes, and closes the socket.</summary>
     public void Dispose() => Shutdown(SocketShutdown.Both);
-
-    private static Task<bool> OnNewThread(Func<bool> work) =>
-        Task.Factory.StartNew(work, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
     /// <summary>Returns what is still to be sent, or null if the connection has ended.</summary>
     private ReadOnlyMemory<byte>? Send(ReadOnlyMemory<byte> bytes, bool mayWait)
@@ -96,7 +93,10 @@ internal sealed class ThreadLink : ILink
                 if (error == SocketError.WouldBlock) continue;
                 if (bytes == 0) break;
                 writer.Advance(bytes);
-                if (writer.FlushAsync().AsTask().Result.IsCompleted) break;
+                lock (OwnThreads.Turn)
+                {
+                    if (writer.FlushAsync().AsTask().Result.IsCompleted) break;
+                }
             }
         }
         catch (SocketException)
@@ -104,7 +104,7 @@ internal sealed class ThreadLink : ILink
             // The reader sees the end of its input.
         }
 
-        writer.Complete();
+        lock (OwnThreads.Turn) writer.Complete();
         Dispose();
         _socket.Dispose();
     }

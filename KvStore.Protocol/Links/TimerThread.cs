@@ -22,7 +22,11 @@ internal sealed class TimerThread : TimeProvider
 
     private void Run()
     {
-        while (true) TakeDue().Callback();
+        while (true)
+        {
+            var due = TakeDue();
+            lock (OwnThreads.Turn) due.Callback();
+        }
     }
 
     private OneShot TakeDue()

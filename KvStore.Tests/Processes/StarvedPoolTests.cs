@@ -48,6 +48,14 @@ internal sealed class StarvedPoolTests
         cache.Set("large", large);
         cache.Get("large").AsSpan().SequenceEqual(large).ShouldBeTrue();
         cache.Remove("large");
+
+        // Some of these replies arrive while their caller begins to await them.
+        var readers = Enumerable.Range(0, 8).Select(_ => new Thread(() =>
+        {
+            for (var i = 0; i < 3_000; i++) cache.Get("large").ShouldBeNull();
+        })).ToList();
+        readers.ForEach(reader => reader.Start());
+        readers.ForEach(reader => reader.Join());
         cache.Set("running", [1], new() { SlidingExpiration = TimeSpan.FromHours(1) });
         Console.WriteLine("starved");
         var end = DateTime.UtcNow + s_ttl;
