@@ -47,19 +47,19 @@ internal static class Parameters
     /// <summary>An option that is repeated for each of its words. If it took several at once, it would also take a mistyped option behind them.</summary>
     public static Option<string[]> Repeated(
         string name, string helpName, string description, bool takesDashes = false) => new(name)
-    {
-        Description = $"{description}; may be repeated",
-        HelpName = helpName,
-        Arity = ArgumentArity.OneOrMore,
-        CustomParser = result =>
         {
-            var options = result.Tokens.Where(token => !takesDashes && RawArguments.LooksLikeOption(token.Value));
-            foreach (var token in options)
-                result.AddError($"{name} needs {helpName}, but '{token.Value}' is an option");
-            return [.. result.Tokens.Select(TextOf)];
-        },
-        DefaultValueFactory = _ => [],
-    };
+            Description = $"{description}; may be repeated",
+            HelpName = helpName,
+            Arity = ArgumentArity.OneOrMore,
+            CustomParser = result =>
+            {
+                var options = result.Tokens.Where(token => !takesDashes && RawArguments.LooksLikeOption(token.Value));
+                foreach (var token in options)
+                    result.AddError($"{name} needs {helpName}, but '{token.Value}' is an option");
+                return [.. result.Tokens.Select(TextOf)];
+            },
+            DefaultValueFactory = _ => [],
+        };
 
     /// <summary>What was typed. Every word comes through here, because the parser sees some with a mark.</summary>
     public static string TextOf(Token token) => RawArguments.WithoutMark(token.Value);

@@ -34,7 +34,7 @@ internal sealed class HistoryTrimEntry : EntryHandler
         BinaryPrimitives.ReadInt64LittleEndian(payload[(EntryHeader.Size + sizeof(long))..]));
 
     public override bool IsWellFormed(ReadOnlySpan<byte> payload) =>
-        payload.Length == Size && RangeIn(payload) is (> 0 and var first, < long.MaxValue / 2 and var kept)
+        payload.Length == Size && RangeIn(payload) is ( > 0 and var first, < long.MaxValue / 2 and var kept)
         && first <= kept && kept - first <= MaxRows;
 
     public override EntryRecords RecordsFor(LogIndex index, ReadOnlySpan<byte> payload, bool isAwaited) => new Newest(index);

@@ -118,7 +118,7 @@ internal sealed class GetCommand : CtlCommand
     /// <param name="fallback">The value of --default, or null.</param>
     private sealed class Printer(CtlContext context, ReadConsistency requested, bool raw, byte[]? fallback)
     {
-        public int Print(byte[] key, in KeyAnswer  answer, NodeNames names)
+        public int Print(byte[] key, in KeyAnswer answer, NodeNames names)
         {
             if (answer.Error is { } error) return context.Fail(error, key, requested.Name(), names);
             var result = answer.Result;
