@@ -84,7 +84,13 @@ internal sealed class RaftSnapshotTests
         MoveEverythingToFourth(cluster);
         var minFree = long.MaxValue;
         for (var until = cluster.World.NowNs + (60 * Second); cluster.World.NowNs < until; cluster.World.RunFor(Second / 20))
+        {
             minFree = Math.Min(minFree, disk.CapacityBytes - disk.UsedBytes);
+
+            // Space that the node frees meanwhile must not make room for a second snapshot.
+            disk.CapacityBytes = disk.UsedBytes + minFree;
+        }
+
         cluster[4].Counters.SnapshotsInstalled.ShouldBe(1, cluster.Told);
         minFree.ShouldBeGreaterThan(Reserve);
     }
