@@ -38,6 +38,23 @@ internal sealed class LatchTests
     }
 
     [Test]
+    public void A_waiting_revocation_does_not_hold_back_other_keys_of_the_partition()
+    {
+        const long lease = 7;
+        using var scene = new EtcdScene(1);
+        var (cluster, primary) = (scene.Cluster, scene.Primary);
+        var grant = new LeaseGrantRequest { ID = lease, TTL = 60 };
+        scene.Await(scene.Caller.Call(primary, new EtcdCall { LeaseGrant = grant }, lease));
+        BeginHeldCall(scene, primary);
+        scene.Caller.Call(primary, new EtcdCall { LeaseRevoke = new LeaseId { ID = lease } }, lease);
+        scene.RunFor(50);
+        var key = Enumerable.Range(0, 1_000).Select(i => $"other{i}")
+            .First(name => cluster.PartitionOf(name) == cluster.PartitionOf("{etcd}"));
+        cluster.Await(cluster.Put(primary, key, "value"), withinMs: 500).Error.ShouldBeNull();
+        scene.ReplicaOn(primary).Latches.IsEmpty.ShouldBeFalse();
+    }
+
+    [Test]
     public void A_call_begins_again_if_a_merge_enters_the_log_while_it_computes([Range(1, 2)] int seed)
     {
         using var scene = new EtcdScene(seed);

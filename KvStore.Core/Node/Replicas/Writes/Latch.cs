@@ -4,7 +4,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Core.Node.Replicas.Writes;
 
 /// <summary>The claim of a computed write on the keys that it reads or writes. <see cref="Latches"/> explains it. Only the shard changes it.</summary>
-/// <param name="ranges">Null for all keys.</param>
+/// <param name="ranges">Null for all of etcd's keys.</param>
 internal sealed class Latch(IReadOnlyList<KeyRange>? ranges, long deadlineNs)
 {
     public IReadOnlyList<KeyRange>? Ranges => ranges;
@@ -45,7 +45,8 @@ internal sealed class Latch(IReadOnlyList<KeyRange>? ranges, long deadlineNs)
     {
         for (var i = 0; i < Ranges?.Count; i++)
             if (Ranges[i].Contains(key)) return true;
-        return Ranges is null;
+        // No call depends on the partition's other keys, so their writes must not wait behind a queue of calls.
+        return Ranges is null && EtcdKeys.Contains(key);
     }
 
     /// <summary>Replaces many ranges by one around them all, because latches are compared in pairs.</summary>

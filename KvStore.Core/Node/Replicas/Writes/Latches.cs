@@ -19,7 +19,7 @@ namespace KvStore.Core.Node.Replicas.Writes;
 /// different keys share their syncs.
 /// </para>
 /// <para>
-/// The end of a lease counts as a write to all keys. A merge does too, but it does not wait: it voids the granted latches, whose requests begin again.
+/// The end of a lease counts as a write to all etcd keys. A merge does too, but it does not wait: it voids the granted latches, whose requests begin again.
 /// A latch also waits for each system write in the log, because every call may read the revision of the last compaction. Otherwise a compaction at 2 would
 /// follow one at 4 that is not applied yet, and undo it.
 /// </para>
