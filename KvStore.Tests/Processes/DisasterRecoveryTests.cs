@@ -1,5 +1,7 @@
+using KvStore.Daemon.Backup;
 using KvStore.Daemon.Config;
 using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
 using NUnit.Framework;
 using Shouldly;
 
@@ -44,6 +46,31 @@ internal sealed class DisasterRecoveryTests
         await client.PutAsync("shop/2", "pen", WriteOptions.Strong);
         Kvctl.Run(connection, "get", "shop/2", "--quorum").Out.ShouldBe("pen\n");
         (await seesPen.WaitAsync(TimeSpan.FromSeconds(60))).ShouldBeTrue();
+    }
+
+    [Test]
+    public async Task An_unfinished_restore_does_not_become_the_newest_snapshot()
+    {
+        using var cluster = new ConfiguredCluster().Start();
+        var socket = cluster.Nodes[0].LocalSocket;
+        var directory = Directory.CreateDirectory(cluster.PathOf("backups")).FullName;
+        cluster.Done("snapshot", "save", directory);
+        var whole = Directory.GetFiles(directory).ShouldHaveSingleItem();
+        var renamed = Path.Combine(directory, SnapshotDirectory.NameAt(DateTime.UtcNow.AddDays(-1)));
+        File.Move(whole, renamed);
+        await using var client = await KvClient.ConnectAsync(socket);
+        await client.Admin.ChangeAsync(new ChangeRequest.MarkRestore(true));
+        foreach (var node in cluster.Nodes)
+            KvdCluster.Within(30, () => Kvctl.Run(node.LocalSocket, "cluster", "status").Out, text => text.Contains("A restore"));
+
+        Kvctl.Run(socket, "snapshot", "save", directory, "--keep", "1").Error.ShouldContain("a restore has not finished");
+        Directory.GetFiles(directory).ShouldBe([renamed]);
+        var (code, _, error) = Kvctl.Run(socket, "snapshot", "save", cluster.PathOf("part.snapshot"));
+        code.ShouldBe(10);
+        error.ShouldContain("a restore has not finished");
+
+        cluster.Done("snapshot", "restore", renamed, "--merge", "--tokens");
+        cluster.Done("snapshot", "save", directory);
     }
 
     [Test]

@@ -18,6 +18,8 @@ namespace KvStore.Daemon.Ctl.Commands.Snapshots;
 /// <summary>`snapshot save PATH`: copies all records of the cluster into a file, while the cluster keeps running.</summary>
 internal sealed class SnapshotSaveCommand : CtlCommand
 {
+    private const string Unfinished = "a restore has not finished, so the cluster may have only a part of its data";
+
     private static readonly TimeSpan s_timeoutWithNode = TimeSpan.FromSeconds(1);
     private readonly Argument<string> _path =
         Parameters.Operand("PATH", "the file to create, a directory in which to create a timestamped file, or - for standard output");
@@ -42,9 +44,9 @@ internal sealed class SnapshotSaveCommand : CtlCommand
         if (keep is not null && directory is null) throw new UsageException($"--keep needs a directory, but '{path}' does not exist, or is a file");
         try
         {
-            if (path == "-") await SaveToOutputAsync(context);
-            else await SaveToFileAsync(directory, directory is null ? path : Path.Combine(directory, SnapshotDirectory.NameAt(DateTime.UtcNow)), keep, context);
-            return ExitCode.Done;
+            if (path == "-") return await SaveToOutputAsync(context);
+            var file = directory is null ? path : Path.Combine(directory, SnapshotDirectory.NameAt(DateTime.UtcNow));
+            return await SaveToFileAsync(directory, file, keep, context);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -52,7 +54,7 @@ internal sealed class SnapshotSaveCommand : CtlCommand
         }
     }
 
-    private static async Task SaveToFileAsync(string? directory, string path, long? keep, CtlContext context)
+    private static async Task<int> SaveToFileAsync(string? directory, string path, long? keep, CtlContext context)
     {
         if (Path.Exists(path))
             throw new IOException($"'{path}' exists already: name another file, or - for standard output");
@@ -61,6 +63,7 @@ internal sealed class SnapshotSaveCommand : CtlCommand
         using (var file = new CompleteFile(path))
         {
             await using var client = await ConnectAsync(context);
+            if (directory is not null) RequireFinishedRestore(client);
             file.LeaveSpaceFor(await ReserveHereAsync(client, context));
             saved = await SaveAsync(client, file.Stream, file.CheckSpace, context);
             file.Complete();
@@ -68,9 +71,20 @@ internal sealed class SnapshotSaveCommand : CtlCommand
 
         if (keep is { } most) SnapshotDirectory.Thin(path, saved.Head.ClusterId, (int)most, context.Say);
         context.Print(SnapshotDocument.Json(path, saved.Bytes, saved.Head, saved.End, verified: false, saved.Tokens), saved.Text(path));
+        return saved.Code;
     }
 
-    private static async Task SaveToOutputAsync(CtlContext context)
+    /// <summary>A part of the data must not become the newest snapshot of a directory, nor push out whole ones.</summary>
+    private static void RequireFinishedRestore(KvClient client)
+    {
+        if (!client.KnownTopology!.Restore.IsRunning) return;
+        throw new KvException(KvError.ConditionFailed, Unfinished)
+        {
+            Advice = "wait for the restore, or repeat it with --merge --tokens. To save this state anyway, name a file",
+        };
+    }
+
+    private static async Task<int> SaveToOutputAsync(CtlContext context)
     {
         if (context.Streams.OutIsTerminal) throw new UsageException("standard output is a terminal: pipe the snapshot into a command, or name a file");
         if (context.Settings.Json) throw new UsageException("--json and - cannot be used together, because the snapshot takes standard output");
@@ -81,6 +95,7 @@ internal sealed class SnapshotSaveCommand : CtlCommand
             var saved = await SaveAsync(client, context.Streams.Out, beforePart: () => { }, context);
             await context.Streams.Out.FlushAsync(context.Interrupted);
             await context.Streams.Error.WriteAsync(saved.Text("standard output"));
+            return saved.Code;
         }
         catch (OutputClosedException closed)
         {
@@ -118,6 +133,7 @@ internal sealed class SnapshotSaveCommand : CtlCommand
     private static async Task<Saved> SaveAsync(KvClient client, Stream output, Action beforePart, CtlContext context)
     {
         var topology = client.KnownTopology!;
+        if (topology.Restore.IsRunning) context.Say($"kvctl: {Unfinished}");
         var head = new SnapshotHead(DrawId(), topology.ClusterId, (ushort)topology.PartitionCount, NowMs(), BuildInfo.Version);
         var writer = new SnapshotWriter(output, head);
         var export = new ClusterExport(client, head.Partitions, context.Retry, (partition, attempt, number, records) =>
@@ -136,7 +152,8 @@ internal sealed class SnapshotSaveCommand : CtlCommand
         if (tokens is not null) writer.AppendTokens(tokens);
         var end = new SnapshotEnd(NowMs(), partitions);
         writer.Complete(end);
-        return new Saved(head, end, tokens, writer.Position);
+        var code = topology.Restore.IsRunning ? ExitCode.Partial : ExitCode.Done;
+        return new Saved(head, end, tokens, writer.Position, code);
     }
 
     /// <summary>Returns null for an open cluster.</summary>
@@ -165,7 +182,7 @@ internal sealed class SnapshotSaveCommand : CtlCommand
 
     private static UInt128 DrawId() => MemoryMarshal.Read<UInt128>(RandomNumberGenerator.GetBytes(16));
 
-    private sealed record Saved(SnapshotHead Head, SnapshotEnd End, SnapshotTokens? Tokens, long Bytes)
+    private sealed record Saved(SnapshotHead Head, SnapshotEnd End, SnapshotTokens? Tokens, long Bytes, int Code)
     {
         public string Text(string name) => SnapshotDocument.Text(name, Bytes, Head, End, verified: false, Tokens);
     }
