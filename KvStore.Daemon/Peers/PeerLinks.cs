@@ -58,6 +58,8 @@ internal sealed class PeerLinks(NodeId self, NodeIdentity identity, ClusterFile 
 
     public long WaitingBytes(NodeId to, PeerLane lane) => _links.TryGetValue(to, out var link) && link[lane] is { } connection ? connection.PendingBytes : 0;
 
+    public bool IsUp(NodeId to, PeerLane lane) => _links.TryGetValue(to, out var link) && link[lane] is not null;
+
     /// <summary>Sets the receiver of incoming frames. Peers may connect from then on.</summary>
     public void Attach(IPeerListener node)
     {

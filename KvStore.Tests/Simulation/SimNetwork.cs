@@ -56,6 +56,9 @@ internal sealed class SimNetwork(SimWorld world)
     /// <summary>Frames that vanish on their way.</summary>
     public Func<NodeId, NodeId, PeerFrame, bool> IsLost { get; set; } = (_, _, _) => false;
 
+    /// <summary>The lane on which no node can send, if there is one.</summary>
+    public PeerLane? DownLane { get; set; }
+
     public IPeerTransport For(NodeId self) => new Port(this, self);
 
     /// <summary>A node is reachable from now on; its neighbours' lanes to it come up.</summary>
@@ -185,6 +188,8 @@ internal sealed class SimNetwork(SimWorld world)
     private sealed class Port(SimNetwork network, NodeId self) : IPeerTransport
     {
         public bool TrySend(NodeId to, PeerLane lane, PeerFrame type, ulong requestId, ReadOnlySpan<byte> body) =>
-            network.Send(self, to, lane, type, requestId, body);
+            IsUp(to, lane) && network.Send(self, to, lane, type, requestId, body);
+
+        public bool IsUp(NodeId to, PeerLane lane) => lane != network.DownLane;
     }
 }

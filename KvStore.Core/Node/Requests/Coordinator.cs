@@ -366,7 +366,8 @@ public sealed class Coordinator
         }
 
         var target = request.Asked = request.TargetOf(Heartbeats);
-        if (target == ThisNode.Self)
+        if (request.LacksReplyLane) request.OnNotPrimary(target);
+        else if (target == ThisNode.Self)
         {
             request.RoutedNs = now;
             if (!request.TryRunHere(ShardOf(request.Partition))) request.EndWithError(KvError.Overloaded, "too many requests are waiting on this node");

@@ -98,4 +98,7 @@ public interface IPeerTransport
 
     /// <summary>How many bytes the network has not taken yet.</summary>
     long WaitingBytes(NodeId to, PeerLane lane) => 0;
+
+    /// <summary>Whether the lane has a connection. The lanes of a peer connect one by one.</summary>
+    bool IsUp(NodeId to, PeerLane lane) => true;
 }

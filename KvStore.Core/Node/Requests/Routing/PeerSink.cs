@@ -11,6 +11,8 @@ internal sealed class PeerSink(NodeContext node, NodeId peer, ClientAddress clie
 {
     public int CapacityBytes => node.Fragments.CapacityFor(peer, client);
 
+    public bool HasBulkLane => node.Transport.IsUp(peer, PeerLane.Bulk);
+
     public bool TryKeep(int bytes) => node.ForwardedMemory.TryTake(client.Host, bytes);
 
     public void Forget(int bytes) => node.ForwardedMemory.Return(client.Host, bytes);
@@ -26,13 +28,19 @@ internal sealed class PeerSink(NodeContext node, NodeId peer, ClientAddress clie
 
         // The answer to a write must not become a refusal, because the write may have an effect. Only a broken connection can stop it.
         var refusal = KvError.None;
+        var isLost = false;
         if (answer.Type.IsReadReply())
             refusal = node.Fragments.Send(peer, PeerFrame.ForwardReply, requestId, buffer, client);
         else
-            node.Fragments.TrySend(peer, PeerFrame.ForwardReply, requestId, buffer);
+            isLost = !node.Fragments.TrySend(peer, PeerFrame.ForwardReply, requestId, buffer);
         SpareBuffers.Return(buffer);
         if (refusal != KvError.None) Refuse(requestId, refusal);
+        if (isLost && answer.Type == FrameType.EtcdWriteReply) ReportLoss(requestId);
     }
+
+    /// <summary>The log lane may still work, and the peer would otherwise wait until the deadline.</summary>
+    private void ReportLoss(ulong requestId) => ((IReplySink)this).Reply(
+        requestId, Failure.NoVerdict(KvError.Unavailable, "the primary could not send its large reply", true, null));
 
     private void Refuse(ulong requestId, KvError code)
     {

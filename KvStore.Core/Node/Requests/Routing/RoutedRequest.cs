@@ -105,6 +105,9 @@ internal abstract class RoutedRequest
     /// <summary>Whether the reply to this write may take the bulk lane, where a Goodbye can overtake it.</summary>
     public virtual bool MayHaveLargeReply => Type == FrameType.EtcdWrite;
 
+    /// <summary>Whether such a reply would be lost now. The peer must then send the write again later.</summary>
+    public bool LacksReplyLane => MayHaveLargeReply && _sink is PeerSink { HasBulkLane: false };
+
     public abstract RequestKind Kind { get; }
 
     /// <summary>Needs two of three replicas: a strong write or a quorum read.</summary>
