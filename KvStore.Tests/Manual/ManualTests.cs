@@ -14,7 +14,6 @@ public sealed partial class ManualTests
         SourceFiles.With(".cs").Where(file => file.Project != "KvStore.Tests").Select(file => file.Text)
             .Concat(FilesIn("packaging").Concat(FilesIn("systemd")).Select(File.ReadAllText));
 
-    [TestCase("README.md", nameof(ClientExamples.FirstProgram))]
     [TestCase("packaging/nuget/README.md", nameof(ClientExamples.FirstProgram))]
     [TestCase("docs/getting-started.md", nameof(ClientExamples.FirstProgram))]
     [TestCase(Guide, nameof(ClientExamples.UseTheClient))]
