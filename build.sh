@@ -11,7 +11,7 @@ usage() {
   cat << 'EOF'
 usage: ./build.sh VERB [arguments]
   build               the native executables out/kvd and out/kvctl
-  dev [arguments]     build if a source is newer, then run a three-node cluster in one process (kvd dev)
+  dev [arguments]     build only kvd, if a source is newer, then run a three-node cluster in one process (kvd dev)
   quick NAME          run the tests whose full name contains NAME, without a native build
   test [--slow] [--filter EXPRESSION] [arguments]
                       build everything and run the tests, except the slow tier; with --slow, run only the slow tier
@@ -143,11 +143,19 @@ runtime_identifier() {
   esac
 }
 
-# publish PROJECT NAME: out/NAME
+# phase DESCRIPTION COMMAND...: announces the command, runs it, and prints its duration.
+phase() {
+  local began=$SECONDS
+  say "$1"
+  "${@:2}"
+  say "done in $((SECONDS - began)) s"
+}
+
+# publish PROJECT NAME [arguments]: out/NAME
 publish() {
   local started
   started=$(date +%s.%N)
-  dotnet publish "$1" -c Release -r "$(runtime_identifier)" -o out/publish -nologo -v quiet
+  dotnet publish "$1" -c Release -r "$(runtime_identifier)" -o out/publish -nologo -v quiet "${@:3}"
   # A rename, so that a process that runs keeps its own file.
   cp "out/publish/$2" "out/$2.new"
   # A source that was saved during the build is newer than this, so is_current sees it.
@@ -156,24 +164,41 @@ publish() {
   say "built out/$2 ($(stat -c %s "out/$2") bytes)"
 }
 
-build() {
+need_compilers() {
   need_sdk
   need_linker
+}
+
+build() {
+  need_compilers
+  # An incremental build must not reuse the native code of a development build.
+  if [[ -L out/kvctl ]]; then rm -rf out/publish KvStore.Daemon/{bin,obj}/Release/*/*/native; fi
   say "building out/kvd and out/kvctl, which takes a few minutes"
   publish KvStore.Daemon kvd
   publish KvStore.Daemon/Kvctl kvctl
 }
 
-is_current() {
-  [[ -x out/kvd && -x out/kvctl && ! -L out/kvctl ]] || return 1
+# is_newer_than_sources EXECUTABLE
+is_newer_than_sources() {
+  [[ -x $1 ]] || return 1
   [[ -z $(find KvStore.Daemon KvStore.Core KvStore.Protocol Directory.Build.props Directory.Packages.props global.json \
-    \( -name bin -o -name obj \) -prune -o -type f \( -newer out/kvd -o -newer out/kvctl \) -print -quit) ]]
+    \( -name bin -o -name obj \) -prune -o -type f -newer "$1" -print -quit) ]]
 }
+
+# A link at out/kvctl marks a development build, which only 'dev' accepts.
+is_current() { [[ ! -L out/kvctl ]] && is_newer_than_sources out/kvd && is_newer_than_sources out/kvctl; }
 
 build_if_older() { is_current || build; }
 
 dev() {
-  build_if_older
+  if ! is_newer_than_sources out/kvd || ! is_newer_than_sources out/kvctl; then
+    phase "checking the .NET SDK and the linker" need_compilers
+    # kvd acts as kvctl under that name. The link comes first, so that it also marks an interrupted build.
+    mkdir -p out
+    ln -sfn kvd out/kvctl
+    phase "restoring packages and compiling out/kvd" publish KvStore.Daemon kvd -p:KvdDevBuild=true
+  fi
+  say "starting three nodes; to use kvctl in another terminal, first type: export PATH=$(printf %q "$PWD/out"):\$PATH"
   exec out/kvd dev "$@"
 }
 
@@ -196,10 +221,12 @@ print_slowest() {
 
 # print_failures FOLDER: often only the end of a long run is kept, so this repeats each failure briefly and lists the names last.
 print_failures() {
-  grep -q '^failed ' "$1"/*.log || return 0
+  # The runner ends the line with a duration. Tests print other lines that begin with "failed".
+  local failure='^failed [^ ].* \([0-9][0-9dhms ]*\)$'
+  grep -q -E "$failure" "$1"/*.log || return 0
   echo "== The failed tests"
-  grep -h --no-group-separator -A 12 '^failed ' "$1"/*.log | cut -c 1-240 | sed 's/^/  /'
-  grep -h '^failed ' "$1"/*.log | cut -c 1-240
+  grep -h --no-group-separator -A 12 -E "$failure" "$1"/*.log | cut -c 1-240 | sed 's/^/  /'
+  grep -h -E "$failure" "$1"/*.log | cut -c 1-240
 }
 
 # count FOLDER WORD: the sum of the lines "  WORD: N" with which the test runner ends.
