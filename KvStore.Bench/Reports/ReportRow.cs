@@ -7,7 +7,7 @@ internal enum GoalKind
     AtMost,
 }
 
-/// <summary>A target of the performance page: the ratio, or the figure itself, must be at least or at most this.</summary>
+/// <summary>A target of a benchmark: the ratio, or the figure itself, must be at least or at most this.</summary>
 internal readonly record struct Goal(GoalKind Kind, double Value)
 {
     public static Goal AtLeast(double value) => new(GoalKind.AtLeast, value);

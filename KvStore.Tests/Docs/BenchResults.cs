@@ -1,0 +1,27 @@
+using System.Text.Json.Nodes;
+using KvStore.Tests.Tidy;
+using Shouldly;
+
+namespace KvStore.Tests.Docs;
+
+/// <summary>The rows that one `bench --json` has written.</summary>
+internal sealed class BenchResults(string text)
+{
+    private readonly JsonNode[] _rows = [.. text.Trim().Split('\n').Select(line => JsonNode.Parse(line)!)];
+
+    /// <summary>A sentence that names the hardware and the other stores' versions.</summary>
+    public static string Machine => Read("machine.txt").Trim();
+
+    public static BenchResults Of(string run) => new(Read($"{run}.jsonl"));
+
+    /// <summary>A field of the only row whose name begins with <paramref name="name"/>.</summary>
+    public double Figure(string name, string field = "ours")
+    {
+        _rows.Where(row => (long?)row["errors"] > 0).ShouldBeEmpty("a run with failed requests is no measurement");
+        var found = _rows.Where(row => ((string)row["name"]!).StartsWith(name, StringComparison.Ordinal));
+        return (double)found.ShouldHaveSingleItem(name)[field].ShouldNotBeNull($"{field} of {name}");
+    }
+
+    private static string Read(string file) =>
+        File.ReadAllText(Path.Combine(SourceFiles.Root, "KvStore.Bench/Results", file));
+}

@@ -1,0 +1,115 @@
+using System.Globalization;
+
+namespace KvStore.Tests.Docs;
+
+/// <summary>The figures of the performance page and the README, from the committed results.</summary>
+internal static class PerformancePage
+{
+    private const string Failover = "kvd: gap in strong puts after kill -9";
+
+    private static readonly BenchResults Basics = BenchResults.Of("basics");
+    private static readonly BenchResults Peers = BenchResults.Of("peers");
+    private static readonly BenchResults Growth = BenchResults.Of("growth");
+    private static readonly BenchResults Http = BenchResults.Of("http");
+    private static readonly BenchResults Etcd = BenchResults.Of("etcd");
+
+    public static string Block(string name) => name switch
+    {
+        "machine" => $"\n{BenchResults.Machine}\n",
+        "headline" => Block("machine") + Table(
+            ["with three nodes and 64 clients", "kvd"],
+            FailoverRow("median"),
+            ["throughput of strong puts, relative to etcd", Ratio("strong put / etcd put")],
+            ["throughput of fast puts, relative to Redis that syncs every write", Ratio("fast put / Redis SET")],
+            ["throughput of gets, relative to Redis", Ratio("local get / Redis GET")]),
+        "failover" => Table(["", "time"], FailoverRow("median"), FailoverRow("worst")),
+        "ratios" => Table(
+            ["kvd", "other store", "1 client", "64 clients", "64 clients, TLS"],
+            RatioRow("strong put", "etcd put"),
+            RatioRow("quorum get", "etcd linearizable get"),
+            RatioRow("strong put", "Redis SET + WAIT 1"),
+            RatioRow("fast put", "Redis SET"),
+            RatioRow("local get", "Redis GET")),
+        "operations" => Table(
+            ["request", "per second", "median latency", "p99 latency", "CPU"],
+            OperationRow("strong put"),
+            OperationRow("fast put"),
+            OperationRow("quorum get"),
+            OperationRow("local get")),
+        "growth" => Table(
+            ["records", "500,000", "5,000,000"],
+            GrowthRow("all nodes killed, until healthy", "s"),
+            GrowthRow("CPU of scan --limit 100", "ms"),
+            GrowthRow("CPU of a snapshot, per record", "µs"),
+            GrowthRow("CPU of an import, per record", "µs"),
+            GrowthRow("write amplification", "×"),
+            GrowthRow("RSS of a node", "MB")),
+        "listeners" => Table(
+            ["request", "kvd, per second", "etcd, per second", "kvd's CPU", "etcd's CPU"],
+            HttpRow("strong put"),
+            HttpRow("linearizable get"),
+            GrpcRow("put"),
+            GrpcRow("linearizable get")),
+        _ => throw new ArgumentException($"no generated block is called '{name}'"),
+    };
+
+    /// <summary>Rounds to two significant digits, because runs differ by more than the third.</summary>
+    public static string Cell(double figure, string unit = "")
+    {
+        var culture = CultureInfo.InvariantCulture;
+        var rounded = double.Parse(figure.ToString("G2", culture), culture);
+        var format = rounded switch { < 1 => "N2", < 10 => "N1", _ => "N0" };
+        return $"{rounded.ToString(format, culture)} {unit}".TrimEnd();
+    }
+
+    private static string Table(string[] head, params string[][] rows) => new Markdown().Table(head, rows).ToString();
+
+    private static string[] FailoverRow(string which) =>
+        [$"{which} failover", Cell(Basics.Figure($"{Failover}, {which}"), "s")];
+
+    private static string Ratio(string comparison, string load = "N=64, plain") =>
+        Cell(Peers.Figure($"throughput: {comparison}, {load}"), "×");
+
+    private static string[] RatioRow(string ours, string other)
+    {
+        var comparison = $"{ours} / {other}";
+        return [ours, other, Ratio(comparison, "N=1, plain"), Ratio(comparison), Ratio(comparison, "N=64, TLS")];
+    }
+
+    private static string[] OperationRow(string request) =>
+    [
+        request,
+        Cell(Loaded(Peers, $"kvd {request}", "ours")),
+        Cell(Loaded(Peers, $"kvd {request}", "p50_us") / 1000, "ms"),
+        Cell(Loaded(Peers, $"kvd {request}", "p99_us") / 1000, "ms"),
+        Cell(Loaded(Peers, $"kvd {request}", "server_us_per_op"), "µs"),
+    ];
+
+    private static string[] GrowthRow(string what, string unit) =>
+    [
+        what,
+        Cell(Growth.Figure($"{what}, 500,000 records"), unit),
+        Cell(Growth.Figure($"{what}, 5,000,000 records"), unit),
+    ];
+
+    private static string[] HttpRow(string request) =>
+    [
+        $"HTTP {request}",
+        Cell(Http.Figure($"{request}: requests")),
+        Cell(Http.Figure($"{request}: requests", "peer")),
+        Cell(Http.Figure($"{request}: servers' CPU"), "µs"),
+        Cell(Http.Figure($"{request}: servers' CPU", "peer"), "µs"),
+    ];
+
+    private static string[] GrpcRow(string request) =>
+    [
+        $"gRPC {request}",
+        Cell(Loaded(Etcd, $"kvd-etcd {request}", "ours")),
+        Cell(Loaded(Etcd, $"etcd {request}", "peer")),
+        Cell(Loaded(Etcd, $"kvd-etcd {request}", "server_us_per_op"), "µs"),
+        Cell(Loaded(Etcd, $"etcd {request}", "server_us_per_op"), "µs"),
+    ];
+
+    private static double Loaded(BenchResults results, string series, string field) =>
+        results.Figure($"{series}, N=64, plain", field);
+}
