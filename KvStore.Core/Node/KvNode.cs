@@ -56,7 +56,7 @@ public sealed class KvNode : IPeerListener, IDisposable
     private readonly ReplicaMover _mover;
     private readonly TopologyGossip _topologyGossip;
     private readonly SnapshotTransfer _snapshotTransfer;
-    private readonly HistoryLoader _history;
+    private readonly RetainedWalLoader _history;
     private readonly Scrubber _scrubber;
     private readonly GcHorizonAdvancer _gcHorizons;
     private readonly FragmentReceiver _fragments;
@@ -85,7 +85,7 @@ public sealed class KvNode : IPeerListener, IDisposable
         events.Replicas = _replicas;
         foreach (var (partition, writes) in data.Detached.Lists) _replicaMap.ShardOf(partition).Adopt(partition, writes);
         foreach (var (id, replica) in data.Replicas) _replicas.Resume(id, replica, data.Detached);
-        _history = new HistoryLoader(_context, _replicaMap, data.History);
+        _history = new RetainedWalLoader(_context, _replicaMap, data.History);
         foreach (var shard in _shards) shard.Log.Attach(_wal);
         _watermarks = PeerWatermarks.Open(seams.FileSystem, directory, seams.Log);
         _heartbeats = new Heartbeats(_context, identity.Boot, _replicaMap, _wal, _watermarks, seams.Random.Fork());

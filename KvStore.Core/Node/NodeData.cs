@@ -17,7 +17,7 @@ namespace KvStore.Core.Node;
 /// <param name="Abandoned">The partitions that have entries in the WAL but no replica in the store.</param>
 /// <param name="Detached">The writes in the WAL that may exist on no other node.</param>
 internal sealed record NodeData(
-    StorageEngine Storage, WriteAheadLog Log, WalRecoveryReport Report, WalHistory? History,
+    StorageEngine Storage, WriteAheadLog Log, WalRecoveryReport Report, RetainedWal? History,
     IReadOnlyDictionary<PartitionId, ReplicaRecovery> Replicas, IReadOnlyCollection<PartitionId> Abandoned, DetachedRecovery Detached)
 {
     /// <summary>Client writes are refused below this much free disk space. The WAL still grows without them, so several segments must fit.</summary>

@@ -13,7 +13,7 @@ namespace KvStore.Core.Node;
 /// </summary>
 public sealed class RemovedWitness
 {
-    private readonly StartHistory _history;
+    private readonly KnownStarts _history;
 
     /// <summary>Reads the data directory of a node that does not run.</summary>
     /// <exception cref="DiskException">A file cannot be read.</exception>
@@ -36,7 +36,7 @@ public sealed class RemovedWitness
     /// <exception cref="WireException">The answer is malformed.</exception>
     public string? ReasonToKeepData(ReadOnlySpan<byte> answer)
     {
-        var merged = _history.Merge(StartHistory.Decode(answer).Starts);
+        var merged = _history.Merge(KnownStarts.Decode(answer).Starts);
         return _history.IsWitnessOf(merged) ? DivergedLogException.OfWitness(merged.RolledBack).Message : null;
     }
 }

@@ -16,12 +16,12 @@ namespace KvStore.Daemon.Api;
 /// <item><see cref="ApiHandler"/> finds the route, authenticates the caller, and reads the body within the memory of its <see cref="ApiConnection"/>.</item>
 /// <item>The route sends requests of the binary protocol through <see cref="NodeCalls"/> to the host. So authorization, limits and
 /// outcomes are those of every other client.</item>
-/// <item>The route renders one of kvctl's documents. Work that grows with its input moves to the worker of <see cref="ApiNode"/> first.</item>
+/// <item>The route renders one of kvctl's documents. Work that grows with its input moves to the worker of <see cref="ApiContext"/> first.</item>
 /// </list>
 /// </remarks>
 /// <param name="publicPages">The pages that need no token, because they say nothing about the cluster or its data.</param>
 internal sealed class ApiHandler(
-    ApiNode node, ApiAccess access, AnonymousAccess anonymous, HttpPages pages, IReadOnlySet<string> publicPages, ILogger log)
+    ApiContext node, ApiAccess access, AnonymousAccess anonymous, HttpPages pages, IReadOnlySet<string> publicPages, ILogger log)
 {
     public async Task RespondAsync(HttpExchange exchange)
     {

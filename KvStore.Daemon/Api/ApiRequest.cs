@@ -32,7 +32,7 @@ internal sealed class ApiRequest : IDisposable
 
     /// <param name="principal">Null on a public route.</param>
     /// <exception cref="KvException">The request does not fit the route.</exception>
-    public ApiRequest(Route route, HttpExchange exchange, ApiNode node, Principal? principal)
+    public ApiRequest(Route route, HttpExchange exchange, ApiContext node, Principal? principal)
     {
         (_route, _exchange, Node, Connection) = (route, exchange, node, exchange.Feature<ApiConnection>());
         _query = RequestTarget.ParseQuery(exchange.Query);
@@ -42,7 +42,7 @@ internal sealed class ApiRequest : IDisposable
         Calls = new NodeCalls(node, Connection, Principal, Get(Parameters.Timeout) ?? NodeCalls.DefaultTimeout);
     }
 
-    public ApiNode Node { get; }
+    public ApiContext Node { get; }
 
     public ApiConnection Connection { get; }
 

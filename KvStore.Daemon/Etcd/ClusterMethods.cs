@@ -19,7 +19,7 @@ internal static class ClusterMethods
     public static HttpResponse VersionPage { get; } = Json($$"""{"etcdserver":"{{Version}}","etcdcluster":"3.5.0"}""");
 
     /// <param name="isSerializable">Asks only about this node, as a liveness probe does.</param>
-    public static async Task<HttpResponse> HealthPageAsync(EtcdNode node, bool isSerializable) =>
+    public static async Task<HttpResponse> HealthPageAsync(EtcdBackend node, bool isSerializable) =>
         (isSerializable ? node.Host.Cluster is not null : (await StatusAsync(node)).Leader != 0)
             ? Json("""{"health":"true","reason":""}""")
             : Json("""{"health":"false","reason":"RAFT NO LEADER"}""") with { Status = 503 };
@@ -27,7 +27,7 @@ internal static class ClusterMethods
     /// <summary>
     /// A caller without a token learns the leader, but nothing about the data or how often it changes.
     /// </summary>
-    public static async Task<StatusResponse> StatusAsync(EtcdNode node, EtcdExchange exchange)
+    public static async Task<StatusResponse> StatusAsync(EtcdBackend node, EtcdExchange exchange)
     {
         if (exchange is { Login: null, Token.Length: > 0 }) throw EtcdAccess.InvalidToken;
         var status = await StatusAsync(node);
@@ -41,7 +41,7 @@ internal static class ClusterMethods
         };
     }
 
-    private static async Task<StatusResponse> StatusAsync(EtcdNode node)
+    private static async Task<StatusResponse> StatusAsync(EtcdBackend node)
     {
         StatusResponse status;
         try
@@ -59,7 +59,7 @@ internal static class ClusterMethods
     }
 
     /// <summary>Clients replace their endpoints by these URLs, so each must work as the call itself did.</summary>
-    public static MemberListResponse Members(EtcdNode node, EtcdExchange exchange)
+    public static MemberListResponse Members(EtcdBackend node, EtcdExchange exchange)
     {
         if (node.Host.Cluster?.Topology is not { } topology) throw new EtcdException(GrpcCode.Unavailable, $"kvd: {node.Host.WhyNot.Message}");
         var (response, isEncrypted) = (new MemberListResponse { Header = node.Header() }, exchange.Connection.IsEncrypted);
@@ -83,20 +83,20 @@ internal static class ClusterMethods
     }
 
     /// <summary>kvd has no quota, and so no alarm that an operator would have to disarm.</summary>
-    public static EmptyResponse Alarms(EtcdNode node, AlarmRequest request) => request.Action != AlarmRequest.Types.Action.Activate
+    public static EmptyResponse Alarms(EtcdBackend node, AlarmRequest request) => request.Action != AlarmRequest.Types.Action.Activate
         ? new EmptyResponse { Header = node.Header() }
         : throw new EtcdException(GrpcCode.Unimplemented, "kvd: there are no alarms: see 'kvctl cluster status'");
 
-    public static AuthStatusResponse AuthStatus(EtcdNode node) =>
+    public static AuthStatusResponse AuthStatus(EtcdBackend node) =>
         new() { Header = node.Header(), Enabled = node.Host.Cluster is { Topology.IsSecured: true }, AuthRevision = node.Host.TopologyVersion };
 
-    private static string CalledAddressOf(HttpExchange http, EtcdNode node) =>
+    private static string CalledAddressOf(HttpExchange http, EtcdBackend node) =>
         http.Authority.Length == 0 && HostPort.TryParse(ListenOf(node.Host.Self, node), out var listen)
             ? $"{listen with { Host = $"{http.Connection.LocalAddress}" }}"
             : http.Authority;
 
     /// <summary>Returns null if the member has no listener, or only one on a loopback address that is not the caller's.</summary>
-    private static string? AddressOf(ClusterMember member, EtcdNode node, EtcdConnection caller)
+    private static string? AddressOf(ClusterMember member, EtcdBackend node, EtcdConnection caller)
     {
         if (!HostPort.TryParse(ListenOf(member.Id, node), out var listen)
             || !HostPort.TryParse(member.Address, out var advertised)) return null;
@@ -104,7 +104,7 @@ internal static class ClusterMethods
         return !listen.IsLoopback || (caller.IsLoopback && (advertised.IsLoopback || member.Id == node.Host.Self)) ? $"{listen}" : null;
     }
 
-    private static string ListenOf(NodeId member, EtcdNode node) => node.Host.EtcdListenOf(member)
+    private static string ListenOf(NodeId member, EtcdBackend node) => node.Host.EtcdListenOf(member)
         ?? throw new EtcdException(GrpcCode.Unavailable, "kvd: this node has not heard from the other members yet");
 
     private static HttpResponse Json(string text) => HttpResponse.Json(System.Text.Encoding.UTF8.GetBytes(text));

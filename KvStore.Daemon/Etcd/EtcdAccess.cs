@@ -58,7 +58,7 @@ internal sealed class EtcdAccess(IListenerHost host, ILogger log)
 
     /// <summary>Checks a call against the caller's token, and gives it the token's prefixes.</summary>
     /// <exception cref="EtcdException">The token does not allow the call.</exception>
-    public void Authorize(EtcdExchange exchange, EtcdCall call, CallCheck check)
+    public void Authorize(EtcdExchange exchange, EtcdCall call, EtcdValidation check)
     {
         if (exchange.Principal.Token is not { } token) return;
 

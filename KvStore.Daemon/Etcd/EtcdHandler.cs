@@ -10,7 +10,7 @@ namespace KvStore.Daemon.Etcd;
 /// The listener is an adapter. It decodes a call, authorizes it (<see cref="EtcdAccess"/>), and hands it to the node, which routes it to the primary of etcd's
 /// keys. etcd's rules run there, on every node alike. Only watches have state here (<see cref="Watching.WatchHub"/>).
 /// </remarks>
-internal sealed class EtcdHandler(EtcdNode node, AnonymousAccess anonymous, ILogger log)
+internal sealed class EtcdHandler(EtcdBackend node, AnonymousAccess anonymous, ILogger log)
 {
     public async Task RespondAsync(HttpExchange http)
     {

@@ -11,7 +11,7 @@ namespace KvStore.Daemon.Etcd;
 /// <summary>One method of etcd's API.</summary>
 /// <param name="Name">The path of gRPC, behind the package.</param>
 /// <param name="Path">The path of the gateway, behind /v3/.</param>
-internal sealed record EtcdMethod(string Name, string Path, Func<EtcdNode, EtcdExchange, Task> Serve)
+internal sealed record EtcdMethod(string Name, string Path, Func<EtcdBackend, EtcdExchange, Task> Serve)
 {
     /// <summary>Whether it needs no token.</summary>
     public bool IsPublic { get; init; }
@@ -95,7 +95,7 @@ internal static class EtcdMethods
             await node.CallAsync(exchange, wrap(await exchange.ReadAsync<T>() ?? new T()), encoded => exchange.WriteAsync(encoded, response)));
 
     /// <summary>A method that this node answers.</summary>
-    private static EtcdMethod Local<T>(string name, string path, Func<EtcdNode, EtcdExchange, T, ValueTask<IMessage>> answer)
+    private static EtcdMethod Local<T>(string name, string path, Func<EtcdBackend, EtcdExchange, T, ValueTask<IMessage>> answer)
         where T : class, IMessage<T>, new() => new(name, path, async (node, exchange) =>
         {
             // A caller without a token may keep its connection, but not the memory of an unfinished request.

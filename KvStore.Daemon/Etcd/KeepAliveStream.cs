@@ -13,7 +13,7 @@ internal static class KeepAliveStream
 {
     private const int MaxInFlight = 1024;
 
-    public static async Task ServeAsync(EtcdNode node, EtcdExchange exchange)
+    public static async Task ServeAsync(EtcdBackend node, EtcdExchange exchange)
     {
         using var end = exchange.LinkEnd();
         var renewals = Channel.CreateBounded<Task<byte[]>>(MaxInFlight);
@@ -68,7 +68,7 @@ internal static class KeepAliveStream
         }
     }
 
-    private static async Task<byte[]> RenewAsync(EtcdNode node, EtcdExchange exchange, LeaseId request)
+    private static async Task<byte[]> RenewAsync(EtcdBackend node, EtcdExchange exchange, LeaseId request)
     {
         byte[] response = [];
         await node.CallAsync(exchange, new EtcdCall { LeaseKeepAlive = request }, encoded =>

@@ -15,8 +15,8 @@ namespace KvStore.Daemon.Hosting;
 internal sealed class HttpListeners : IDisposable
 {
     private readonly ServerCertificates? _certificates;
-    private readonly ApiNode? _api;
-    private readonly EtcdNode? _etcd;
+    private readonly ApiContext? _api;
+    private readonly EtcdBackend? _etcd;
     private readonly List<HttpAcceptor> _acceptors = [];
 
     /// <exception cref="ConfigException">The operator's certificate cannot be used.</exception>
@@ -32,7 +32,7 @@ internal sealed class HttpListeners : IDisposable
         {
             if (config.Api is { } api)
             {
-                _api = new ApiNode(config.NodeName, host, clock, scheduler);
+                _api = new ApiContext(config.NodeName, host, clock, scheduler);
                 var handler = new ApiHandler(
                     _api, new ApiAccess(host, log), new AnonymousAccess(host, hosts, config.ApiMayBeOpen), new HttpPages(pages, log),
                     StatusPage.Files.Keys.Concat(["/livez", "/readyz"]).ToHashSet(), log);
@@ -41,7 +41,7 @@ internal sealed class HttpListeners : IDisposable
 
             if (config.Etcd is { } etcd)
             {
-                _etcd = new EtcdNode(host, clock, log);
+                _etcd = new EtcdBackend(host, clock, log);
                 var handler = new EtcdHandler(_etcd, new AnonymousAccess(host, hosts, config.EtcdMayBeOpen), log);
                 Listen(
                     Settings.Etcd, etcd, config.EtcdOn!,

@@ -8,9 +8,9 @@ using KvStore.Core.Storage;
 namespace KvStore.Core.Node.DataDirectory;
 
 /// <summary>What the rollback detector keeps across restarts.</summary>
-/// <remarks>File <c>starts</c>, little-endian: 8 bytes "KVDSTART", u16 witness, the <see cref="StartHistory"/>, u64 XXH3-64 of all before.</remarks>
+/// <remarks>File <c>starts</c>, little-endian: 8 bytes "KVDSTART", u16 witness, the <see cref="KnownStarts"/>, u64 XXH3-64 of all before.</remarks>
 /// <param name="Witness">This node's number while it keeps its data away from the others because of a rollback. Otherwise none.</param>
-internal sealed record StartsFile(StartHistory History, NodeId Witness)
+internal sealed record StartsFile(KnownStarts History, NodeId Witness)
 {
     public const string FileName = "starts";
     private const int HeadSize = 10;
@@ -22,7 +22,7 @@ internal sealed record StartsFile(StartHistory History, NodeId Witness)
         var path = Path.Combine(directory, FileName);
         if (TryRead(files, path) is { } file) return file;
         log.Warn($"{path} is corrupt: this node takes its content from the other nodes");
-        return new StartsFile(StartHistory.Empty, default);
+        return new StartsFile(KnownStarts.Empty, default);
     }
 
     /// <summary>Ends the quarantine of a witness, and keeps the history. Call this while no node runs in the directory.</summary>
@@ -47,10 +47,10 @@ internal sealed record StartsFile(StartHistory History, NodeId Witness)
     /// <summary>Returns null if the file is corrupt.</summary>
     private static StartsFile? TryRead(IFileSystem files, string path)
     {
-        if (!files.FileExists(path)) return new StartsFile(StartHistory.Empty, default);
+        if (!files.FileExists(path)) return new StartsFile(KnownStarts.Empty, default);
         var bytes = SmallFile.Read(files, path);
         return bytes.Length >= HeadSize + 8 && SmallFile.IsIntact(bytes, "KVDSTART"u8)
-            && PeerBody.TryRead(bytes.AsSpan(HeadSize..^8), StartHistory.Decode, out var history)
+            && PeerBody.TryRead(bytes.AsSpan(HeadSize..^8), KnownStarts.Decode, out var history)
             ? new StartsFile(history, new NodeId(BinaryPrimitives.ReadUInt16LittleEndian(bytes.AsSpan(8))))
             : null;
     }

@@ -33,7 +33,7 @@ internal sealed class ReplicaMap(IReadOnlyList<Shard> shards, int partitionCount
 
     private sealed record MapVersion(LocalReplica?[] ByPartition, LocalReplica[] All);
 
-    public RepairHistory Repairs { get; } = new();
+    public RecentRepairs Repairs { get; } = new();
 
     public IReadOnlyList<Shard> Shards => shards;
 

@@ -43,7 +43,7 @@ internal sealed class LogRecovery
             var opening = new LogOpening(_fileSystem, _directory, _options, _identity) { Salt = _random.NextUInt64(), Scan = _scan, Segments = _segments };
             opening.Run(_groups, replay, tail);
             var log = Start(opening, clock, scheduler, listener);
-            return new WalRecovery(log, Report(replay)) { History = _skipped > 0 ? new WalHistory(_scan, _skipped, _segments, log.RecycleThrough) : null };
+            return new WalRecovery(log, Report(replay)) { History = _skipped > 0 ? new RetainedWal(_scan, _skipped, _segments, log.RecycleThrough) : null };
         }
         catch
         {

@@ -9,7 +9,7 @@ namespace KvStore.Core.Storage.Wal;
 public sealed record WalRecovery(WriteAheadLog? Log, WalRecoveryReport Report)
 {
     /// <summary>Replays the segments that were skipped. Null if there are none.</summary>
-    public WalHistory? History { get; init; }
+    public RetainedWal? History { get; init; }
 }
 
 /// <summary>What recovery found.</summary>

@@ -39,7 +39,7 @@ internal static class WatchResponses
             if (response.Events is [.., var last])
             {
                 var isBoundary = last.Kv.ModRevision != next.Kv.ModRevision;
-                if (isBoundary ? isLive || bytes + size > BatchBytes : watch.TakesFragments && bytes + size > CallCheck.MaxRequestBytes)
+                if (isBoundary ? isLive || bytes + size > BatchBytes : watch.TakesFragments && bytes + size > EtcdValidation.MaxRequestBytes)
                 {
                     response.Fragment = !isBoundary;
                     yield return response;

@@ -7,7 +7,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Etcd.Watching;
 
 /// <summary>The method Watch. Requests, events and timers become steps in one queue, so only one loop uses the state and writes to the client.</summary>
-internal sealed class WatchStream(EtcdNode node, EtcdExchange exchange) : IWatchSink
+internal sealed class WatchStream(EtcdBackend node, EtcdExchange exchange) : IWatchSink
 {
     /// <summary>The id of a response that is for no watch, or for all.</summary>
     private const long NoWatch = -1;
@@ -35,7 +35,7 @@ internal sealed class WatchStream(EtcdNode node, EtcdExchange exchange) : IWatch
 
     private bool IsOver => _hasAllRequests && _watches.Count == 0 && exchange.EndsWithLastWatch;
 
-    public static Task ServeAsync(EtcdNode node, EtcdExchange exchange) => new WatchStream(node, exchange).RunAsync();
+    public static Task ServeAsync(EtcdBackend node, EtcdExchange exchange) => new WatchStream(node, exchange).RunAsync();
 
     public bool TryDeliver(Watch watch, List<HistoryChange> changes)
     {

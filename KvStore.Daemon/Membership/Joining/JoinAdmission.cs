@@ -139,7 +139,7 @@ internal sealed class JoinAdmission(NodeLifecycle lifecycle, BootstrapAndJoin bo
         var hello = MemberClient.HelloOf(lifecycle.Identity);
         var reason = await client.BlockedReasonAsync(topology.NameOf(lifecycle.Self), hello, applicant, topology.Level, CancellationToken.None);
         if (reason.Length > 0) return answer with { BlockedReason = reason };
-        var predecessor = application.Members.Count == 0 ? null : await Succession.PredecessorOfAsync(application, topology, async address =>
+        var predecessor = application.Members.Count == 0 ? null : await ReplacementPolicy.PredecessorOfAsync(application, topology, async address =>
             await client.BlockedReasonAsync(name, hello, applicant with { Address = address }, needed: null, CancellationToken.None) == "");
         if (members.Exists(member => !application.Reached.Contains(member.Incarnation))) return answer;
         var relayed = application with { Reached = [self], BlockedReason = "", Members = [] };

@@ -45,7 +45,7 @@ internal sealed class ApiListenerTests
         _access = new ApiAccess(_host, log);
         var pages = new HttpPages(new Dictionary<string, Func<HttpResponse>>(), log);
         var anonymous = new AnonymousAccess(_host, HostCheck.Default, mayBeOpen: false);
-        var handler = new ApiHandler(Own(new ApiNode("n1", _host, clock, scheduler)), _access, anonymous, pages, new HashSet<string>(), log);
+        var handler = new ApiHandler(Own(new ApiContext("n1", _host, clock, scheduler)), _access, anonymous, pages, new HashSet<string>(), log);
         var service = new HttpService(ApiConnection.Limit, accepted => new ApiConnection(accepted), handler.RespondAsync);
         Own(new HttpAcceptor(new IPEndPoint(IPAddress.Loopback, port), service, () => throw new NotSupportedException(), _limits, scheduler, _loops, log));
         _api = new ApiClient($"http://127.0.0.1:{port}", Convert.ToHexString(s_secret));

@@ -125,7 +125,7 @@ internal static class EtcdTargets
         where T : class, IMessage<T>, new() =>
         (make, (framing, message) => wrap is null ? framing.Parse<T>(message) : Checked(wrap(framing.Parse<T>(message))));
 
-    private static EtcdCall Checked(EtcdCall call) => CallCheck.Of(call).Accesses.TrueForAll(access => access.Keys.Start.Span.StartsWith(EtcdKeys.Prefix))
+    private static EtcdCall Checked(EtcdCall call) => EtcdValidation.Of(call).Accesses.TrueForAll(access => access.Keys.Start.Span.StartsWith(EtcdKeys.Prefix))
         ? call
         : throw new InvalidOperationException("a call reaches keys that are not etcd's");
 

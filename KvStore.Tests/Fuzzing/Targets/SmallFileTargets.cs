@@ -87,7 +87,7 @@ internal static class SmallFileTargets
         OnDisk("peers", ["PeerWatermarks"], PeerWatermarks.FileName, RepairEnd,
             (disk, random) => disk.SetContent($"{Directory}/{PeerWatermarks.FileName}", RandomMarks(random).Encode()), disk =>
                 PeerWatermarks.Open(disk, Directory, new NodeNotes()).Encode()),
-        OnDisk("starts", [nameof(StartsFile), nameof(StartHistory), nameof(RollbackDetector)], StartsFile.FileName, RepairEnd,
+        OnDisk("starts", [nameof(StartsFile), nameof(KnownStarts), nameof(RollbackDetector)], StartsFile.FileName, RepairEnd,
             (disk, random) => new StartsFile(RandomStarts(random), new NodeId(1)).Write(disk, Directory), disk =>
                 StartsFile.Read(disk, Directory, new NodeNotes()).Encode()),
         OnDisk("origin", [nameof(OriginFile)], OriginFile.FileName, RepairEnd,
@@ -146,7 +146,7 @@ internal static class SmallFileTargets
             Incarnation = (ulong)random.NextInt64(),
         })]);
 
-    private static StartHistory RandomStarts(Random random) => StartHistory.Empty.Merge(Enumerable.Range(0, random.Next(5)).Select(
+    private static KnownStarts RandomStarts(Random random) => KnownStarts.Empty.Merge(Enumerable.Range(0, random.Next(5)).Select(
         _ => new AdmittedStart(new NodeId((ushort)random.Next(1, 3)), "n", (ulong)random.NextInt64(), new Lsn((ulong)random.Next(9)),
             new Lsn((ulong)random.Next(9)))));
 

@@ -85,7 +85,7 @@ internal sealed class CallDraw(Prng random, ObservedEtcdCalls history, int value
         var txn = Txn(lease);
         try
         {
-            CallCheck.Of(new EtcdCall { Txn = txn });
+            EtcdValidation.Of(new EtcdCall { Txn = txn });
             return txn;
         }
         catch (EtcdException)

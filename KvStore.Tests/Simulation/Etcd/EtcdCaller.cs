@@ -20,7 +20,7 @@ internal sealed class EtcdCaller(SimLink link, ObservedEtcdCalls history)
     public SeenCall Call(int node, EtcdCall call, long lease = 0, Action<SeenCall>? ended = null)
     {
         var seen = Begin(call, lease, native: null);
-        link.Send(node, CallCheck.Of(call).MayWrite ? FrameType.EtcdWrite : FrameType.EtcdRead, call.WriteTo, TimeoutMs, (body, failure) =>
+        link.Send(node, EtcdValidation.Of(call).MayWrite ? FrameType.EtcdWrite : FrameType.EtcdRead, call.WriteTo, TimeoutMs, (body, failure) =>
         {
             (seen.CompletedNs, seen.Failure) = (NowNs, failure);
             if (body is not null) Take(seen, body);

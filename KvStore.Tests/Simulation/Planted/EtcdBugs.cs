@@ -33,7 +33,7 @@ internal static class EtcdBugs
         },
         new("call-without-barrier", "a majority confirms the primary before an etcd call reads",
             new PlantedEdit(
-                "KvStore.Core/Node/Requests/Etcd/RoutedCall.cs",
+                "KvStore.Core/Node/Requests/Etcd/RoutedEtcdCall.cs",
                 "shard.TryPostRead(new ReadBarrier { Partition = Partition, DeadlineNs = DeadlineNs, Completion = this })",
                 "shard.TryPostRead(new ReadBarrier { Partition = Partition, DeadlineNs = DeadlineNs, Completion = this, "
                 + "Consistency = ReadConsistency.Local })"))

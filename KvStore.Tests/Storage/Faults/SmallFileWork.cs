@@ -65,7 +65,7 @@ internal sealed class SmallFileWork : FaultWork
         var origin = new OriginFile(Stamp: 7, Starts: 2);
         origin.Write(Disk, Directory);
         OriginFile.Read(Disk, Directory).ShouldBe(origin);
-        new StartsFile(StartHistory.Empty, Witness: Peer).Write(Disk, Directory);
+        new StartsFile(KnownStarts.Empty, Witness: Peer).Write(Disk, Directory);
         StartsFile.Read(Disk, Directory, _notes).Witness.ShouldBe(Peer);
     }
 

@@ -19,7 +19,7 @@ internal sealed class WalHarness(ulong seed)
     /// <summary>Whether an opening skips the segments whose entries are all <see cref="Applied"/>.</summary>
     public bool SkipsApplied { get; init; }
 
-    public WalHistory? SkippedHistory { get; private set; }
+    public RetainedWal? SkippedHistory { get; private set; }
 
     public Prng Random { get; } = new(seed);
 

@@ -66,11 +66,11 @@ internal sealed class RollbackDetector(NodeContext context, PeerWatermarks water
     /// <param name="quarantine">Called later, at most once, if this node is a witness. That is on the disk by then.</param>
     public void Receive(ReadOnlySpan<byte> body, bool reachesMajority, Action quarantine)
     {
-        if (!PeerBody.TryRead(body, StartHistory.Decode, out var other)) return;
+        if (!PeerBody.TryRead(body, KnownStarts.Decode, out var other)) return;
         lock (_gate)
         {
             Learn([]);
-            var own = StartHistory.Empty.Merge(_state.History.Starts.Where(start => !IsObsolete(start)));
+            var own = KnownStarts.Empty.Merge(_state.History.Starts.Where(start => !IsObsolete(start)));
             Learn(other.Starts);
             if (!reachesMajority && own.IsWitnessOf(_state.History)) Set(_state with { Witness = context.Self });
             if (_isQuarantined || _state.Witness != context.Self) return;
@@ -82,9 +82,9 @@ internal sealed class RollbackDetector(NodeContext context, PeerWatermarks water
     /// <summary>Merges the history of a removed member, and returns the result when that is durable.</summary>
     /// <exception cref="WireException">The history is malformed.</exception>
     /// <exception cref="DiskException">The result is not on this node's disk yet.</exception>
-    public StartHistory Compare(ReadOnlySpan<byte> body)
+    public KnownStarts Compare(ReadOnlySpan<byte> body)
     {
-        var other = StartHistory.Decode(body);
+        var other = KnownStarts.Decode(body);
         lock (_gate) Learn(other.Starts);
         Write();
         return _state.History;

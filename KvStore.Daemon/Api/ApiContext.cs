@@ -10,7 +10,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Api;
 
 /// <summary>What all requests of the HTTP API share of their node. Any thread.</summary>
-internal sealed class ApiNode(string name, IListenerHost host, IClock clock, IScheduler scheduler) : IDisposable
+internal sealed class ApiContext(string name, IListenerHost host, IClock clock, IScheduler scheduler) : IDisposable
 {
     /// <summary>An idempotency id outlives its request by this much, which covers the error of <see cref="TimeMs"/>.</summary>
     private const ulong SpareMs = 60_000;

@@ -8,7 +8,7 @@ namespace KvStore.Core.Node.Etcd;
 public readonly record struct KeyAccess(KeyRange Keys, bool Writes);
 
 /// <summary>Checks what a call may not be, whatever is stored, and lists the keys that it names.</summary>
-public sealed class CallCheck
+public sealed class EtcdValidation
 {
     /// <summary>etcd's default for --max-request-bytes.</summary>
     public const int MaxRequestBytes = 3 << 19;
@@ -16,7 +16,7 @@ public sealed class CallCheck
     /// <summary>etcd's default for --max-txn-ops. A nested transaction has what its parents leave over.</summary>
     private const int MaxOperations = 128;
 
-    private CallCheck()
+    private EtcdValidation()
     {
     }
 
@@ -32,9 +32,9 @@ public sealed class CallCheck
     public int Operations { get; private set; }
 
     /// <exception cref="EtcdException">The call is invalid.</exception>
-    public static CallCheck Of(EtcdCall call)
+    public static EtcdValidation Of(EtcdCall call)
     {
-        var check = new CallCheck();
+        var check = new EtcdValidation();
         switch (call.RequestCase)
         {
             case EtcdCall.RequestOneofCase.Range: check.Add(call.Range); break;

@@ -6,7 +6,7 @@ using Shouldly;
 namespace KvStore.Tests.Node;
 
 /// <summary>Which starts prove that a member ran on a stale clone of its data.</summary>
-public sealed class StartHistoryTests
+public sealed class KnownStartsTests
 {
     private static readonly AdmittedStart s_first = Start(number: 1, recovered: 0, durable: 100);
     private static readonly AdmittedStart s_onImage = Start(number: 2, recovered: 60, durable: 80);
@@ -54,12 +54,12 @@ public sealed class StartHistoryTests
         var restarts = Enumerable.Range(3, 100).Select(number => Start(number, number * 100, (number * 100) + 1));
         var former = Enumerable.Range(2, 100).Select(node => s_first with { Node = new NodeId((ushort)node) });
         var history = Of([s_first, s_onImage, .. restarts, .. former]).Trim(node => node.Value == 1);
-        history.Starts.Length.ShouldBe(2 + StartHistory.StartsPerNode + StartHistory.FormerMembers);
+        history.Starts.Length.ShouldBe(2 + KnownStarts.StartsPerNode + KnownStarts.FormerMembers);
         history.RolledBack.ShouldBe(["n1"]);
-        history.Acknowledge().Trim(node => node.Value == 1).Starts.Length.ShouldBe(StartHistory.StartsPerNode + StartHistory.FormerMembers);
+        history.Acknowledge().Trim(node => node.Value == 1).Starts.Length.ShouldBe(KnownStarts.StartsPerNode + KnownStarts.FormerMembers);
     }
 
-    private static StartHistory Of(params AdmittedStart[] starts) => StartHistory.Empty.Merge(starts);
+    private static KnownStarts Of(params AdmittedStart[] starts) => KnownStarts.Empty.Merge(starts);
 
     private static AdmittedStart Start(int number, int recovered, int durable) =>
         new(new NodeId(1), "n1", (ulong)number << 32, new Lsn((ulong)recovered), new Lsn((ulong)durable));

@@ -7,10 +7,10 @@ using KvStore.Core.Storage.Wal;
 namespace KvStore.Core.Node.Replicas.Log;
 
 /// <summary>
-/// Gives the replicas back the applied entries that the start skipped (<see cref="WalHistory"/>), which only lagging followers need. It reads them when a
+/// Gives the replicas back the applied entries that the start skipped (<see cref="RetainedWal"/>), which only lagging followers need. It reads them when a
 /// follower needs one, and otherwise a minute after the start, to find corruption. Until then, it defers snapshots, because the entries may replace them.
 /// </summary>
-internal sealed class HistoryLoader
+internal sealed class RetainedWalLoader
 {
     public const long DelayNs = 60 * NodeServices.SecondNs;
 
@@ -27,14 +27,14 @@ internal sealed class HistoryLoader
     private readonly Dictionary<PartitionId, List<ReplicaId>> _deferred;
 
     // Only the running step changes these two.
-    private WalHistory? _history;
+    private RetainedWal? _history;
     private Dictionary<PartitionId, ReplicaRecovery> _logs = [];
     private int _isRunning;
     private volatile bool _isWanted;
 
     /// <summary>Call this after the replicas are resumed, and before they run.</summary>
     /// <param name="history">Null if the start has skipped nothing.</param>
-    public HistoryLoader(NodeContext context, ReplicaMap replicaMap, WalHistory? history)
+    public RetainedWalLoader(NodeContext context, ReplicaMap replicaMap, RetainedWal? history)
     {
         (_context, _replicaMap, _history) = (context, replicaMap, history);
         _resumed = history is null ? [] : [.. replicaMap.All.Select(held => (held, held.Store.Applied.Index))];
@@ -91,7 +91,7 @@ internal sealed class HistoryLoader
         (_history, _logs) = (null, []);
     }
 
-    private bool TryReadSegment(WalHistory history)
+    private bool TryReadSegment(RetainedWal history)
     {
         try
         {

@@ -29,14 +29,14 @@ internal readonly record struct AdmittedStart(NodeId Node, string Name, ulong Bo
 /// know these two, so the nodes exchange their histories. The value is immutable, and merges give the same result in any order.
 /// </summary>
 /// <remarks>Encoding: a list, each element u16 node, string name, u64 boot, u64 recovered LSN, u64 durable LSN, u64 acknowledged LSN.</remarks>
-internal sealed class StartHistory
+internal sealed class KnownStarts
 {
-    public static readonly StartHistory Empty = new([]);
+    public static readonly KnownStarts Empty = new([]);
 
     internal const int StartsPerNode = 32;
     internal const int FormerMembers = 16;
 
-    private StartHistory(ImmutableArray<AdmittedStart> starts)
+    private KnownStarts(ImmutableArray<AdmittedStart> starts)
     {
         Starts = starts;
         Rollbacks = [.. from node in starts.GroupBy(start => start.Node) from late in node from lost in node where late.RolledBack(lost) select (late, lost)];
@@ -52,7 +52,7 @@ internal sealed class StartHistory
     public IReadOnlyList<string> RolledBack =>
         [.. Rollbacks.Select(proof => FirstName([proof.Late, proof.Lost]) is { Length: > 0 } name ? name : $"node {proof.Late.Node.Value}").Distinct()];
 
-    public StartHistory Merge(IEnumerable<AdmittedStart> others) => new(
+    public KnownStarts Merge(IEnumerable<AdmittedStart> others) => new(
     [
         .. Starts.Concat(others).GroupBy(start => (start.Node, start.Boot)).Select(same => new AdmittedStart(
             same.Key.Node, FirstName(same), same.Key.Boot,
@@ -61,7 +61,7 @@ internal sealed class StartHistory
     ]);
 
     /// <summary>Drops old starts, and those of members that left long ago. Proofs stay until they are acknowledged.</summary>
-    public StartHistory Trim(Func<NodeId, bool> isMember)
+    public KnownStarts Trim(Func<NodeId, bool> isMember)
     {
         var proofs = Rollbacks.SelectMany(proof => (AdmittedStart[])[proof.Late, proof.Lost]).ToHashSet();
         var ancient = Starts.Select(start => start.Node).Distinct().Where(node => !isMember(node)).SkipLast(FormerMembers).ToHashSet();
@@ -70,25 +70,25 @@ internal sealed class StartHistory
             .. Starts.GroupBy(start => start.Node)
                 .SelectMany(node => node.Where((start, age) => proofs.Contains(start) || (age < StartsPerNode && !ancient.Contains(start.Node)))),
         ];
-        return kept.Length == Starts.Length ? this : new StartHistory(kept);
+        return kept.Length == Starts.Length ? this : new KnownStarts(kept);
     }
 
     /// <summary>Ends all present proofs. A start that still runs counts again as soon as it writes more, so a later rollback is found.</summary>
-    public StartHistory Acknowledge()
+    public KnownStarts Acknowledge()
     {
         var nodes = Rollbacks.Select(proof => proof.Late.Node).ToHashSet();
-        return new StartHistory([.. Starts.Select(start => nodes.Contains(start.Node) ? start with { Acknowledged = start.Durable } : start)]);
+        return new KnownStarts([.. Starts.Select(start => nodes.Contains(start.Node) ? start with { Acknowledged = start.Durable } : start)]);
     }
 
     /// <summary>
     /// Whether the node that had this history is a witness of a rollback in a merged one: it knew the state that was lost, and not the start that lacked it.
     /// So it may hold writes that the others do not have.
     /// </summary>
-    public bool IsWitnessOf(StartHistory merged) => merged.Rollbacks.Any(
+    public bool IsWitnessOf(KnownStarts merged) => merged.Rollbacks.Any(
         proof => !Starts.Any(own => own.Node == proof.Late.Node && own.Boot == proof.Late.Boot) && Starts.Any(proof.Late.RolledBack));
 
     /// <summary>Whether another history differs by more than the progress of running starts.</summary>
-    public bool DiffersFrom(StartHistory other) => Rollbacks.Length != other.Rollbacks.Length
+    public bool DiffersFrom(KnownStarts other) => Rollbacks.Length != other.Rollbacks.Length
         || !Starts.Select(start => start with { Durable = default }).SequenceEqual(other.Starts.Select(start => start with { Durable = default }));
 
     public void Encode(IBufferWriter<byte> output)
@@ -107,7 +107,7 @@ internal sealed class StartHistory
     }
 
     /// <exception cref="WireException">Truncated or malformed.</exception>
-    public static StartHistory Decode(ReadOnlySpan<byte> body) => Empty.Merge(WireReader.OpenAtEnd(body).ReadList(
+    public static KnownStarts Decode(ReadOnlySpan<byte> body) => Empty.Merge(WireReader.OpenAtEnd(body).ReadList(
         static (ref WireReader element) => new AdmittedStart(
             new NodeId(element.ReadUInt16()), element.ReadString(), element.ReadUInt64(),
             new Lsn(element.ReadUInt64()), new Lsn(element.ReadUInt64()), new Lsn(element.ReadUInt64())),

@@ -11,7 +11,7 @@ using Shouldly;
 namespace KvStore.Tests.Node;
 
 /// <summary>A start reads little of a long WAL, and the node still serves lagging followers from all of it.</summary>
-internal sealed class HistoryLoaderTests
+internal sealed class RetainedWalLoaderTests
 {
     private const long Second = 1_000_000_000;
     private const int SegmentBytes = 256 << 10;
@@ -57,7 +57,7 @@ internal sealed class HistoryLoaderTests
         Put(cluster, 150, valueBytes: 30_000);
         var path = Corrupt(cluster, 1);
         RestartTwo(cluster);
-        cluster.World.RunUntil(() => !cluster.DiskOf(1).FileExists(path), HistoryLoader.DelayNs + (5 * Second)).ShouldBeTrue(cluster.Told);
+        cluster.World.RunUntil(() => !cluster.DiskOf(1).FileExists(path), RetainedWalLoader.DelayNs + (5 * Second)).ShouldBeTrue(cluster.Told);
         cluster.Timeline.ShouldContain(line => line.Contains(path, StringComparison.Ordinal));
         Put(cluster, 1, valueBytes: 1);
     }

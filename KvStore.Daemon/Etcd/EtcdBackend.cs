@@ -15,7 +15,7 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Daemon.Etcd;
 
 /// <summary>The way of the etcd listener's calls to the node. Each request fails only with an <see cref="EtcdException"/>. Any thread.</summary>
-internal sealed class EtcdNode : IDisposable
+internal sealed class EtcdBackend : IDisposable
 {
     /// <summary>About the memory of one parsed operation of a transaction, which may be fifty times its encoded size.</summary>
     private const int OperationBytes = 320;
@@ -31,7 +31,7 @@ internal sealed class EtcdNode : IDisposable
     private readonly PeriodicTimer _enabling = new(TimeSpan.FromMilliseconds(250));
     private volatile bool _isEnabled;
 
-    public EtcdNode(IListenerHost host, IClock clock, ILogger log)
+    public EtcdBackend(IListenerHost host, IClock clock, ILogger log)
     {
         (Host, _clock, Access) = (host, clock, new EtcdAccess(host, log));
         Watches = new WatchHub(request => HistoryAsync(null, request), log);
@@ -62,8 +62,8 @@ internal sealed class EtcdNode : IDisposable
     /// <param name="take">Gets the encoded response, whose memory is reserved until it returns.</param>
     public async Task CallAsync(EtcdExchange exchange, EtcdCall call, Func<ReadOnlyMemory<byte>, ValueTask> take)
     {
-        var check = CallCheck.Of(call);
-        if (call.CalculateSize() > CallCheck.MaxRequestBytes && check.MayWrite) throw EtcdException.TooLarge;
+        var check = EtcdValidation.Of(call);
+        if (call.CalculateSize() > EtcdValidation.MaxRequestBytes && check.MayWrite) throw EtcdException.TooLarge;
         Access.Authorize(exchange, call, check);
         exchange.MayHaveWritten = check.MayWrite;
         var timeout = exchange.Timeout < s_timeout ? exchange.Timeout.Value : s_timeout;

@@ -6,7 +6,7 @@ namespace KvStore.Core.Node.Replicas;
 /// <summary>
 /// The corrupt tables that this node has found, and the replicas that it has replaced, for `kvctl repair`. A restart forgets them. Any thread.
 /// </summary>
-internal sealed class RepairHistory
+internal sealed class RecentRepairs
 {
     /// <summary>A failing disk may have any number of corrupt files. The log names those beyond this limit.</summary>
     private const int MaxFiles = 100;

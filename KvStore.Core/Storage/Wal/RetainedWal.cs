@@ -4,7 +4,7 @@ namespace KvStore.Core.Storage.Wal;
 /// Replays the log as the start found it, including the segments that the start skipped, while the log is in use. It verifies what a start verifies. The
 /// log recycles nothing from the first step until <see cref="Dispose"/>, so the addresses stay valid. One thread at a time may use it.
 /// </summary>
-public sealed class WalHistory : IDisposable
+public sealed class RetainedWal : IDisposable
 {
     private readonly LogScan _scan;
     private readonly int _skipped;
@@ -17,7 +17,7 @@ public sealed class WalHistory : IDisposable
     private ulong _lastCorrupt;
 
     /// <param name="recycleThrough">Resumes recycling, and drops the segments up to a number even within the budget.</param>
-    internal WalHistory(LogScan scan, int skipped, SegmentSet segments, Action<ulong> recycleThrough) =>
+    internal RetainedWal(LogScan scan, int skipped, SegmentSet segments, Action<ulong> recycleThrough) =>
         (_scan, _skipped, _segments, _recycleThrough) = (scan, skipped, segments, recycleThrough);
 
     public bool IsComplete => _next == _scan.Segments.Count;

@@ -12,7 +12,7 @@ namespace KvStore.Core.Node.Etcd;
 /// An etcd call as a pure function from a pinned state to a plain batch and a response. It runs only at the primary, and may run twice. So etcd's rules are
 /// no part of the log's format, and a fault in them fails one request instead of every replica.
 /// </summary>
-internal static class CallFunction
+internal static class EtcdEvaluator
 {
     /// <summary>Returns the result of a call that depends on no stored state, or null.</summary>
     public static CallResult? WithoutState(EtcdCall call) => call.Put is { PrevKv: false, IgnoreValue: false, IgnoreLease: false, Lease: 0 } put
@@ -22,7 +22,7 @@ internal static class CallFunction
         }
         : null;
 
-    /// <param name="call">It has passed <see cref="CallCheck"/>.</param>
+    /// <param name="call">It has passed <see cref="EtcdValidation"/>.</param>
     /// <exception cref="EtcdException">The call fails, and has no effect.</exception>
     public static CallResult Run(EtcdCall call, HistoryView history, CallInputs inputs)
     {

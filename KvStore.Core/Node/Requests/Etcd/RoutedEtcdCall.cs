@@ -14,7 +14,7 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Requests.Etcd;
 
-/// <summary>Runs a <see cref="CallFunction"/> at the primary, and logs its writes. A call that writes is a computed write.</summary>
+/// <summary>Runs a <see cref="EtcdEvaluator"/> at the primary, and logs its writes. A call that writes is a computed write.</summary>
 /// <remarks>
 /// <list type="number">
 /// <item>A read barrier confirms the primary. That makes the call linearizable even if it turns out to write nothing.</item>
@@ -24,7 +24,7 @@ namespace KvStore.Core.Node.Requests.Etcd;
 /// </list>
 /// A plain put reads nothing, and begins at the last step.
 /// </remarks>
-internal sealed class RoutedCall(Coordinator coordinator, in RequestContext context, ReadOnlySpan<byte> body, EtcdCall call, CallCheck check)
+internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext context, ReadOnlySpan<byte> body, EtcdCall call, EtcdValidation check)
     : RoutedEntry(
         coordinator, context, check.MayWrite ? FrameType.EtcdWrite : FrameType.EtcdRead, body, coordinator.ThisNode.Topology.PartitionOf(EtcdKeys.Prefix)),
         IBarrierCompletion
@@ -81,7 +81,7 @@ internal sealed class RoutedCall(Coordinator coordinator, in RequestContext cont
         base.Complete(write, end);
     }
 
-    protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body) => CallFunction.WithoutState(call) is { } result
+    protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body) => EtcdEvaluator.WithoutState(call) is { } result
         ? TryLog(result, null)
         : shard.TryPostRead(new ReadBarrier { Partition = Partition, DeadlineNs = DeadlineNs, Completion = this });
 
@@ -179,7 +179,7 @@ internal sealed class RoutedCall(Coordinator coordinator, in RequestContext cont
         try
         {
             if (history.Revision == 0 && call.Enable is null) throw EtcdException.HistoryIsOff;
-            var result = CallFunction.Run(call, history, _inputs);
+            var result = EtcdEvaluator.Run(call, history, _inputs);
             return history.NeedsWorker ? null : result;
         }
         catch (EtcdException) when (history.NeedsWorker)

@@ -6,7 +6,7 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Daemon.Membership.Joining;
 
 /// <summary>Decides what a node that applies with the cluster's secret may become. No operator has looked at that application.</summary>
-internal static class Succession
+internal static class ReplacementPolicy
 {
     /// <summary>Returns the member whose place the applicant takes because its disk was wiped, or null if the applicant is a new node.</summary>
     /// <param name="answersAt">Whether the applicant answers at an address. A name alone proves nothing, because two hosts may have the same.</param>
