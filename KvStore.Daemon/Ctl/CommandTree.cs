@@ -45,6 +45,13 @@ internal sealed class CommandTree
         Add("Other", new HelpCommand(Root), new VersionCommand(), new SchemaCommand(), new CompletionCommand(Root));
     }
 
+    /// <summary>The commands that kvctl lists without arguments.</summary>
+    public static string[] Everyday =>
+    [
+        "put", "get", "delete", "scan", "export", "import", "exec", "watch", "lock", "cluster init", "cluster join",
+        "cluster status", "snapshot save", "snapshot restore", "token create", "top", "doctor",
+    ];
+
     public ToolCommand Root { get; }
 
     public GlobalOptions Global { get; } = new();

@@ -47,6 +47,7 @@ internal static class CtlMain
     {
         if (words is ["--version"]) words = ["version"];
         var tree = new CommandTree();
+        if (words is []) return Print(streams, HelpText.Overview(tree.Root, CommandTree.Everyday));
         var parse = Parse(tree, OptionValues.Bind(tree.Root, words, out var misused), out var child);
         if (misused is not null) return Refuse(streams, parse, misused);
         if (parse is { Action: HelpAction, CommandResult.Command: CtlCommand { WritesArguments: true } writer }

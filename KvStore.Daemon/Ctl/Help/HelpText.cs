@@ -25,6 +25,22 @@ internal static class HelpText
         return text.ToString();
     }
 
+    /// <summary>Lists only some of a tool's commands, so that they fit on one screen.</summary>
+    public static string Overview(ToolCommand tool, string[] commands)
+    {
+        var page = HelpPage.Of(tool);
+        var text = new StringBuilder($"{page.Path}: {page.Description}\n");
+        foreach (var section in page.Sections.Where(section => section.Rows.Any(IsListed)))
+        {
+            text.Append('\n').Append(section.Title).Append('\n');
+            foreach (var row in section.Rows.Where(IsListed)) Append(text, row, MaxTermColumns);
+        }
+
+        return $"{text}\n'{tool.Name} help' lists all commands. '{tool.Name} help COMMAND' explains one.\n";
+
+        bool IsListed(HelpRow row) => commands.Any(name => $"{row.Term} ".StartsWith($"{name} ", StringComparison.Ordinal));
+    }
+
     private static void Append(StringBuilder text, HelpRow row, int termColumns)
     {
         var indent = new string(' ', termColumns + 4);

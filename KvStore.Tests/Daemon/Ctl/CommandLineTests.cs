@@ -152,7 +152,16 @@ public sealed class CommandLineTests
         GoldenFile.Check("help-bench.txt", (await CtlRun.OfAsync("bench", "-h")).Out);
     }
 
-    [TestCase("", "--help")]
+    [Test]
+    public async Task Without_arguments_the_everyday_commands_fit_on_one_screen()
+    {
+        var run = await CtlRun.OfAsync();
+        run.Code.ShouldBe(ExitCode.Done);
+        run.Out.Count(letter => letter == '\n').ShouldBeLessThanOrEqualTo(30);
+        foreach (var command in CommandTree.Everyday) run.Out.ShouldContain($"\n  {command} ");
+        run.Out.ShouldContain("'kvctl help' lists all commands");
+    }
+
     [TestCase("help", "--help")]
     [TestCase("cluster", "cluster --help")]
     [TestCase("help cluster init", "cluster init --help")]
