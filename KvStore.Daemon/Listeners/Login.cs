@@ -82,7 +82,7 @@ internal sealed class Login
     {
         var current = _principal;
         if (current.Identity is Identity.Operator or Identity.Joining or Identity.Probe || _host.Cluster is not { } cluster) return true;
-        if (ReferenceEquals(cluster.Topology, _validated)) return current.Token is not { } token || !IsExpired(token, _host.TimeMs);
+        if (ReferenceEquals(cluster.Topology, _validated)) return current.Token is not { EndsMs: not 0 } token || !IsExpired(token, _host.TimeMs);
         if (PrincipalOf(cluster, _secret.Span, _hash, _host.TimeMs, current.Origin) is not { } principal) return false;
 
         // A key may have been retired because it was stolen. The thief could read every connection that was made with it.
