@@ -32,6 +32,17 @@ public sealed class ClientApiTests
         Path.Combine(SourceFiles.Root, "KvStore.Tests/Golden/client-api.txt"), string.Join('\n', PublicApi.VisibleOf(typeof(KvClient).Assembly)) + "\n");
 
     [Test]
+    public void Only_released_types_are_public_and_hidden()
+    {
+        var assembly = typeof(KvClient).Assembly;
+        var released = File.ReadLines(Path.Combine(SourceFiles.Root, "KvStore.Tests/Releases/8182635a/api.txt"));
+        Types(PublicApi.Of(assembly)).Except(Types(PublicApi.VisibleOf(assembly))).Except(Types(released))
+            .ShouldBeEmpty("make a new type internal, unless applications need it");
+
+        static IEnumerable<string> Types(IEnumerable<string> lines) => lines.Select(line => line.Split(' ', ':')[0]);
+    }
+
+    [Test]
     public void An_editor_offers_few_types() => typeof(KvClient).Assembly.GetExportedTypes().Count(PublicApi.IsVisible).ShouldBeLessThanOrEqualTo(30);
 
     [Test]
