@@ -171,8 +171,8 @@ need_compilers() {
 
 build() {
   need_compilers
-  # An incremental build must not reuse the native code of a development build.
-  if [[ -L out/kvctl ]]; then rm -rf out/publish KvStore.Daemon/{bin,obj}/Release/*/*/native; fi
+  # The newer file of a development build would otherwise stay.
+  if [[ -L out/kvctl ]]; then rm -rf out/publish; fi
   say "building out/kvd and out/kvctl, which takes a few minutes"
   publish KvStore.Daemon kvd
   publish KvStore.Daemon/Kvctl kvctl
@@ -196,7 +196,8 @@ dev() {
     # kvd acts as kvctl under that name. The link comes first, so that it also marks an interrupted build.
     mkdir -p out
     ln -sfn kvd out/kvctl
-    phase "restoring packages and compiling out/kvd" publish KvStore.Daemon kvd -p:KvdDevBuild=true
+    # The build has its own folder, so that a later one does not take the sources as analyzed.
+    phase "restoring packages and compiling out/kvd" publish KvStore.Daemon kvd -p:RunAnalyzers=false --artifacts-path out/dev
   fi
   say "starting three nodes; to use kvctl in another terminal, first type: export PATH=$(printf %q "$PWD/out"):\$PATH"
   exec out/kvd dev "$@"
