@@ -47,26 +47,25 @@ internal static class Authorization
 
     private static string? RefusalOf(AccessToken token, FrameType type, ReadOnlySpan<byte> body)
     {
-        var reads = token.Role >= AccessRole.Read;
-        bool? isAllowed = type switch
-        {
-            FrameType.Topology or FrameType.Status or FrameType.CaCertificates => true,
-
-            // It names a get by the hash of its key, which may lie outside the token's prefixes.
-            FrameType.Times => reads && (token.Prefixes.Count == 0 || TimesRequest.Decode(body).IsWrite),
-            FrameType.Get => reads && Covers(token, GetRequestView.Decode(body)),
-            FrameType.Scan => reads && Covers(token, ScanRequest.Decode(body).Prefix.Span),
-            FrameType.Changes => reads && Covers(token, ChangesRequest.Decode(body).Prefix.Span),
-            FrameType.Leases => reads && Covers(token, LeasesRequest.Decode(body).Prefix.Span),
-            FrameType.History => reads && Covers(token, HistoryRequest.Decode(body).Keys),
-            FrameType.Explain => reads && Covers(token, ExplainRequest.Decode(body).Key.Span),
-            FrameType.Write => token.Role >= AccessRole.Write && Covers(token, WriteRequestView.Decode(body)),
-            _ => null,
-        };
-        if (isAllowed == true) return null;
+        var role = RequestTypes.Find(type)?.Role;
+        if (role == AccessRole.Monitor || (token.Role >= role && CoversKeys(token, type, body))) return null;
         var denied = $"permission denied: the token {token.Name} may only {TokenText.Rights(token)}";
-        return isAllowed is null ? $"{denied}. For everything else, use 'sudo kvctl' on the host of a node" : denied;
+        return role is null ? $"{denied}. For everything else, use 'sudo kvctl' on the host of a node" : denied;
     }
+
+    private static bool CoversKeys(AccessToken token, FrameType type, ReadOnlySpan<byte> body) => type switch
+    {
+        // It names a get by the hash of its key, which may lie outside the token's prefixes.
+        FrameType.Times => token.Prefixes.Count == 0 || TimesRequest.Decode(body).IsWrite,
+        FrameType.Get => Covers(token, GetRequestView.Decode(body)),
+        FrameType.Scan => Covers(token, ScanRequest.Decode(body).Prefix.Span),
+        FrameType.Changes => Covers(token, ChangesRequest.Decode(body).Prefix.Span),
+        FrameType.Leases => Covers(token, LeasesRequest.Decode(body).Prefix.Span),
+        FrameType.History => Covers(token, HistoryRequest.Decode(body).Keys),
+        FrameType.Explain => Covers(token, ExplainRequest.Decode(body).Key.Span),
+        FrameType.Write => Covers(token, WriteRequestView.Decode(body)),
+        _ => false,
+    };
 
     private static bool Covers(AccessToken token, in GetRequestView request)
     {

@@ -63,8 +63,7 @@ internal sealed class MembershipHandler : IDisposable
     public TlsKey? BootstrapKey => _bootstrap.Static?.Key ?? _bootstrap.JoinClient?.Key;
 
     public static bool Takes(FrameType type) =>
-        type is FrameType.Init or FrameType.Join or FrameType.Invite or FrameType.Recover or FrameType.ChangeKey or FrameType.Accept or FrameType.Bootstrap
-            or FrameType.Secret
+        RequestTypes.Find(type)?.Server == RequestServer.Membership
         || (PeerFrame)type is PeerFrame.JoinApplication or PeerFrame.Survey or PeerFrame.ForceRecovery or PeerFrame.OldWalMerge or PeerFrame.Supersede
         or PeerFrame.Probe
             or PeerFrame.CompareStarts;

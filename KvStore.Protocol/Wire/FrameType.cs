@@ -123,14 +123,11 @@ public enum FrameType : byte
 public static class FrameTypes
 {
     /// <summary>Whether a request may leave an effect behind. An error then says what is known of that.</summary>
-    public static bool HasEffect(this FrameType type) => type is FrameType.Write or FrameType.EndConflict
-        or FrameType.Bootstrap or FrameType.EtcdWrite
-        or FrameType.Init or FrameType.Join or FrameType.ChangeTopology or FrameType.Drain or FrameType.Recover or FrameType.ChangeKey or FrameType.Accept;
+    public static bool HasEffect(this FrameType type) => RequestTypes.Find(type) is { Effect: not RequestEffect.None };
 
     /// <summary>Whether a reply may be large, and may be replaced by a refusal because its request had no effect.</summary>
     public static bool IsReadReply(this FrameType type) =>
-        type is FrameType.GetReply or FrameType.ScanReply or FrameType.ChangesReply or FrameType.ExportReply or FrameType.ConflictsReply
-            or FrameType.LeasesReply or FrameType.HistoryReply or FrameType.EtcdReadReply;
+        RequestTypes.Find(type - 1) is { Effect: RequestEffect.None, HasLargeReply: true };
 }
 
 /// <summary>Optional parts of a frame. A receiver refuses unknown bits, because they may change the layout.</summary>

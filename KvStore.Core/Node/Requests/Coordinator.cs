@@ -138,7 +138,7 @@ public sealed class Coordinator
         {
             // Parts of a batch may be in flight already.
             var fault = Failure.Of(cause, ThisNode.Log, context.Trace);
-            Refuse<TRequest>(context, Failure.NoVerdict(fault.Code, fault.Message, TRequest.IsWrite, null));
+            Refuse<TRequest>(context, Failure.NoVerdict(fault.Code, fault.Message, TRequest.Type.HasEffect(), null));
         }
     }
 
@@ -151,7 +151,7 @@ public sealed class Coordinator
         where TRequest : IRequest<TRequest>, allows ref struct
     {
         ThisNode.NoteRefusal(fault.Code, fault.Message);
-        Refuse<TRequest>(context, ErrorReply.Refusal(fault.Code, fault.Message, TRequest.IsWrite) with { Operation = (ushort?)fault.Operation });
+        Refuse<TRequest>(context, ErrorReply.Refusal(fault.Code, fault.Message, TRequest.Type.HasEffect()) with { Operation = (ushort?)fault.Operation });
     }
 
     /// <summary>Refuses a request for a partition that does not exist.</summary>

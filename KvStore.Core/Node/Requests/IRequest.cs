@@ -4,14 +4,14 @@ namespace KvStore.Core.Node.Requests;
 
 /// <summary>
 /// A request to a node: a value that lives no longer than the call. Gets and writes read their keys and values in place. A new kind of request is a type that
-/// implements this, and a line in <see cref="RequestFrame.SubmitTo"/>.
+/// implements this, a row in <see cref="Protocol.Wire.RequestTypes"/>, and a line in <see cref="RequestFrame.SubmitTo"/>.
 /// </summary>
 /// <typeparam name="TSelf">The type itself.</typeparam>
 public interface IRequest<TSelf>
     where TSelf : IRequest<TSelf>, allows ref struct
 {
-    /// <summary>Whether the request may have an effect. Its errors then carry an outcome.</summary>
-    static abstract bool IsWrite { get; }
+    /// <summary>The type of its frame. If there are two, the one that may have an effect.</summary>
+    static abstract Protocol.Wire.FrameType Type { get; }
 
     /// <summary>The kind under which metrics count a request that is refused as a whole. Null if they do not count it.</summary>
     static abstract RequestKind? Kind { get; }

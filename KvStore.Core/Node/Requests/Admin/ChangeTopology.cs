@@ -1,6 +1,7 @@
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Requests.Admin;
 
@@ -12,7 +13,7 @@ public readonly ref struct ChangeTopology(ChangeRequest change) : IRequest<Chang
 {
     private readonly ChangeRequest _change = change;
 
-    public static bool IsWrite => true;
+    public static FrameType Type => FrameType.ChangeTopology;
 
     public static RequestKind? Kind => null;
 

@@ -15,7 +15,7 @@ public readonly ref struct DeleteConflict(ConflictId id) : IRequest<DeleteConfli
 {
     private readonly ConflictId _id = id;
 
-    public static bool IsWrite => true;
+    public static FrameType Type => FrameType.EndConflict;
 
     public static RequestKind? Kind => null;
 

@@ -10,7 +10,7 @@ namespace KvStore.Core.Node.Requests.Admin;
 /// <summary>Asks for the topology, with this node's view of liveness and leaders. Answered by a <see cref="TopologyReply"/>.</summary>
 public readonly ref struct DescribeTopology : IRequest<DescribeTopology>
 {
-    public static bool IsWrite => false;
+    public static FrameType Type => FrameType.Topology;
 
     public static RequestKind? Kind => null;
 

@@ -9,7 +9,7 @@ public readonly ref struct DrainNode(DrainRequest request) : IRequest<DrainNode>
 {
     private readonly bool _isUndo = request.IsUndo;
 
-    public static bool IsWrite => true;
+    public static FrameType Type => FrameType.Drain;
 
     public static RequestKind? Kind => null;
 

@@ -7,7 +7,7 @@ namespace KvStore.Core.Node.Requests.Admin;
 /// <summary>Asks what keeps deleted records in the partitions that this node leads. Answered by a <see cref="FloorsReply"/>.</summary>
 public readonly ref struct ExplainGcHorizons : IRequest<ExplainGcHorizons>
 {
-    public static bool IsWrite => false;
+    public static FrameType Type => FrameType.Floors;
 
     public static RequestKind? Kind => null;
 

@@ -12,7 +12,7 @@ public readonly ref struct ExplainKey(ExplainRequest request) : IRequest<Explain
 {
     private readonly byte[] _key = request.Key.ToArray();
 
-    public static bool IsWrite => false;
+    public static FrameType Type => FrameType.Explain;
 
     public static RequestKind? Kind => null;
 

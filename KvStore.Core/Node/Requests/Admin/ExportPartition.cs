@@ -12,7 +12,7 @@ public readonly ref struct ExportPartition(ExportRequest export) : IRequest<Expo
 {
     private readonly ExportRequest _export = export;
 
-    public static bool IsWrite => false;
+    public static FrameType Type => FrameType.Export;
 
     public static RequestKind? Kind => null;
 

@@ -13,7 +13,7 @@ public readonly ref struct ListConflicts(ConflictId from) : IRequest<ListConflic
 {
     private readonly ConflictId _from = from;
 
-    public static bool IsWrite => false;
+    public static FrameType Type => FrameType.Conflicts;
 
     public static RequestKind? Kind => null;
 

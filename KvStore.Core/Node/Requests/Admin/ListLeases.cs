@@ -14,7 +14,7 @@ public readonly ref struct ListLeases(LeasesRequest request) : IRequest<ListLeas
 {
     private readonly LeasesRequest _request = request;
 
-    public static bool IsWrite => false;
+    public static FrameType Type => FrameType.Leases;
 
     public static RequestKind? Kind => null;
 

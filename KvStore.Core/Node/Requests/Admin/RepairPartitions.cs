@@ -12,7 +12,7 @@ public readonly ref struct RepairPartitions(RepairRequest request) : IRequest<Re
 
     private readonly RepairRequest _request = request;
 
-    public static bool IsWrite => false;
+    public static FrameType Type => FrameType.Repair;
 
     public static RequestKind? Kind => null;
 

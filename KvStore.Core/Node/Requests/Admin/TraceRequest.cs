@@ -15,7 +15,7 @@ public readonly ref struct TraceRequest(TimesRequest request) : IRequest<TraceRe
     /// <summary>The trace does not wait for a paused node.</summary>
     private const long TimeoutNs = 500_000_000;
 
-    public static bool IsWrite => false;
+    public static FrameType Type => FrameType.Times;
 
     public static RequestKind? Kind => null;
 

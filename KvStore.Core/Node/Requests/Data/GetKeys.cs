@@ -11,7 +11,7 @@ public readonly ref struct GetKeys(GetRequestView view) : IRequest<GetKeys>
 {
     private readonly GetRequestView _view = view;
 
-    public static bool IsWrite => false;
+    public static FrameType Type => FrameType.Get;
 
     public static RequestKind? Kind => RequestKind.Get;
 

@@ -1,6 +1,7 @@
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Requests.Data;
 
@@ -13,7 +14,7 @@ public readonly ref struct ScanKeys(ScanRequest scan) : IRequest<ScanKeys>
 {
     private readonly ScanRequest _scan = scan;
 
-    public static bool IsWrite => false;
+    public static FrameType Type => FrameType.Scan;
 
     public static RequestKind? Kind => RequestKind.Scan;
 

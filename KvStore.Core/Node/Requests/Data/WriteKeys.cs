@@ -1,6 +1,7 @@
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.Requests.Data;
 
@@ -9,7 +10,7 @@ public readonly ref struct WriteKeys(WriteRequestView view) : IRequest<WriteKeys
 {
     private readonly WriteRequestView _view = view;
 
-    public static bool IsWrite => true;
+    public static FrameType Type => FrameType.Write;
 
     public static RequestKind? Kind => RequestKind.Put;
 

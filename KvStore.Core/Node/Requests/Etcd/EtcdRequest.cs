@@ -14,7 +14,7 @@ public readonly ref struct EtcdRequest : IRequest<EtcdRequest>
 
     private EtcdRequest(ReadOnlySpan<byte> body) => _body = body;
 
-    public static bool IsWrite => true;
+    public static FrameType Type => FrameType.EtcdWrite;
 
     public static RequestKind? Kind => null;
 

@@ -16,7 +16,7 @@ public readonly ref struct ReadHistory : IRequest<ReadHistory>
 
     private ReadHistory(ReadOnlySpan<byte> body) => _body = body;
 
-    public static bool IsWrite => false;
+    public static FrameType Type => FrameType.History;
 
     public static RequestKind? Kind => null;
 

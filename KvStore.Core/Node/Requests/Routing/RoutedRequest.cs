@@ -97,13 +97,13 @@ internal abstract class RoutedRequest
     public bool Forwarded { get; }
 
     /// <summary>Puts and deletes. Only one that <see cref="HasId"/> may be sent twice.</summary>
-    public bool IsWrite => Type is FrameType.Write or FrameType.EtcdWrite;
+    public bool IsWrite => RequestTypes.Find(Type)?.Effect == RequestEffect.Write;
 
     /// <summary>Whether the write has an idempotency id, by which the next leader knows its outcome.</summary>
     public virtual bool HasId => false;
 
     /// <summary>Whether the reply to this write may take the bulk lane, where a Goodbye can overtake it.</summary>
-    public virtual bool MayHaveLargeReply => Type == FrameType.EtcdWrite;
+    public virtual bool MayHaveLargeReply => IsWrite && RequestTypes.Find(Type)!.HasLargeReply;
 
     /// <summary>Whether such a reply would be lost now. The peer must then send the write again later.</summary>
     public bool LacksReplyLane => MayHaveLargeReply && _sink is PeerSink { HasBulkLane: false };

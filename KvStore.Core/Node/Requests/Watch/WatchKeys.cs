@@ -14,7 +14,7 @@ public readonly ref struct WatchKeys(ChangesRequest request) : IRequest<WatchKey
 
     private const long ForwardedReplyNs = 2_000_000_000;
 
-    public static bool IsWrite => false;
+    public static FrameType Type => FrameType.Changes;
 
     public static RequestKind? Kind => null;
 
