@@ -63,11 +63,15 @@ internal sealed class EtcdChecker(SimCluster cluster)
     private static IEnumerable<Violation> As(string check, IEnumerable<string?> problems) =>
         problems.OfType<string>().Take(2).Select(problem => new Violation(check, problem));
 
-    /// <summary>The link loses some replies on purpose. A poll must not sleep through the revision that it waits for.</summary>
+    /// <summary>
+    /// The link loses some replies on purpose. A poll must not sleep through the revision that it waits for. One for a
+    /// compacted revision must be refused at once; <see cref="HistoryPageCheck"/> verifies that refusal.
+    /// </summary>
     private IEnumerable<string> ServiceProblems() => History.Calls
         .Where(seen => seen.Failure is { Code: not KvError.ConnectionLost } || seen.CompletedNs - seen.InvokedNs > 1_000 * NsPerMs)
         .Select(seen => $"without a fault: {seen}")
         .Concat(History.Pages.Where(page => page.Request.WaitMs > 0 && page.Reply.Next == page.Request.Revision)
+            .Where(page => page.Reply.Oldest == 0 || page.CompletedNs - page.InvokedNs > 1_000 * NsPerMs)
             .Where(page => History.Calls.Exists(seen => seen.Revision >= page.Reply.Next && seen.CompletedNs < page.CompletedNs - (1_000 * NsPerMs)))
             .Select(page => $"without a fault, {page} has waited in vain"));
 
