@@ -42,7 +42,7 @@ internal sealed class ApiAccess(IListenerHost host, ILogger log)
     /// it with the requests of other sites too. Every browser's User-Agent names Gecko.
     /// </summary>
     public static bool MayOfferBasic(HttpExchange exchange, ApiConnection connection) =>
-        (connection.IsEncrypted || connection.IsLoopback)
+        connection.IsPrivate
         && exchange.Header("Sec-Fetch-Site") is null
         && exchange.Header("User-Agent")?.Contains("Gecko", StringComparison.Ordinal) != true;
 
@@ -53,7 +53,7 @@ internal sealed class ApiAccess(IListenerHost host, ILogger log)
         var field = exchange.Header("Authorization");
         if (connection.LoginOf(field)?.Principal is { } known) return known;
         var secret = field is null ? [] : ParseSecret(field);
-        var login = Login.Authenticate(host, connection.Origin, secret, key: null, log, out var failure, connection.IsEncrypted || connection.IsLoopback);
+        var login = Login.Authenticate(host, connection.Origin, secret, key: null, log, out var failure, connection.IsPrivate);
         if (login?.Principal is not { } principal) throw Refusal(failure);
         return connection.TryAdmit(login, field) ? principal
             : throw new KvException(KvError.Overloaded, "this node has as many clients as network.max_connections allows");

@@ -1,5 +1,6 @@
 using KvStore.Core.Io;
 using KvStore.Core.Io.Loops;
+using KvStore.Daemon.Listeners;
 using KvStore.Daemon.Listeners.Http;
 using KvStore.Protocol.Wire;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
@@ -13,11 +14,14 @@ internal sealed class ApiConnection : ClientConnection
     private const int MaxRequestLineBytes = 32 << 10;
 
     private volatile Phase _phase;
-    private long _requestBytes;
     private (long Bytes, long SinceMs) _sent = (0, Environment.TickCount64);
 
     public ApiConnection(AcceptedConnection accepted)
-        : base(accepted) => Http.Features.Set(this);
+        : base(accepted)
+    {
+        Reservation = new MemoryReservation(Memory);
+        Http.Features.Set(this);
+    }
 
     private enum Phase
     {
@@ -27,6 +31,9 @@ internal sealed class ApiConnection : ClientConnection
     }
 
     public EventLoop Loop => Link.Loop;
+
+    /// <summary>The memory of the current request.</summary>
+    public MemoryReservation Reservation { get; }
 
     public override int Pending => _phase == Phase.Idle ? 0 : 1;
 
@@ -49,19 +56,9 @@ internal sealed class ApiConnection : ClientConnection
 
     public void OnAnswered()
     {
-        Release();
+        Reservation.ReleaseAll();
         _phase = Phase.Idle;
     }
-
-    /// <summary>Reserves memory for the current request, until <see cref="Release"/>. Any thread.</summary>
-    public bool TryReserve(long bytes)
-    {
-        if (!Memory.TryKeep(bytes)) return false;
-        Interlocked.Add(ref _requestBytes, bytes);
-        return true;
-    }
-
-    public void Release() => Memory.Forget(Interlocked.Exchange(ref _requestBytes, 0));
 
     /// <summary>Completes on the connection's event loop, after the other connections have had their turn.</summary>
     public Task YieldAsync()

@@ -15,11 +15,9 @@ internal sealed class ApiContext(string name, IListenerHost host, IClock clock, 
     /// <summary>An idempotency id outlives its request by this much, which covers the error of <see cref="TimeMs"/>.</summary>
     private const ulong SpareMs = 60_000;
 
-    private const long RereadTimeMs = 1_000;
-
     private readonly byte[] _idPrefix = RandomNumberGenerator.GetBytes(sizeof(ulong));
     private ulong _ids;
-    private volatile KnownTime? _time;
+    private readonly ClusterTimeCache _time = new(clock, () => host.Introduce().TimeMs);
     private volatile KnownNames _names = new(null, NodeNames.Numbers);
 
     public string Name => name;
@@ -46,16 +44,8 @@ internal sealed class ApiContext(string name, IListenerHost host, IClock clock, 
         }
     }
 
-    /// <summary>The cluster time in milliseconds since the Unix epoch, or 0 if it is unknown. It is cached, because a reading visits every partition.</summary>
-    public ulong TimeMs
-    {
-        get
-        {
-            var (bootMs, known) = (clock.BootTimeNs / 1_000_000, _time);
-            if (known is not { ClusterMs: > 0 } || bootMs - known.BootMs > RereadTimeMs) _time = known = new KnownTime(bootMs, host.Introduce().TimeMs);
-            return known.ClusterMs == 0 ? 0 : (ulong)((long)known.ClusterMs + bootMs - known.BootMs);
-        }
-    }
+    /// <summary>The cluster time in milliseconds since the Unix epoch, or 0 if it is unknown.</summary>
+    public ulong TimeMs => _time.NowMs;
 
     /// <summary>Returns an idempotency id, with which the node can send a write again after a failover. Returns none while the time is unknown.</summary>
     public IdempotencyId NextId(TimeSpan timeout)
@@ -72,8 +62,6 @@ internal sealed class ApiContext(string name, IListenerHost host, IClock clock, 
         AbandonedLocks.Close();
         Worker.Dispose();
     }
-
-    private sealed record KnownTime(long BootMs, ulong ClusterMs);
 
     private sealed record KnownNames(Topology? Topology, NodeNames Names);
 }

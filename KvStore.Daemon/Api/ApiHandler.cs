@@ -30,10 +30,10 @@ internal sealed class ApiHandler(
         try
         {
             var response = await AnswerAsync(exchange, connection);
-            connection.Release();
+            connection.Reservation.ReleaseAll();
 
             // The response to a write is sent in any case, because it must not become a refusal.
-            if (!connection.TryReserve(response.Body.Length) && !IsWrite(exchange)) response = Failure(exchange, ApiErrors.NoMemory());
+            if (!connection.Reservation.TryAdd(response.Body.Length) && !IsWrite(exchange)) response = Failure(exchange, ApiErrors.NoMemory());
             connection.OnSending();
 
             // A connection without a slot would be closed at its handshake timeout, perhaps under a later request.

@@ -161,7 +161,7 @@ internal sealed class ApiRequest : IDisposable
             {
                 Advice = "read it with format=raw, and list with keys_only=true",
             };
-        if (!Connection.TryReserve(needed)) throw ApiErrors.NoMemory();
+        if (!Connection.Reservation.TryAdd(needed)) throw ApiErrors.NoMemory();
     }
 
     /// <summary>A body of known length is refused, or gets its memory, before the client is asked to send it.</summary>
@@ -204,7 +204,7 @@ internal sealed class ApiRequest : IDisposable
         if (_route.MaxBodyBytes == 0) throw ApiErrors.Invalid("this route takes no body", "pass parameters in the query of the URL");
         if (bytes > _route.MaxBodyBytes) throw new KvException(KvError.TooLarge, $"the body of this route has at most {_route.MaxBodyBytes} bytes");
         bytes = Math.Clamp(2 * reserved, bytes, _route.MaxBodyBytes);
-        if (!Connection.TryReserve(bytes - reserved)) throw ApiErrors.NoMemory();
+        if (!Connection.Reservation.TryAdd(bytes - reserved)) throw ApiErrors.NoMemory();
         _ = _body.GetSpan((int)bytes - _body.Length);
         return bytes;
     }

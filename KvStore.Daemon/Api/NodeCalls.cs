@@ -1,5 +1,7 @@
+using System.Diagnostics.CodeAnalysis;
 using KvStore.Core.Node.Requests;
 using KvStore.Core.Ring;
+using KvStore.Daemon.Listeners;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Watching;
@@ -71,7 +73,7 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
     private Task<T> Send<TBody, T>(TBody request, FrameType due, Func<ReadOnlySpan<byte>, T> decode, uint waitMs = 0)
         where TBody : struct, IRequestBody
     {
-        var call = new NodeCall<T>(connection, due, decode);
+        var call = new Request<T>(connection, due, decode);
         var context = new RequestContext
         {
             Sink = call,
@@ -83,5 +85,29 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
         using var body = new FrameBuffer();
         request.Encode(body);
         return call.Submit(node.Host, new RequestFrame { Type = request.Type, Body = body.Written, Context = context });
+    }
+
+    /// <param name="due">The type of the answer.</param>
+    private sealed class Request<T>(ApiConnection connection, FrameType due, Func<ReadOnlySpan<byte>, T> decode)
+        : LocalRequest<T>(connection.Reservation, connection.Loop)
+    {
+        /// <summary>A client that has only closed its sending half still gets its answer, but no poll waits.</summary>
+        public override bool IsOpen =>
+            !connection.Http.IsAborted && !(due == FrameType.ChangesReply && connection.Closing.IsCancellationRequested);
+
+        public override int CapacityBytes =>
+            (int)Math.Max(ClientMemory.StepBytes, connection.Memory.ResponseCapacityBytes);
+
+        /// <summary>The answer to a write must not become a refusal, and that to a poll is dropped at once.</summary>
+        protected override bool NeedsMemory(in Answer answer) =>
+            answer.Type is not (FrameType.WriteReply or FrameType.ChangesReply);
+
+        protected override bool TryRead(in Answer answer, [MaybeNullWhen(false)] out T result) =>
+            answer.TryRead(due, decode, out result);
+
+        protected override Exception FailureOf(ErrorReply error) => new KvException(
+            error, due == FrameType.WriteReply && error.Outcome == Outcome.None ? Outcome.Unknown : error.Outcome);
+
+        protected override Exception NoMemory() => ApiErrors.NoMemory();
     }
 }

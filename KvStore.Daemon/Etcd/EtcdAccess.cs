@@ -18,8 +18,6 @@ namespace KvStore.Daemon.Etcd;
 /// </remarks>
 internal sealed class EtcdAccess(IListenerHost host, ILogger log)
 {
-    private static readonly byte[] s_noSecret = AccessToken.HashOf([]);
-
     public static EtcdException InvalidToken => EtcdException.Of(GrpcCode.Unauthenticated, "invalid auth token");
 
     private bool IsSecured => host.Cluster is { Topology.IsSecured: true };
@@ -36,9 +34,11 @@ internal sealed class EtcdAccess(IListenerHost host, ILogger log)
             return;
         }
 
-        var hash = string.IsNullOrEmpty(shown) || !IsSecured ? s_noSecret : HashOf(shown);
-        if (hash is not null && Login.OfHash(host, connection.Origin, hash) is { } login) Take(exchange, login, shown, hash != s_noSecret);
-        else if (!isPublic) throw Refusal(connection, hash == s_noSecret ? EtcdException.Invalid("user name is empty") : InvalidToken);
+        var hash = string.IsNullOrEmpty(shown) || !IsSecured ? Login.NoSecret : HashOf(shown);
+        if (Login.OfHash(host, connection.Origin, hash, connection.IsPrivate, log, out var failure) is { } login)
+            Take(exchange, login, shown);
+        else if (!isPublic || failure == LoginFailure.PlainText)
+            throw Refusal(connection, failure, hash == Login.NoSecret ? EtcdException.Invalid("user name is empty") : InvalidToken);
     }
 
     /// <summary>Returns the session token.</summary>
@@ -49,10 +49,12 @@ internal sealed class EtcdAccess(IListenerHost host, ILogger log)
         var secret = new byte[AccessToken.SecretBytes];
         var isSecret = Convert.FromHexString(request.Password.Trim(), secret, out _, out var length) == System.Buffers.OperationStatus.Done && length > 0;
         var hash = AccessToken.HashOf(secret.AsSpan(0, length));
-        if (!isSecret || Login.OfHash(host, exchange.Connection.Origin, hash) is not { } login || login.Token?.Name != request.Name)
-            throw Refusal(exchange.Connection, EtcdException.Invalid("authentication failed, invalid user ID or password"));
+        var connection = exchange.Connection;
+        var login = Login.OfHash(host, connection.Origin, isSecret ? hash : null, connection.IsPrivate, log, out var failure);
+        if (login is null || login.Token?.Name != request.Name)
+            throw Refusal(connection, failure, EtcdException.Invalid("authentication failed, invalid user ID or password"));
         var session = $"{request.Name}.{MacOf(cluster.Secret.Span, hash)}";
-        Take(exchange, login, session, hasSecret: true);
+        Take(exchange, login, session);
         return session;
     }
 
@@ -66,7 +68,7 @@ internal sealed class EtcdAccess(IListenerHost host, ILogger log)
         var isAllowed = token.Role >= (check.MayWrite ? AccessRole.Write : AccessRole.Read)
             && check.Accesses.TrueForAll(access => Authorization.Covers(token, access.Keys))
             && (token.Prefixes.Count == 0 || token.Prefixes.Any(prefix => prefix.Span.StartsWith(EtcdKeys.Prefix) || EtcdKeys.Prefix.StartsWith(prefix.Span)));
-        if (!isAllowed) throw Refusal(exchange.Connection, EtcdException.PermissionDenied);
+        if (!isAllowed) throw Refusal(exchange.Connection, Login.MissingToken(host), EtcdException.PermissionDenied);
         if (!Authorization.Covers(token, EtcdKeys.All)) call.Prefixes.AddRange(token.Prefixes.Select(Google.Protobuf.UnsafeByteOperations.UnsafeWrap));
     }
 
@@ -92,23 +94,17 @@ internal sealed class EtcdAccess(IListenerHost host, ILogger log)
         return null;
     }
 
-    private void Take(EtcdExchange exchange, Login login, string? session, bool hasSecret)
-    {
-        var connection = exchange.Connection;
-        if (hasSecret && !connection.IsEncrypted && !connection.IsLoopback)
-        {
-            log.LogWarning("{Remote} has used the token {Token} without encryption: treat it as leaked, and rotate it", connection.Origin, login.Token?.Name);
-            throw new EtcdException(
-                GrpcCode.PermissionDenied, "kvd: the token was sent without TLS: use https:// on the same port, with the CA from 'sudo kvctl cluster ca'");
-        }
+    private static void Take(EtcdExchange exchange, Login login, string? session) =>
+        exchange.Login = exchange.Connection.TryAdmit(login, session) ? login : throw EtcdException.TooManyRequests;
 
-        exchange.Login = connection.TryAdmit(login, session) ? login : throw EtcdException.TooManyRequests;
-    }
-
-    /// <summary>A new cluster may be about to get the token, so its clients should try again.</summary>
-    private EtcdException Refusal(EtcdConnection connection, EtcdException refusal)
+    /// <param name="refusal">What etcd would answer.</param>
+    private EtcdException Refusal(EtcdConnection connection, LoginFailure failure, EtcdException refusal)
     {
+        if (failure == LoginFailure.PlainText)
+            return new EtcdException(
+                GrpcCode.PermissionDenied,
+                "kvd: the token was sent without TLS: use https:// on the same port, with the CA from 'sudo kvctl cluster ca'");
         host.NoteRefusal(connection.Origin, refusal.Message);
-        return host.AwaitsTokens ? new EtcdException(GrpcCode.Unavailable, $"kvd: {Login.NoTokensYet}") : refusal;
+        return failure == LoginFailure.NoTokensYet ? new EtcdException(GrpcCode.Unavailable, $"kvd: {Login.NoTokensYet}") : refusal;
     }
 }

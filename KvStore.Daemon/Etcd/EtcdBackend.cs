@@ -69,7 +69,7 @@ internal sealed class EtcdBackend : IDisposable
         var timeout = exchange.Timeout < s_timeout ? exchange.Timeout.Value : s_timeout;
         var deadlineNs = DeadlineOf(timeout);
         var parsedBytes = Math.Max(0, (check.Operations * OperationBytes) - (EtcdConnection.StreamBytes / 4));
-        if (parsedBytes > 0 && !exchange.TryReserve(parsedBytes)) throw EtcdException.TooManyRequests;
+        if (parsedBytes > 0 && !exchange.Reservation.TryAdd(parsedBytes)) throw EtcdException.TooManyRequests;
         try
         {
             var checkedCall = new CheckedCall(call, check.MayWrite, deadlineNs);
@@ -81,7 +81,7 @@ internal sealed class EtcdBackend : IDisposable
         }
         finally
         {
-            if (parsedBytes > 0) exchange.Release(parsedBytes);
+            if (parsedBytes > 0) exchange.Reservation.Release(parsedBytes);
         }
     }
 
@@ -90,7 +90,7 @@ internal sealed class EtcdBackend : IDisposable
     {
         var deadlineNs = DeadlineOf(timeout);
         if (!_isEnabled) await EnableAsync(deadlineNs);
-        var reply = await Submit(new NodeReply(null), null, new CheckedCall(new EtcdCall { Status = new EmptyRequest() }, MayWrite: false, deadlineNs));
+        var reply = await Submit(new BackendRequest(null), null, new CheckedCall(new EtcdCall { Status = new EmptyRequest() }, MayWrite: false, deadlineNs));
         var status = StatusResponse.Parser.ParseFrom(CallReply.Decode(reply).Span);
         status.Leader = IdOf(new NodeId((ushort)status.Leader));
         return status;
@@ -102,14 +102,14 @@ internal sealed class EtcdBackend : IDisposable
     {
         var deadlineNs = DeadlineOf(WatchHub.LeaderTimeout + TimeSpan.FromMilliseconds(request.WaitMs));
         if (!_isEnabled) await EnableAsync(deadlineNs);
-        var reply = new NodeReply(exchange);
+        var reply = new BackendRequest(exchange);
         using (var body = new FrameBuffer())
         {
             request.Encode(body);
             Submit(reply, exchange, FrameType.History, body.Written, deadlineNs);
         }
 
-        var answer = await reply.Body;
+        var answer = await reply.Task;
         reserved?.Invoke(reply.ReservedBytes);
         return WatchResponses.AsEvents(HistoryReply.Decode(answer));
     }
@@ -123,7 +123,7 @@ internal sealed class EtcdBackend : IDisposable
     {
         for (var isRepeat = false; ; isRepeat = true)
         {
-            var reply = new NodeReply(exchange);
+            var reply = new BackendRequest(exchange);
             try
             {
                 // A plain put does not look whether history is on.
@@ -131,17 +131,17 @@ internal sealed class EtcdBackend : IDisposable
                 await take(CallReply.Decode(await Submit(reply, exchange, call)));
                 return true;
             }
-            catch (EtcdException failure) when (!isRepeat && failure.Message == EtcdException.HistoryIsOff.Message)
+            catch (EtcdException failure) when (!isRepeat && failure.Kind == EtcdFailure.HistoryIsOff)
             {
                 // Nothing has happened, and the loop turns history on.
             }
-            catch (EtcdException failure) when (failure.Message == EtcdException.TooManyRequests.Message)
+            catch (EtcdException failure) when (failure.Kind == EtcdFailure.TooManyRequests)
             {
                 return false;
             }
             finally
             {
-                exchange.Release(reply.ReservedBytes);
+                exchange.Reservation.Release(reply.ReservedBytes);
             }
         }
     }
@@ -153,7 +153,7 @@ internal sealed class EtcdBackend : IDisposable
     private async Task QueueAsync(EtcdExchange exchange, CheckedCall call, Func<ReadOnlyMemory<byte>, ValueTask> take)
     {
         var bytes = call.Message.CalculateSize();
-        if (!exchange.TryReserve(bytes)) throw EtcdException.TooManyRequests;
+        if (!exchange.Reservation.TryAdd(bytes)) throw EtcdException.TooManyRequests;
         using var end = exchange.LinkEnd();
         end.CancelAfter(TimeSpan.FromMicroseconds(Math.Max(0, call.DeadlineNs - _clock.BootTimeNs) / 1000) * 0.75);
         try
@@ -174,7 +174,7 @@ internal sealed class EtcdBackend : IDisposable
         }
         finally
         {
-            exchange.Release(bytes);
+            exchange.Reservation.Release(bytes);
         }
     }
 
@@ -187,24 +187,22 @@ internal sealed class EtcdBackend : IDisposable
 
     private async Task EnableAsync(long deadlineNs)
     {
-        CallReply.Decode(await Submit(new NodeReply(null), null, new CheckedCall(new EtcdCall { Enable = new EmptyRequest() }, MayWrite: true, deadlineNs)));
+        CallReply.Decode(await Submit(new BackendRequest(null), null, new CheckedCall(new EtcdCall { Enable = new EmptyRequest() }, MayWrite: true, deadlineNs)));
         _isEnabled = true;
     }
 
-    private Task<byte[]> Submit(NodeReply reply, EtcdExchange? exchange, CheckedCall call)
+    private Task<byte[]> Submit(BackendRequest reply, EtcdExchange? exchange, CheckedCall call)
     {
         (call.Message.ClusterId, call.Message.MemberId) = (IdOf(default), IdOf(Host.Self));
         using var body = new FrameBuffer();
         call.Message.WriteTo(body);
         Submit(reply, exchange, call.MayWrite ? FrameType.EtcdWrite : FrameType.EtcdRead, body.Written, call.DeadlineNs);
-        return reply.Body;
+        return reply.Task;
     }
 
-    private void Submit(NodeReply reply, EtcdExchange? exchange, FrameType type, ReadOnlySpan<byte> body, long deadlineNs) => Host.Handle(new RequestFrame
+    private void Submit(BackendRequest reply, EtcdExchange? exchange, FrameType type, ReadOnlySpan<byte> body, long deadlineNs)
     {
-        Type = type,
-        Body = body,
-        Context = new RequestContext
+        var context = new RequestContext
         {
             Sink = reply,
             Id = 1,
@@ -212,8 +210,9 @@ internal sealed class EtcdBackend : IDisposable
             Principal = s_listener,
             TokenName = exchange?.Login?.Token?.Name ?? "",
             Client = exchange?.Connection.Address ?? default,
-        },
-    });
+        };
+        reply.Submit(Host, new RequestFrame { Type = type, Body = body, Context = context });
+    }
 
     private readonly record struct CheckedCall(EtcdCall Message, bool MayWrite, long DeadlineNs);
 }

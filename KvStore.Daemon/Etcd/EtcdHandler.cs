@@ -53,7 +53,7 @@ internal sealed class EtcdHandler(EtcdBackend node, AnonymousAccess anonymous, I
         }
         catch (EtcdException failure)
         {
-            return failure.Message == EtcdException.TooManyRequests.Message ? Overloaded(failure) : failure;
+            return failure.Kind == EtcdFailure.TooManyRequests ? Overloaded(failure) : failure;
         }
         catch (Exception end) when (end is OperationCanceledException or IOException)
         {

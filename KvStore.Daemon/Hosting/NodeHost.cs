@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using KvStore.Core.Io;
 using KvStore.Core.Node;
 using KvStore.Core.Node.DataDirectory;
@@ -52,6 +53,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     private readonly MembershipHandler _membershipHandler;
     private readonly AddressMonitor _addressMonitor;
     private readonly KeyCheck _keyCheck;
+    private readonly ClusterTimeCache _time;
     private readonly ForeignClusterCheck _foreignClusterCheck;
     private readonly Lazy<TlsKey> _keyWithoutCluster = new(TlsKey.Draw);
 
@@ -77,6 +79,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _config = config;
         _log = new CountedLog(log, _clock);
         _fatal = fatal;
+        _time = new ClusterTimeCache(_clock, () => Node?.Coordinator.TimeMs ?? 0);
         options = DescriptorLimit.FitRetention(options, _log);
 
         // A start or a stop without descriptors fails at once, because an operator or systemd waits for it.
@@ -114,7 +117,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
 
     public ulong TopologyVersion => Lifecycle.TopologyVersion;
 
-    public ulong TimeMs => Node?.Coordinator.TimeMs ?? 0;
+    public ulong TimeMs => _time.NowMs;
 
     public PeerLinks? Links => Lifecycle.AwaitsAdmission ? null : _runner.Links;
 
@@ -228,9 +231,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         }
 
         if (request.Type == FrameType.ChangeTopology) LogTokenChange(principal!.Origin, request.Body);
-        if (request.Type == FrameType.Status) ReplyStatus(request);
-        else if (request.Type == FrameType.Tokens && Lifecycle.Cluster is { } cluster) ReplyTokens(request, cluster);
-        else if (request.Type == FrameType.CaCertificates && Lifecycle.Cluster is { } own) CertificateAuthority.Reply(request, own);
+        if (RequestTypes.Find(request.Type)?.Server == RequestServer.Host) Serve(request);
         else if (request.Type == FrameType.Topology && request.Body.IsEmpty && Lifecycle.QuarantineReason.Length > 0) ReplyTopology(request);
         else if (MembershipHandler.Takes(request.Type)) _membershipHandler.Handle(request);
         else if (Node is { } node) request.SubmitTo(node.Coordinator);
@@ -340,6 +341,15 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         {
             // The coordinator refuses the request.
         }
+    }
+
+    private void Serve(in RequestFrame request)
+    {
+        if (request.Type == FrameType.Status) ReplyStatus(request);
+        else if (Lifecycle.Cluster is not { } cluster) Refuse(request);
+        else if (request.Type == FrameType.Tokens) ReplyTokens(request, cluster);
+        else if (request.Type == FrameType.CaCertificates) CertificateAuthority.Reply(request, cluster);
+        else throw new UnreachableException($"the host does not serve {request.Type}");
     }
 
     private void ReplyStatus(in RequestFrame request)

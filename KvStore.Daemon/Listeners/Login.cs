@@ -31,6 +31,9 @@ internal sealed class Login
 {
     public const string NoTokensYet = "this cluster is new, and has no tokens yet: an operator must restore its snapshot, or create the token";
 
+    /// <summary>The hash of a caller that has sent no secret.</summary>
+    public static readonly byte[] NoSecret = AccessToken.HashOf([]);
+
     private readonly IListenerHost _host;
     private readonly ReadOnlyMemory<byte> _secret;
     private readonly byte[] _hash;
@@ -51,9 +54,24 @@ internal sealed class Login
     /// <param name="identity"><see cref="Identity.Operator"/>, <see cref="Identity.Joining"/> or <see cref="Identity.Probe"/>.</param>
     public static Login Fixed(IListenerHost host, Identity identity, string origin) => new(host, new Principal(identity, origin), default, null);
 
-    /// <summary>The login of a caller that has proved in another way that it knows a secret of a token. Null if that secret is no longer valid.</summary>
-    public static Login? OfHash(IListenerHost host, string origin, byte[] hash) =>
-        PrincipalOf(host.Cluster, default, hash, host.TimeMs, origin) is { } principal ? new Login(host, principal, default, null, hash) : null;
+    /// <summary>What it means that the cluster lacks a token now.</summary>
+    /// <remarks>Read it before the lookup, so that a token that arrives meanwhile is not called invalid.</remarks>
+    public static LoginFailure MissingToken(IListenerHost host) =>
+        host.AwaitsTokens ? LoginFailure.NoTokensYet : LoginFailure.InvalidToken;
+
+    /// <summary>
+    /// As <see cref="Authenticate"/>, for a caller that has proved in another way that it knows the secret of a token.
+    /// It does not count a refusal.
+    /// </summary>
+    /// <param name="hash">The hash of that secret. Null if the proof is invalid.</param>
+    public static Login? OfHash(
+        IListenerHost host, string origin, byte[]? hash, bool isPrivate, ILogger log, out LoginFailure failure)
+    {
+        failure = MissingToken(host);
+        return hash is not null && PrincipalOf(host.Cluster, default, hash, host.TimeMs, origin) is { } principal
+            ? new Login(host, principal, default, null, hash).UnlessLeaked(isPrivate, log, ref failure)
+            : null;
+    }
 
     /// <summary>Authenticates a caller from the network. A failure is logged, and returns null.</summary>
     /// <param name="secret">Empty if the caller has sent none.</param>
@@ -62,19 +80,14 @@ internal sealed class Login
     public static Login? Authenticate(
         IListenerHost host, string origin, ReadOnlyMemory<byte> secret, KeyPin? key, ILogger log, out LoginFailure failure, bool isPrivate = false)
     {
-        // The topology may change between these two reads. In this order, a token that arrives meanwhile is not called invalid.
-        failure = secret.IsEmpty ? LoginFailure.NoToken : host.AwaitsTokens ? LoginFailure.NoTokensYet : LoginFailure.InvalidToken;
+        failure = secret.IsEmpty ? LoginFailure.NoToken : MissingToken(host);
         if (PrincipalOf(host.Cluster, secret.Span, AccessToken.HashOf(secret.Span), host.TimeMs, origin) is not { } principal)
         {
             host.NoteRefusal(origin, secret.IsEmpty ? "it has no token" : "its token is unknown, revoked or expired");
             return null;
         }
 
-        if (key is not null || isPrivate || secret.IsEmpty || principal.Identity == Identity.Anonymous) return new Login(host, principal, secret, key);
-        var owner = principal.Token is { } token ? $"the token {token.Name}" : "a member";
-        log.LogWarning("{Remote} has sent the secret of {Owner} without encryption: treat it as leaked, and rotate it", origin, owner);
-        failure = LoginFailure.PlainText;
-        return null;
+        return new Login(host, principal, secret, key).UnlessLeaked(key is not null || isPrivate, log, ref failure);
     }
 
     /// <summary>Looks the secret up again. False if it admits the caller no longer.</summary>
@@ -95,6 +108,17 @@ internal sealed class Login
     public bool IsOutdated(ClusterFile cluster) =>
         (cluster.Topology.Tokens ?? []).Any(token => token.IsBeingReplaced && token.Hash.Span.SequenceEqual(_hash))
         || (_key is { } pin && pin != cluster.Keys[^1].Pin);
+
+    private Login? UnlessLeaked(bool isPrivate, ILogger log, ref LoginFailure failure)
+    {
+        if (isPrivate || _hash.AsSpan().SequenceEqual(NoSecret) || _principal.Identity == Identity.Anonymous) return this;
+        var owner = Token is { } token ? $"the token {token.Name}" : "a member";
+        log.LogWarning(
+            "{Remote} has sent the secret of {Owner} without encryption: treat it as leaked, and rotate it",
+            _principal.Origin, owner);
+        failure = LoginFailure.PlainText;
+        return null;
+    }
 
     /// <summary>Null if the cluster is secured, and the secret is neither its own nor that of a valid token.</summary>
     private static Principal? PrincipalOf(ClusterFile? cluster, ReadOnlySpan<byte> secret, byte[] hash, ulong nowMs, string origin)

@@ -12,7 +12,7 @@ public static class CallReply
     public static ReadOnlyMemory<byte> Decode(ReadOnlyMemory<byte> body) => body.Span switch
     {
         [(byte)GrpcCode.Ok, ..] => body[1..],
-        [var code, .. var text] => throw new EtcdException((GrpcCode)code, Encoding.UTF8.GetString(text)),
+        [var code, .. var text] => throw EtcdException.Decoded((GrpcCode)code, Encoding.UTF8.GetString(text)),
         [] => throw new EtcdException(GrpcCode.Internal, "kvd: the primary's reply is empty"),
     };
 

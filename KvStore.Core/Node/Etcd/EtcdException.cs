@@ -1,3 +1,5 @@
+using KvStore.Protocol.Wire;
+
 namespace KvStore.Core.Node.Etcd;
 
 /// <summary>The status codes of gRPC that kvd sends.</summary>
@@ -18,12 +20,27 @@ public enum GrpcCode : byte
     Unauthenticated = 16,
 }
 
+/// <summary>The failures that kvd itself tells apart. Several of them share a <see cref="GrpcCode"/>.</summary>
+internal enum EtcdFailure
+{
+    Other,
+    NoLeader,
+    TimedOut,
+    TooManyRequests,
+    HistoryIsOff,
+}
+
 /// <summary>
 /// The failure of an etcd call. Clients compare the texts that begin with "etcdserver:", so these are etcd's own. Those of kvd's own limits begin with "kvd:".
 /// </summary>
 public sealed class EtcdException(GrpcCode code, string message) : Exception(message)
 {
     public GrpcCode Code => code;
+
+    internal EtcdFailure Kind { get; private init; }
+
+    /// <summary>The error as which the node's metrics count the call.</summary>
+    internal KvError Error => Kind == EtcdFailure.TimedOut ? KvError.DeadlineExceeded : KvError.ConditionFailed;
 
     public static EtcdException EmptyKey => Invalid("key is not provided");
 
@@ -43,21 +60,30 @@ public sealed class EtcdException(GrpcCode code, string message) : Exception(mes
 
     public static EtcdException PermissionDenied => Of(GrpcCode.PermissionDenied, "permission denied");
 
-    public static EtcdException NoLeader => Of(GrpcCode.Unavailable, "no leader");
+    public static EtcdException NoLeader => Of(GrpcCode.Unavailable, "no leader", EtcdFailure.NoLeader);
 
     public static EtcdException Stopped => Of(GrpcCode.Unavailable, "server stopped");
 
-    public static EtcdException TimedOut => Of(GrpcCode.Unavailable, "request timed out");
+    public static EtcdException TimedOut => Of(GrpcCode.Unavailable, "request timed out", EtcdFailure.TimedOut);
 
-    public static EtcdException TooManyRequests => Of(GrpcCode.ResourceExhausted, "too many requests");
+    public static EtcdException TooManyRequests => Of(GrpcCode.ResourceExhausted, "too many requests", EtcdFailure.TooManyRequests);
 
     /// <summary>The listener turns history on, and sends the call again.</summary>
-    public static EtcdException HistoryIsOff => new(GrpcCode.Unavailable, "kvd: the history of the keys is not on yet");
+    public static EtcdException HistoryIsOff =>
+        new(GrpcCode.Unavailable, "kvd: the history of the keys is not on yet") { Kind = EtcdFailure.HistoryIsOff };
 
     public static EtcdException ResponseTooLarge =>
         new(GrpcCode.ResourceExhausted, $"kvd: the response would exceed {Keyspace.MaxResponseBytes >> 20} MiB: read the range in pages, with a limit");
 
     public static EtcdException Invalid(string text) => Of(GrpcCode.InvalidArgument, text);
 
-    public static EtcdException Of(GrpcCode code, string text) => new(code, $"etcdserver: {text}");
+    public static EtcdException Of(GrpcCode code, string text) => Of(code, text, EtcdFailure.Other);
+
+    /// <summary>Restores the kind of a failure from a <see cref="CallReply"/>, which has only code and text.</summary>
+    internal static EtcdException Decoded(GrpcCode code, string message) =>
+        Array.Find([NoLeader, TimedOut, TooManyRequests, HistoryIsOff], known => known.Code == code && known.Message == message)
+        ?? new EtcdException(code, message);
+
+    private static EtcdException Of(GrpcCode code, string text, EtcdFailure kind) =>
+        new(code, $"etcdserver: {text}") { Kind = kind };
 }

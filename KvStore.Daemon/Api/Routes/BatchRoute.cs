@@ -69,7 +69,7 @@ internal static class BatchRoute
     private static async ValueTask<WriteOperation[]> OperationsOfAsync(ApiRequest request)
     {
         // The operations are a second copy of the body.
-        if (!request.Connection.TryReserve(request.Body.Length)) throw ApiErrors.NoMemory();
+        if (!request.Connection.Reservation.TryAdd(request.Body.Length)) throw ApiErrors.NoMemory();
         try
         {
             return await BatchOperations.ReadAsync(new TextWindow(request.Body), default) is { } operations ? [.. operations]

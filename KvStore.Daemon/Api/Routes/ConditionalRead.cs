@@ -69,7 +69,7 @@ internal sealed class ConditionalRead(ApiRequest request, byte[] prefix, bool is
         // The record may change between the two reads. So the second decides alone, with its own tag.
         if (reading.Render is null && !IsKnown(reading.Tag)) reading = await read(consistency ?? ReadConsistency.Local);
         if (!IsKnown(reading.Tag)) return reading;
-        request.Connection.Release();
+        request.Connection.Reservation.ReleaseAll();
         return reading with { Render = null };
     }
 

@@ -16,12 +16,14 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
     /// <summary>Output leaves in parts of this size, so that no second copy of it waits for a slow client. An event loop parses no more than this.</summary>
     protected const int PartBytes = 64 << 10;
 
-    private long _reserved;
     private int _unflushed;
 
     public EtcdConnection Connection { get; } = http.Feature<EtcdConnection>();
 
     public HttpExchange Http => http;
+
+    /// <summary>The memory of the call. What is left of it is released when the call ends.</summary>
+    public MemoryReservation Reservation { get; } = new(http.Feature<EtcdConnection>().Memory);
 
     /// <summary>The session token. etcd reads only the first, and Python's etcd3 sends it twice.</summary>
     public string? Token =>
@@ -49,6 +51,8 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
     /// <summary>Whether the call may have had an effect. Its failure must then say "outcome unknown", and not "refused".</summary>
     public bool MayHaveWritten { get; set; }
 
+    public EtcdException NoMemoryForResponse => MayHaveWritten ? EtcdException.TimedOut : EtcdException.TooManyRequests;
+
     protected IHttpResponseFeature Response { get; } = http.Feature<IHttpResponseFeature>();
 
     protected PipeWriter Output => field ??= http.Feature<IHttpResponseBodyFeature>().Writer;
@@ -56,23 +60,6 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
     /// <summary>Returns a token that is cancelled when the client has left, or the node ends the connection.</summary>
     public CancellationTokenSource LinkEnd() =>
         CancellationTokenSource.CreateLinkedTokenSource(http.Feature<IHttpRequestLifetimeFeature>().RequestAborted, Connection.Closing);
-
-    /// <summary>Reserves memory until the call has ended, or until <see cref="Release"/>. Any thread.</summary>
-    public bool TryReserve(long bytes)
-    {
-        if (!Connection.Memory.TryKeep(bytes)) return false;
-        Interlocked.Add(ref _reserved, bytes);
-        return true;
-    }
-
-    /// <summary>As <see cref="TryReserve"/>, for a response. Returns the failure that the client gets instead, or null.</summary>
-    public EtcdException? ReserveResponse(long bytes) => TryReserve(bytes) ? null : MayHaveWritten ? EtcdException.TimedOut : EtcdException.TooManyRequests;
-
-    public void Release(long bytes)
-    {
-        Interlocked.Add(ref _reserved, -bytes);
-        Connection.Memory.Forget(bytes);
-    }
 
     /// <summary>Returns the next message of the request, or null after the last one.</summary>
     /// <exception cref="EtcdException">The message is malformed or too large, or there is no memory for it.</exception>
@@ -95,7 +82,7 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
         }
         finally
         {
-            Release(ReservationFor(message.Length));
+            Reservation.Release(ReservationFor(message.Length));
         }
     }
 
@@ -124,7 +111,7 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
         if ((await flush).IsCompleted) throw new OperationCanceledException();
     }
 
-    public void Dispose() => Release(Interlocked.Read(ref _reserved));
+    public void Dispose() => Reservation.ReleaseAll();
 
     protected async ValueTask SendAsync(ReadOnlyMemory<byte> bytes)
     {
@@ -152,7 +139,7 @@ internal abstract class EtcdExchange(HttpExchange http, IMessageFraming framing)
             foreach (var segment in received)
             {
                 var length = framing.Take(segment.Span, out var isComplete);
-                if (!TryReserve(ReservationFor(message.Length + length) - ReservationFor(message.Length))) throw EtcdException.TooManyRequests;
+                if (!Reservation.TryAdd(ReservationFor(message.Length + length) - ReservationFor(message.Length))) throw EtcdException.TooManyRequests;
                 message.Write(segment.Span[..length]);
                 if (isComplete) return true;
             }

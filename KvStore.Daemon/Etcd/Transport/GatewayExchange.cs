@@ -27,7 +27,7 @@ internal sealed class GatewayExchange : EtcdExchange
 
     public override async ValueTask WriteAsync(ReadOnlyMemory<byte> encoded, MessageParser parser)
     {
-        if (encoded.Length > PartBytes && ReserveResponse((long)FormattingFactor * encoded.Length) is { } failure) throw failure;
+        if (encoded.Length > PartBytes && !Reservation.TryAdd((long)FormattingFactor * encoded.Length)) throw NoMemoryForResponse;
         await WriteAsync(parser.ParseFrom(encoded.Span));
     }
 

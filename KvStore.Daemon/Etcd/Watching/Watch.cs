@@ -37,6 +37,9 @@ internal sealed class Watch(long id, WatchCreateRequest request, IWatchSink sink
     /// <summary>An empty key stands for the first one.</summary>
     public KeyRange Keys { get; } = EtcdKeys.RangeOf(request.Key.IsEmpty ? [0] : request.Key.Span, request.RangeEnd.Span);
 
+    /// <summary>The revision that the client has asked for, or 0.</summary>
+    public long StartRevision { get; } = request.StartRevision;
+
     public bool WantsProgress { get; } = request.ProgressNotify;
 
     public bool TakesFragments { get; } = request.Fragment;

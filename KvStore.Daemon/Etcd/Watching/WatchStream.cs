@@ -40,13 +40,13 @@ internal sealed class WatchStream(EtcdBackend node, EtcdExchange exchange) : IWa
     public bool TryDeliver(Watch watch, List<HistoryChange> changes)
     {
         var bytes = changes.Sum(change => change.Size);
-        if (Interlocked.Read(ref _queuedBytes) > MaxQueuedBytes || !exchange.TryReserve(bytes)) return false;
+        if (Interlocked.Read(ref _queuedBytes) > MaxQueuedBytes || !exchange.Reservation.TryAdd(bytes)) return false;
         Interlocked.Add(ref _queuedBytes, bytes);
         Post(async () =>
         {
             await SendAsync(watch, changes, isLive: true);
             Interlocked.Add(ref _queuedBytes, -bytes);
-            exchange.Release(bytes);
+            exchange.Reservation.Release(bytes);
         });
         return true;
     }
@@ -75,7 +75,7 @@ internal sealed class WatchStream(EtcdBackend node, EtcdExchange exchange) : IWa
                 await exchange.FlushAsync();
             }
         }
-        catch (EtcdException failure) when (failure.Message == EtcdException.NoLeader.Message && !exchange.RequiresLeader)
+        catch (EtcdException failure) when (failure.Kind == EtcdFailure.NoLeader && !exchange.RequiresLeader)
         {
             // At etcd's text, the Go client ends its watches. At this one, it resumes them on another node.
             throw new EtcdException(GrpcCode.Unavailable, "kvd: this node reaches no primary");
@@ -134,7 +134,7 @@ internal sealed class WatchStream(EtcdBackend node, EtcdExchange exchange) : IWa
         var refusal = !EtcdAccess.MayRead(exchange, watch.Keys) ? ReasonOf(EtcdException.PermissionDenied)
             : watch.Keys.IsEmpty ? "mvcc: watcher range is empty"
             : _watches.ContainsKey(watch.Id) ? "mvcc: duplicate watch ID provided on the WatchStream"
-            : !exchange.TryReserve(watch.Bytes) ? ReasonOf(EtcdException.TooManyRequests)
+            : !exchange.Reservation.TryAdd(watch.Bytes) ? ReasonOf(EtcdException.TooManyRequests)
             : null;
         if (refusal is not null)
         {
@@ -155,7 +155,7 @@ internal sealed class WatchStream(EtcdBackend node, EtcdExchange exchange) : IWa
     {
         node.Watches.Remove(watch);
         _watches.Remove(watch.Id);
-        exchange.Release(watch.Bytes);
+        exchange.Reservation.Release(watch.Bytes);
         (response.WatchId, response.Canceled) = (watch.Id, true);
         return WriteAsync(response, _revision);
     }
@@ -168,7 +168,7 @@ internal sealed class WatchStream(EtcdBackend node, EtcdExchange exchange) : IWa
         var page = await ReadAsync(new HistoryRequest(watch.Keys, watch.Next), bytes => reserved = bytes);
         if (page.Oldest != 0) await CancelAsync(watch, new WatchResponse { CompactRevision = page.Oldest });
         else await SendAsync(watch, page.Changes.Where(watch.Wants), isLive: false);
-        exchange.Release(reserved);
+        exchange.Reservation.Release(reserved);
         watch.Next = page.Next;
         if (IsOpen(watch) && (page.Next <= page.Current || !node.Watches.TryAdd(watch, page.Current))) OnBehind(watch);
     }
@@ -217,10 +217,13 @@ internal sealed class WatchStream(EtcdBackend node, EtcdExchange exchange) : IWa
     {
         if (!(_isProgressRequested || _isProgressDue) || _watches.Count == 0 || node.Watches.Progress(this, _revision) is not { } revision) return;
         _revision = revision;
-        if (_isProgressRequested) await WriteAsync(new WatchResponse { WatchId = NoWatch }, revision);
+
+        // A client resumes behind the reported revision, which must not take a watch back before its start.
+        if (_isProgressRequested && _watches.Values.All(watch => watch.StartRevision <= revision))
+            await WriteAsync(new WatchResponse { WatchId = NoWatch }, revision);
         foreach (var watch in _watches.Values.Where(watch => _isProgressDue && watch.WantsProgress))
         {
-            if (watch.IsQuiet) await WriteAsync(new WatchResponse { WatchId = watch.Id }, revision);
+            if (watch.IsQuiet && watch.StartRevision <= revision) await WriteAsync(new WatchResponse { WatchId = watch.Id }, revision);
             watch.IsQuiet = true;
         }
 

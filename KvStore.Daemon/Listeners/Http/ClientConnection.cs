@@ -41,6 +41,9 @@ internal abstract class ClientConnection : IClientConnection, IDisposable
 
     public bool IsEncrypted { get; }
 
+    /// <summary>Whether no third party can read the connection.</summary>
+    public bool IsPrivate => IsEncrypted || IsLoopback;
+
     public ClientMemory.Account Memory { get; }
 
     /// <summary>That of the last authenticated request. It is set while the connection has a slot.</summary>

@@ -105,6 +105,18 @@ internal sealed class EtcdDataTests
     }
 
     [Test]
+    public async Task Progress_is_withheld_below_the_start_revision()
+    {
+        var future = Watch("future");
+        future.StartRevision = await _etcd.PutAsync("elsewhere") + 20;
+        using var stream = (await _etcd.WatchAsync(future)).Stream;
+        do await stream.SendAsync(new WatchRequest { ProgressRequest = new EmptyRequest() });
+        while (await _etcd.PutAsync("elsewhere") < future.StartRevision);
+        await stream.SendAsync(new WatchRequest { ProgressRequest = new EmptyRequest() });
+        (await stream.NextAsync()).Header.Revision.ShouldBeGreaterThanOrEqualTo(future.StartRevision);
+    }
+
+    [Test]
     public async Task A_watcher_that_stops_reading_misses_and_repeats_nothing()
     {
         const int puts = 200;

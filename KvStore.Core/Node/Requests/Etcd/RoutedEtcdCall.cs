@@ -221,7 +221,7 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
     {
         var reply = SpareBuffers.Rent();
         CallReply.Encode(reply, failure);
-        Send(reply, KvError.ConditionFailed, Outcome.NotApplied);
+        Send(reply, failure.Error, Outcome.NotApplied);
     }
 
     private void Send(ByteBuffer reply, KvError error, Outcome outcome)
