@@ -160,6 +160,10 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
         return error.ExitCode;
     }
 
+    /// <summary>Reads all pages of a scan, and retries each one that fails.</summary>
+    public IAsyncEnumerable<ScanPage> ScanAsync(KvClient client, ScanRequest request, bool prefetches = false) => ScanPages.ReadAsync(
+        request, next => Retry.RunAsync(async _ => await client.ScanPageAsync(next, cancellation: Interrupted), Interrupted), prefetches);
+
     /// <summary>An error lists the missing nodes by number. Most commands have no other use for the names, so they ask only then.</summary>
     private async Task<NodeNames> AskForNamesAsync()
     {

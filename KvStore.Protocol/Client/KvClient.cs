@@ -333,13 +333,8 @@ public sealed partial class KvClient : IAsyncDisposable, IDisposable
     /// <summary>Reads records in key order, page after page, from <see cref="ScanRequest.Cursor"/> or the beginning to the end.</summary>
     public async IAsyncEnumerable<ScanPage> ScanAsync(ScanRequest request, [EnumeratorCancellation] CancellationToken cancellation = default)
     {
-        while (true)
-        {
-            var page = await ScanPageAsync(request, default, cancellation).ConfigureAwait(false);
-            yield return page;
-            if (!page.More) yield break;
-            request = request with { Cursor = page.Cursor };
-        }
+        var pages = ScanPages.ReadAsync(request, next => ScanPageAsync(next, default, cancellation).AsTask());
+        await foreach (var page in pages.ConfigureAwait(false)) yield return page;
     }
 
     /// <summary>Reads one page of a scan.</summary>

@@ -85,13 +85,9 @@ public static class KvClientExtensions
     public static async IAsyncEnumerable<ScanRecord> ScanRecordsAsync(
         this KvClient client, ScanRequest request, [EnumeratorCancellation] CancellationToken cancellation = default)
     {
-        while (true)
-        {
-            var page = await Translate(client.ScanPageAsync(request, default, cancellation), cancellation).ConfigureAwait(false);
+        var pages = ScanPages.ReadAsync(request, next => Translate(client.ScanPageAsync(next, default, cancellation), cancellation).AsTask());
+        await foreach (var page in pages.ConfigureAwait(false))
             foreach (var record in page.Records) yield return record;
-            if (!page.More) yield break;
-            request = request with { Cursor = page.Cursor };
-        }
     }
 
     /// <inheritdoc cref="KvClient.WatchAsync"/>

@@ -75,15 +75,9 @@ internal sealed class PrefixRestore(KvClient client, VerifiedSnapshot snapshot, 
     {
         var present = new Dictionary<string, Present>();
         var request = new ScanRequest { Consistency = ReadConsistency.Quorum, Prefix = prefix, LimitRecords = Limits.ScanRecords };
-        ScanPage page;
-        do
-        {
-            page = await context.Retry.RunAsync(async _ => await client.ScanPageAsync(request, cancellation: context.Interrupted), context.Interrupted);
+        await foreach (var page in context.ScanAsync(client, request))
             foreach (var record in page.Records)
                 present[NameOf(record.Key)] = new Present(record.Value, record.ExpiresAtMs ?? 0, record.Lease != 0);
-            request = request with { Cursor = page.Cursor };
-        }
-        while (page.More);
         return present;
     }
 

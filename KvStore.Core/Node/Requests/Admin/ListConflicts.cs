@@ -31,31 +31,10 @@ public readonly ref struct ListConflicts(ConflictId from) : IRequest<ListConflic
     private sealed class RoutedList(Coordinator coordinator, in RequestContext context, ReadOnlySpan<byte> body, ConflictId from)
         : ConfirmedRequest(coordinator, context, FrameType.Conflicts, body, new PartitionId(from.Partition))
     {
-        protected override void OnConfirmed()
+        protected override void OnConfirmed() => ReadOnWorker(() =>
         {
-            if (!Coordinator.ThisNode.Scans.TryPost(Client, 0, Read, DeadlineNs)) EndWithError(KvError.Overloaded, Failure.DiskIsBusy);
-        }
-
-        private void Read()
-        {
-            if (Coordinator.ThisNode.NowNs >= DeadlineNs)
-            {
-                EndWithError(KvError.DeadlineExceeded, Failure.DiskReadTimedOut);
-                return;
-            }
-
-            var reply = SpareBuffers.Rent();
-            try
-            {
-                using (var view = Coordinator.Reads.PinSystem(Partition)) ConflictJournal.ListFrom(view, from, Coordinator.ThisNode.Clock.WallMs).Encode(reply);
-                End(new Answer(FrameType.ConflictsReply, reply.Written), KvError.None, Outcome.None);
-            }
-            catch (Exception trouble)
-            {
-                Fail(trouble);
-            }
-
-            SpareBuffers.Return(reply);
-        }
+            using var view = Coordinator.Reads.PinSystem(Partition);
+            Send(FrameType.ConflictsReply, ConflictJournal.ListFrom(view, from, Coordinator.ThisNode.Clock.WallMs).Encode);
+        });
     }
 }

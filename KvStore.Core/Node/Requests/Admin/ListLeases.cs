@@ -32,39 +32,16 @@ public readonly ref struct ListLeases(LeasesRequest request) : IRequest<ListLeas
     private sealed class RoutedList(Coordinator coordinator, in RequestContext context, ReadOnlySpan<byte> body, LeasesRequest request)
         : ConfirmedRequest(coordinator, context, FrameType.Leases, body, new PartitionId(request.Partition))
     {
-        private Shard? _shard;
-
-        protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body) => base.RunHere(_shard = shard, body);
-
         protected override void OnConfirmed()
         {
             // The timers belong to the shard's thread, so the thread that reads the store gets a copy.
-            var remainingMs = _shard!.ReplicaOf(Partition).Leases.RemainingMs();
-            if (!Coordinator.ThisNode.Scans.TryPost(Client, 0, () => Read(remainingMs), DeadlineNs)) EndWithError(KvError.Overloaded, Failure.DiskIsBusy);
-        }
-
-        private void Read(Dictionary<ulong, long> remainingMs)
-        {
-            if (Coordinator.ThisNode.NowNs >= DeadlineNs)
+            var remainingMs = Coordinator.ShardOf(Partition).ReplicaOf(Partition).Leases.RemainingMs();
+            ReadOnWorker(() =>
             {
-                EndWithError(KvError.DeadlineExceeded, Failure.DiskReadTimedOut);
-                return;
-            }
-
-            var reply = SpareBuffers.Rent();
-            try
-            {
-                using (var system = Coordinator.Reads.PinSystem(Partition))
-                using (var records = Coordinator.Reads.PinAny(Partition))
-                    LeaseListing.Page(system, records, request, remainingMs).Encode(reply);
-                End(new Answer(FrameType.LeasesReply, reply.Written), KvError.None, Outcome.None);
-            }
-            catch (Exception trouble)
-            {
-                Fail(trouble);
-            }
-
-            SpareBuffers.Return(reply);
+                using var system = Coordinator.Reads.PinSystem(Partition);
+                using var records = Coordinator.Reads.PinAny(Partition);
+                Send(FrameType.LeasesReply, LeaseListing.Page(system, records, request, remainingMs).Encode);
+            });
         }
     }
 }

@@ -38,23 +38,7 @@ public readonly ref struct ReadHistory : IRequest<ReadHistory>
     {
         private long WaitEndsNs => Math.Min(DeadlineNs, StartedNs + (Math.Min(request.WaitMs, Limits.PollMs) * 1_000_000L));
 
-        protected override void OnConfirmed()
-        {
-            if (!Coordinator.ThisNode.Scans.TryPost(Client, 0, Read, DeadlineNs)) EndWithError(KvError.Overloaded, Failure.DiskIsBusy);
-        }
-
-        private void Read()
-        {
-            try
-            {
-                if (Coordinator.ThisNode.NowNs >= DeadlineNs) EndWithError(KvError.DeadlineExceeded, Failure.DiskReadTimedOut);
-                else ReadPage();
-            }
-            catch (Exception cause)
-            {
-                Fail(cause);
-            }
-        }
+        protected override void OnConfirmed() => ReadOnWorker(ReadPage);
 
         private void ReadPage()
         {
@@ -82,13 +66,7 @@ public readonly ref struct ReadHistory : IRequest<ReadHistory>
             Completion = new Wait(this, empty),
         };
 
-        private void Send(HistoryReply page)
-        {
-            var reply = SpareBuffers.Rent();
-            page.Encode(reply);
-            End(new Answer(FrameType.HistoryReply, reply.Written), KvError.None, Outcome.None);
-            SpareBuffers.Return(reply);
-        }
+        private void Send(HistoryReply page) => Send(FrameType.HistoryReply, page.Encode);
 
         private sealed class Wait(RoutedRead read, HistoryReply empty) : IBarrierCompletion
         {

@@ -1,3 +1,4 @@
+using System.Buffers;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Reads;
 using KvStore.Core.Node.Runtime;
@@ -26,6 +27,34 @@ internal abstract class ConfirmedRequest(Coordinator coordinator, in RequestCont
 
     /// <summary>Runs on the shard's thread, which must not wait for the disk.</summary>
     protected abstract void OnConfirmed();
+
+    /// <summary>Runs a read on a worker. The request ends here if the read is refused, is late, or fails.</summary>
+    protected void ReadOnWorker(Action read)
+    {
+        if (!Coordinator.ThisNode.Scans.TryPost(Client, 0, Run, DeadlineNs))
+            EndWithError(KvError.Overloaded, Failure.DiskIsBusy);
+
+        void Run()
+        {
+            try
+            {
+                if (Coordinator.ThisNode.NowNs < DeadlineNs) read();
+                else EndWithError(KvError.DeadlineExceeded, Failure.DiskReadTimedOut);
+            }
+            catch (Exception cause)
+            {
+                Fail(cause);
+            }
+        }
+    }
+
+    protected void Send(FrameType replyType, Action<IBufferWriter<byte>> encode)
+    {
+        var reply = SpareBuffers.Rent();
+        encode(reply);
+        End(new Answer(replyType, reply.Written), KvError.None, Outcome.None);
+        SpareBuffers.Return(reply);
+    }
 
     protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body) =>
         shard.TryPostRead(new ReadBarrier { Partition = Partition, DeadlineNs = DeadlineNs, Completion = this });

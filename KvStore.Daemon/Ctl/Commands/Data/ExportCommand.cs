@@ -85,23 +85,17 @@ internal sealed class ExportCommand : CtlCommand
         using var progress = context.Streams.OutIsTerminal || context.Settings.Json
             ? null
             : new Progress(context, "exporting", () => (Interlocked.Read(ref bytes), null));
-        for (var pending = ReadAsync(request); ;)
+        await foreach (var page in context.ScanAsync(client, request, prefetches: true))
         {
-            var page = await pending;
             if (page.Achieved == ReadConsistency.Nearest) achieved = page.Achieved;
-            request = request with { Cursor = page.Cursor };
-            if (page.More) pending = ReadAsync(request);
             foreach (var record in page.Records)
             {
                 if (record.Lease != 0) leased++;
                 else take(record);
                 Interlocked.Add(ref bytes, record.Key.Length + record.Value.Length);
             }
-
-            if (!page.More) return (achieved, leased);
         }
 
-        Task<ScanPage> ReadAsync(ScanRequest page) =>
-            context.Retry.RunAsync(async _ => await client.ScanPageAsync(page, cancellation: context.Interrupted), context.Interrupted);
+        return (achieved, leased);
     }
 }

@@ -38,14 +38,8 @@ internal static class PrefixDeletion
     private static async Task DeleteAsync(KvClient client, byte[] prefix, ReadConsistency consistency, BulkWriter writer, CtlContext context)
     {
         var request = new ScanRequest { Consistency = consistency, Prefix = prefix, KeysOnly = true, LimitRecords = Limits.ScanRecords };
-        ScanPage page;
-        do
-        {
-            page = await context.Retry.RunAsync(async _ => await client.ScanPageAsync(request, cancellation: context.Interrupted), context.Interrupted);
+        await foreach (var page in context.ScanAsync(client, request))
             foreach (var record in page.Records) await writer.AddAsync(new WriteOperation(WriteKind.Delete, record.Key), position: 0);
-            request = request with { Cursor = page.Cursor };
-        }
-        while (page.More);
         await writer.CompleteAsync();
     }
 }

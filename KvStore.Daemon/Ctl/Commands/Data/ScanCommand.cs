@@ -79,24 +79,20 @@ internal sealed class ScanCommand : CtlCommand
     private static async Task PrintAsync(KvClient client, ScanRequest request, long limit, Form form, CtlContext context)
     {
         var left = limit;
-        var pending = PageAsync(client, request, left, context);
+        var pages = ScanPages.ReadAsync(
+            request, next => client.ScanPageAsync(next, cancellation: context.Interrupted).AsTask(), prefetches: true, limit);
         ScanPage? oldest = null;
-        while (true)
+        await foreach (var page in pages)
         {
-            var page = await pending;
             oldest = Older(oldest, page);
             left -= page.Records.Count;
             var ends = !page.More || left <= 0;
-            request = request with { Cursor = page.Cursor };
-            if (!ends) pending = PageAsync(client, request, left, context);
             if (form != Form.Count) Print(page, request, ends, form, context);
             else if (ends) context.Print(CountDocument.Json(limit - left, request.Consistency, oldest, page), HumanText.Invariant($"{limit - left}\n"));
             context.Flush();
-            if (!ends) continue;
-            if (context.Settings.Json) return;
+            if (!ends || context.Settings.Json) continue;
             if (ReadModeOptions.Warning(request.Consistency, oldest.Achieved, oldest.StalenessMs) is { } warning) context.Say($"kvctl: {warning}");
             if (ScanDocument.CursorText(page) is { } cursor) context.Say($"there may be more: continue with --cursor {cursor}");
-            return;
         }
     }
 
@@ -104,12 +100,6 @@ internal sealed class ScanCommand : CtlCommand
     private static ScanPage Older(ScanPage? before, ScanPage next) =>
         before?.Achieved == ReadConsistency.Nearest
             && (next.Achieved != ReadConsistency.Nearest || before.StalenessMs is null || before.StalenessMs >= next.StalenessMs) ? before : next;
-
-    private static Task<ScanPage> PageAsync(KvClient client, ScanRequest request, long left, CtlContext context)
-    {
-        var wanted = (uint)Math.Min(left, Limits.ScanRecords);
-        return client.ScanPageAsync(request with { LimitRecords = wanted }, cancellation: context.Interrupted).AsTask();
-    }
 
     private static void Print(ScanPage page, ScanRequest request, bool ends, Form form, CtlContext context)
     {
