@@ -217,16 +217,16 @@ public sealed class KvNode : IPeerListener, IDisposable
         }
 
         // Until the new connection was up, the peer may have sent replies to the old one.
-        if (lane == PeerLane.Bulk) Coordinator.OnBulkChanged(peer);
+        if (lane == PeerLane.Bulk) Coordinator.Forwarder.OnBulkChanged(peer);
         if (lane != PeerLane.Log) return;
-        if (!up) Coordinator.OnPeerLost(peer);
+        if (!up) Coordinator.Forwarder.OnPeerLost(peer);
         foreach (var shard in _shards) shard.Post(ShardEvent.Peer(peer, up));
     }
 
     public void OnPeerGoodbye(NodeId peer)
     {
         _heartbeats.OnGoodbye(peer);
-        Coordinator.OnPeerGoodbye(peer);
+        Coordinator.Forwarder.OnPeerGoodbye(peer);
     }
 
     public bool IsAlive(NodeId node) => _heartbeats.IsAlive(node);
@@ -400,8 +400,8 @@ public sealed class KvNode : IPeerListener, IDisposable
 
         _services.EveryHeartbeat(Coordinator.Tick);
         _services.EveryHeartbeat(_feeds.Tick);
-        _services.Handle([PeerFrame.Forward], (from, _, id, body) => Coordinator.OnForwarded(from, id, body));
-        _services.Handle([PeerFrame.ForwardReply], (from, _, id, body) => Coordinator.OnForwardReply(from, id, body));
+        _services.Handle([PeerFrame.Forward], (from, _, id, body) => Coordinator.Forwarder.OnForwarded(from, id, body));
+        _services.Handle([PeerFrame.ForwardReply], (from, _, id, body) => Coordinator.Forwarder.OnForwardReply(from, id, body));
 
         _services.EveryHeartbeat(_snapshotTransfer.Tick);
         _services.Handle([PeerFrame.SnapshotBegin, PeerFrame.SnapshotPart, PeerFrame.SnapshotAck], _snapshotTransfer.Receive);
@@ -444,7 +444,7 @@ public sealed class KvNode : IPeerListener, IDisposable
 
     private void OnLargeFrame(NodeId from, PeerFrame type, ulong requestId, PooledBytes frame)
     {
-        if (type is PeerFrame.Forward or PeerFrame.ForwardReply) Coordinator.OnLargeFrame(from, type, requestId, frame);
+        if (type is PeerFrame.Forward or PeerFrame.ForwardReply) Coordinator.Forwarder.OnLargeFrame(from, type, requestId, frame);
         else _raftInbox.TakeLarge(from, type, frame);
     }
 
@@ -452,7 +452,7 @@ public sealed class KvNode : IPeerListener, IDisposable
 
     private void OnLargeFrameLost(PeerFrame type, ulong requestId)
     {
-        if (type == PeerFrame.Forward) Coordinator.OnForwardLost(requestId);
+        if (type == PeerFrame.Forward) Coordinator.Forwarder.OnForwardLost(requestId);
     }
 
     private void OnLogDiverged(PartitionId partition, NodeId other) => _seams.Fatal(new DivergedLogException(

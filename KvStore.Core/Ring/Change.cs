@@ -12,8 +12,6 @@ namespace KvStore.Core.Ring;
 /// </summary>
 public static class Change
 {
-    private const int SecretBytes = 32;
-
     /// <exception cref="ChangeRefusedException">The cluster cannot be changed like this.</exception>
     public static ChangeResult Apply(Topology topology, ChangeRequest request, ClusterView view) => request switch
     {
@@ -27,9 +25,9 @@ public static class Change
         ChangeRequest.Rebalance rebalance => Rebalance(topology, rebalance, view),
         ChangeRequest.Cancel cancel => Cancel(topology, cancel.Operation, view),
         ChangeRequest.Forget forget => Forget(topology, new NodeId(forget.Node)),
-        ChangeRequest.Admit admit => Admit(topology, admit.Token, admit.Before.Span),
-        ChangeRequest.Revoke revoke => Revoke(topology, revoke.Token),
-        ChangeRequest.ChangeSecrets change => ChangeSecrets(topology, change, view),
+        ChangeRequest.Admit admit => AccessChange.Admit(topology, admit.Token, admit.Before.Span),
+        ChangeRequest.Revoke revoke => AccessChange.Revoke(topology, revoke.Token),
+        ChangeRequest.ChangeSecrets change => AccessChange.ChangeSecrets(topology, change, view),
         ChangeRequest.FinalizeUpgrade => new ChangeResult(Upgrade.Finalize(topology, view), Operation: null),
         ChangeRequest.CountTrial => new ChangeResult(Upgrade.Count(topology, view), Operation: null),
         ChangeRequest.MarkRestore mark => new ChangeResult(topology.WithRestore(mark.IsRunning, view.NowMs), Operation: null),
@@ -194,89 +192,6 @@ public static class Change
         var others = topology.Former.RemoveAll(former => former.Node == node.Value);
         return new ChangeResult(others.Length == topology.Former.Length ? topology : topology.Next(topology.Members, former: others), Operation: null);
     }
-
-    /// <summary>
-    /// An open cluster becomes secured when it gets the anonymous token. Clients without a token then work as before, until that token is revoked.
-    /// </summary>
-    private static ChangeResult Admit(Topology topology, AccessToken token, ReadOnlySpan<byte> before)
-    {
-        if (topology.Tokens is null && token.Name != AccessToken.Anybody)
-            throw new ChangeRefusedException(
-                $"this cluster is open: any client that reaches a node may read and write, so a token would change nothing. "
-                + $"To secure it, begin with 'sudo kvctl token create {AccessToken.Anybody}'");
-        if (token.Name == AccessToken.Anybody != token.Has(AccessToken.HashOf([])))
-            throw new ChangeRefusedException($"the token {AccessToken.Anybody}, and no other one, is for callers without a secret");
-
-        // During a key rotation, each new connection string names the new key. So it stays valid when the old key is retired.
-        if (topology.Secrets.Length > 1 && !token.IsBeingReplaced && token.Name != AccessToken.Anybody)
-            token = token with { Hash = AccessToken.NoHash, NextHash = token.Hash };
-
-        // A node whose connection to the primary breaks sends the change again. It may have taken effect already.
-        var known = topology.Tokens?.FirstOrDefault(other => other.Name == token.Name)?.Secrets ?? default;
-        var isRepeated = token.Name != AccessToken.Anybody && token.Secrets.Span.SequenceEqual(known.Span);
-        if (!isRepeated && !before.SequenceEqual(known.Span))
-            throw new ChangeRefusedException(
-                $"another operator has changed the token {token.Name} meanwhile: see 'sudo kvctl token list' before you repeat the command");
-        var others = (topology.Tokens ?? []).RemoveAll(other => other.Name == token.Name);
-        if (others.Length == AccessToken.Most)
-            throw new ChangeRefusedException($"the cluster has {AccessToken.Most} tokens, which is the limit: revoke one first");
-        if (AccessToken.FaultOfName(token.Name) is { } fault) throw new ChangeRefusedException(fault);
-        if (token.Prefixes.Any(prefix => prefix.Length is 0 or > Limits.KeyBytes))
-            throw new ChangeRefusedException($"a prefix has 1 to {Limits.KeyBytes} bytes: without one, a token allows all keys");
-        return new ChangeResult(topology.Next(topology.Members, tokens: others.Add(token)), Operation: null);
-    }
-
-    private static ChangeResult Revoke(Topology topology, string name)
-    {
-        var others = topology.Tokens?.RemoveAll(token => token.Name == name);
-        return others is { } left && left.Length < topology.Tokens!.Value.Length
-            ? new ChangeResult(topology.Next(topology.Members, tokens: left), Operation: null)
-            : throw new ChangeRefusedException($"no token is called {name}", KvError.NotFound);
-    }
-
-    /// <summary>
-    /// A key rotation has three steps. Both secrets are valid until all members know the newer one. Then the older one only admits clients. Then it is retired.
-    /// A node that missed this could reach no peer any more, so all members must be up and have the newest topology.
-    /// </summary>
-    private static ChangeResult ChangeSecrets(Topology topology, ChangeRequest.ChangeSecrets change, ClusterView view)
-    {
-        if (!topology.IsSecured) throw new ChangeRefusedException("this cluster is open, so it uses no key");
-        var (known, next) = (topology.Secrets, change.Secrets);
-        bool IsKnown(int secret, int at) => known[at].Span.SequenceEqual(next[secret].Span);
-
-        // A node whose connection to the primary breaks sends the change again.
-        if (topology.IsOldKeyForClients == change.IsOldForClients && known.Length == next.Count && Enumerable.Range(0, next.Count).All(i => IsKnown(i, i)))
-            return new ChangeResult(topology, Operation: null);
-        if (view.Down.Count > 0)
-            throw new ChangeRefusedException(
-                $"{Spoken.And(view.Down.Select(topology.NameOf))} would be locked out, because the new key does not reach "
-                + $"{(view.Down.Count == 1 ? "it: start it, or remove it" : "them: start them, or remove them")} from the cluster", KvError.Unavailable);
-        if (!view.IsCurrent)
-            throw new ChangeRefusedException("not all members have the newest topology yet: repeat the command in a moment", KvError.Unavailable);
-        if (topology.Former.FirstOrDefault() is { } former)
-            throw new ChangeRefusedException(
-                $"{former.Name} was removed, and may still have the only copy of some fast writes. Start it once more, and it hands them over. "
-                + $"If its data is gone for good: 'sudo kvctl gc forget {former.Node}'");
-        var (begins, ends) = (next.Count == 2 && !change.IsOldForClients, next.Count == 1);
-        var follows = begins ? known.IsEmpty || (known.Length == 1 && IsKnown(0, 0))
-            : ends ? topology.IsOldKeyForClients && IsKnown(0, 1)
-            : next.Count == 2 && known.Length == 2 && IsKnown(0, 0) && IsKnown(1, 1);
-        if (!follows || next.Any(secret => secret.Length != SecretBytes))
-            throw new ChangeRefusedException(
-                "another operator has changed the cluster key meanwhile: see 'sudo kvctl token list' before you repeat the command");
-        if (begins && topology.Tokens!.Value.FirstOrDefault(token => token.IsBeingReplaced) is { } pending)
-            throw new ChangeRefusedException(
-                $"{pending.Name} is still being rotated. Finish that first: "
-                + $"'sudo kvctl token rotate {pending.Name} --finish'");
-        return new ChangeResult(
-            topology.Next(topology.Members, secrets: [.. next], isOldKeyForClients: change.IsOldForClients,
-                tokens: ends ? WithoutOlderSecrets(topology.Tokens!.Value) : null), Operation: null);
-    }
-
-    /// <summary>The cluster's key pin is public. So an old connection string would work again if its holder wrote the new key into it.</summary>
-    private static ImmutableArray<AccessToken> WithoutOlderSecrets(ImmutableArray<AccessToken> tokens) =>
-        [.. tokens.Where(token => token.Name == AccessToken.Anybody || token.IsBeingReplaced)
-            .Select(token => token.IsBeingReplaced ? token.Replaced() : token)];
 
     private static ChangeResult Pause(Topology topology, bool isPaused) =>
         new(topology.IsPaused == isPaused ? topology : topology.Next(topology.Members, isPaused: isPaused), Operation: null);
@@ -452,36 +367,5 @@ public static class Change
         throw new ChangeRefusedException(
             $"the data of {old.Name} is still needed: without it, {needed} of {topology.PartitionCount} partitions have no majority, "
             + $"because {names} cannot be reached. Start {names} first");
-    }
-}
-
-/// <summary>What a request leads to.</summary>
-/// <param name="Topology">The next topology. It is the given one if nothing has to change.</param>
-/// <param name="Operation">The operation that the request began or ended, or that an equal request began before.</param>
-/// <param name="Replicas">How many replicas must be copied to other nodes.</param>
-public readonly record struct ChangeResult(Topology Topology, ClusterOperation? Operation, int Replicas = 0)
-{
-    /// <summary>The answer to the request.</summary>
-    /// <param name="before">The topology before the change.</param>
-    /// <param name="view">The view of the cluster at that time.</param>
-    /// <param name="moveRate">How many bytes a second a node may copy.</param>
-    public ChangeReply Reply(Topology before, ClusterView view, long moveRate)
-    {
-        var begun = Operation;
-        var open = Topology.Operations.Where(operation => operation.IsOpen).Select(operation => operation.Id).ToHashSet();
-        return new ChangeReply
-        {
-            Version = Topology.Version,
-            Operation = begun,
-            Ended = [.. before.Operations.Where(operation => operation.IsOpen && operation.Id != begun?.Id && !open.Contains(operation.Id))],
-            Replicas = (uint)Replicas,
-            AllReplicas = (uint)(Topology.PartitionCount * Topology.ReplicasPerPartition),
-            Bytes = (ulong)(Replicas * view.ReplicaBytes),
-            Seconds = Replicas == 0 ? 0 : (uint)Math.Ceiling((double)Topology.Wanted.MaxMovesToOne(view.Held(before)) * view.ReplicaBytes / moveRate),
-            GivenUp = begun is { Kind: OperationKind.Leave or OperationKind.Retire or OperationKind.Replace, IsOpen: true }
-                && !view.IsUp(new NodeId(begun.Node))
-                ? $"{begun.Name} cannot be reached. Fast writes that only it has are missing until it starts"
-                : "",
-        };
     }
 }

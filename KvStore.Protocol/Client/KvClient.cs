@@ -210,8 +210,9 @@ public sealed partial class KvClient : IAsyncDisposable, IDisposable
         operations = BatchDefaults.Apply(operations, options);
         var deadline = DeadlineOf(options.Timeout);
         await EnsureConnectedAsync(deadline, Outcome.NotApplied, cancellation).ConfigureAwait(false);
-        var results = await SendBatchAsync(operations, size, options, perPartition, deadline, cancellation).ConfigureAwait(false);
-        if (perPartition) await AskOthersAsync(operations, results, options, deadline, cancellation).ConfigureAwait(false);
+        var sender = new BatchSender(this, _router, _runner, options, deadline, cancellation);
+        var results = await sender.SendAsync(operations, size, perPartition).ConfigureAwait(false);
+        if (perPartition) await sender.AskOthersAsync(operations, results).ConfigureAwait(false);
         foreach (ref readonly var result in results.AsSpan()) Learn(result);
         return results;
     }
@@ -233,57 +234,6 @@ public sealed partial class KvClient : IAsyncDisposable, IDisposable
             .ConfigureAwait(false);
         Learn(result);
         return result;
-    }
-
-    private async ValueTask<WriteResult[]> SendBatchAsync(
-        ReadOnlyMemory<WriteOperation> operations, int size, WriteOptions options, bool perPartition, Deadline deadline, CancellationToken cancellation)
-    {
-        var partition = perPartition ? null : _router.PartitionOf(operations.Span[0].Key.Span);
-        var body = new BatchWrite(operations, options.Mode, perPartition, IdFor(options, deadline), size);
-        var results = await _runner.RunAsync<BatchWrite, WriteResult[]>(
-            body, WriteReply.Decode, new Target(partition, ToPrimary: true), deadline, options.Trace, cancellation).ConfigureAwait(false);
-        Require.AllAnswers(results.Length, operations.Length, Outcome.Unknown);
-        return results;
-    }
-
-    /// <summary>
-    /// Retries the parts of a batch that were refused for lack of a quorum. The refusing node may itself be cut off, so, as with a single write, two other
-    /// nodes are tried first.
-    /// </summary>
-    private async ValueTask AskOthersAsync(
-        ReadOnlyMemory<WriteOperation> operations, WriteResult[] results, WriteOptions options, Deadline deadline, CancellationToken cancellation)
-    {
-        for (var opinions = 0; opinions < RetryPolicy.SecondOpinions && !deadline.IsOver; opinions++)
-        {
-            int[] refused =
-            [
-                .. Enumerable.Range(0, results.Length)
-                    .Where(i => results[i] is { Outcome: Outcome.NotApplied, Retryable: true, Error: KvError.Unavailable or KvError.NoQuorum }),
-            ];
-            if (refused.Length == 0) return;
-            WriteOperation[] again = [.. refused.Select(i => operations.Span[i])];
-            try
-            {
-                var size = again.Sum(operation => operation.Key.Length + operation.Value.Length);
-                var answers = await SendBatchAsync(again, size, options, perPartition: true, deadline, cancellation).ConfigureAwait(false);
-                for (var i = 0; i < refused.Length; i++) results[refused[i]] = answers[i];
-            }
-            catch (KvException failure)
-            {
-                if (failure.Outcome == Outcome.NotApplied) return;
-                foreach (var i in refused)
-                {
-                    results[i] = results[i] with
-                    {
-                        Outcome = Outcome.Unknown,
-                        Error = failure.Code,
-                        Message = failure.Message,
-                        Missing = failure.Missing,
-                        Retryable = failure.Retryable,
-                    };
-                }
-            }
-        }
     }
 
     /// <summary>Reads one key. An absent key is a result, not an error.</summary>
@@ -390,7 +340,7 @@ public sealed partial class KvClient : IAsyncDisposable, IDisposable
     internal ValueTask<HistoryReply> HistoryAsync(HistoryRequest request, CancellationToken cancellation) => AskAsync(
         PrimaryOf(EtcdKeys.Prefix), new OtherRequest(FrameType.History, request.Encode, isRepeatable: true), HistoryReply.Decode, default, cancellation);
 
-    private IdempotencyId IdFor(in WriteOptions options, Deadline deadline) =>
+    internal IdempotencyId IdFor(in WriteOptions options, Deadline deadline) =>
         options.RequestId.IsNone && options.Mode != WriteMode.Fast ? _channels.Ids.Next(deadline) : options.RequestId;
 
     internal ValueTask<T> AskAsync<T>(

@@ -34,23 +34,15 @@ public sealed class Coordinator
     /// <summary>Counts from when a node counts as down, which takes a heartbeat timeout.</summary>
     private const long CutOffAfterNs = 2_000_000_000;
 
-    /// <summary>Bits of a forwarded request's number below the number of the start: enough for four months at 100,000 a second.</summary>
-    private const int ForwardsPerStartBits = 40;
-
     private readonly ReplicaMap _replicaMap;
-    private readonly ConcurrentDictionary<ulong, (RoutedRequest Request, NodeId To)> _forwarded = new();
     private readonly ParkedRequests _parked = new();
-    private ulong _nextForward;
     private volatile bool _leaving;
     private volatile bool _stopped;
 
-    /// <param name="starts">
-    /// How often the node has started. Replies to requests of an earlier process may still arrive, and must not match a request of this one.
-    /// </param>
     internal Coordinator(
         NodeContext node, ulong starts, ReplicaMap replicaMap, Heartbeats heartbeats, HealthReporter health, Scrubber scrubber, GcHorizonAdvancer gcHorizons)
     {
-        _nextForward = starts << ForwardsPerStartBits;
+        Forwarder = new Forwarder(this, node, heartbeats, starts);
         ThisNode = node;
         _replicaMap = replicaMap;
         Heartbeats = heartbeats;
@@ -81,6 +73,8 @@ public sealed class Coordinator
 
     /// <summary>Answers a <see cref="RemovedWitness"/>. Blocks on the disk, and throws as <see cref="RollbackDetector.Compare"/>.</summary>
     public Action<IBufferWriter<byte>> CompareStarts(ReadOnlySpan<byte> body) => Health.Rollbacks.Compare(body).Encode;
+
+    internal Forwarder Forwarder { get; }
 
     internal LocalReads Reads { get; }
 
@@ -181,100 +175,6 @@ public sealed class Coordinator
         foreach (var request in _parked.TakeOf(partition)) Route(request);
     }
 
-    /// <summary>Takes a request that a peer has forwarded, for this node or for one that the peer cannot reach. Any thread.</summary>
-    internal void OnForwarded(NodeId from, ulong requestId, ReadOnlySpan<byte> body)
-    {
-        var token = ForwardCodec.TakeToken(ref body);
-        if (!ForwardCodec.TryReadRequest(body, out var to, out var type, out var remainingNs, out var client, out var inner)) return;
-        var context = new RequestContext
-        {
-            Sink = new PeerSink(ThisNode, from, client),
-            Id = requestId,
-            DeadlineNs = ThisNode.NowNs + remainingNs,
-            Principal = Principal.Peer,
-            TokenName = token,
-            Client = client,
-        };
-        if (to == ThisNode.Self || _leaving) new RequestFrame { Type = type, Body = inner, Context = context }.SubmitTo(this);
-        else Route(new RequestToNode(this, context, type, inner, to, isReplaceable: false));
-    }
-
-    internal void OnForwardReply(NodeId from, ulong requestId, ReadOnlySpan<byte> body)
-    {
-        if (!_forwarded.TryGetValue(requestId, out var pending) || pending.To != from || !_forwarded.TryRemove(requestId, out _)) return;
-        ErrorReply? error = null;
-        if (!ForwardCodec.TryReadReply(body, out var type, out var inner)
-            || (type == FrameType.Error && !PeerBody.TryRead(inner, ErrorReply.Decode, out error)))
-        {
-            pending.Request.EndUnknown(KvError.Internal, "the primary's reply cannot be read");
-            return;
-        }
-
-        if (error is not null) pending.Request.OnAttempt(error.Outcome, error.Code);
-        var isLost = pending.Request.HasId
-            && error is { Outcome: Outcome.Unknown, Code: KvError.NotLeader or KvError.Unavailable or KvError.ShuttingDown or KvError.DeadlineExceeded };
-        var isElsewhere = pending.Request.MayWait && error is { Code: KvError.NotLeader } or { Code: KvError.ShuttingDown, Outcome: not Outcome.Unknown };
-        if (isLost) pending.Request.OnLost(error!.Code, error.Message);
-        else if (isElsewhere) pending.Request.OnNotPrimary(new NodeId(error!.Leader));
-        else pending.Request.OnAnswered(new Answer(type, inner), error);
-    }
-
-    /// <summary>The connection to a peer broke. Forwarded writes without an answer end as unknown; reads and writes with an id are sent again.</summary>
-    internal void OnPeerLost(NodeId peer)
-    {
-        foreach (var (id, pending) in _forwarded)
-            if (pending.To == peer) OnForwardLost(id);
-    }
-
-    /// <summary>A forwarded request may be lost, or its answer will never come.</summary>
-    internal void OnForwardLost(ulong id)
-    {
-        if (!_forwarded.TryRemove(id, out var pending)) return;
-        pending.Request.OnAttempt(Outcome.Unknown);
-        if (pending.Request.IsWrite) pending.Request.OnLost(KvError.Unavailable, "the connection to the primary broke before it answered");
-        else WaitForPrimary(pending.Request);
-    }
-
-    /// <summary>
-    /// The peer stops, and has answered everything that it accepted. A request without an answer has no effect, so another
-    /// node can be asked. That is unknown only if the answer may be on the bulk lane.
-    /// </summary>
-    internal void OnPeerGoodbye(NodeId peer)
-    {
-        foreach (var (id, pending) in _forwarded)
-        {
-            if (pending.To != peer) continue;
-            if (pending.Request.MayHaveLargeReply) OnForwardLost(id);
-            else if (_forwarded.TryRemove(id, out _)) Park(pending.Request);
-        }
-    }
-
-    /// <summary>
-    /// Takes a request or a reply that came in fragments. Handling it copies it several times, so a worker does that instead of this network thread. If the
-    /// workers' queue is full, the thread pool does.
-    /// </summary>
-    internal void OnLargeFrame(NodeId from, PeerFrame type, ulong requestId, PooledBytes frame)
-    {
-        if (frame.Length <= NodeContext.MaxBytesNow) Take();
-        else if (!ThisNode.LongWork.TryPost(ClientOf(type, requestId, frame.Span), frame.Length, Take)) ThisNode.Scheduler.Post(new WorkItem(Take));
-
-        void Take()
-        {
-            if (type == PeerFrame.Forward) OnForwarded(from, requestId, frame.Span);
-            else OnForwardReply(from, requestId, frame.Span);
-            frame.Release();
-        }
-    }
-
-    /// <summary>
-    /// The lane for large answers of a peer broke, or is new. Some may be lost, so reads are sent again. A write waits until its deadline.
-    /// </summary>
-    internal void OnBulkChanged(NodeId peer)
-    {
-        foreach (var (id, pending) in _forwarded)
-            if (pending.To == peer && !pending.Request.IsWrite) OnForwardLost(id);
-    }
-
     /// <summary>
     /// Retries or refuses the requests that wait for a leader. Ends the requests that wait for another node, or for the disk, at their deadline.
     /// </summary>
@@ -284,32 +184,8 @@ public sealed class Coordinator
         var now = ThisNode.NowNs;
         foreach (var pool in new[] { ThisNode.ClientReads, ThisNode.LargeReads, ThisNode.Scans }) pool.EndLate(now);
         foreach (var request in _parked.TakeDue(now)) Route(request);
-        foreach (var (id, pending) in _forwarded)
-        {
-            var request = pending.Request;
-            if (request.DeadlineNs <= now)
-            {
-                if (_forwarded.TryRemove(id, out _)) request.EndUnknown(KvError.DeadlineExceeded, request.WhyLate);
-            }
-            else if (request.IsPointless)
-            {
-                if (_forwarded.TryRemove(id, out _)) request.GiveUp();
-            }
-            else if (!request.IsWrite && request.MayServeWithoutLeader && Heartbeats.IsSilent(pending.To, request.StartedNs))
-            {
-                if (_forwarded.TryRemove(id, out _)) request.ServeWithoutLeader();
-            }
-            else if (MayBeLost(request, pending.To)) OnForwardLost(id);
-        }
+        Forwarder.Tick(now);
     }
-
-    /// <summary>
-    /// A paused process keeps its connections, and so does a link that is cut in one direction: nothing breaks, and nothing arrives. A request that may be sent
-    /// twice takes another route as soon as heartbeats stop in either direction. But the others also send no heartbeats to a removed node, and still answer its
-    /// last writes.
-    /// </summary>
-    private bool MayBeLost(RoutedRequest request, NodeId to) =>
-        !(request.IsWrite && _leaving) && !(request.IsWrite && !request.HasId ? Heartbeats.IsAlive(to) : Heartbeats.IsConnected(to));
 
     /// <summary>Refuses new requests, and those that wait for a leader, because other nodes can serve them. Requests in flight continue.</summary>
     internal void Leave()
@@ -326,8 +202,7 @@ public sealed class Coordinator
     {
         _stopped = true;
         Leave();
-        foreach (var (id, pending) in _forwarded)
-            if (_forwarded.TryRemove(id, out _)) pending.Request.EndUnknown(KvError.ShuttingDown, "this node stopped before the primary answered");
+        Forwarder.Stop();
     }
 
     /// <summary>Sends a request where it belongs, or keeps it until a leader is known. Throws nothing: shards and timers call it for any request.</summary>
@@ -372,7 +247,7 @@ public sealed class Coordinator
             request.RoutedNs = now;
             if (!request.TryRunHere(ShardOf(request.Partition))) request.EndWithError(KvError.Overloaded, "too many requests are waiting on this node");
         }
-        else if (request.NextTo(target, Heartbeats) is { IsNone: false } next && TryForward(request, target, next)) return;
+        else if (request.NextTo(target, Heartbeats) is { IsNone: false } next && Forwarder.TryForward(request, target, next)) return;
         else if (request is { Forwarded: true, IsWrite: true, MayServeWithoutLeader: true }) request.ServeWithoutLeader();
         else if (request.Forwarded) request.OnNotPrimary(target);
         else if (!request.MayWait) request.EndWithError(KvError.Unavailable, "the node that must answer cannot be reached");
@@ -417,7 +292,7 @@ public sealed class Coordinator
     /// </summary>
     internal void PassTo(NodeId holder, RoutedRequest request)
     {
-        if (request.NextTo(holder, Heartbeats) is not { IsNone: false } next || !TryForward(request, holder, next)) Park(request);
+        if (request.NextTo(holder, Heartbeats) is not { IsNone: false } next || !Forwarder.TryForward(request, holder, next)) Park(request);
     }
 
     /// <summary>Keeps a request until the next tick, or the news of another leader.</summary>
@@ -456,23 +331,6 @@ public sealed class Coordinator
     internal bool IsCutOff(PartitionId partition) =>
         Heartbeats.KnowsWhoIsDown && Heartbeats.LeaderHint(partition).IsNone
         && !Reads.ReachOf(partition, node => Heartbeats.IsAlive(node) || ThisNode.NowNs - (Heartbeats.Find(node)?.DownSinceNs ?? 0) < CutOffAfterNs).IsMajority;
-
-    /// <summary>The client that a frame of another node is about.</summary>
-    private ClientAddress ClientOf(PeerFrame type, ulong requestId, ReadOnlySpan<byte> body)
-    {
-        if (type == PeerFrame.ForwardReply) return _forwarded.TryGetValue(requestId, out var pending) ? pending.Request.Client : default;
-        ForwardCodec.TakeToken(ref body);
-        ForwardCodec.TryReadRequest(body, out _, out _, out _, out var client, out _);
-        return client;
-    }
-
-    private bool TryForward(RoutedRequest request, NodeId to, NodeId next)
-    {
-        var id = Interlocked.Increment(ref _nextForward);
-        _forwarded[id] = (request, next);
-        if (request.TryForward(ThisNode.Fragments, to, next, id, ThisNode.NowNs)) return true;
-        return !_forwarded.TryRemove(id, out _);
-    }
 
     /// <summary>From now on this node leads nothing if others can, or leads again.</summary>
     internal DrainReply Drain(bool isUndo)

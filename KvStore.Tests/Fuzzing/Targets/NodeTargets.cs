@@ -45,8 +45,8 @@ internal static class NodeTargets
         new DecoderTarget
         {
             Name = "node-peer-frames",
-            Covers = ["KvNode.OnPeerFrame", "SnapshotTransfer.Receive", "Heartbeats.Receive", "HealthReporter.Receive", "Coordinator.OnForwarded",
-                "Coordinator.OnForwardReply", "PeerBody.TryRead", "AppendFlowControl.TryRead", "FragmentReceiver.Receive", "RaftInbox",
+            Covers = ["KvNode.OnPeerFrame", "SnapshotTransfer.Receive", "Heartbeats.Receive", "HealthReporter.Receive", "Forwarder.OnForwarded",
+                "Forwarder.OnForwardReply", "PeerBody.TryRead", "AppendFlowControl.TryRead", "FragmentReceiver.Receive", "RaftInbox",
                 "GroupConfigSync.Receive", "TopologyGossip.Receive", "Scrubber.Receive"],
             Valid = RandomTalk,
             Read = Listen,

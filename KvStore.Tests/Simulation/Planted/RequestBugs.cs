@@ -11,10 +11,10 @@ internal static class RequestBugs
     [
         new("resend-after-break", "a write that may have been taken is not sent again",
             new PlantedEdit(
-                "KvStore.Core/Node/Requests/Coordinator.cs",
+                "KvStore.Core/Node/Requests/Routing/Forwarder.cs",
                 "pending.Request.OnAttempt(Outcome.Unknown);\n        if (pending.Request.IsWrite) pending.Request.OnLost(KvError.Unavailable, "
-                    + "\"the connection to the primary broke before it answered\");\n        else WaitForPrimary(pending.Request);",
-                "WaitForPrimary(pending.Request);")),
+                    + "\"the connection to the primary broke before it answered\");\n        else coordinator.WaitForPrimary(pending.Request);",
+                "coordinator.WaitForPrimary(pending.Request);")),
         new("at-least-unheeded", "a read of at least a revision waits for it",
             new PlantedEdit(
                 "KvStore.Core/Node/Requests/Data/LocalReads.cs", "atLeast.IsNone || held.Store.Applied.Index >= new LogIndex(atLeast.Index)", "true")),

@@ -1,0 +1,38 @@
+using System.Collections.Immutable;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Ring;
+
+/// <summary>What a request leads to.</summary>
+/// <param name="Topology">The next topology. It is the given one if nothing has to change.</param>
+/// <param name="Operation">The operation that the request began or ended, or that an equal request began before.</param>
+/// <param name="Replicas">How many replicas must be copied to other nodes.</param>
+public readonly record struct ChangeResult(Topology Topology, ClusterOperation? Operation, int Replicas = 0)
+{
+    /// <summary>The answer to the request.</summary>
+    /// <param name="before">The topology before the change.</param>
+    /// <param name="view">The view of the cluster at that time.</param>
+    /// <param name="moveRate">How many bytes a second a node may copy.</param>
+    public ChangeReply Reply(Topology before, ClusterView view, long moveRate)
+    {
+        var begun = Operation;
+        var open = Topology.Operations.Where(operation => operation.IsOpen).Select(operation => operation.Id).ToHashSet();
+        return new ChangeReply
+        {
+            Version = Topology.Version,
+            Operation = begun,
+            Ended = [.. before.Operations.Where(operation => operation.IsOpen && operation.Id != begun?.Id && !open.Contains(operation.Id))],
+            Replicas = (uint)Replicas,
+            AllReplicas = (uint)(Topology.PartitionCount * Topology.ReplicasPerPartition),
+            Bytes = (ulong)(Replicas * view.ReplicaBytes),
+            Seconds = Replicas == 0 ? 0 : (uint)Math.Ceiling((double)Topology.Wanted.MaxMovesToOne(view.Held(before)) * view.ReplicaBytes / moveRate),
+            GivenUp = begun is { Kind: OperationKind.Leave or OperationKind.Retire or OperationKind.Replace, IsOpen: true }
+                && !view.IsUp(new NodeId(begun.Node))
+                ? $"{begun.Name} cannot be reached. Fast writes that only it has are missing until it starts"
+                : "",
+        };
+    }
+}
