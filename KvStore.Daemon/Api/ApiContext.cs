@@ -3,8 +3,8 @@ using System.Security.Cryptography;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Ring;
-using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Listeners;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Api;

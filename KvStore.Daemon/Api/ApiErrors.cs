@@ -1,7 +1,6 @@
-using KvStore.Daemon.Ctl;
-using KvStore.Daemon.Ctl.Documents;
-using KvStore.Daemon.Ctl.Input;
+using KvStore.Daemon.Input;
 using KvStore.Daemon.Listeners.Http;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
@@ -46,7 +45,7 @@ internal static class ApiErrors
     public static HttpResponse Response(
         KvException failure, bool isWrite, NodeNames names, ApiRequest? request, int status = 0)
     {
-        var error = ForHttp(CtlError.Of(failure), request);
+        var error = ForHttp(RequestError.Of(failure, failure.Outcome), request);
         error = error with { Outcome = !isWrite ? Outcome.None : error.Outcome == Outcome.None ? Outcome.NotApplied : error.Outcome };
         if (status == 0) status = StatusOf(error);
         using var document = ErrorDocument.Json(request?.Subject, error, requested: null, names);
@@ -57,8 +56,8 @@ internal static class ApiErrors
         };
     }
 
-    /// <summary>Replaces advice that names kvctl's flags.</summary>
-    public static CtlError ForHttp(CtlError error, ApiRequest? request) => error switch
+    /// <summary>Adds the advice for clients of the HTTP API.</summary>
+    public static RequestError ForHttp(RequestError error, ApiRequest? request) => error switch
     {
         _ when request?.AdviceFor(error.Code, error.Outcome) is { } advice => error with { Advice = advice },
         { Code: KvError.IdExpired } => error with { Advice = "read the key to learn whether an earlier attempt was applied, and use a later TIME" },
@@ -72,10 +71,11 @@ internal static class ApiErrors
             Advice = "ask another node. 'sudo kvctl cluster status' on this node's host says how it gets a cluster",
         },
         { Code: KvError.DeadlineExceeded } => error with { Advice = "try again, or with a longer timeout parameter" },
+        { Advice: "" } => error with { Advice = error.Code.Advice() },
         _ => error,
     };
 
-    private static int StatusOf(CtlError error) => error.Code switch
+    private static int StatusOf(RequestError error) => error.Code switch
     {
         KvError.IdExpired => 409,
         _ when error.Outcome == Outcome.Unknown => 504,

@@ -1,5 +1,5 @@
 using System.Text;
-using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;

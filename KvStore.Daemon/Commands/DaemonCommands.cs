@@ -7,6 +7,7 @@ using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Help;
 using KvStore.Daemon.Hosting;
+using KvStore.Daemon.Input;
 using KvStore.Daemon.Membership.Lifecycle;
 
 namespace KvStore.Daemon.Commands;

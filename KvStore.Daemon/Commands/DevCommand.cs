@@ -6,6 +6,7 @@ using KvStore.Daemon.Commands.Legacy;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Hosting;
+using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;

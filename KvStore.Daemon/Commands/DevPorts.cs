@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl;
+using KvStore.Daemon.Input;
 using KvStore.Protocol.Links;
 
 namespace KvStore.Daemon.Commands;

@@ -3,6 +3,7 @@ using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
@@ -151,13 +152,13 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
     /// <param name="key">Null when the request was not about one key.</param>
     /// <param name="requested">The consistency asked for, if there is one.</param>
     /// <returns>The exit status it means.</returns>
-    public int Fail(CtlError error, byte[]? key = null, string? requested = null, NodeNames? names = null)
+    public int Fail(RequestError error, byte[]? key = null, string? requested = null, NodeNames? names = null)
     {
         if (names is null || names == NodeNames.Numbers)
             names = error.Missing.Count > 0 ? (_askedNames ??= AskForNamesAsync()).GetAwaiter().GetResult() : Names;
         if (settings.Json) Print(ErrorDocument.Json(key, error, requested, names));
-        else Say(ErrorDocument.Text(key, error, names));
-        return error.ExitCode;
+        else Say(CtlError.Text(key, error, names));
+        return ExitCode.Of(error);
     }
 
     /// <summary>Reads all pages of a scan, and retries each one that fails.</summary>

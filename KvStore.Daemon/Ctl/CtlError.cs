@@ -1,27 +1,22 @@
+using System.Text;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl;
 
-/// <summary>The failure of a request, or of its part for one key: what is printed, and the exit status.</summary>
-internal sealed record CtlError(KvError Code, string Message, Outcome Outcome)
+/// <summary>Gives errors the advice and the text of kvctl.</summary>
+internal static class CtlError
 {
-    public bool Retryable { get; init; } = Code.IsRetryable();
+    public static RequestError Of(KvException e, bool isHalfDone = false) =>
+        Of(e, isHalfDone ? Outcome.None : e.Outcome) with { IsHalfDone = isHalfDone };
 
-    public string Advice { get; init; } = "";
-
-    public IReadOnlyList<MissingNode> Missing { get; init; } = [];
-
-    /// <summary>The current revision after a failed condition. None means that the key does not exist, and null that the server did not report it.</summary>
-    public WireRevision? Current { get; init; }
-
-    /// <summary>A command with many writes has ended after some of them. None of the outcomes would be true of it.</summary>
-    public bool IsHalfDone { get; init; }
-
-    public static CtlError Of(KvException e, bool isHalfDone = false) => Of(e, isHalfDone ? Outcome.None : e.Outcome) with { IsHalfDone = isHalfDone };
+    /// <summary>The error of one operation of a batch.</summary>
+    public static RequestError Of(in WriteResult result) => Advised(RequestError.Of(result));
 
     /// <summary>Returns the error of a command that changes the cluster, or of its dry run.</summary>
-    public static CtlError OfOrder(KvException e, bool isPlan = false)
+    public static RequestError OfOrder(KvException e, bool isPlan = false)
     {
         var error = Of(e, isPlan ? Outcome.None : e.Outcome);
         if (error.Outcome != Outcome.Unknown) return error;
@@ -29,48 +24,31 @@ internal sealed record CtlError(KvError Code, string Message, Outcome Outcome)
         return error with { Retryable = true, Advice = advice };
     }
 
-    /// <summary>The error of one operation of a batch.</summary>
-    public static CtlError Of(in WriteResult result) => new(result.Error, result.Message ?? "", result.Outcome)
+    /// <summary>Formats the error as text for standard error.</summary>
+    public static string Text(byte[]? key, RequestError error, NodeNames names)
     {
-        Retryable = result.Retryable,
-        Advice = AdviceFor(result.Error, result.Message ?? "", result.FailedHere ? result.Revision : null) ?? AdviceFor(result.Error, result.Outcome),
-        Missing = result.Missing ?? [],
-        Current = result.FailedHere ? result.Revision : null,
-    };
+        var text = new StringBuilder("kvctl: ");
+        if (key is not null) text.Append($"{(key.Length > Limits.KeyBytes ? EscapedText.Shortened(KeyText.Display(key)) : KeyText.Display(key))}: ");
+        text.Append($"{error.Code.Name()}: {error.Message}");
+        if (ErrorDocument.OutcomeText(error) is { } outcome) text.Append($" (outcome: {outcome})");
+        if (error.Missing.Count > 0)
+            text.Append($"\n  missing: {string.Join(", ", error.Missing.Select(m => $"{names[m.Node]} ({m.Reason})"))}");
+        if (error.Advice.Length > 0) text.Append($"\n  {error.Advice}");
+        return text.ToString();
+    }
 
-    /// <summary>The exit status. The outcome decides before the error's name does.</summary>
-    public int ExitCode => Code switch
+    private static RequestError Of(KvException e, Outcome outcome) => Advised(RequestError.Of(e, outcome));
+
+    private static RequestError Advised(RequestError error) => error with
     {
-        KvError.Cancelled => Ctl.ExitCode.Interrupted,
-        _ when IsHalfDone => Ctl.ExitCode.Partial,
-        _ when Outcome == Outcome.Unknown => Ctl.ExitCode.OutcomeUnknown,
-        KvError.Unauthorized => Ctl.ExitCode.Unauthorized,
-        KvError.ConditionFailed or KvError.LeaseGone or KvError.NotANumber => Ctl.ExitCode.ConditionFailed,
-        KvError.NotFound => Ctl.ExitCode.Usage,
-        KvError.Unreachable => Ctl.ExitCode.Unreachable,
-        _ when Outcome == Outcome.NotApplied => Ctl.ExitCode.Refused,
-        KvError.ConnectionLost or KvError.ProtocolViolation or KvError.BadFile => Ctl.ExitCode.Unclassified,
-        _ => Ctl.ExitCode.Refused,
+        Advice = error switch
+        {
+            { Code: KvError.InvalidRequest } when error.Message.EndsWith("an outcome per partition", StringComparison.Ordinal) =>
+                "--per-partition asks for that",
+            { Advice.Length: > 0 } => error.Advice,
+            { Outcome: Outcome.Unknown } =>
+                "the write may still take effect: read the key with 'kvctl get --quorum' before repeating it",
+            _ => error.Code.Advice(),
+        },
     };
-
-    private static CtlError Of(KvException e, Outcome outcome) => new(e.Code, e.Message, outcome)
-    {
-        Retryable = e.Retryable,
-        Advice = AdviceFor(e.Code, e.Message, e.CurrentRevision) ?? (e.Advice.Length > 0 ? e.Advice : AdviceFor(e.Code, outcome)),
-        Missing = e.Missing,
-        Current = e.CurrentRevision,
-    };
-
-    /// <summary>Returns null unless the advice that goes with the code would mislead in this case.</summary>
-    private static string? AdviceFor(KvError code, string message, WireRevision? current) => code switch
-    {
-        KvError.ConditionFailed when current is { IsNone: true } => "the condition needs a key that exists: check its name, or write without the condition",
-        KvError.InvalidRequest when message.EndsWith("an outcome per partition", StringComparison.Ordinal) => "--per-partition asks for that",
-        KvError.NotANumber when message.Contains("overflow", StringComparison.Ordinal) => "add an amount nearer to 0, or reset the counter with a put",
-        _ => null,
-    };
-
-    /// <summary>Returns the default advice, for errors that the server sent without any.</summary>
-    private static string AdviceFor(KvError code, Outcome outcome) =>
-        outcome == Outcome.Unknown ? "the write may still take effect: read the key with 'kvctl get --quorum' before repeating it" : code.Advice();
 }

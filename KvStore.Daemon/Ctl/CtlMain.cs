@@ -7,6 +7,7 @@ using KvStore.Daemon.Ctl.Children;
 using KvStore.Daemon.Ctl.Commands;
 using KvStore.Daemon.Ctl.Help;
 using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
 
 namespace KvStore.Daemon.Ctl;

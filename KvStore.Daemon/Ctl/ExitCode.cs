@@ -1,4 +1,6 @@
 using KvStore.Daemon.Ctl.Help;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl;
 
@@ -60,6 +62,21 @@ internal static class ExitCode
             new("10", "partial result: outcomes differ between keys, only some records were written, or the cluster is not healthy"),
             new("11", "the lock was lost while CMD ran"), new("126", "CMD cannot be run"), new("127", "CMD was not found"), new("130", "interrupted"),
         ]);
+
+    /// <summary>The exit status. The outcome decides before the error's name does.</summary>
+    public static int Of(RequestError error) => error.Code switch
+    {
+        KvError.Cancelled => Interrupted,
+        _ when error.IsHalfDone => Partial,
+        _ when error.Outcome == Outcome.Unknown => OutcomeUnknown,
+        KvError.Unauthorized => Unauthorized,
+        KvError.ConditionFailed or KvError.LeaseGone or KvError.NotANumber => ConditionFailed,
+        KvError.NotFound => Usage,
+        KvError.Unreachable => Unreachable,
+        _ when error.Outcome == Outcome.NotApplied => Refused,
+        KvError.ConnectionLost or KvError.ProtocolViolation or KvError.BadFile => Unclassified,
+        _ => Refused,
+    };
 
     /// <summary>No status: kvctl dies of this signal.</summary>
     public static int BySignal(int signal) => -signal;

@@ -7,7 +7,19 @@ namespace KvStore.Daemon.Reporting;
 /// <summary>Makes bytes safe for a terminal or a log. Control characters, and non-ASCII bytes of data that is not UTF-8, become \xNN.</summary>
 internal static class EscapedText
 {
+    private const int LongestRepeated = 120;
+    private const int ShortenedLength = 40;
+
     public static string Of(ReadOnlySpan<byte> bytes, bool keepsLines) => Utf8Text.Display(bytes, keepsLines);
+
+    /// <summary>A word as a message repeats it. A long one may be a value in the wrong place, such as a private key.</summary>
+    public static string Shortened(string word)
+    {
+        var lineEnd = word.AsSpan().IndexOfAny('\r', '\n');
+        if (lineEnd < 0 && word.Length <= LongestRepeated) return word;
+        var length = lineEnd is >= 0 and < ShortenedLength ? lineEnd : ShortenedLength;
+        return string.Concat(word.AsSpan(0, length > 0 && char.IsHighSurrogate(word[length - 1]) ? length - 1 : length), "...");
+    }
 
     /// <summary>One line from which `printf %b` restores the bytes: a backslash is doubled, and \xNN is always one byte.</summary>
     public static string Reversible(ReadOnlySpan<byte> bytes)

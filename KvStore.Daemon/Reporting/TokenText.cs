@@ -5,6 +5,8 @@ namespace KvStore.Daemon.Reporting;
 /// <summary>Describes tokens in errors and in the log.</summary>
 internal static class TokenText
 {
+    public static string WordOf(AccessRole role) => role.ToString().ToLowerInvariant();
+
     /// <summary>What a token allows, as a clause that follows "to" or "may".</summary>
     public static string Rights(AccessToken token)
     {

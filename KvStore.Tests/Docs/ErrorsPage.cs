@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using KvStore.Daemon.Ctl;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 using KvStore.Tests.Tidy;
 using Shouldly;
@@ -20,7 +21,7 @@ internal static partial class ErrorsPage
             .Table(["Code", "Name", "Retryable", "Exit status", "Meaning"], errors.Select(error => new[]
             {
                 $"{(ushort)error}", Markdown.Code(error.Name()), error.IsRetryable() ? "yes" : "no",
-                $"{new CtlError(error, "", Outcome.None).ExitCode}", Markdown.Plain(summaries[$"{error}"]),
+                $"{ExitCode.Of(new RequestError(error, "", Outcome.None))}", Markdown.Plain(summaries[$"{error}"]),
             }))
             .Paragraph("## Advice")
             .Table(["Name", "What to do"], errors.Where(error => error.Advice().Length > 0)

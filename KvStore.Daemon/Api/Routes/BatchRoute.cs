@@ -1,8 +1,7 @@
 using System.Buffers;
-using KvStore.Daemon.Ctl;
-using KvStore.Daemon.Ctl.Documents;
-using KvStore.Daemon.Ctl.Input;
+using KvStore.Daemon.Input;
 using KvStore.Daemon.Listeners.Http;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -59,7 +58,7 @@ internal static class BatchRoute
             using var document = result.Error == KvError.None
                 ? WriteDocument.Json(operation.Key.Span, operation.Kind, result, names, elapsedUs, id, operation.ReturnsPrevious)
                 : ErrorDocument.Json(
-                    operation.Key.ToArray(), ApiErrors.ForHttp(CtlError.Of(result), request), mode.Name(), names);
+                    operation.Key.ToArray(), ApiErrors.ForHttp(RequestError.Of(result), request), mode.Name(), names);
             body.Write(document.Finish().Span);
         }
 

@@ -1,4 +1,4 @@
-using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Input;
 using KvStore.Daemon.Listeners.Http;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

@@ -1,5 +1,4 @@
 using System.Globalization;
-using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Listeners.Http;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;

@@ -1,7 +1,6 @@
 using System.Buffers;
-using KvStore.Daemon.Ctl.Documents;
-using KvStore.Daemon.Ctl.Queries;
 using KvStore.Daemon.Listeners.Http;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;

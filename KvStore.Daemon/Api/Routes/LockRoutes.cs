@@ -1,6 +1,6 @@
 using System.Text;
-using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Listeners.Http;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 

@@ -2,7 +2,7 @@ using System.Buffers;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Api.Routes;
 

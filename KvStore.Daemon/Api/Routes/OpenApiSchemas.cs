@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Api.Routes;
@@ -22,6 +21,17 @@ internal sealed class OpenApiSchemas
           "print_old": {"type": "boolean"}}}
         """;
 
+    private static readonly Dictionary<string, Func<string>> s_documents = new()
+    {
+        [CallerDocument.Schema] = CallerDocument.JsonSchema,
+        [ErrorDocument.Schema] = ErrorDocument.JsonSchema,
+        [LeaseDocument.Schema] = LeaseDocument.JsonSchema,
+        [PrefixDocument.Schema] = PrefixDocument.JsonSchema,
+        [ReadDocument.Schema] = ReadDocument.JsonSchema,
+        [ScanDocument.Schema] = ScanDocument.JsonSchema,
+        [WriteDocument.Schema] = WriteDocument.JsonSchema,
+    };
+
     /// <summary>Only options of kvctl add these fields to a document.</summary>
     private static readonly string[] s_kvctlFields = [RecordFields.EtcdRevisionName, TraceDocument.Field.Name];
 
@@ -37,7 +47,7 @@ internal sealed class OpenApiSchemas
     /// </summary>
     public JsonObject Of(IEnumerable<string> documents) => Define(
         string.Join("Or", documents.Select(name => char.ToUpperInvariant(name[4]) + name[5..].Split('/')[0])),
-        documents.Select(name => Restated(JsonNode.Parse(Schemas.Find(name)!)!)).Aggregate(Merged));
+        documents.Select(name => Restated(JsonNode.Parse(s_documents[name]())!)).Aggregate(Merged));
 
     /// <summary>
     /// Returns a schema that has the fields, types and values of both, and requires what both require.

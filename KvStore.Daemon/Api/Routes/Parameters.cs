@@ -1,5 +1,6 @@
 using System.Globalization;
-using KvStore.Daemon.Ctl.Arguments;
+using System.Text;
+using KvStore.Daemon.Input;
 using KvStore.Daemon.Notation;
 using KvStore.Protocol.Messages;
 
@@ -39,7 +40,7 @@ internal static class Parameters
     public static readonly Parameter<IdempotencyId> IdempotencyKey = new(
         "Idempotency-Key",
         "TIME:NAME, with a unique NAME of up to 56 bytes. Until TIME (Unix time in ms; choose at most 1h ahead), a repeat returns the first outcome",
-        RequestIds.Expected, text => RequestIds.TryParse(text.Trim('"'), out var id) ? id : default(IdempotencyId?))
+        RequestIds.Expected, text => RequestIds.TryParse(Encoding.UTF8.GetBytes(text.Trim('"')), out var id) ? id : default(IdempotencyId?))
     {
         IsHeader = true,
     };

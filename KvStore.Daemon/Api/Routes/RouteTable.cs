@@ -1,5 +1,5 @@
-using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Listeners.Http;
+using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Api.Routes;
 

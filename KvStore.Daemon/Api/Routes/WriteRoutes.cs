@@ -1,7 +1,7 @@
-using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Input;
 using KvStore.Daemon.Listeners.Http;
 using KvStore.Daemon.Notation;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;

@@ -8,6 +8,7 @@ using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Help;
+using KvStore.Daemon.Input;
 using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Protocol.Snapshots;
 

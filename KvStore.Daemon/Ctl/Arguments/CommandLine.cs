@@ -1,28 +1,17 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Help;
+using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Ctl.Arguments;
 
 /// <summary>Says what is wrong with a command line.</summary>
 internal static class CommandLine
 {
-    private const int LongestRepeated = 120;
-    private const int ShortenedLength = 40;
-
-    /// <summary>A word as a message repeats it. A long one may be a value in the wrong place, such as a private key.</summary>
-    public static string Shortened(string word)
-    {
-        var lineEnd = word.AsSpan().IndexOfAny('\r', '\n');
-        if (lineEnd < 0 && word.Length <= LongestRepeated) return word;
-        var length = lineEnd is >= 0 and < ShortenedLength ? lineEnd : ShortenedLength;
-        return string.Concat(word.AsSpan(0, length > 0 && char.IsHighSurrogate(word[length - 1]) ? length - 1 : length), "...");
-    }
-
-    /// <summary>A message as it may be printed, with every word of the command line that it repeats <see cref="Shortened"/>.</summary>
+    /// <summary>A message as it may be printed, with every word of the command line that it repeats <see cref="EscapedText.Shortened"/>.</summary>
     public static string Printable(string message, ParseResult parse)
     {
         foreach (var word in parse.Tokens.Select(Parameters.TextOf).Where(word => word.Length > 0).OrderByDescending(word => word.Length))
-            message = message.Replace(word, Shortened(word), StringComparison.Ordinal);
+            message = message.Replace(word, EscapedText.Shortened(word), StringComparison.Ordinal);
         return RawArguments.Printable(message);
     }
 

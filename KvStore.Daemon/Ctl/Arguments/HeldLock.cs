@@ -1,5 +1,7 @@
 using System.Buffers.Text;
 using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;

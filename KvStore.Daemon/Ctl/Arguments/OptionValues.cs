@@ -1,4 +1,5 @@
 using System.CommandLine;
+using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Ctl.Arguments;
 
@@ -35,7 +36,7 @@ internal static class OptionValues
             else bound.Add(word);
 
             if (option is not null && value is not null && !TakesValue(option) && !(option is Option<bool> && bool.TryParse(value, out _)))
-                error ??= $"{name} takes no value, but got '{CommandLine.Shortened(value)}': write {name} alone, or leave it out";
+                error ??= $"{name} takes no value, but got '{EscapedText.Shortened(value)}': write {name} alone, or leave it out";
 
             // This is what `--prefix $UNSET --quiet` becomes.
             if (option is not (null or LiteralOption) && value is null && TakesValue(option) && i + 1 < words.Length

@@ -1,6 +1,8 @@
 using System.CommandLine;
 using System.Globalization;
 using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
@@ -17,7 +19,7 @@ internal sealed record PastRevision(long Number, bool IsLogIndex, string Text)
 
     /// <summary>The refusal of a key or a prefix without a history.</summary>
     public static UsageException OutsideHistory(string option, byte[] key) => new(
-        $"only keys under {{etcd}} have a history, and '{CommandLine.Shortened(KeyText.Display(key))}' is outside it: "
+        $"only keys under {{etcd}} have a history, and '{EscapedText.Shortened(KeyText.Display(key))}' is outside it: "
         + $"name etcd's key K as '{{etcd}}K', or leave out {option}");
 
     public HistoryRequest RequestFor(KeyRange keys) => new(keys, Number) { IsLogIndex = IsLogIndex };

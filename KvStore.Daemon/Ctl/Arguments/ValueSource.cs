@@ -1,5 +1,6 @@
 using System.Buffers.Text;
 using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Input;
 
 namespace KvStore.Daemon.Ctl.Arguments;
 

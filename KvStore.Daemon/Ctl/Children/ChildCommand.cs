@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Ctl.Children;
 
@@ -13,7 +14,7 @@ internal sealed record ChildCommand(IReadOnlyList<string> Words)
     private const int Exists = 0, Execute = 1;
 
     /// <summary>The program, for messages.</summary>
-    public string Name => CommandLine.Shortened(Words[0]);
+    public string Name => EscapedText.Shortened(Words[0]);
 
     /// <summary>Where <see cref="Checked"/> has found the program.</summary>
     public string Location { get; private init; } = "";

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Help;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 
@@ -22,7 +23,7 @@ internal abstract class CtlCommand(string name, string description, string examp
     public virtual int CodeOfFailure(int usual) => usual;
 
     /// <summary>Converts a failed request into the error that is printed.</summary>
-    public virtual CtlError ErrorOf(KvException failure) => CtlError.Of(failure);
+    public virtual RequestError ErrorOf(KvException failure) => CtlError.Of(failure);
 
     /// <summary>Whether it is meant to run in a systemd unit. An interruption then ends it with <see cref="ExitCode.ByInterruption"/>.</summary>
     public virtual bool IsService => false;

@@ -1,4 +1,5 @@
 using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 
 namespace KvStore.Daemon.Ctl.Commands;

@@ -1,3 +1,4 @@
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 
 namespace KvStore.Daemon.Ctl.Commands;
@@ -5,5 +6,5 @@ namespace KvStore.Daemon.Ctl.Commands;
 /// <summary>A command that changes the state of the cluster. It is idempotent, so the operator can repeat it after an unknown outcome.</summary>
 internal abstract class OrderCommand(string name, string description, string example) : CtlCommand(name, description, example)
 {
-    public sealed override CtlError ErrorOf(KvException failure) => CtlError.OfOrder(failure);
+    public sealed override RequestError ErrorOf(KvException failure) => CtlError.OfOrder(failure);
 }

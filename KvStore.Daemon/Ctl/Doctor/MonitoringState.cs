@@ -29,7 +29,7 @@ internal sealed record MonitoringState(int Code, string Sentence, string Perform
     }
 
     /// <summary>Returns the state for a cluster whose status could not be fetched.</summary>
-    public static MonitoringState Of(CtlError failure) =>
+    public static MonitoringState Of(RequestError failure) =>
         new(failure.Code is KvError.Unauthorized or KvError.NotInitialized ? Unknown : Critical, failure.Message);
 
     /// <summary>label=value[unit];warning;critical;least;most. A limit `N:` alerts below N.</summary>

@@ -13,7 +13,7 @@ internal static class TokenDocument
     /// <param name="line">The connection string, or null if it was issued earlier.</param>
     public static DocumentWriter Json(AccessToken token, TokenUse? use, string? line) => new DocumentWriter(Schema, ok: true)
         .Text("name", token.Name)
-        .Text("role", WordOf(token.Role))
+        .Text("role", TokenText.WordOf(token.Role))
         .List("prefixes", token.Prefixes, (item, prefix) => item.Bytes("prefix", prefix.Span))
         .Moment("expires_at", token.EndsMs == 0 ? null : (long)token.EndsMs)
         .Number("connections", use?.Connections)
@@ -27,7 +27,7 @@ internal static class TokenDocument
         var old = use.Outdated > 0
             ? $", {use.Outdated} with an old connection string"
             : isComplete && token.IsBeingReplaced ? ", none with an old connection string" : "";
-        return $"{token.Name}: {WordOf(token.Role)}{KeysOf(token)}{ends}; {(isComplete ? "" : "at least ")}{use.Connections} "
+        return $"{token.Name}: {TokenText.WordOf(token.Role)}{KeysOf(token)}{ends}; {(isComplete ? "" : "at least ")}{use.Connections} "
             + $"{(use.Connections == 1 ? "connection" : "connections")}{old}\n";
     }
 
@@ -39,7 +39,7 @@ internal static class TokenDocument
         Schema, ok: true, "A client access token.",
         [
             new("name", Shape.Text, "token name"),
-            new("role", Shape.OneOf([.. Enum.GetValues<AccessRole>().Select(WordOf)]), "its role; each role includes those before it"),
+            new("role", Shape.OneOf([.. Enum.GetValues<AccessRole>().Select(TokenText.WordOf)]), "its role; each role includes those before it"),
             new(
                 "prefixes", Shape.List(Shape.Object(new Field("prefix", Shape.Bytes, "a key prefix"))),
                 "the prefixes that the token is restricted to; empty: all keys"),
@@ -51,6 +51,4 @@ internal static class TokenDocument
             new("connect", Shape.Text.OrNull(), "the kvd:// connection string, with the secret; set only when it is issued"),
         ],
         new Field("changed", Shape.Flag, "only from 'token create': false if --if-absent found the token as asked"));
-
-    public static string WordOf(AccessRole role) => role.ToString().ToLowerInvariant();
 }

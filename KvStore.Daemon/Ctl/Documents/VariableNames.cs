@@ -3,6 +3,7 @@ using System.Text;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
@@ -22,7 +23,7 @@ internal sealed class VariableNames(byte[] prefix, bool maps)
         record.Value.IsEmpty && record.Key.Span[prefix.Length..] is [] or [.., (byte)'/'];
 
     public static KvException Refusal(in ScanRecord record, string reason, string advice) =>
-        new(KvError.InvalidRequest, $"key '{CommandLine.Shortened(KeyText.Display(record.Key.Span))}': {reason}")
+        new(KvError.InvalidRequest, $"key '{EscapedText.Shortened(KeyText.Display(record.Key.Span))}': {reason}")
         {
             Advice = advice,
         };

@@ -1,3 +1,5 @@
+using KvStore.Daemon.Input;
+
 namespace KvStore.Daemon.Ctl.Help;
 
 /// <summary>What `kvctl help` and `kvd help` print.</summary>

@@ -1,3 +1,5 @@
+using KvStore.Daemon.Input;
+
 namespace KvStore.Daemon.Ctl.Input;
 
 /// <summary>The question before a change whose target an empty shell variable may have chosen.</summary>

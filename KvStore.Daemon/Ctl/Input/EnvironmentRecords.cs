@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Unicode;
 using KvStore.Daemon.Config;
+using KvStore.Daemon.Input;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 

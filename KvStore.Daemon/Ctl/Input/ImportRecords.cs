@@ -3,7 +3,9 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Unicode;
 using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Input;
 using KvStore.Daemon.Notation;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 

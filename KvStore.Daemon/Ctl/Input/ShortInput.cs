@@ -1,4 +1,5 @@
 using System.Text;
+using KvStore.Daemon.Input;
 
 namespace KvStore.Daemon.Ctl.Input;
 

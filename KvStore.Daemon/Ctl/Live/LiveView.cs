@@ -43,7 +43,7 @@ internal sealed class LiveView(CtlContext context, Func<ClusterHealth, DocumentW
         }
         catch (KvException e) when (e.Code != KvError.Cancelled)
         {
-            if (screen is not null) screen.Show(ErrorDocument.Text(null, CtlError.Of(e), context.Names));
+            if (screen is not null) screen.Show(CtlError.Text(null, CtlError.Of(e), context.Names));
             else context.Fail(CtlError.Of(e));
         }
 

@@ -1,4 +1,5 @@
 using System.Text;
+using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Ctl.Output;

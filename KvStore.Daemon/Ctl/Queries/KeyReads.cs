@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Tracing;
@@ -8,7 +9,7 @@ namespace KvStore.Daemon.Ctl.Queries;
 
 /// <summary>The result of `kvctl get` for one key.</summary>
 internal readonly record struct KeyAnswer(
-    ReadResult Result, CtlError? Error, long ElapsedUs, IReadOnlyList<TimelineStep>? Steps, long? EtcdRevision = null)
+    ReadResult Result, RequestError? Error, long ElapsedUs, IReadOnlyList<TimelineStep>? Steps, long? EtcdRevision = null)
 {
     public static KeyAnswer Of(KvException failure) => new(default, CtlError.Of(failure), 0, null);
 }

@@ -2,6 +2,7 @@ using System.IO.Hashing;
 using System.Text;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;

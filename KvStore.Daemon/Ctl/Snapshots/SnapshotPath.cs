@@ -1,4 +1,5 @@
 using KvStore.Daemon.Config;
+using KvStore.Daemon.Input;
 
 namespace KvStore.Daemon.Ctl.Snapshots;
 

@@ -1,5 +1,6 @@
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Snapshots;

@@ -7,6 +7,7 @@ using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Commands;
 using KvStore.Daemon.Ctl;
+using KvStore.Daemon.Input;
 using KvStore.Protocol.Links;
 using KvStore.Tests.Processes;
 using KvStore.Tests.Simulation;

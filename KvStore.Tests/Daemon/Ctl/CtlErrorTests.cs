@@ -1,4 +1,5 @@
 using KvStore.Daemon.Ctl;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using NUnit.Framework;
@@ -31,7 +32,7 @@ public sealed class CtlErrorTests
     [TestCase(KvError.ConnectionLost, Outcome.None, 1)]
     [TestCase(KvError.Internal, Outcome.None, 5)]
     [TestCase(KvError.ProtocolViolation, Outcome.None, 1)]
-    public void Exit_status(KvError code, Outcome outcome, int status) => new CtlError(code, "", outcome).ExitCode.ShouldBe(status);
+    public void Exit_status(KvError code, Outcome outcome, int status) => ExitCode.Of(new RequestError(code, "", outcome)).ShouldBe(status);
 
     [Test]
     public void Several_results_give_their_common_status_or_partial()

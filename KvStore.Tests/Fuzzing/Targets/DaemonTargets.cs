@@ -9,11 +9,13 @@ using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Input;
 using KvStore.Daemon.Ctl.Load;
+using KvStore.Daemon.Input;
 using KvStore.Daemon.Listeners.Http;
 using KvStore.Daemon.Listeners.Http.Legacy;
 using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Daemon.Notation;
 using KvStore.Daemon.Peers;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
@@ -99,7 +101,7 @@ internal static class DaemonTargets
         Text("revision", ["WireRevision.TryParse", "WireRevision.TryParseVersion", "WireRevision.Parse"], ["1.2@3.4.n5", "7.8"], ReadRevision,
             typeof(FormatException)),
         Text("ctl-request-id", ["IdempotencyId.TryParse", "RequestIds.TryParse"], ["1795360600000:order-7", "1795360600000::"],
-            t => RequestIds.TryParse(t, out var id) ? $"{id}" : null),
+            t => RequestIds.TryParse(RawArguments.ToBytes(t), out var id) ? $"{id}" : null),
         Text("ctl-command-line", ["CommandTree.Parse", "RawArguments.MarkLiterals", "RawArguments.Printable"], CommandLines,
             ParseCommand) with { StatedBytes = 4 << 20, BytesPerByte = 20_000 },
         Text("ctl-batch", ["BatchOperations.ReadAsync", "Amounts.TryParse", "Conditions.TryParse"], BatchLines, ReadBatch,

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Input;
+using KvStore.Daemon.Input;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Cluster;

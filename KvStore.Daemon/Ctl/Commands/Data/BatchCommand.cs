@@ -3,6 +3,8 @@ using System.Diagnostics;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Input;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -94,7 +96,7 @@ internal sealed class BatchCommand : CtlCommand
         var others = error with { Current = null, Message = e.Operation is { } failed ? $"operation {failed + 1} has failed: {e.Message}" : e.Message };
         for (var i = 0; i < operations.Length; i++)
             context.Fail(i == (e.Operation ?? 0) ? error : others, operations[i].Key.ToArray(), mode.Name(), names);
-        return error.ExitCode;
+        return ExitCode.Of(error);
     }
 
     private static int Print(WriteOperation[] operations, WriteResult[] results, WriteOptions options, NodeNames names, long elapsedUs, CtlContext context)
@@ -112,7 +114,7 @@ internal sealed class BatchCommand : CtlCommand
         return code!.Value;
     }
 
-    private static CtlError TooLarge(string message) => new(KvError.TooLarge, message, Outcome.NotApplied)
+    private static RequestError TooLarge(string message) => new(KvError.TooLarge, message, Outcome.NotApplied)
     {
         Advice = "split the input, for example with 'split -l 1000', and send each file as a batch of its own",
     };

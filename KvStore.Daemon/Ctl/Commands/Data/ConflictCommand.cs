@@ -1,6 +1,7 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
@@ -31,7 +32,7 @@ internal abstract class ConflictCommand : CtlCommand
 
     protected static int Missing(CtlContext context, string message)
     {
-        context.Fail(new CtlError(KvError.NotFound, message, Outcome.None));
+        context.Fail(new RequestError(KvError.NotFound, message, Outcome.None));
         return ExitCode.NotFound;
     }
 }

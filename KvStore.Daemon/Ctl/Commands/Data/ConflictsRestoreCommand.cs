@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
@@ -18,7 +19,7 @@ internal sealed class ConflictsRestoreCommand() : ConflictCommand("restore", "re
         if (conflict.ExpiresAtMs != 0 && restMs <= 0) return Missing(context, "the discarded value has expired");
         if (!conflict.IsWinner(now))
         {
-            var changed = new CtlError(KvError.ConditionFailed, "the key has changed since the conflict", Outcome.NotApplied)
+            var changed = new RequestError(KvError.ConditionFailed, "the key has changed since the conflict", Outcome.NotApplied)
             {
                 Current = now.Revision,
                 Advice = $"compare both values with 'kvctl conflicts show {kept.Id}'",

@@ -4,6 +4,7 @@ using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
@@ -64,7 +65,7 @@ internal sealed class ExportCommand : CtlCommand
         if (text is not null) context.Print(context.Streams.OutIsTerminal ? KeyText.DisplayLines(Encoding.UTF8.GetBytes(text)) : text);
         if (file is { Unportable: [_, ..] names })
         {
-            context.Say($"kvctl: dotenv libraries may misread {CommandLine.Shortened(string.Join(", ", names))}, "
+            context.Say($"kvctl: dotenv libraries may misread {EscapedText.Shortened(string.Join(", ", names))}, "
                 + "unlike sh and systemd. 'kvctl exec' passes any value exactly");
         }
 

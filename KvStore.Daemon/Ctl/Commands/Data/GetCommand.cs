@@ -4,6 +4,7 @@ using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
@@ -81,7 +82,7 @@ internal sealed class GetCommand : CtlCommand
         {
             var error = CtlError.Of(e);
             foreach (var key in keys) context.Fail(error, key, options.Consistency.Name());
-            return error.ExitCode;
+            return ExitCode.Of(error);
         }
     }
 

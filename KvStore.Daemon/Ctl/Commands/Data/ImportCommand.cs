@@ -6,6 +6,8 @@ using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Input;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
@@ -111,7 +113,7 @@ internal sealed class ImportCommand : CtlCommand
         }
         catch (FormatException e)
         {
-            return context.Fail(new CtlError(KvError.BadFile, e.Message, Outcome.None) { Advice = "nothing was written" });
+            return context.Fail(new RequestError(KvError.BadFile, e.Message, Outcome.None) { Advice = "nothing was written" });
         }
 
         await writer.CompleteAsync();
@@ -174,7 +176,7 @@ internal sealed class ImportCommand : CtlCommand
             await writer.CompleteAsync();
             canContinue = writer.Written + writer.Kept > 0;
             var advice = AdviceFor(parse.GetValue(_format), parse.GetRequiredValue(_source));
-            return context.Fail(new CtlError(KvError.BadFile, e.Message, Outcome.None) { IsHalfDone = writer.HasWritten, Advice = canContinue ? "" : advice });
+            return context.Fail(new RequestError(KvError.BadFile, e.Message, Outcome.None) { IsHalfDone = writer.HasWritten, Advice = canContinue ? "" : advice });
         }
         finally
         {

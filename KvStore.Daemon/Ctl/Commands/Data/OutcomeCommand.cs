@@ -2,6 +2,8 @@ using System.CommandLine;
 using System.Diagnostics;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
@@ -11,7 +13,7 @@ namespace KvStore.Daemon.Ctl.Commands.Data;
 internal sealed class OutcomeCommand : CtlCommand
 {
     private readonly Argument<IdempotencyId> _id =
-        Parameters.Operand<IdempotencyId>("ID", "the --request-id of the write", RequestIds.Expected, RequestIds.TryParse);
+        Parameters.Operand<IdempotencyId>("ID", "the --request-id of the write", RequestIds.Expected, WriteModeOptions.TryParseId);
     private readonly Option<string?> _key = Parameters.Text("--key", "KEY", "a key of the write (required)");
     private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY is base64-encoded");
 

@@ -1,5 +1,7 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -52,7 +54,7 @@ internal sealed class PutCommand : CtlCommand
         var held = _mode.Held(parse, context, [key]);
         var value = await ValueAsync(parse, context);
         if (value.Length <= Limits.ValueBytes) return await new WriteRun(context.ToTheEnd(), WriteKind.Put, options, held).RunAsync([key], value);
-        var tooLarge = new CtlError(KvError.TooLarge, $"the value has more than {Limits.ValueBytes >> 20} MiB, which is the limit", Outcome.NotApplied);
+        var tooLarge = new RequestError(KvError.TooLarge, $"the value has more than {Limits.ValueBytes >> 20} MiB, which is the limit", Outcome.NotApplied);
         return context.ToTheEnd().Fail(tooLarge with { Advice = "compress it, or split it over several keys" }, key, options.Mode.Name());
     }
 

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Input;
 using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl.Commands.Data;
@@ -23,7 +24,7 @@ internal sealed class WriteModeOptions
         "--request-id", "ID",
         "idempotency key TIME:NAME, where NAME is any unique text. Until TIME (Unix time in ms, at most 1h ahead), "
         + "a retry returns the first write's outcome instead of writing again; implies --strong",
-        RequestIds.Expected, RequestIds.TryParse, otherwise: default);
+        RequestIds.Expected, TryParseId, otherwise: default);
 
     public Option<bool> Strong { get; } =
         Parameters.Flag("--strong", "acknowledge when a quorum (two of three replicas) has the write on disk; linearizable (default)");
@@ -76,4 +77,6 @@ internal sealed class WriteModeOptions
         if (conditional || readsValues || !IdOf(parse).IsNone || parse.GetValue(Strong)) return WriteMode.Strong;
         return parse.GetValue(Fast) ? WriteMode.Fast : otherwise;
     }
+
+    public static bool TryParseId(string word, out IdempotencyId id) => RequestIds.TryParse(RawArguments.ToBytes(word), out id);
 }

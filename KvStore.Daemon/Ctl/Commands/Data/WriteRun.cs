@@ -102,14 +102,14 @@ internal sealed class WriteRun(CtlContext context, WriteKind kind, WriteOptions 
         else context.Print([.. value.Span, (byte)'\n']);
     }
 
-    private int FailAll(byte[][] keys, CtlError error)
+    private int FailAll(byte[][] keys, RequestError error)
     {
         foreach (var key in keys) context.Fail(error, key, options.Mode.Name());
-        return error.ExitCode;
+        return ExitCode.Of(error);
     }
 
     /// <param name="Steps">Null without --trace.</param>
-    private readonly record struct Answer(WriteResult Result, CtlError? Error, long ElapsedUs, IReadOnlyList<TimelineStep>? Steps);
+    private readonly record struct Answer(WriteResult Result, RequestError? Error, long ElapsedUs, IReadOnlyList<TimelineStep>? Steps);
 
     private static long ElapsedUs(long start) => (long)Stopwatch.GetElapsedTime(start).TotalMicroseconds;
 }

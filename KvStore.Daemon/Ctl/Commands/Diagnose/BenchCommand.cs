@@ -4,6 +4,7 @@ using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Commands.Data;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Load;
+using KvStore.Daemon.Input;
 using KvStore.Daemon.Notation;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;

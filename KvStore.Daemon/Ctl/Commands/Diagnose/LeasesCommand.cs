@@ -2,6 +2,7 @@ using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Leasing;
@@ -64,7 +65,7 @@ internal sealed class LeasesCommand : CtlCommand
         // The next waiter would get the lock at once, before the holder learns of its loss.
         if (!isForced && leases.Find(lease => lease.Fence != 0) is { } held)
         {
-            var refusal = new CtlError(KvError.ConditionFailed, "this lease may be a held lock, so none was revoked", Outcome.NotApplied);
+            var refusal = new RequestError(KvError.ConditionFailed, "this lease may be a held lock, so none was revoked", Outcome.NotApplied);
             const string advice = "end it safely with 'kvctl lock --evict', or add --force if its holder has stopped";
             return context.Fail(refusal with { Advice = advice }, held.Name.ToArray());
         }

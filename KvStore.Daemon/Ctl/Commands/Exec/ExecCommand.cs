@@ -6,6 +6,7 @@ using KvStore.Daemon.Ctl.Commands.Data;
 using KvStore.Daemon.Ctl.Commands.Services;
 using KvStore.Daemon.Ctl.Commands.Watching;
 using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;

@@ -69,7 +69,7 @@ internal sealed class Restarter(
             else watches.ShowProgress(running);
             if (latest.SequenceEqual(current)) continue;
             var names = latest.Except(current).Concat(current.Except(latest)).Select(variable => variable.Name);
-            Say($"restarting {_name}; changed: {CommandLine.Shortened(string.Join(", ", names.Distinct()))}");
+            Say($"restarting {_name}; changed: {EscapedText.Shortened(string.Join(", ", names.Distinct()))}");
             await stop.CancelAsync();
             return true;
         }

@@ -3,6 +3,8 @@ using System.Diagnostics;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Children;
 using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
@@ -72,6 +74,6 @@ internal sealed class LockCommand : CtlCommand
             return Refuse("the holder has just changed", "repeat the command to evict the new one");
         }
 
-        int Refuse(string message, string advice) => context.Fail(new CtlError(KvError.ConditionFailed, message, Outcome.NotApplied) { Advice = advice }, key);
+        int Refuse(string message, string advice) => context.Fail(new RequestError(KvError.ConditionFailed, message, Outcome.NotApplied) { Advice = advice }, key);
     }
 }

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Children;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
@@ -80,7 +81,7 @@ internal sealed class LockRun(CtlContext context, byte[] key, TimeSpan ttl, Time
     /// <summary>Reports that <see cref="AcquireAsync"/> has returned false, and returns the exit status.</summary>
     public int FailAsBlocked()
     {
-        var error = new CtlError(KvError.ConditionFailed, Blocker is { } record ? Describe(record) : "the lock is held", Outcome.NotApplied)
+        var error = new RequestError(KvError.ConditionFailed, Blocker is { } record ? Describe(record) : "the lock is held", Outcome.NotApplied)
         {
             Advice = Blocker is { Lease: 0 } ? "use another key, or delete the record" : "wait longer, or stop the holder with 'kvctl lock KEY --evict'",
             Current = Blocker?.Revision,

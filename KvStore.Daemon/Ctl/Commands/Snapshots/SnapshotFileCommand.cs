@@ -2,6 +2,7 @@ using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Snapshots;
 
@@ -48,7 +49,7 @@ internal sealed class SnapshotFileCommand : CtlCommand
         catch (SnapshotException corruption)
         {
             await input.DisposeAsync();
-            return context.Fail(new CtlError(KvError.BadFile, $"{SnapshotPath.Spoken(name)}: {corruption.Message}", Outcome.None));
+            return context.Fail(new RequestError(KvError.BadFile, $"{SnapshotPath.Spoken(name)}: {corruption.Message}", Outcome.None));
         }
 
         void Print(long bytes, SnapshotHead head, SnapshotEnd end, bool verified, SnapshotTokens? tokens) => context.Print(

@@ -3,6 +3,8 @@ using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Input;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 
 namespace KvStore.Daemon.Ctl.Commands.Snapshots;

@@ -7,6 +7,8 @@ using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Queries;
 using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
@@ -50,7 +52,7 @@ internal sealed class SnapshotSaveCommand : CtlCommand
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return context.Fail(new CtlError(KvError.BadFile, e.Message, Outcome.None));
+            return context.Fail(new RequestError(KvError.BadFile, e.Message, Outcome.None));
         }
     }
 

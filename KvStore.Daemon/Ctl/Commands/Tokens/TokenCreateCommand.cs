@@ -2,6 +2,8 @@ using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 
@@ -14,7 +16,7 @@ internal sealed class TokenCreateCommand : OrderCommand
         Parameters.Operand("NAME", "name of the token, such as the service that uses it; the name 'anybody' grants access to clients without a token");
     private readonly Option<AccessRole> _role =
         Parameters.Word("--role", "ROLE", "monitor (status only), read or write; each role includes those before it (default write)", "monitor, read or write",
-        (string word, out AccessRole role) => Enum.TryParse(word, ignoreCase: true, out role) && TokenDocument.WordOf(role) == word, AccessRole.Write);
+        (string word, out AccessRole role) => Enum.TryParse(word, ignoreCase: true, out role) && TokenText.WordOf(role) == word, AccessRole.Write);
     private readonly Option<string[]> _prefixes = Parameters.Repeated("--prefix", "PREFIX", "restrict the token to keys with this prefix");
     private readonly Option<TimeSpan?> _expires = Parameters.Duration("--expires", "expire the token after this duration");
     private readonly Option<string?> _secretFile = Parameters.Text(
@@ -25,7 +27,7 @@ internal sealed class TokenCreateCommand : OrderCommand
     {
         Arguments.Add(_name);
         _role.CompletionSources.Clear();
-        _role.CompletionSources.Add([.. Enum.GetValues<AccessRole>().Select(TokenDocument.WordOf)]);
+        _role.CompletionSources.Add([.. Enum.GetValues<AccessRole>().Select(TokenText.WordOf)]);
         foreach (Option option in (Option[])[_role, _prefixes, _expires, _secretFile, _ifAbsent]) Options.Add(option);
     }
 
@@ -69,7 +71,7 @@ internal sealed class TokenCreateCommand : OrderCommand
     /// <exception cref="KvException">The token is not as asked.</exception>
     private static async Task ConfirmAsync(CtlContext context, KvClient client, AccessToken existing, AccessToken asked, byte[]? secret)
     {
-        if (existing.Role != asked.Role) throw Exists(asked.Name, $", with the role {TokenDocument.WordOf(existing.Role)}");
+        if (existing.Role != asked.Role) throw Exists(asked.Name, $", with the role {TokenText.WordOf(existing.Role)}");
         if (!PrefixesOf(existing).SetEquals(PrefixesOf(asked))) throw Exists(asked.Name, ", with other prefixes");
         if (existing.EndsMs == 0 != (asked.EndsMs == 0)) throw Exists(asked.Name, existing.EndsMs == 0 ? ", and never expires" : ", and expires");
         if (existing.EndsMs != 0 && existing.EndsMs <= client.ClusterTimeMs) throw Exists(asked.Name, ", and has expired");
@@ -103,7 +105,7 @@ internal sealed class TokenCreateCommand : OrderCommand
 
         context.Print(
             TokenDocument.Json(token, use: null, line: null).Flag("changed", true),
-            $"Clients without a token may now {TokenDocument.WordOf(token.Role)}{TokenDocument.KeysOf(token)}. To undo, "
+            $"Clients without a token may now {TokenText.WordOf(token.Role)}{TokenDocument.KeysOf(token)}. To undo, "
             + $"run 'sudo kvctl token revoke {token.Name}'.\n");
     }
 }

@@ -2,6 +2,7 @@ using System.CommandLine;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Text;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;

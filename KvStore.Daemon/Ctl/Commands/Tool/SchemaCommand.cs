@@ -1,6 +1,7 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Input;
 
 namespace KvStore.Daemon.Ctl.Commands.Tool;
 

@@ -2,7 +2,9 @@ using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Children;
 using KvStore.Daemon.Ctl.Commands.Services;
+using KvStore.Daemon.Input;
 using KvStore.Daemon.Notation;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -43,7 +45,7 @@ internal sealed class WatchCommand : CtlCommand
 
     public override bool IsService => true;
 
-    public override CtlError ErrorOf(KvException failure) => failure is { Code: KvError.TooLarge, Advice.Length: > 0 }
+    public override RequestError ErrorOf(KvException failure) => failure is { Code: KvError.TooLarge, Advice.Length: > 0 }
         ? CtlError.Of(failure) with { Advice = $"watch a longer prefix, use {_keysOnly.Name}, or raise {_maxMemory.Name}" }
         : CtlError.Of(failure);
 

@@ -1,5 +1,6 @@
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Input;
 using NUnit.Framework;
 using Shouldly;
 

@@ -99,8 +99,8 @@ public sealed class DocumentTests
         ["scan-end"] = () => ScanDocument.Json(Record, Page(more: false), ReadConsistency.Local, withValue: true, isLast: true),
         ["error"] = () => ErrorDocument.Json(Samples.Key, NoQuorum, "strong", s_names),
         ["error-condition"] = () => ErrorDocument.Json(
-            Samples.Key, new CtlError(KvError.ConditionFailed, "the record is another", Outcome.NotApplied) { Current = Samples.Revision }, "strong", s_names),
-        ["error-unreachable"] = () => ErrorDocument.Json(null, new CtlError(KvError.Unreachable, "no node answers", Outcome.None), null, s_names),
+            Samples.Key, new RequestError(KvError.ConditionFailed, "the record is another", Outcome.NotApplied) { Current = Samples.Revision }, "strong", s_names),
+        ["error-unreachable"] = () => ErrorDocument.Json(null, new RequestError(KvError.Unreachable, "no node answers", Outcome.None), null, s_names),
         ["init"] = () => InitDocument.Json(s_bootstrapped),
         ["join"] = () => InitDocument.Json(s_joined),
         ["join-later"] = () => InitDocument.Json(s_joined with { Operation = Samples.Joining }),
@@ -164,9 +164,9 @@ public sealed class DocumentTests
         ["write-delete"] = () => WriteDocument.Text(Samples.Key, WriteKind.Delete, Samples.StrongWrite with { Existed = true }, s_names, namesKey: true)
             + WriteDocument.Text(
                 [0xff, 0x0a], WriteKind.Delete, Samples.StrongWrite with { Detached = true, Achieved = WriteMode.Fast }, NodeNames.Numbers, namesKey: true),
-        ["error"] = () => ErrorDocument.Text(Samples.Key, NoQuorum, s_names),
-        ["error-condition"] = () => ErrorDocument.Text(
-            Samples.Key, new CtlError(KvError.ConditionFailed, "there is another", Outcome.NotApplied) { Current = WireRevision.None }, s_names),
+        ["error"] = () => CtlError.Text(Samples.Key, NoQuorum, s_names),
+        ["error-condition"] = () => CtlError.Text(
+            Samples.Key, new RequestError(KvError.ConditionFailed, "there is another", Outcome.NotApplied) { Current = WireRevision.None }, s_names),
         ["init"] = () => InitDocument.Text(s_bootstrapped),
         ["init-loopback"] = () => InitDocument.Text(s_bootstrapped with { Nodes = [new InitMember(0, "n1", "127.0.0.1:7400")] }),
         ["join-second"] = () => InitDocument.Text(s_joined with { IsMember = false, Nodes = s_joined.Nodes.Take(2).ToArray() }),
@@ -221,8 +221,8 @@ public sealed class DocumentTests
             MonitoringState.Of(HealthSamples.Critical, null, s_now).Line,
             MonitoringState.Of(HealthSamples.Healthy, TimeSpan.FromHours(36), s_now).Line,
             MonitoringState.Of(HealthSamples.Neglected, TimeSpan.FromHours(36), s_now).Line,
-            MonitoringState.Of(new CtlError(KvError.Unreachable, "a:7400 refuses connections", Outcome.None)).Line,
-            MonitoringState.Of(new CtlError(KvError.NotInitialized, "there is no cluster yet", Outcome.None)).Line),
+            MonitoringState.Of(new RequestError(KvError.Unreachable, "a:7400 refuses connections", Outcome.None)).Line,
+            MonitoringState.Of(new RequestError(KvError.NotInitialized, "there is no cluster yet", Outcome.None)).Line),
         ["explain"] = () => ExplainDocument.Text(Samples.Key, Samples.Explain),
         ["bench"] = () => BenchDocument.Text(Samples.Bench),
         ["progress"] = () => Progress.Line("saving", 300 << 20, 0.25, Halfway) + "\n" + Progress.Line("exporting", 0, null, new Throughput()) + "\n",
@@ -237,7 +237,7 @@ public sealed class DocumentTests
 
     private static IEnumerable<string> TextNames => s_texts.Keys;
 
-    private static CtlError NoQuorum => new(KvError.NoQuorum, "1 of 3 replicas answered, 2 needed", Outcome.NotApplied)
+    private static RequestError NoQuorum => new(KvError.NoQuorum, "1 of 3 replicas answered, 2 needed", Outcome.NotApplied)
     {
         Retryable = true,
         Missing = [new MissingNode(2, "down"), new MissingNode(3, "down")],

@@ -1,6 +1,6 @@
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Documents;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>Maps node IDs to the names in the topology, including those of removed nodes. An unknown ID becomes n1, n2 and so on.</summary>
 internal sealed class NodeNames

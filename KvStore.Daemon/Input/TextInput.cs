@@ -4,7 +4,7 @@ using System.IO.Pipelines;
 using System.Text;
 using KvStore.Protocol.Snapshots;
 
-namespace KvStore.Daemon.Ctl.Input;
+namespace KvStore.Daemon.Input;
 
 /// <summary>
 /// Turns a file or a pipe into UTF-8. It recognises gzip, UTF-16 and UTF-32 by their first bytes, and names other formats that it cannot read.

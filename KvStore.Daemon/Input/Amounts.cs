@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace KvStore.Daemon.Ctl.Arguments;
+namespace KvStore.Daemon.Input;
 
 /// <summary>Parses the number that an add adds.</summary>
 internal static class Amounts

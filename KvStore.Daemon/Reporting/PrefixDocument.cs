@@ -1,6 +1,4 @@
-using KvStore.Daemon.Reporting;
-
-namespace KvStore.Daemon.Ctl.Documents;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>The common prefix of several keys in a listing of the HTTP API.</summary>
 internal static class PrefixDocument

@@ -1,10 +1,9 @@
 using System.Text.Json;
-using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Notation;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Daemon.Ctl.Input;
+namespace KvStore.Daemon.Input;
 
 /// <summary>The operations of a batch, each a JSON object.</summary>
 internal static class BatchOperations

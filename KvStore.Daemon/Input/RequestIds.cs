@@ -1,6 +1,6 @@
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Arguments;
+namespace KvStore.Daemon.Input;
 
 /// <summary>Idempotency ids as people and scripts write them.</summary>
 internal static class RequestIds
@@ -10,5 +10,5 @@ internal static class RequestIds
     /// <summary>A smaller time was given in seconds by mistake.</summary>
     private const ulong MinMs = 100_000_000_000;
 
-    public static bool TryParse(string word, out IdempotencyId id) => IdempotencyId.TryParse(RawArguments.ToBytes(word), out id) && id.NotAfterMs >= MinMs;
+    public static bool TryParse(ReadOnlySpan<byte> word, out IdempotencyId id) => IdempotencyId.TryParse(word, out id) && id.NotAfterMs >= MinMs;
 }

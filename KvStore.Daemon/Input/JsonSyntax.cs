@@ -2,9 +2,9 @@ using System.Buffers;
 using System.Text;
 using System.Text.Json;
 using System.Text.Unicode;
-using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Reporting;
 
-namespace KvStore.Daemon.Ctl.Input;
+namespace KvStore.Daemon.Input;
 
 /// <summary>Finds the end of a JSON value, and says what is wrong with it in terms of the text. The library's own messages are meant for programmers.</summary>
 internal static class JsonSyntax

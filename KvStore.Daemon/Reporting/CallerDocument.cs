@@ -1,7 +1,6 @@
-using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Documents;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>What a caller of the HTTP API may do.</summary>
 internal static class CallerDocument
@@ -13,7 +12,7 @@ internal static class CallerDocument
         .Text("node", node)
         .Flag("secured", isSecured)
         .Text("token", token?.Name)
-        .Text("role", TokenDocument.WordOf(token?.Role ?? AccessRole.Write))
+        .Text("role", TokenText.WordOf(token?.Role ?? AccessRole.Write))
         .BytesList("prefixes", token?.Prefixes ?? []);
 
     public static string JsonSchema() => Shape.Document(
@@ -22,7 +21,7 @@ internal static class CallerDocument
             new("node", Shape.Text, "the node that answered"),
             new("secured", Shape.Flag, "whether the cluster needs tokens"),
             new("token", Shape.Text.OrNull(), "the name of the caller's token; null on an open cluster"),
-            new("role", Shape.OneOf([.. Enum.GetValues<AccessRole>().Select(TokenDocument.WordOf)]), "its role; each role includes those before it"),
+            new("role", Shape.OneOf([.. Enum.GetValues<AccessRole>().Select(TokenText.WordOf)]), "its role; each role includes those before it"),
             new("prefixes", Shape.List(Shape.Bytes), "the prefixes of the keys that it allows; empty: all keys"),
         ]);
 }

@@ -1,6 +1,6 @@
 using System.Text.Json;
 
-namespace KvStore.Daemon.Ctl.Input;
+namespace KvStore.Daemon.Input;
 
 /// <summary>One object of an input. Its syntax has been checked.</summary>
 /// <param name="Text">Valid until the next record is read.</param>

@@ -1,6 +1,4 @@
-using KvStore.Daemon.Reporting;
-
-namespace KvStore.Daemon.Ctl.Output;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>Keys and values for people: as they are where that is readable, bytes and control characters as \xNN otherwise.</summary>
 internal static class KeyText

@@ -1,7 +1,7 @@
 using System.Runtime.InteropServices;
 using System.Text;
 
-namespace KvStore.Daemon.Ctl.Input;
+namespace KvStore.Daemon.Input;
 
 /// <summary>The part of an input that has been read and not used yet, as UTF-8, and where in the input that is.</summary>
 internal sealed class TextWindow

@@ -1,6 +1,6 @@
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Arguments;
+namespace KvStore.Daemon.Input;
 
 /// <summary>Parses the condition of a compare-and-swap: a revision or a version.</summary>
 internal static class Conditions

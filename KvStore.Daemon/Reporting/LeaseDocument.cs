@@ -1,11 +1,9 @@
 using System.Globalization;
 using System.Text;
-using KvStore.Daemon.Ctl.Output;
-using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Documents;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>A lease, and the holder if it is that of a lock.</summary>
 internal static class LeaseDocument

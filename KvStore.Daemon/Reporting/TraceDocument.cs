@@ -1,9 +1,8 @@
 using System.Globalization;
 using System.Text;
-using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Tracing;
 
-namespace KvStore.Daemon.Ctl.Documents;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>Where the time of a request went: the field `trace` of its document, or a table.</summary>
 internal static class TraceDocument

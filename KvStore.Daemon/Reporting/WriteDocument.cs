@@ -1,9 +1,7 @@
 using System.Globalization;
-using KvStore.Daemon.Ctl.Output;
-using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Documents;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>An operation that was applied.</summary>
 internal static class WriteDocument

@@ -1,10 +1,10 @@
 using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
-using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Daemon.Ctl.Input;
+namespace KvStore.Daemon.Input;
 
 /// <summary>
 /// The fields that the records of `import` and the operations of `batch` share. Every method throws a <see cref="FormatException"/> that names the field.
@@ -47,7 +47,7 @@ internal static class JsonFields
     public static FormatException Unknown(JsonProperty field, string known) => new($"unknown field \"{Shown(field.Name)}\": {known}");
 
     /// <summary>A text of the input, as a message repeats it.</summary>
-    public static string Shown(string text) => RawArguments.Printable(CommandLine.Shortened(text));
+    public static string Shown(string text) => KeyText.Display(Encoding.UTF8.GetBytes(EscapedText.Shortened(text)));
 
     /// <summary>A text without escapes is taken as it stands, which is most of what an import reads.</summary>
     private static byte[] Bytes(JsonElement text)

@@ -1,8 +1,7 @@
 using System.Buffers.Text;
-using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Documents;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>One record of a scan.</summary>
 internal static class ScanDocument

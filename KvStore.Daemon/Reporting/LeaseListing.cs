@@ -1,6 +1,6 @@
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Queries;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>Collects the leases of all partitions.</summary>
 internal static class LeaseListing

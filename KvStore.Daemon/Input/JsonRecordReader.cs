@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace KvStore.Daemon.Ctl.Input;
+namespace KvStore.Daemon.Input;
 
 /// <summary>
 /// Reads the JSON objects of an input of any length, and holds one at a time. They may follow one another, on any number of lines, or in arrays, or

@@ -1,11 +1,8 @@
 using System.Text;
-using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Output;
-using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Daemon.Ctl.Documents;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>A request, or its part for one key, that failed.</summary>
 internal static class ErrorDocument
@@ -14,7 +11,7 @@ internal static class ErrorDocument
 
     /// <param name="key">Null when the request was not about one key.</param>
     /// <param name="requested">The consistency asked for; null where there is none to ask for.</param>
-    public static DocumentWriter Json(byte[]? key, CtlError error, string? requested, NodeNames names)
+    public static DocumentWriter Json(byte[]? key, RequestError error, string? requested, NodeNames names)
     {
         var document = new DocumentWriter(Schema, ok: false);
         if (key is null) document.Text("key", null);
@@ -29,19 +26,6 @@ internal static class ErrorDocument
             .Optional("advice", error.Advice);
         if (error is { Code: KvError.ConditionFailed, Current: { } current }) document.Text("current_revision", current.IsNone ? null : current.ToString());
         return document;
-    }
-
-    /// <summary>Formats the error as text for standard error.</summary>
-    public static string Text(byte[]? key, CtlError error, NodeNames names)
-    {
-        var text = new StringBuilder("kvctl: ");
-        if (key is not null) text.Append($"{(key.Length > Limits.KeyBytes ? CommandLine.Shortened(KeyText.Display(key)) : KeyText.Display(key))}: ");
-        text.Append($"{error.Code.Name()}: {error.Message}");
-        if (OutcomeText(error) is { } outcome) text.Append($" (outcome: {outcome})");
-        if (error.Missing.Count > 0)
-            text.Append($"\n  missing: {string.Join(", ", error.Missing.Select(m => $"{names[m.Node]} ({m.Reason})"))}");
-        if (error.Advice.Length > 0) text.Append($"\n  {error.Advice}");
-        return text.ToString();
     }
 
     public static string JsonSchema() => Shape.Document(
@@ -60,5 +44,5 @@ internal static class ErrorDocument
         ],
         optional: [new("current_revision", Shape.Revision.OrNull(), "with condition_failed, if known: the current revision; null if the key does not exist")]);
 
-    private static string? OutcomeText(CtlError error) => error.Outcome == Outcome.None ? null : error.Outcome.Name();
+    public static string? OutcomeText(RequestError error) => error.Outcome == Outcome.None ? null : error.Outcome.Name();
 }

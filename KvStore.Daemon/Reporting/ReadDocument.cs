@@ -1,7 +1,6 @@
-using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 
-namespace KvStore.Daemon.Ctl.Documents;
+namespace KvStore.Daemon.Reporting;
 
 /// <summary>What a get found for one key.</summary>
 internal static class ReadDocument
