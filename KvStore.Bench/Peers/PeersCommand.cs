@@ -18,7 +18,6 @@ internal sealed class PeersCommand
     private readonly Option<int?> _keys = CommonOptions.Count("--keys", "number of keys (default 100,000, with --quick 10,000)");
     private readonly Option<int?> _valueBytes = CommonOptions.Count("--value-size", "bytes per value (default 256)");
     private readonly Option<string?> _baseline = new("--baseline") { Description = "an earlier kvd binary to compare with, with its kvctl beside it" };
-    private readonly Option<FileInfo> _model = new("--model") { Description = "an executable that shows the machine's limit: see ModelCluster.cs" };
 
     private readonly Option<int[]> _clients = new("--clients")
     {
@@ -38,11 +37,10 @@ internal sealed class PeersCommand
 
     private Command Build()
     {
-        _model.AcceptExistingOnly();
         _transports.AcceptOnlyFromAmong("plain", "tls");
         var command = new Command("peers", "measure kvd, etcd and Redis in alternation under the same load")
         {
-            _rounds, _seconds, _clients, _transports, _keys, _valueBytes, _baseline, _model,
+            _rounds, _seconds, _clients, _transports, _keys, _valueBytes, _baseline,
         };
         _common.AddTo(command, ["kvd", "etcd", "redis"]);
         command.Validators.Add(result =>
@@ -71,7 +69,6 @@ internal sealed class PeersCommand
             Stores = arguments.GetValue(_common.Stores)!,
             Keys = new KeySpace(arguments.GetValue(_keys) ?? (quick ? 10_000 : 100_000), arguments.GetValue(_valueBytes) ?? 256),
             Baseline = arguments.GetValue(_baseline) is { } path ? KvdBinary.Find(path) : null,
-            ModelPath = arguments.GetValue(_model)?.FullName,
         };
     }
 

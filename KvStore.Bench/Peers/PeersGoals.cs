@@ -1,6 +1,5 @@
 using KvStore.Bench.Load;
 using KvStore.Bench.Peers.Kvd;
-using KvStore.Bench.Peers.Model;
 using KvStore.Bench.Reports;
 using static KvStore.Bench.Load.LoadOperation;
 
@@ -22,14 +21,10 @@ internal sealed record Comparison(string Name, Func<LoadResult, double> Figure, 
     /// <summary>Returns null unless both sides were measured.</summary>
     /// <param name="measured">The series with and without TLS must not be mixed.</param>
     /// <param name="clients">The number of clients on both sides.</param>
-    /// <param name="store">kvd, or the model in its place.</param>
-    public Spread? RatioOf(IReadOnlyList<LoadSeries> measured, int clients, string store = "kvd")
+    public Spread? RatioOf(IReadOnlyList<LoadSeries> measured, int clients)
     {
-        if (Store != "kvd" && store != "kvd")
-            return null;
-        LoadCell otherCell = Other.Store == "kvd" ? Other with { Store = store } : Other;
-        LoadCell ourCell = new(Store == "kvd" ? store : Store, Ours);
-        return FiguresOf(ourCell) is { } ours && FiguresOf(otherCell) is { } other ? Spread.OfRatios(ours, other) : null;
+        LoadCell ourCell = new(Store, Ours);
+        return FiguresOf(ourCell) is { } ours && FiguresOf(Other) is { } other ? Spread.OfRatios(ours, other) : null;
 
         IEnumerable<double>? FiguresOf(LoadCell cell) =>
             measured.FirstOrDefault(series => series.Clients == clients && LoadCell.Of(series) == cell)?.Rounds.Select(round => Figure(round.Load));
@@ -67,7 +62,6 @@ internal static class PeersGoals
     public static bool Needs(LoadCell cell) => cell.Store switch
     {
         "kvd" => true,
-        ModelCluster.StoreName => cell.Operation != QuorumGet,
         _ => Comparisons.Any(comparison => comparison.Other == cell || new LoadCell(comparison.Store, comparison.Ours) == cell),
     };
 

@@ -19,7 +19,4 @@ internal sealed record PeersOptions
 
     /// <summary>Another build of kvd, to compare with.</summary>
     public KvdBinary? Baseline { get; init; }
-
-    /// <summary>The executable of <see cref="Model.ModelCluster"/>.</summary>
-    public string? ModelPath { get; init; }
 }

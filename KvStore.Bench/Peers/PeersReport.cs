@@ -1,6 +1,5 @@
 using KvStore.Bench.Load;
 using KvStore.Bench.Peers.Kvd;
-using KvStore.Bench.Peers.Model;
 using KvStore.Bench.Reports;
 
 namespace KvStore.Bench.Peers;
@@ -65,7 +64,7 @@ internal sealed class PeersReport(IReadOnlyList<LoadSeries> measured, bool isSec
 
     private string Comparisons()
     {
-        var table = new TextTable(1, ["median (min-max)", .. _clientCounts.Select(static clients => $"{clients} client(s)"), "goal", "for", "ok", "model"]);
+        var table = new TextTable(1, ["median (min-max)", .. _clientCounts.Select(static clients => $"{clients} client(s)"), "goal", "for", "ok"]);
         foreach (Comparison comparison in PeersGoals.Comparisons.Where(comparison => comparison.RatioOf(measured, _clientCounts[0]) is not null))
         {
             table.Add(
@@ -75,7 +74,6 @@ internal sealed class PeersReport(IReadOnlyList<LoadSeries> measured, bool isSec
                 comparison.GoalFor(isSecured)?.ToString() ?? "-",
                 string.Join(", ", comparison.GoalClients),
                 string.Join(", ", comparison.GoalClients.Select(clients => GoalTable.Verdict(RowOf(comparison, clients)?.Ok))),
-                TextTable.Number(comparison.RatioOf(measured, comparison.GoalClients[0], ModelCluster.StoreName)?.Median),
             ]);
         }
         return table.ToString();

@@ -34,8 +34,6 @@ internal sealed class PeersRun(PeersOptions options, StoreCatalog stores, TextWr
             clusters.Add(stores.Create(name, isSecured: isSecured));
         if (options.Baseline is { } baseline)
             clusters.Add(stores.CreateBaseline(baseline, isSecured));
-        if (options.ModelPath is { } model && !isSecured)
-            clusters.Add(stores.CreateModel(model));
         await Alternation.StartAsync(clusters, options.Keys, cancellation);
 
         var measured = new List<LoadSeries>();

@@ -1,6 +1,5 @@
 using KvStore.Bench.Peers.Etcd;
 using KvStore.Bench.Peers.Kvd;
-using KvStore.Bench.Peers.Model;
 using KvStore.Bench.Peers.Redis;
 using KvStore.Core.Ring;
 
@@ -37,8 +36,6 @@ internal sealed class StoreCatalog(string dataParent, int firstPort, int partiti
     /// <summary>A cluster of another build of kvd, which can run beside all stores.</summary>
     public KvdCluster CreateBaseline(KvdBinary binary, bool isSecured) =>
         new(binary, dataParent, firstPort + (3 * PortsPerStore), partitions, name: KvdCluster.BaselineName) { IsSecured = isSecured };
-
-    public ModelCluster CreateModel(string program) => new(program, dataParent, firstPort + (4 * PortsPerStore));
 
     /// <summary>kvd clusters that run at once, each with the default number of partitions for its size. They take the ports of all stores.</summary>
     public IEnumerable<KvdCluster> CreateKvdOfSizes(IReadOnlyList<int> sizes) =>

@@ -38,9 +38,9 @@ internal static class OpenApiCheck
         foreach (var line in reply.Lines) JsonSchemaCheck.Errors(whole, line).ShouldBeEmpty();
     }
 
-    /// <summary>Replaces each reference by its keywords. The alternatives of a oneOf here exclude each other.</summary>
+    /// <summary>Replaces each reference by its keywords.</summary>
     private static string Inlined(string schema) => Regex.Replace(
-        schema.Replace("\"oneOf\"", "\"anyOf\""), "\"\\$ref\": \"(.*?)\"",
+        schema, "\"\\$ref\": \"(.*?)\"",
         reference => Inlined(Resolve(reference.Groups[1].Value).GetRawText())[1..^1]);
 
     private static JsonElement OperationOf(string method, string target)
