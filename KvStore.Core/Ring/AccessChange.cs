@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using KvStore.Core.Primitives;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;

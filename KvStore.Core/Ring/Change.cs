@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Ring;
 

@@ -4,7 +4,6 @@ using KvStore.Core.Node.Runtime;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Commands.Legacy;
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Hosting;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using KvStore.Daemon.Config;
-using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Links;
 

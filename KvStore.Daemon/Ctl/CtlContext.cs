@@ -1,6 +1,5 @@
 using System.Text;
 using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Daemon.Input;

@@ -1,6 +1,6 @@
 using KvStore.Daemon.Ctl.Help;
 using KvStore.Daemon.Reporting;
-using KvStore.Protocol.Wire;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Ctl;
 

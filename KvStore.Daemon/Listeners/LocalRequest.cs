@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using KvStore.Core.Io;
+using KvStore.Core.Io.Loops;
 using KvStore.Core.Node.Requests;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;

@@ -1,6 +1,4 @@
-using System.Text;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Reporting;
 

@@ -1,10 +1,4 @@
-using System.ComponentModel;
-using System.Runtime.CompilerServices;
-using KvStore.Protocol.Leasing;
-using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Watching;
-using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Client;
 

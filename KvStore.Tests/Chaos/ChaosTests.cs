@@ -1,5 +1,5 @@
-using System.Diagnostics;
 using KvStore.Tests.Chaos.Runs;
+using KvStore.Tests.Processes;
 using NUnit.Framework;
 using Shouldly;
 
@@ -53,11 +53,7 @@ internal sealed class ChaosTests
     {
         var program = Environment.ProcessPath!;
         string[] self = Path.GetFileNameWithoutExtension(program) == "dotnet" ? [typeof(ChaosTests).Assembly.Location] : [];
-        var start = new ProcessStartInfo(program, [.. self, .. arguments]) { RedirectStandardOutput = true, RedirectStandardError = true };
-        using var process = Process.Start(start)!;
-        var error = process.StandardError.ReadToEndAsync();
-        var output = process.StandardOutput.ReadToEnd();
-        process.WaitForExit();
-        return (process.ExitCode, error.Result + output);
+        var result = new ProcessRunner(program, [.. self, .. arguments]).Run();
+        return (result.ExitCode, result.Error + result.Out);
     }
 }

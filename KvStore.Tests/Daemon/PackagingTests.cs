@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Text.RegularExpressions;
 using KvStore.Daemon.Commands;
 using KvStore.Daemon.Config;
@@ -163,10 +162,7 @@ public sealed partial class PackagingTests
             var script = File.ReadAllText(Path.Combine(Root, "packaging/debian/postinst"));
             script.ShouldContain("[ -d /run/systemd/system ]");
             File.WriteAllText(Path.Combine(directory, "postinst"), script.Replace("/run/systemd/system", directory));
-            using var process = Process.Start(
-                new ProcessStartInfo("/bin/sh", [Path.Combine(directory, "postinst"), call, version]) { Environment = { ["PATH"] = directory } })!;
-            process.WaitForExit();
-            process.ExitCode.ShouldBe(0);
+            new ProcessRunner("/bin/sh", Path.Combine(directory, "postinst"), call, version) { Variables = { ["PATH"] = directory } }.Output();
             var calls = File.Exists(Path.Combine(directory, "calls")) ? File.ReadAllLines(Path.Combine(directory, "calls")) : [];
             calls.Where(line => line.StartsWith("deb-systemd-invoke", StringComparison.Ordinal) && line.EndsWith(" kvd.service", StringComparison.Ordinal))
                 .ShouldBe(action is null ? [] : [$"deb-systemd-invoke {action} kvd.service"]);
@@ -193,17 +189,12 @@ public sealed partial class PackagingTests
 
     private static string Run(string script, Dictionary<string, string> environment, params string[] arguments)
     {
-        var start = new ProcessStartInfo(Path.Combine(Root, script), arguments) { RedirectStandardOutput = true, RedirectStandardError = true };
-        foreach (var (name, value) in environment) start.Environment[name] = value;
+        var runner = new ProcessRunner(Path.Combine(Root, script), arguments);
+        foreach (var (name, value) in environment) runner.Variables[name] = value;
 
         // What is in the package matters here, not its size.
-        start.Environment["DPKG_DEB_COMPRESSOR_LEVEL"] = "0";
-        using var process = Process.Start(start)!;
-        var errors = process.StandardError.ReadToEndAsync();
-        var output = process.StandardOutput.ReadToEnd();
-        process.WaitForExit();
-        process.ExitCode.ShouldBe(0, $"{script}: {output}{errors.Result}");
-        return output;
+        runner.Variables["DPKG_DEB_COMPRESSOR_LEVEL"] = "0";
+        return runner.Output();
     }
 
     [GeneratedRegex(@"^\[(\w+)\]$")]

@@ -1,9 +1,9 @@
-using System.Diagnostics;
 using System.Runtime.InteropServices;
 using KvStore.Core.Io;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage.Wal;
 using KvStore.Daemon.Backup;
+using KvStore.Tests.Processes;
 using KvStore.Tests.Storage.Wal;
 using NUnit.Framework;
 using Shouldly;
@@ -135,23 +135,17 @@ public sealed partial class SyncFailureTests
     private static string RunChild(string parent, string mode)
     {
         var directory = Directory.CreateDirectory(Path.Combine(parent, mode)).FullName;
-        var start = new ProcessStartInfo("dotnet",
+        var child = new ProcessRunner("dotnet",
             [typeof(SyncFailureTests).Assembly.Location, "--filter", $"FullyQualifiedName={typeof(SyncFailureTests).FullName}.{nameof(Child)}"])
         {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-            Environment =
+            Variables =
             {
                 ["KVD_SYNC_DIRECTORY"] = directory,
                 ["KVD_SYNC_MODE"] = mode,
             },
-        };
-        using var process = Process.Start(start)!;
-        var errors = process.StandardError.ReadToEndAsync();
-        var output = process.StandardOutput.ReadToEnd();
-        process.WaitForExit(TimeSpan.FromMinutes(1)).ShouldBeTrue();
+        }.Run();
         var result = Path.Combine(directory, "result");
-        File.Exists(result).ShouldBeTrue($"{output}\n{errors.Result}");
+        File.Exists(result).ShouldBeTrue($"{child}");
         return File.ReadAllText(result);
     }
 

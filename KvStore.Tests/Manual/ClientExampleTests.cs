@@ -30,7 +30,7 @@ public sealed class ClientExampleTests
     [Test]
     public async Task The_examples_do_what_the_manual_says()
     {
-        using var cluster = new SecuredCluster("--secured");
+        using var cluster = new KvdCluster(ClusterOptions.Secured).With("shop/1", "book");
         using var output = new StringWriter();
         var examples = new ClientExamples(output);
 

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Text;
 using KvStore.Tests.Chaos.Nodes;
 using KvStore.Tests.Processes;
-using KvStore.Tests.Processes.Api;
 using KvStore.Tests.Systemd;
 using KvStore.Tests.Tidy;
 using NUnit.Framework;
@@ -17,7 +16,7 @@ internal sealed class HttpHowToTests
 {
     private readonly HowTo _page = new("use-the-http-api.md");
     private readonly string _directory = Directory.CreateTempSubdirectory("kvd-test-").FullName;
-    private ApiCluster _cluster = null!;
+    private KvdCluster _cluster = null!;
     private Nginx? _proxy;
 
     /// <summary>Where the examples find the API.</summary>
@@ -36,7 +35,7 @@ internal sealed class HttpHowToTests
     [OneTimeSetUp]
     public void StartCluster()
     {
-        _cluster = new ApiCluster(isSecured: true);
+        _cluster = new KvdCluster(ClusterOptions.Api with { IsSecured = true });
         Operate("put", "shop/1", "book");
         Run(_page["setup.sh"]);
     }
@@ -173,7 +172,7 @@ internal sealed class HttpHowToTests
     public void The_CA_of_each_node_verifies_the_next_under_strict_checks()
     {
         Require("python3");
-        foreach (var (node, port) in _cluster.Nodes.Zip([.. _cluster.Ports[1..], _cluster.Ports[0]]))
+        foreach (var (node, port) in _cluster.Nodes.Zip([.. _cluster.ApiPorts[1..], _cluster.ApiPorts[0]]))
         {
             File.WriteAllText(Path.Combine(_directory, "own.pem"), Kvctl.Run(node.LocalSocket, "cluster", "ca", "--json").Json.GetProperty("pem").GetString());
             Run($"""
@@ -196,7 +195,7 @@ internal sealed class HttpHowToTests
         File.Copy(Path.Combine(SourceFiles.Root, "packaging/monitoring/alerts.yml"), Path.Combine(_directory, "kvd-alerts.yml"));
         using var prometheus = new PrometheusServer(file);
         KvdCluster.Within(
-            60, () => prometheus.Ask("query?query=kvd_partitions").GetProperty("result").GetArrayLength(), count => count == _cluster.Nodes.Length);
+            60, () => prometheus.Ask("query?query=kvd_partitions").GetProperty("result").GetArrayLength(), count => count == _cluster.Nodes.Count);
     }
 
     private static void Require(string tool)
@@ -243,7 +242,7 @@ internal sealed class HttpHowToTests
     private CtlResult Operate(params string[] words) => KvdCluster.Order(() => _cluster.Nodes[0].LocalSocket, words);
 
     private string Localized(string text) =>
-        _cluster.Ports.Index().Aggregate(
+        _cluster.ApiPorts.Index().Aggregate(
             text.Replace("https://host1:7402", $"https://{_address}"),
             (changed, node) => changed.Replace($"host{node.Index + 1}:7402", $"127.0.0.1:{node.Item}"));
 

@@ -1,6 +1,6 @@
 using KvStore.Core.Node.Etcd;
-using KvStore.Core.Node.Runtime;
-using KvStore.Protocol.Wire;
+using KvStore.Core.Node.Transport;
+using KvStore.Protocol.Messages;
 using NUnit.Framework;
 using Shouldly;
 

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using KvStore.Tests.Processes;
 using KvStore.Tests.Tidy;
 using Shouldly;
@@ -21,19 +20,9 @@ internal sealed class Shell(params string[] prefix)
         return result.Out.TrimEnd('\n');
     }
 
-    public CtlResult Try(string command)
+    public CtlResult Try(string command) => new ProcessRunner(prefix[0], [.. prefix[1..], "sh", "-ec", command])
     {
-        using var process = Process.Start(new ProcessStartInfo(prefix[0], [.. prefix[1..], "sh", "-ec", command])
-        {
-            WorkingDirectory = SourceFiles.Root,
-            RedirectStandardInput = true,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        })!;
-        var (output, error) = (process.StandardOutput.ReadToEndAsync(), process.StandardError.ReadToEndAsync());
-        process.StandardInput.Close();
-        if (process.WaitForExit(s_commandTimeout)) return new CtlResult(process.ExitCode, output.Result, error.Result);
-        process.Kill(entireProcessTree: true);
-        throw new TimeoutException($"not within {s_commandTimeout}: {command}");
-    }
+        Directory = SourceFiles.Root,
+        Timeout = s_commandTimeout,
+    }.Run();
 }

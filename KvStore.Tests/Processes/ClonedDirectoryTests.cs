@@ -24,15 +24,15 @@ internal sealed class ClonedDirectoryTests
         witness.Kill();
         old.Kill();
         Restore(old);
-        old.Start(cluster.Options);
-        unaware.Start(cluster.Options);
+        old.Start();
+        unaware.Start();
         AwaitStatus(unaware, "n1 runs on a cloned directory and waits to be admitted", "there is no answer from n2.", "'sudo kvctl node admit'");
         old.Log.ShouldContain("'sudo kvctl node admit'");
         Kvctl.Run(unaware.Endpoint, "cluster", "status").Out.ShouldNotContain("cut_off");
         (await old.MetricAsync("kvd_awaiting_admission")).ShouldBe(1);
         Kvctl.Run(unaware.Endpoint, "put", "later", "v", "--timeout", "2s").ExitCode.ShouldNotBe(0);
 
-        witness.Start(cluster.Options);
+        witness.Start();
         KvdCluster.Within(90, () => Kvctl.Run(unaware.Endpoint, "cluster", "status"), status => status.ExitCode == 0);
         Kvctl.Run(unaware.Endpoint, "get", "last", "--quorum").Out.ShouldBe("v\n");
     }
@@ -58,9 +58,9 @@ internal sealed class ClonedDirectoryTests
         Put(moved, "admitted");
 
         moved.Kill();
-        moved.Start(cluster.Options);
+        moved.Start();
         Put(moved, "restarted");
-        cluster["n2"].Start(cluster.Options);
+        cluster["n2"].Start();
         cluster.WaitUntilWritable();
         Kvctl.Run(moved.Endpoint, "get", "key", "--quorum").Out.ShouldBe("v\n");
 
@@ -68,7 +68,7 @@ internal sealed class ClonedDirectoryTests
         {
             node.CopyDataTo(node.DataDirectory + ".copy");
             Restore(node);
-            node.Start(cluster.Options);
+            node.Start();
         }
     }
 

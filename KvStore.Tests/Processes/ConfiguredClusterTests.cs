@@ -11,7 +11,7 @@ internal sealed class ConfiguredClusterTests
     [Test]
     public void Three_nodes_bootstrap_a_wiped_one_heals_and_a_fourth_joins()
     {
-        using var cluster = new ConfiguredCluster(nodes: 4);
+        using var cluster = new KvdCluster(ClusterOptions.Static with { Nodes = 4 });
         cluster.Nodes[0].Start();
         var waiting =
             KvdCluster.Within(30, () => cluster.Operate("cluster", "status"), status => status.Error.Contains("cannot reach", StringComparison.Ordinal));
@@ -38,7 +38,7 @@ internal sealed class ConfiguredClusterTests
     [Test]
     public void Every_node_says_that_one_has_another_secret()
     {
-        using var cluster = new ConfiguredCluster();
+        using var cluster = new KvdCluster(ClusterOptions.Static);
         foreach (var node in cluster.Nodes[..2]) node.Start();
         cluster.Variables[Settings.SecretFile.EnvironmentVariable] = cluster.NewSecret("other.secret");
         cluster.Nodes[2].Start();
@@ -50,7 +50,7 @@ internal sealed class ConfiguredClusterTests
     [Test]
     public void Only_an_empty_node_needs_the_secret_and_an_old_one_admits_none()
     {
-        using var cluster = new ConfiguredCluster(nodes: 4).Start();
+        using var cluster = new KvdCluster(ClusterOptions.Static with { Nodes = 4 }).Start();
         var (member, fourth) = (cluster.Nodes[0], cluster.Nodes[3]);
         cluster.Done("cluster", "rotate-key");
         cluster.Done("cluster", "rotate-key", "--finish");
@@ -75,7 +75,7 @@ internal sealed class ConfiguredClusterTests
     [Test]
     public void A_connection_string_is_derived_before_the_cluster_exists()
     {
-        using var cluster = new ConfiguredCluster();
+        using var cluster = new KvdCluster(ClusterOptions.Static);
         var (members, tokens) = (cluster.Variables[Settings.Members.EnvironmentVariable], cluster.NewSecret("tokens.secret"));
         string[] files = ["--cluster-secret", cluster.SecretPath, "--secret-file", tokens];
         var line = cluster.Done(["token", "derive", "shop", "--members", members, .. files]).Out.Trim();
@@ -96,7 +96,7 @@ internal sealed class ConfiguredClusterTests
     [Test]
     public void A_repeated_command_changes_nothing_and_says_so()
     {
-        using var cluster = new ConfiguredCluster().Start();
+        using var cluster = new KvdCluster(ClusterOptions.Static).Start();
         string[] create = ["token", "create", "shop", "--prefix", "shop/", "--secret-file", cluster.NewSecret("tokens.secret"), "--if-absent", "--json"];
         var (first, second) = (cluster.Done(create).Json, cluster.Done(create).Json);
         (first.GetProperty("changed").GetBoolean(), second.GetProperty("changed").GetBoolean()).ShouldBe((true, false));

@@ -14,7 +14,7 @@ internal sealed class DisasterRecoveryTests
     [Test]
     public async Task A_running_client_continues_with_its_old_connection_string()
     {
-        using var cluster = new ConfiguredCluster().Start();
+        using var cluster = new KvdCluster(ClusterOptions.Static).Start();
         var connection = cluster.Done("token", "create", "shop", "--prefix", "shop/").Out.Trim();
         cluster.Done("bench", "--mix", "put=1", "--ops", "2000", "--keys", "2000", "--no-fill");
         await using var client = await KvClient.ConnectAsync(connection);
@@ -51,7 +51,7 @@ internal sealed class DisasterRecoveryTests
     [Test]
     public async Task An_unfinished_restore_does_not_become_the_newest_snapshot()
     {
-        using var cluster = new ConfiguredCluster().Start();
+        using var cluster = new KvdCluster(ClusterOptions.Static).Start();
         var socket = cluster.Nodes[0].LocalSocket;
         var directory = Directory.CreateDirectory(cluster.PathOf("backups")).FullName;
         cluster.Done("snapshot", "save", directory);
@@ -76,7 +76,7 @@ internal sealed class DisasterRecoveryTests
     [Test]
     public void Tokens_return_only_when_asked_for_and_with_the_same_secret()
     {
-        using var cluster = new ConfiguredCluster().Start();
+        using var cluster = new KvdCluster(ClusterOptions.Static).Start();
         var snapshot = cluster.PathOf("last.snapshot");
         cluster.Done("token", "create", "shop");
         cluster.Done("snapshot", "save", snapshot);
@@ -95,7 +95,7 @@ internal sealed class DisasterRecoveryTests
     [Test]
     public void The_empty_snapshot_of_a_new_cluster_is_not_restored_in_place_of_the_old_one()
     {
-        using var cluster = new ConfiguredCluster().Start();
+        using var cluster = new KvdCluster(ClusterOptions.Static).Start();
         var directory = Directory.CreateDirectory(cluster.PathOf("snapshots")).FullName;
         var old = Path.Combine(directory, "kvd-20200101T000000Z.snapshot");
         cluster.Done("put", "k", "v");
@@ -114,7 +114,7 @@ internal sealed class DisasterRecoveryTests
     [Test]
     public async Task A_prefix_returns_to_its_state_in_the_newest_snapshot_of_a_directory()
     {
-        using var cluster = new ConfiguredCluster().Start();
+        using var cluster = new KvdCluster(ClusterOptions.Static).Start();
         var directory = Directory.CreateDirectory(cluster.PathOf("snapshots")).FullName;
         foreach (var key in (string[])["a/same", "a/changed", "a/deleted", "a/ttl", "b/other"]) cluster.Done("put", key, "old", "--strong");
         var saved = cluster.Done("export", "a/").Out;
@@ -146,7 +146,7 @@ internal sealed class DisasterRecoveryTests
         cluster.Done("get", "b/other", "--quorum").Out.ShouldBe("new\n");
     }
 
-    private static double Refusals(ConfiguredCluster cluster) =>
+    private static double Refusals(KvdCluster cluster) =>
         cluster.Nodes.Sum(node => node.MetricAsync("kvd_access_refusals_total").GetAwaiter().GetResult());
 
     private static string Read(KvClient client)

@@ -40,7 +40,7 @@ internal sealed class FailoverTests
         var victim = await LeaderOfMostAsync(client, cluster);
         victim.Kill();
         Advance(1_000);
-        victim.Start(cluster.Options);
+        victim.Start();
         Advance(1_000);
         await stop.CancelAsync();
         await Task.WhenAll(loops);
@@ -75,9 +75,9 @@ internal sealed class FailoverTests
         }
 
         alone.Kill();
-        foreach (var other in others) other.Start(cluster.Options);
+        foreach (var other in others) other.Start();
         cluster.WaitUntilLed();
-        alone.Start(cluster.Options);
+        alone.Start();
         cluster.WaitUntilWritable();
         await ReplicaContents.EqualOnAll(cluster, TimeSpan.FromSeconds(30));
         await EventuallyMergedAsync(cluster);

@@ -40,7 +40,7 @@ internal sealed class FailureTests
         for (var i = 0; i < 50; i++)
             Kvctl.Run(cluster.Endpoints, "put", $"k{i}", $"v{i}", i % 2 == 0 ? "--strong" : "--fast").ExitCode.ShouldBe(0);
         foreach (var node in cluster.Nodes) node.Kill();
-        foreach (var node in cluster.Nodes) node.Start(cluster.Options);
+        foreach (var node in cluster.Nodes) node.Start();
         cluster.WaitUntilWritable();
         for (var i = 0; i < 50; i++) Kvctl.Run(cluster.Endpoints, "get", $"k{i}", "--quorum").Out.ShouldBe($"v{i}\n");
     }
@@ -66,7 +66,7 @@ internal sealed class FailureTests
                 status => status.Contains($"{name} is down", StringComparison.Ordinal));
         }
 
-        original.Start(cluster.Options);
+        original.Start();
         cluster.WaitUntilWritable();
         if (!startsFirst) copy.Start();
         KvdCluster.Within(30, () => copy.IsRunning, isRunning => !isRunning);

@@ -28,7 +28,7 @@ internal sealed class FullNodeTests
         // The link between n1 and n2 is gone, so n2 needs a new connection to n3 for a majority.
         cluster["n1"].Kill();
         cluster["n2"].Kill();
-        cluster["n2"].Start(cluster.Options);
+        cluster["n2"].Start();
         await Eventually.HoldsAsync(() => PutsAsync(cluster["n2"]), Timeout);
         idle.ForEach(connection => connection.Dispose());
     }

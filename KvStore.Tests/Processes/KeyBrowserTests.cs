@@ -1,7 +1,6 @@
 using System.Text;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
-using KvStore.Tests.Processes.Api;
 using NUnit.Framework;
 using Shouldly;
 
@@ -17,17 +16,17 @@ public sealed class KeyBrowserTests
     private const string Names = "#entries .data";
 
     private Chromium _browser = null!;
-    private ApiCluster _cluster = null!;
+    private KvdCluster _cluster = null!;
     private KvClient _client = null!;
     private string _writer = "";
 
-    private int Port => _cluster.Ports[1];
+    private int Port => _cluster.ApiPorts[1];
 
     [OneTimeSetUp]
     public async Task Start()
     {
         _browser = new Chromium($"--host-resolver-rules=MAP {RemoteHost} 127.0.0.1");
-        _cluster = new ApiCluster(isSecured: true);
+        _cluster = new KvdCluster(ClusterOptions.Api with { IsSecured = true });
         _writer = CreateToken("writer");
         _client = await KvClient.ConnectAsync(_writer);
         await PutAsync("shop/1", "book");
@@ -76,7 +75,7 @@ public sealed class KeyBrowserTests
         await tab.ClickAsync(Names, "1");
         await tab.ShowsAsync("#value", "book");
         await tab.ShowsAsync("#create, #edit, #delete");
-        _cluster.Operate("token", "revoke", "reader");
+        _cluster.OutputOf("token", "revoke", "reader");
         await tab.ShowsAsync("#sign-in-problem", "The token was revoked, or has expired.");
         (await tab.EvaluateAsync<string>("document.body.textContent")).ShouldNotContain("book");
     }
@@ -87,7 +86,7 @@ public sealed class KeyBrowserTests
         var file = Path.Combine(_cluster.Nodes[0].DataDirectory, "..", "many.jsonl");
         var lines = Enumerable.Range(0, 100_000).Select(i => $$$"""{"key":{"utf8":"many/all/{{{i:00000}}}"},"value":{"utf8":"v{{{i}}}"}}""");
         await File.WriteAllLinesAsync(file, lines);
-        _cluster.Operate("import", file);
+        _cluster.OutputOf("import", file);
         await PutAsync("many/last", "x");
         await using var tab = await SignInAsync("#keys?prefix=many/");
         await tab.ShowsAsync(Names, "all/", "last");

@@ -18,10 +18,10 @@ internal sealed class KeyChangeTests
     [Test]
     public async Task A_token_is_rotated_without_a_failed_request()
     {
-        using var cluster = new SecuredCluster("--secured");
-        var old = await KvClient.ConnectAsync(cluster.LineOf("token", "create", "shop"));
+        using var cluster = new KvdCluster(ClusterOptions.Secured).With("shop/1", "book");
+        var old = await KvClient.ConnectAsync(cluster.OutputOf("token", "create", "shop"));
         await using var load = new Writing(old);
-        var line = cluster.LineOf("token", "rotate", "shop");
+        var line = cluster.OutputOf("token", "rotate", "shop");
         await using var rotated = await KvClient.ConnectAsync(line);
         await rotated.PutAsync("a"u8.ToArray(), "b"u8.ToArray());
         var early = cluster.Operate("token", "rotate", "shop", "--finish");
@@ -42,14 +42,14 @@ internal sealed class KeyChangeTests
     [Test]
     public async Task The_cluster_key_is_rotated_and_the_old_one_gives_no_access()
     {
-        using var cluster = new SecuredCluster("--secured");
-        var line = cluster.LineOf("token", "create", "shop");
+        using var cluster = new KvdCluster(ClusterOptions.Secured).With("shop/1", "book");
+        var line = cluster.OutputOf("token", "create", "shop");
         await using var load = new Writing(await KvClient.ConnectAsync(line));
         cluster.Operate("cluster", "rotate-key").Out.ShouldContain("sudo kvctl token rotate shop\n");
         Kvctl.Run(line, "get", "shop/1").Out.ShouldBe("book\n", "both keys count");
-        var rotated = cluster.LineOf("token", "rotate", "shop");
+        var rotated = cluster.OutputOf("token", "rotate", "shop");
         Kvctl.Run(rotated, "get", "shop/1").Out.ShouldBe("book\n");
-        var later = cluster.LineOf("token", "create", "later");
+        var later = cluster.OutputOf("token", "create", "later");
         cluster.Operate("cluster", "rotate-key", "--finish").ExitCode.ShouldBe(ConditionFailed, "the load has the old connection string");
         await load.StopAsync();
         load.Failures.ShouldBeEmpty();
@@ -79,7 +79,7 @@ internal sealed class KeyChangeTests
     [Test]
     public void A_clone_from_before_the_new_key_takes_no_fast_writes()
     {
-        using var cluster = new SecuredCluster("--secured");
+        using var cluster = new KvdCluster(ClusterOptions.Secured).With("shop/1", "book");
         var old = cluster.Nodes[2];
         old.Stop();
         old.CopyDataTo(cluster.PathOf("copy"));
@@ -113,7 +113,7 @@ internal sealed class KeyChangeTests
     [TestCase(2)]
     public async Task An_open_cluster_becomes_a_secured_one_while_its_clients_work(int away)
     {
-        using var cluster = new SecuredCluster();
+        using var cluster = new KvdCluster(16).With("shop/1", "book");
         var asked = cluster.Nodes[1];
         Kvctl.Run(asked.LocalSocket, "token", "create", "shop").Error.ShouldContain("begin with 'sudo kvctl token create anybody'");
         await using var load = new Writing(await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [asked.Endpoint] }));

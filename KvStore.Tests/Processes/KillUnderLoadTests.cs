@@ -40,7 +40,7 @@ internal sealed class KillUnderLoadTests
         await Task.WhenAll(loops);
         gap.ShouldBeLessThan(TimeSpan.FromSeconds(10));
 
-        cluster.Nodes[0].Start(cluster.Options);
+        cluster.Nodes[0].Start();
         cluster.WaitUntilWritable();
         foreach (var (key, value) in acknowledged)
         {

@@ -1,9 +1,5 @@
-using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
-using System.Text;
-using System.Text.Json;
-using NUnit.Framework;
 
 namespace KvStore.Tests.Processes;
 
@@ -60,49 +56,11 @@ internal static class KvdBinary
     }
 }
 
-/// <summary>The result of one run of kvctl.</summary>
-internal sealed record CtlResult(int ExitCode, string Out, string Error)
-{
-    public JsonElement Json => Parsed(Out);
-
-    /// <summary>The last JSON document. Long-running commands print others before it.</summary>
-    public JsonElement Last => Parsed(Out.TrimEnd('\n').Split('\n')[^1]);
-
-    private static JsonElement Parsed(string text)
-    {
-        using var document = JsonDocument.Parse(text);
-        return document.RootElement.Clone();
-    }
-
-    public override string ToString() => $"exit {ExitCode}\nstdout: {Out}\nstderr: {Error}";
-}
-
 /// <summary>Runs the real kvctl.</summary>
 internal static class Kvctl
 {
     public static CtlResult Run(string endpoints, params string[] arguments) => RunWithInput(endpoints, null, arguments);
 
-    public static CtlResult RunWithInput(string endpoints, byte[]? input, params string[] arguments)
-    {
-        var start = new ProcessStartInfo(KvdBinary.Ctl)
-        {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-            RedirectStandardInput = true,
-            StandardOutputEncoding = Encoding.UTF8,
-        };
-        foreach (var argument in (string[])["--endpoints", endpoints, .. arguments]) start.ArgumentList.Add(argument);
-        using var process = Process.Start(start)!;
-        var error = process.StandardError.ReadToEndAsync();
-        if (input is not null) process.StandardInput.BaseStream.Write(input);
-        process.StandardInput.Close();
-        var output = process.StandardOutput.ReadToEnd();
-        if (!process.WaitForExit(60_000))
-        {
-            process.Kill();
-            Assert.Fail($"kvctl {string.Join(' ', arguments)} did not end within 60 s");
-        }
-
-        return new CtlResult(process.ExitCode, output, error.Result);
-    }
+    public static CtlResult RunWithInput(string endpoints, byte[]? input, params string[] arguments) =>
+        new ProcessRunner(KvdBinary.Ctl, ["--endpoints", endpoints, .. arguments]) { Input = input }.Run();
 }

@@ -1,11 +1,12 @@
 using System.Diagnostics;
 using System.Runtime.ExceptionServices;
+using KvStore.Daemon.Config;
 using NUnit.Framework;
 using Shouldly;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>A bootstrapped cluster of three real nodes on loopback, in a temporary directory that is deleted with them.</summary>
+/// <summary>A cluster of real nodes on loopback, in a temporary directory that is deleted with them.</summary>
 internal sealed class KvdCluster : IDisposable
 {
     /// <summary>
@@ -23,32 +24,28 @@ internal sealed class KvdCluster : IDisposable
     private volatile bool _failing;
     private readonly string? _fixture = TestContext.CurrentContext.Test.ClassName;
     private readonly string _directory = Directory.CreateTempSubdirectory("kvd-test-").FullName;
-    private readonly IReadOnlyDictionary<string, string> _environment;
-    private readonly List<KvdProcess> _nodes;
+    private readonly ClusterOptions _options;
 
-    public KvdCluster(int partitions = 64, params string[] options)
-        : this(new Dictionary<string, string>(), partitions, options)
+    public KvdCluster(int partitions = 64)
+        : this(new ClusterOptions { Partitions = partitions })
     {
     }
 
-    /// <param name="environment">Configuration that has no flag: KVD_SECTION__NAME.</param>
-    public KvdCluster(IReadOnlyDictionary<string, string> environment, int partitions = 64, params string[] options)
-        : this(KvdBinary.Path, environment, partitions, options)
+    public KvdCluster(IReadOnlyDictionary<string, string> variables, int partitions = 64)
+        : this(new ClusterOptions { Variables = variables, Partitions = partitions })
     {
     }
 
-    /// <param name="program">The kvd that the nodes run at first.</param>
-    public KvdCluster(string program, IReadOnlyDictionary<string, string> environment, int partitions = 64, params string[] options)
+    public KvdCluster(ClusterOptions options)
     {
-        Options = options;
+        _options = options;
         AppDomain.CurrentDomain.FirstChanceException += OnThrown;
-        _environment = environment;
-        _nodes = [.. new[] { "n1", "n2", "n3" }.Select(name => new KvdProcess(name, _directory, environment) { Program = program })];
+        Variables = options.Variables?.ToDictionary() ?? [];
+        Nodes = [.. Enumerable.Range(1, options.Nodes).Select(number => NewNode($"n{number}", options.Program))];
         try
         {
-            foreach (var node in Nodes) node.Start(options);
-            Form([.. Nodes.Select(node => node.LocalSocket)], partitions);
-            WaitUntilWritable();
+            if (options.IsStatic) Configure();
+            else Bootstrap();
         }
         catch
         {
@@ -58,9 +55,13 @@ internal sealed class KvdCluster : IDisposable
         }
     }
 
-    public string[] Options { get; }
+    public List<KvdProcess> Nodes { get; }
 
-    public IReadOnlyList<KvdProcess> Nodes => _nodes;
+    /// <summary>The environment of the processes that start from now on.</summary>
+    public Dictionary<string, string> Variables { get; }
+
+    /// <summary>The secret file of a static cluster.</summary>
+    public string SecretPath => PathOf("cluster.secret");
 
     public string Endpoints => string.Join(',', Nodes.Select(n => n.Endpoint));
 
@@ -79,10 +80,10 @@ internal sealed class KvdCluster : IDisposable
     }
 
     /// <summary>Waits until every partition has a primary, though a node may be missing.</summary>
-    public void WaitUntilLed() => Until(() => Kvctl.Run(Endpoints, "cluster", "status", "--json"), IsLed);
+    public void WaitUntilLed() => Until(Status, IsLed);
 
     /// <summary>Waits until the status says that every partition has a primary and all nodes are up.</summary>
-    public void WaitUntilWritable() => Until(() => Kvctl.Run(Endpoints, "cluster", "status", "--json"), IsWritable);
+    public void WaitUntilWritable() => Until(Status, IsWritable);
 
     /// <summary>Forms a cluster as an operator does: the first node bootstraps it, and the others join.</summary>
     /// <param name="sockets">The local sockets of running nodes.</param>
@@ -97,9 +98,9 @@ internal sealed class KvdCluster : IDisposable
     /// <summary>Starts another node, which joins. It gets its share of the data later, when all other nodes are up.</summary>
     public void Add(string name)
     {
-        var node = new KvdProcess(name, _directory, _environment);
-        _nodes.Add(node);
-        node.Start(Options);
+        var node = NewNode(name, KvdBinary.Path);
+        Nodes.Add(node);
+        node.Start();
         var invitation = Order(Nodes[0].LocalSocket, "cluster", "invite", "--json").Json.GetProperty("invitation").GetString()!;
         Order(node.LocalSocket, "cluster", "join", invitation, "--detach");
     }
@@ -111,7 +112,7 @@ internal sealed class KvdCluster : IDisposable
         foreach (var other in others) other.Kill();
         Within(30, () => Kvctl.Run(node.Endpoint, "put", key, value, "--fast"), put => put.ExitCode == 0);
         node.Kill();
-        foreach (var other in others) other.Start(Options);
+        foreach (var other in others) other.Start();
         WaitUntilLed();
     }
 
@@ -123,7 +124,61 @@ internal sealed class KvdCluster : IDisposable
         Within(60, () => Kvctl.Run(Endpoints, "node", "safe-to-stop", node.Name), safety => safety.ExitCode == 0);
         node.Stop().ShouldBe(0);
         node.Program = program;
-        node.Start(Options);
+        node.Start();
+    }
+
+    public string PathOf(string file) => Path.Combine(_directory, file);
+
+    /// <summary>Saves the output of `kvctl cluster new-secret`, and returns the path.</summary>
+    public string NewSecret(string file)
+    {
+        File.WriteAllText(PathOf(file), Done("cluster", "new-secret").Out);
+        File.SetUnixFileMode(PathOf(file), UnixFileMode.UserRead | UnixFileMode.UserWrite);
+        return PathOf(file);
+    }
+
+    /// <summary>Starts the listed nodes of a static cluster, and waits until it is healthy.</summary>
+    public KvdCluster Start()
+    {
+        foreach (var node in Nodes.Take(3)) node.Start();
+        Done("cluster", "status", "--wait", "90s");
+        return this;
+    }
+
+    /// <summary>Kills the listed nodes, and deletes their data.</summary>
+    public void Destroy()
+    {
+        foreach (var node in Nodes.Take(3)) node.Kill();
+        foreach (var node in Nodes.Take(3)) Directory.Delete(node.DataDirectory, recursive: true);
+    }
+
+    /// <summary>Runs kvctl as root on the first host would.</summary>
+    public CtlResult Operate(params string[] words) => Kvctl.Run(Nodes[0].LocalSocket, words);
+
+    /// <summary>The same for a command that must succeed.</summary>
+    public CtlResult Done(params string[] words)
+    {
+        var result = Operate(words);
+        result.ExitCode.ShouldBe(0, $"{result}\n{KvdProcess.DescribeAll()}");
+        return result;
+    }
+
+    /// <summary>Writes a first record.</summary>
+    public KvdCluster With(string key, string value)
+    {
+        Order(Nodes[0].LocalSocket, "put", key, value);
+        return this;
+    }
+
+    public string OutputOf(params string[] words) => Done(words).Out.Trim();
+
+    /// <summary>Creates a token for the prefix NAME/, and returns its connection string when every node knows it.</summary>
+    public string TokenFor(string name)
+    {
+        var connection = OutputOf("token", "create", name, "--prefix", $"{name}/");
+        foreach (var node in Nodes)
+            KvdCluster.Within(60, () => Kvctl.Run(node.LocalSocket, "token", "list"), list => list.Out.Contains($"{name}/", StringComparison.Ordinal));
+        return connection;
     }
 
     public KvdProcess this[string name] => Nodes.Single(n => n.Name == name);
@@ -136,6 +191,31 @@ internal sealed class KvdCluster : IDisposable
         foreach (var node in Nodes) node.Dispose();
         Directory.Delete(_directory, true);
     }
+
+    private KvdProcess NewNode(string name, string program) => new(name, _directory, Variables)
+    {
+        Program = program,
+        ApiPort = _options.HasApi ? KvdBinary.FreePort() : null,
+        EtcdPort = _options.HasEtcd ? KvdBinary.FreePort() : null,
+    };
+
+    private void Bootstrap()
+    {
+        foreach (var node in Nodes) node.Start();
+        Form([.. Nodes.Select(node => node.LocalSocket)], _options.Partitions, _options.IsSecured ? ["--secured"] : []);
+        WaitUntilWritable();
+    }
+
+    private void Configure()
+    {
+        Variables[Settings.Members.EnvironmentVariable] = string.Join(", ", Nodes.Take(3).Select(node => node.Endpoint));
+        Variables[Settings.SecretFile.EnvironmentVariable] = NewSecret(SecretPath);
+        Variables[Settings.Partitions.EnvironmentVariable] = $"{_options.Partitions}";
+        Variables[Settings.WalSegment.EnvironmentVariable] = "4MiB";
+    }
+
+    private CtlResult Status() =>
+        Kvctl.Run(_options.IsSecured || _options.IsStatic ? Nodes[0].LocalSocket : Endpoints, "cluster", "status", "--json");
 
     private static CtlResult Order(string socket, params string[] order) => Order(() => socket, order);
 
@@ -176,7 +256,6 @@ internal sealed class KvdCluster : IDisposable
         }
     }
 
-    /// <summary>Accepts slow nodes, because a busy machine makes them slow.</summary>
     /// <summary>Whether a JSON status says that every partition has a primary and all nodes are up. They may be slow on a busy machine.</summary>
     public static bool IsWritable(CtlResult status) =>
         IsLed(status) && status.Json.GetProperty("nodes").EnumerateArray().All(node => node.GetProperty("state").GetString() is "up" or "balancing" or "slow");

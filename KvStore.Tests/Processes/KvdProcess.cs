@@ -26,6 +26,10 @@ internal sealed class KvdProcess(string name, string directory, IReadOnlyDiction
 
     public int HttpPort { get; } = KvdBinary.FreePort();
 
+    public int? ApiPort { get; init; }
+
+    public int? EtcdPort { get; init; }
+
     public string Endpoint => $"127.0.0.1:{Port}";
 
     /// <summary>The executable that the next start runs.</summary>
@@ -69,10 +73,12 @@ internal sealed class KvdProcess(string name, string directory, IReadOnlyDiction
 
     public void Start(params string[] more)
     {
-        var start = new ProcessStartInfo(Program) { RedirectStandardOutput = true, RedirectStandardError = true };
-        foreach (var argument in (string[])["run", "--data-dir", DataDirectory, "--listen", Endpoint, "--http", $"127.0.0.1:{HttpPort}", "--name", Name,
-            .. more])
-            start.ArgumentList.Add(argument);
+        string[] arguments =
+        [
+            "run", "--data-dir", DataDirectory, "--listen", Endpoint, "--name", Name,
+            .. Flag("--http", HttpPort), .. Flag("--api", ApiPort), .. Flag("--etcd", EtcdPort), .. more,
+        ];
+        var start = new ProcessStartInfo(Program, arguments) { RedirectStandardOutput = true, RedirectStandardError = true };
         foreach (var (variable, value) in environment) start.Environment[variable] = value;
         // An interrupted test run disposes of nothing.
         if (_process is null) AppDomain.CurrentDomain.ProcessExit += OnExit;
@@ -126,6 +132,8 @@ internal sealed class KvdProcess(string name, string directory, IReadOnlyDiction
         Kill();
         _process?.Dispose();
     }
+
+    private static string[] Flag(string name, int? port) => port is null ? [] : [name, $"127.0.0.1:{port}"];
 
     private void OnExit(object? sender, EventArgs e) => Kill();
 

@@ -19,7 +19,7 @@ internal sealed class LostDataTests
         var node = cluster["n3"];
         node.Kill();
         Directory.Delete(node.DataDirectory, recursive: true);
-        node.Start(cluster.Options);
+        node.Start();
         AwaitStatus(cluster["n1"], "n3 has lost its data directory: the node at its address is not a member", "run 'sudo kvctl cluster replace n3'");
         Replace("n3", cluster["n1"], node);
         cluster.WaitUntilWritable();
@@ -64,7 +64,7 @@ internal sealed class LostDataTests
 
         foreach (var node in cluster.Nodes.Skip(1))
         {
-            node.Start(cluster.Options);
+            node.Start();
             Replace(node.Name, left, node);
         }
 
@@ -85,7 +85,7 @@ internal sealed class LostDataTests
             for (var i = 0; i < 20; i++) Put(cluster.Endpoints, $"k{i}", $"before {node.Name}");
             node.Stop();
             node.CopyDataTo(node.DataDirectory + ".image");
-            node.Start(cluster.Options);
+            node.Start();
             cluster.WaitUntilWritable();
         }
 
@@ -95,7 +95,7 @@ internal sealed class LostDataTests
         {
             Directory.Delete(node.DataDirectory, recursive: true);
             Directory.Move(node.DataDirectory + ".image", node.DataDirectory);
-            node.Start(cluster.Options);
+            node.Start();
         }
 
         AwaitStatus(cluster["n1"], "n1 is quarantined", "'sudo kvctl cluster recover --plan'");
@@ -106,7 +106,7 @@ internal sealed class LostDataTests
         {
             Eventually.Holds(() => cluster["n1"].Log.Contains("n3 continues with 16 partitions", StringComparison.Ordinal), TimeSpan.FromSeconds(30));
             cluster["n3"].Kill();
-            cluster["n3"].Start(cluster.Options);
+            cluster["n3"].Start();
         }
 
         Told(recovery.GetAwaiter().GetResult()).ShouldContain("16 of 16 partitions recover from");
@@ -125,9 +125,9 @@ internal sealed class LostDataTests
 
         // n1 refuses n3 before it learns from n2 that the two continued together, so no majority is left.
         cluster["n2"].Stop();
-        witness.Start(cluster.Options);
+        witness.Start();
         AwaitStatus(witness, "n3 is quarantined");
-        cluster["n2"].Start(cluster.Options);
+        cluster["n2"].Start();
         AwaitStatus(witness, "n1 is quarantined", "Save them first", "'sudo kvctl cluster recover --plan'");
         Told(Kvctl.Run(witness.LocalSocket, "cluster", "recover", "--plan")).ShouldContain("drops acknowledged writes of both");
 
@@ -136,7 +136,7 @@ internal sealed class LostDataTests
         string[] saved = [ExportAlone(witness), ExportAlone(cluster["n2"])];
         saved[0].AsSpan().Count("first history").ShouldBe(100);
         saved[1].AsSpan().Count("second history").ShouldBe(10);
-        foreach (var node in cluster.Nodes) node.Start(cluster.Options);
+        foreach (var node in cluster.Nodes) node.Start();
         AwaitStatus(witness, "'sudo kvctl cluster recover --plan'");
         Told(KvdCluster.Within(30, () => Kvctl.Run(witness.LocalSocket, "cluster", "recover", "--yes"), recovered => recovered.ExitCode == 0))
             .ShouldContain("drops acknowledged writes of both");
@@ -153,7 +153,7 @@ internal sealed class LostDataTests
 
         string ExportAlone(KvdProcess node)
         {
-            node.Start(cluster.Options);
+            node.Start();
             var export = KvdCluster.Within(30, () => Kvctl.Run(node.LocalSocket, "export", "--local"), result => result.ExitCode == 0);
             node.Stop();
             export.Error.ShouldContain("may be stale");
@@ -173,17 +173,17 @@ internal sealed class LostDataTests
 
         // Entries of a later term get the indexes of the entries that n1 has.
         foreach (var other in others) other.Stop();
-        foreach (var other in others) other.Start(cluster.Options);
+        foreach (var other in others) other.Start();
         KvdCluster.Within(60, () => Kvctl.Run(others[0].Endpoint, "bench", "--mix", "put=1", "--ops", "2000", "--keys", "2000", "--no-fill"),
             bench => bench.ExitCode == 0);
         others[1].Stop();
-        others[1].Start(cluster.Options);
+        others[1].Start();
         Put(others[0].Endpoint, "k0", "second history");
-        witness.Start(cluster.Options);
+        witness.Start();
         AwaitStatus(others[0], "n1 is quarantined, because its log and that of another node have diverged", "'Diverged logs'");
 
         foreach (var node in cluster.Nodes) node.Stop();
-        witness.Start(cluster.Options);
+        witness.Start();
         KvdCluster.Within(30, () => Kvctl.Run(witness.Endpoint, "get", "k99"), read => read.Out == "first history\n");
     }
 
@@ -194,16 +194,16 @@ internal sealed class LostDataTests
         var (witness, member) = (cluster["n1"], cluster["n2"]);
         Fork(cluster, firstWrites: 10, secondWrites: 1);
         using var successor = new KvdProcess("n4", Path.GetDirectoryName(witness.DataDirectory)!, new Dictionary<string, string>());
-        successor.Start(cluster.Options);
+        successor.Start();
         Replace("n1", member, successor);
 
-        witness.Start(cluster.Options);
+        witness.Start();
         AwaitStatus(member, "degraded", "n3 ran on an old copy", "'sudo kvctl cluster acknowledge'");
         KvdCluster.Within(30, () => witness.Log, log => log.Contains("only this node may have some acknowledged writes", StringComparison.Ordinal));
         witness.Log.ShouldNotContain("empty its data directory");
 
         foreach (var node in cluster.Nodes.Append(successor)) node.Stop();
-        witness.Start(cluster.Options);
+        witness.Start();
         KvdCluster.Within(30, () => Kvctl.Run(witness.LocalSocket, "export", "--local"), export => export.Out.AsSpan().Count("first history") == 10);
     }
 
@@ -226,7 +226,7 @@ internal sealed class LostDataTests
         var kept = lone.DataDirectory + ".kept";
         lone.Stop();
         Directory.Move(lone.DataDirectory, kept);
-        lone.Start(cluster.Options);
+        lone.Start();
         Replace("n1", others[0], lone);
         cluster.WaitUntilWritable();
         Kvctl.Run(lone.Endpoint, "get", "key", "--quorum").Out.ShouldBe("w\n");
@@ -235,7 +235,7 @@ internal sealed class LostDataTests
         lone.Stop();
         Directory.Delete(lone.DataDirectory, recursive: true);
         Directory.Move(kept, lone.DataDirectory);
-        lone.Start(cluster.Options);
+        lone.Start();
         AwaitStatus(others[0], "n1 is quarantined, because the others continue without it", "Before you delete any data");
         others.ShouldAllBe(other => other.IsRunning);
         Put(string.Join(',', others.Select(other => other.Endpoint)), "key", "x");
@@ -251,7 +251,7 @@ internal sealed class LostDataTests
         foreach (var other in others) other.Kill();
         KvdCluster.Within(30, () => Kvctl.Run(lone.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes"),
             recovered => recovered.ExitCode == 0);
-        foreach (var other in others) other.Start(cluster.Options);
+        foreach (var other in others) other.Start();
         AwaitStatus(others[0], "n2 is quarantined, because the others continue without it, n3 is quarantined, because the others continue without it",
             "Before you delete any data");
         AwaitStatus(lone, "n2 was declared lost, but is running and may have newer writes", "n3 was declared lost, but is running and may have newer writes",
@@ -263,7 +263,7 @@ internal sealed class LostDataTests
         foreach (var other in others)
         {
             other.Stop().ShouldBe(0, other.Log);
-            other.Start(cluster.Options);
+            other.Start();
         }
 
         KvdCluster.Within(30, () => Kvctl.Run(others[0].Endpoint, "get", "key", "--quorum"), read => read.Out == "v\n");
@@ -283,10 +283,10 @@ internal sealed class LostDataTests
         KvdCluster.Within(30, () => Kvctl.Run(first.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes"),
             recovered => recovered.ExitCode == 0);
         first.Kill();
-        second.Start(cluster.Options);
+        second.Start();
         KvdCluster.Within(30, () => Kvctl.Run(second.LocalSocket, "cluster", "recover", "--lost", "n1", "--lost", "n3", "--yes"),
             recovered => recovered.ExitCode == 0);
-        first.Start(cluster.Options);
+        first.Start();
         AwaitStatus(first, "n2 was declared lost, but is running and may have newer writes", "Before you delete any data");
         AwaitStatus(second, "n1 was declared lost, but is running and may have newer writes", "Before you delete any data");
         KvdCluster.Within(30, () => Kvctl.Run(first.Endpoint, "op", "pause"), paused => paused.ExitCode == 0);
@@ -295,7 +295,7 @@ internal sealed class LostDataTests
         // The operator follows the runbook.
         first.Stop();
         second.Stop().ShouldBe(0, second.Log);
-        second.Start(cluster.Options);
+        second.Start();
         KvdCluster.Within(30, () => Kvctl.Run(second.Endpoint, "get", "key", "--quorum"), read => read.Out == "v\n");
     }
 
@@ -311,7 +311,7 @@ internal sealed class LostDataTests
         foreach (var name in (string[])["n2", "n1"])
             KvdCluster.Within(60, () => Kvctl.Run(cluster["n3"].Endpoint, "cluster", "leave", name), left => left.ExitCode == 0);
         if (isCorrupt) Directory.Delete(Path.Combine(away.DataDirectory, "wal"), recursive: true);
-        away.Start(cluster.Options);
+        away.Start();
         KvdCluster.Within(40, () => away.IsRunning, isRunning => !isRunning);
         away.ExitCode.ShouldBe(0, away.Log);
         KvdCluster.Within(5, () => away.Log, log => log.Contains("kvd: n2 was removed from the cluster", StringComparison.Ordinal));
@@ -327,7 +327,7 @@ internal sealed class LostDataTests
         cluster.Add("n4");
         KvdCluster.Within(60, () => Kvctl.Run(cluster["n3"].Endpoint, "cluster", "leave", "n2"), left => left.ExitCode == 0);
         Kvctl.Run(cluster["n3"].Endpoint, "get", "alone", "--quorum").ExitCode.ShouldNotBe(0);
-        away.Start(cluster.Options);
+        away.Start();
         KvdCluster.Within(40, () => away.IsRunning, isRunning => !isRunning);
         away.ExitCode.ShouldBe(0, away.Log);
         Kvctl.Run(cluster["n3"].Endpoint, "get", "alone", "--quorum").Out.ShouldBe("v\n", away.Log);
@@ -343,15 +343,15 @@ internal sealed class LostDataTests
         unaware.Stop();
         old.Stop();
         old.CopyDataTo(old.DataDirectory + ".image");
-        old.Start(cluster.Options);
+        old.Start();
         for (var i = 0; i < firstWrites; i++) Put(witness.Endpoint, $"k{i}", "first history");
         for (var i = 0; i < firstWrites; i++) AwaitApplied(witness, $"k{i}");
         witness.Stop();
         old.Stop();
         Directory.Delete(old.DataDirectory, recursive: true);
         Directory.Move(old.DataDirectory + ".image", old.DataDirectory);
-        unaware.Start(cluster.Options);
-        old.Start(cluster.Options);
+        unaware.Start();
+        old.Start();
         KvdCluster.Within(30, () => Kvctl.Run(old.LocalSocket, "node", "admit"),
             admitted => admitted.Out.StartsWith("n3 is admitted", StringComparison.Ordinal));
         for (var i = 0; i < secondWrites; i++) Put(unaware.Endpoint, $"k{i}", "second history");

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Text.Json;
 using KvStore.Tests.Tidy;
 using NUnit.Framework;
@@ -22,11 +21,8 @@ internal sealed class MonitoringTests
     [Test]
     public void Each_alert_fires_when_it_should_and_not_before()
     {
-        using var test = Process.Start(
-            new ProcessStartInfo("/usr/bin/promtool", ["test", "rules", Path.Combine(s_files, "alerts-test.yml")]) { RedirectStandardOutput = true })!;
-        var said = test.StandardOutput.ReadToEnd();
-        test.WaitForExit();
-        test.ExitCode.ShouldBe(0, said);
+        var test = new ProcessRunner("/usr/bin/promtool", "test", "rules", Path.Combine(s_files, "alerts-test.yml")).Run();
+        test.ExitCode.ShouldBe(0, test.ToString());
         var alerts = File.ReadLines(Path.Combine(s_files, "alerts.yml")).Where(line => line.Contains("- alert: ", StringComparison.Ordinal))
             .Select(line => line.Split(": ")[1]).ToList();
         var stories = File.ReadAllText(Path.Combine(s_files, "alerts-test.yml"));

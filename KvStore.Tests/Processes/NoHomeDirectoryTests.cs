@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using NUnit.Framework;
 using Shouldly;
 
@@ -12,20 +11,14 @@ internal sealed class NoHomeDirectoryTests
     public void A_user_without_HOME_and_passwd_entry_can_use_a_token()
     {
         if (RunAsUnknownUser("", "true").ExitCode != 0) Assert.Ignore("this system allows no user namespaces");
-        using var cluster = new SecuredCluster("--secured");
-        var got = RunAsUnknownUser(cluster.LineOf("token", "create", "app"), KvdBinary.Ctl, "get", "shop/1", "--timeout", "30s");
+        using var cluster = new KvdCluster(ClusterOptions.Secured).With("shop/1", "book");
+        var got = RunAsUnknownUser(cluster.OutputOf("token", "create", "app"), KvdBinary.Ctl, "get", "shop/1", "--timeout", "30s");
         (got.ExitCode, got.Out.Trim()).ShouldBe((0, "book"), got.Error);
     }
 
-    private static CtlResult RunAsUnknownUser(string connectionString, params string[] command)
-    {
-        var start = new ProcessStartInfo("unshare", ["--user", "--map-user=61234", .. command]) { RedirectStandardOutput = true, RedirectStandardError = true };
-        start.Environment.Remove("HOME");
-        start.Environment["KVCTL_ENDPOINTS"] = connectionString;
-        using var process = Process.Start(start)!;
-        var error = process.StandardError.ReadToEndAsync();
-        var output = process.StandardOutput.ReadToEnd();
-        process.WaitForExit();
-        return new CtlResult(process.ExitCode, output, error.Result);
-    }
+    private static CtlResult RunAsUnknownUser(string connectionString, params string[] command) =>
+        new ProcessRunner("unshare", ["--user", "--map-user=61234", .. command])
+        {
+            Variables = { ["HOME"] = null, ["KVCTL_ENDPOINTS"] = connectionString },
+        }.Run();
 }

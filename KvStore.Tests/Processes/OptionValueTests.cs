@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using KvStore.Daemon.Commands;
 using KvStore.Daemon.Config;
 using NUnit.Framework;
@@ -17,11 +16,8 @@ internal sealed class OptionValueTests
     [TestCase("check-config --config= --name=n1", ConfigException.ExitCode)]
     public void An_option_and_its_value_stay_together(string line, int status)
     {
-        var start = new ProcessStartInfo(KvdBinary.Path, line.Split(' ')) { RedirectStandardOutput = true, RedirectStandardError = true };
-        using var kvd = Process.Start(start)!;
-        if (!kvd.WaitForExit(60_000)) kvd.Kill();
-        var error = kvd.StandardError.ReadToEnd();
-        kvd.ExitCode.ShouldBe(status, error);
+        var (code, _, error) = new ProcessRunner(KvdBinary.Path, line.Split(' ')) { Timeout = TimeSpan.FromMinutes(1) }.Run();
+        code.ShouldBe(status, error);
         if (status == DaemonCommands.ExitUsage) error.ShouldMatch("takes no value|is empty");
     }
 }

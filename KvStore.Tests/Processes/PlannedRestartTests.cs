@@ -38,7 +38,7 @@ internal sealed class PlannedRestartTests
             var node = cluster.Nodes[i % cluster.Nodes.Count];
             KvdCluster.Within(60, () => Kvctl.Run(cluster.Endpoints, "node", "safe-to-stop", node.Name), safety => safety.ExitCode == 0);
             node.Stop().ShouldBe(0);
-            node.Start(cluster.Options);
+            node.Start();
         }
 
         _isEnough = true;

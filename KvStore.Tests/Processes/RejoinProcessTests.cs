@@ -28,7 +28,7 @@ internal sealed class RejoinProcessTests
         other.Kill();
         lose(Path.Combine(node.DataDirectory, part));
         var kept = Path.Combine(node.DataDirectory, part == "wal" ? "store" : "wal");
-        node.Start(cluster.Options);
+        node.Start();
         var status = KvdCluster.Within(30, () => Kvctl.Run(cluster["n1"].Endpoint, "cluster", "status", "--json").Out,
             status => status.Contains("cannot rejoin yet", StringComparison.Ordinal));
         status.ShouldContain("\"standing_still\"");
@@ -41,7 +41,7 @@ internal sealed class RejoinProcessTests
         node.MetricAsync("kvd_corruptions_total").GetAwaiter().GetResult()
             .ShouldBe(reason.Contains("corrupt", StringComparison.Ordinal) ? 1 : 0);
 
-        other.Start(cluster.Options);
+        other.Start();
         Rejoins(cluster, node);
         Kvctl.Run(node.Endpoint, "get", "key", "--local").Out.ShouldContain("v");
     }
@@ -54,7 +54,7 @@ internal sealed class RejoinProcessTests
         var node = cluster["n2"];
         cluster.PutAlone(node, "alone", "v");
         Directory.Delete(Path.Combine(node.DataDirectory, "store"), recursive: true);
-        node.Start(cluster.Options);
+        node.Start();
         Rejoins(cluster, node);
         Kvctl.Run(cluster["n1"].Endpoint, "get", "alone", "--quorum").Out.ShouldBe("v\n", node.Log);
     }
@@ -68,13 +68,13 @@ internal sealed class RejoinProcessTests
         node.Stop();
         var (old, newest) = (node.DataDirectory + ".old", node.DataDirectory + ".newest");
         node.CopyDataTo(old);
-        node.Start(cluster.Options);
+        node.Start();
         KvdCluster.Within(30, () => Kvctl.Run(cluster["n2"].Endpoint, "cluster", "status"), status => status.ExitCode == 0);
         for (var i = 0; i < 10; i++) Kvctl.Run(cluster.Endpoints, "put", $"k{i}", "v", "--strong").ExitCode.ShouldBe(0);
         node.Kill();
         Directory.Move(node.DataDirectory, newest);
         Directory.Move(old, node.DataDirectory);
-        node.Start(cluster.Options);
+        node.Start();
         Rejoins(cluster, node);
         node.Log.ShouldContain($"{name} runs on an old copy of its data directory");
 
@@ -82,7 +82,7 @@ internal sealed class RejoinProcessTests
         node.Stop();
         Directory.Delete(node.DataDirectory, recursive: true);
         Directory.Move(newest, node.DataDirectory);
-        node.Start(cluster.Options);
+        node.Start();
         KvdCluster.Within(30, () => node.IsRunning, isRunning => !isRunning);
         node.ExitCode.ShouldBe(0, node.Log);
         KvdCluster.Within(5, () => node.Log, log => log.Contains($"{name} was removed from the cluster", StringComparison.Ordinal));

@@ -21,7 +21,7 @@ internal sealed class ReplacedProgramTests
         {
             node.Stop().ShouldBe(0);
             node.Program = Install(node);
-            node.Start(cluster.Options);
+            node.Start();
         }
 
         cluster.WaitUntilWritable();
@@ -33,7 +33,7 @@ internal sealed class ReplacedProgramTests
             Eventually.Holds(() => !node.IsRunning, TimeSpan.FromSeconds(120));
             node.ExitCode.ShouldBe(DaemonCommands.ExitReplaced, node.Log);
             cluster.Nodes.Count(other => other.IsRunning).ShouldBe(2, "one at a time, in the order of their numbers");
-            node.Start(cluster.Options); // systemd would do this.
+            node.Start(); // systemd would do this.
             load.Advance(100);
         }
     }

@@ -15,9 +15,9 @@ internal sealed class SecretsTests
     [Test]
     public async Task Nothing_that_people_read_or_keep_has_a_secret_in_it()
     {
-        using var cluster = new SecuredCluster("--secured");
-        string[] lines = [cluster.LineOf("token", "create", "shop"), cluster.LineOf("token", "rotate", "shop"),
-            cluster.LineOf("token", "create", "short", "--expires", "1h")];
+        using var cluster = new KvdCluster(ClusterOptions.Secured).With("shop/1", "book");
+        string[] lines = [cluster.OutputOf("token", "create", "shop"), cluster.OutputOf("token", "rotate", "shop"),
+            cluster.OutputOf("token", "create", "short", "--expires", "1h")];
         cluster.Operate("token", "rotate", "shop", "--finish", "--force").ExitCode.ShouldBe(0);
         cluster.Operate("cluster", "rotate-key").ExitCode.ShouldBe(0);
         var file = ClusterFile.Read(new OsFileSystem(), cluster.Nodes[0].DataDirectory)!;

@@ -16,10 +16,10 @@ public sealed class SecuredClusterTests
 {
     private const int Unauthorized = 7;
 
-    private SecuredCluster _cluster = null!;
+    private KvdCluster _cluster = null!;
 
     [OneTimeSetUp]
-    public void Form() => _cluster = new SecuredCluster("--secured");
+    public void Form() => _cluster = new KvdCluster(ClusterOptions.Secured).With("shop/1", "book");
 
     [OneTimeTearDown]
     public void End() => _cluster.Dispose();
@@ -116,7 +116,7 @@ public sealed class SecuredClusterTests
     public void Each_change_of_a_token_is_in_the_log()
     {
         Create("twice", "--role", "monitor");
-        _cluster.LineOf("token", "rotate", "twice");
+        _cluster.OutputOf("token", "rotate", "twice");
         _cluster.Operate("doctor").Out.ShouldContain("The old connection string of the token twice still works");
         _cluster.Operate("token", "rotate", "twice", "--finish", "--force").ExitCode.ShouldBe(0);
         _cluster.Operate("token", "revoke", "twice").ExitCode.ShouldBe(0);
@@ -139,7 +139,7 @@ public sealed class SecuredClusterTests
     [Test]
     public void A_member_without_its_data_is_a_stranger()
     {
-        using var cluster = new SecuredCluster("--secured");
+        using var cluster = new KvdCluster(ClusterOptions.Secured).With("shop/1", "book");
         var node = cluster.Nodes[2];
         node.Stop();
         Directory.Move(node.DataDirectory, node.DataDirectory + ".away");
@@ -161,5 +161,5 @@ public sealed class SecuredClusterTests
         }
     }
 
-    private string Create(string name, params string[] options) => _cluster.LineOf(["token", "create", name, .. options]);
+    private string Create(string name, params string[] options) => _cluster.OutputOf(["token", "create", name, .. options]);
 }

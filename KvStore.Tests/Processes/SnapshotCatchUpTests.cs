@@ -37,7 +37,7 @@ internal sealed class SnapshotCatchUpTests
         away.Kill();
         var killed = Volatile.Read(ref written);
         Eventually.Holds(() => Volatile.Read(ref written) > killed + 5_000, TimeSpan.FromSeconds(120));
-        away.Start(cluster.Options);
+        away.Start();
         var restarted = Volatile.Read(ref written);
         Eventually.Holds(() => away.Log.Contains("installed a snapshot", StringComparison.Ordinal), TimeSpan.FromSeconds(60));
 

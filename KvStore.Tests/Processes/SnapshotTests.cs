@@ -100,7 +100,7 @@ internal sealed class SnapshotTests
         Eventually.Holds(() => File.Exists(file + ".part") && new FileInfo(file + ".part").Length > 10_000);
         _old["n2"].Kill();
         var saved = await saving;
-        _old["n2"].Start(_old.Options);
+        _old["n2"].Start();
         _old.WaitUntilWritable();
         saved.ExitCode.ShouldBe(0, saved.ToString());
         saved.Last.GetProperty("records").GetString().ShouldBe($"{before}");
@@ -123,7 +123,7 @@ internal sealed class SnapshotTests
             put => put.Out.Contains("detached", StringComparison.Ordinal));
         Kvctl.Run(alone.LocalSocket, "cluster", "recover", "--lost", "n2", "--lost", "n3", "--yes").ExitCode.ShouldBe(0);
         alone.Kill();
-        alone.Start(cluster.Options);
+        alone.Start();
         KvdCluster.Within(30, () => Kvctl.Run(alone.Endpoint, "export"), export => export.ExitCode == 0).Out.ShouldContain("value");
     }
 

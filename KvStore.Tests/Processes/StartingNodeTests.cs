@@ -27,7 +27,7 @@ internal sealed class StartingNodeTests
 
         var node = cluster.Nodes[2];
         node.Kill();
-        node.Start(cluster.Options);
+        node.Start();
         Eventually.Holds(() => Listens(node), TimeSpan.FromSeconds(30));
         using var connection = await RawConnection.HandshakeAsync(node);
         var refusal = ErrorReply.Decode(

@@ -19,13 +19,13 @@ internal sealed class StatusTests
 
         cluster["n3"].Kill();
         AwaitDegraded(cluster, "n3", "down");
-        cluster["n3"].Start(cluster.Options);
+        cluster["n3"].Start();
         KvdCluster.Within(30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status"), r => r.ExitCode == 0);
 
         // An operator empties the disk, and bootstraps a cluster on the node. That does not make it a member of this one.
         cluster["n3"].Kill();
         Directory.Delete(cluster["n3"].DataDirectory, recursive: true);
-        cluster["n3"].Start(cluster.Options);
+        cluster["n3"].Start();
         AwaitDegraded(cluster, "n3", "stranger");
         Kvctl.Run(cluster["n3"].LocalSocket, "cluster", "init").ExitCode.ShouldBe(0);
         Kvctl.Run(cluster.Nodes[0].Endpoint, "cluster", "status").ExitCode.ShouldBe(10);

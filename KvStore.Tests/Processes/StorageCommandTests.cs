@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using NUnit.Framework;
 using Shouldly;
 
@@ -30,7 +29,7 @@ internal sealed class StorageCommandTests
         busy.Error.ShouldContain("lock");
 
         node.Stop().ShouldBe(0);
-        node.Start(cluster.Options); // The writes of the first run are now in tables, and those of the second will be in the WAL.
+        node.Start(); // The writes of the first run are now in tables, and those of the second will be in the WAL.
         cluster.WaitUntilWritable();
         for (var i = 0; i < 40; i++) Kvctl.Run(cluster.Endpoints, "put", $"more {i}", "v", "--strong").ExitCode.ShouldBe(0);
         node.Kill();
@@ -59,7 +58,7 @@ internal sealed class StorageCommandTests
         }
 
         Contents(directory).ShouldBe(before);
-        node.Start(cluster.Options);
+        node.Start();
         cluster.WaitUntilWritable();
     }
 
@@ -89,14 +88,5 @@ internal sealed class StorageCommandTests
             .Select(file => $"{file} {Convert.ToHexString(System.Security.Cryptography.SHA256.HashData(File.ReadAllBytes(file)))}"),
     ];
 
-    public static CtlResult Kvd(params string[] arguments)
-    {
-        var start = new ProcessStartInfo(KvdBinary.Path) { RedirectStandardOutput = true, RedirectStandardError = true };
-        foreach (var argument in arguments) start.ArgumentList.Add(argument);
-        using var process = Process.Start(start)!;
-        var error = process.StandardError.ReadToEndAsync();
-        var output = process.StandardOutput.ReadToEnd();
-        process.WaitForExit();
-        return new CtlResult(process.ExitCode, output, error.Result);
-    }
+    public static CtlResult Kvd(params string[] arguments) => new ProcessRunner(KvdBinary.Path, arguments).Run();
 }

@@ -4,7 +4,6 @@ using System.Security.Authentication;
 using System.Text.RegularExpressions;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
-using KvStore.Tests.Processes.Api;
 using NUnit.Framework;
 using Shouldly;
 
@@ -17,16 +16,15 @@ internal sealed class TlsVersionTests
 {
     private const int Strict = 2;
 
-    private ApiCluster _cluster = null!;
+    private KvdCluster _cluster = null!;
 
     [OneTimeSetUp]
     public void Start()
     {
-        var environment = new Dictionary<string, string>(KvdCluster.PatientNodes);
-        _cluster = new ApiCluster(isSecured: true, environment, hasEtcd: true);
+        _cluster = new KvdCluster(ClusterOptions.Etcd with { IsSecured = true });
         _cluster.Nodes[Strict].Stop();
-        environment["KVD_TLS__MIN_VERSION"] = "1.3";
-        _cluster.Start(Strict);
+        _cluster.Variables["KVD_TLS__MIN_VERSION"] = "1.3";
+        _cluster.Nodes[Strict].Start();
     }
 
     [OneTimeTearDown]
@@ -72,7 +70,7 @@ internal sealed class TlsVersionTests
     {
         var file = Path.Combine(_cluster.Nodes[0].DataDirectory, "..", "openssl.cnf");
         File.WriteAllText(file, "openssl_conf=a\n[a]\nssl_conf=b\n[b]\nsystem_default=c\n[c]\nMaxProtocol=TLSv1.2\n");
-        var token = _cluster.Operate("token", "create", "old");
+        var token = _cluster.OutputOf("token", "create", "old");
         var value = new string('v', 100_000);
         KvdCluster.Within(60, () => Run(0, "put", "k", value), put => put.ExitCode == 0);
         Run(0, "get", "k").Out.Trim().ShouldBe(value);
@@ -101,5 +99,5 @@ internal sealed class TlsVersionTests
         return tls;
     }
 
-    private int[] PortsOf(int node) => [_cluster.Nodes[node].Port, _cluster.Ports[node], _cluster.EtcdPorts![node]];
+    private int[] PortsOf(int node) => [_cluster.Nodes[node].Port, _cluster.ApiPorts[node], _cluster.EtcdPorts[node]];
 }

@@ -12,7 +12,7 @@ internal sealed class TwoClustersTests
     [Test]
     public async Task Both_sides_report_two_clusters_until_the_wrong_one_is_gone()
     {
-        using var cluster = new ConfiguredCluster().Start();
+        using var cluster = new KvdCluster(ClusterOptions.Static).Start();
         cluster.Done("put", "a", "old");
         foreach (var node in cluster.Nodes) node.Stop();
         foreach (var node in cluster.Nodes) Directory.Move(node.DataDirectory, $"{node.DataDirectory}.disk");

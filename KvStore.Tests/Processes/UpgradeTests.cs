@@ -58,7 +58,7 @@ internal sealed class UpgradeTests
         Refused(last).ShouldContain("the cluster needs a newer release: install kvd 0.4 or newer here");
         FilesOf(last).ShouldBe(before, "the old release changes nothing");
         last.Program = _newer.Program;
-        last.Start(cluster.Options);
+        last.Start();
         cluster.WaitUntilWritable();
         Kvctl.Run(cluster.Endpoints, "repair").Out.ShouldBe("All replicas of 16 partitions are identical and intact.\n");
         await ReplicaContents.EqualOnAll(cluster, Timeout);
@@ -74,7 +74,7 @@ internal sealed class UpgradeTests
         var image = $"{old.DataDirectory}-image";
         old.Stop().ShouldBe(0);
         old.CopyDataTo(image);
-        old.Start(cluster.Options);
+        old.Start();
         KvdCluster.Within(30, () => Finalize(cluster), end => end.ExitCode == 0);
         old.Stop().ShouldBe(0);
         Directory.Delete(old.DataDirectory, recursive: true);
@@ -87,7 +87,7 @@ internal sealed class UpgradeTests
 
         // A new node with the old release is refused too.
         using var joining = new KvdProcess("n4", Path.GetDirectoryName(old.DataDirectory)!, KvdCluster.PatientNodes);
-        joining.Start(cluster.Options);
+        joining.Start();
         var invitation = KvdCluster.Order(() => cluster["n2"].LocalSocket, "cluster", "invite", "--json").Json.GetProperty("invitation").GetString()!;
         KvdCluster.Within(30, () => Kvctl.Run(joining.LocalSocket, "cluster", "join", invitation, "--timeout", "5s"),
             join => $"{join}".Contains("install kvd 0.4 or newer there", StringComparison.Ordinal));
@@ -119,7 +119,7 @@ internal sealed class UpgradeTests
         {
             node.Stop().ShouldBe(0);
             node.Program = _newer.Program;
-            node.Start(cluster.Options);
+            node.Start();
             StatusOf(cluster, node, "up", "balancing");
         }
 

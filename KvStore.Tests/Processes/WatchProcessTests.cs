@@ -13,12 +13,12 @@ internal sealed class WatchProcessTests
     /// <summary>Prints one line for each run, with the keys and values that it has read.</summary>
     private const string Show = """echo "run:" $(sed -E 's/.*"key":[{]"utf8":"([^"]*)"[}],"value":[{]"utf8":"([^"]*)".*/\1=\2/')""";
 
-    private SecuredCluster _cluster = null!;
+    private KvdCluster _cluster = null!;
 
     private string Socket => _cluster.Nodes[0].LocalSocket;
 
     [OneTimeSetUp]
-    public void Start() => _cluster = new SecuredCluster("--secured");
+    public void Start() => _cluster = new KvdCluster(ClusterOptions.Secured);
 
     [OneTimeTearDown]
     public void Stop() => _cluster.Dispose();
@@ -26,7 +26,7 @@ internal sealed class WatchProcessTests
     [Test]
     public void A_token_watches_only_its_prefix_and_until_it_is_revoked()
     {
-        var token = _cluster.LineOf("token", "create", "watcher", "--role", "read", "--prefix", "a/");
+        var token = _cluster.OutputOf("token", "create", "watcher", "--role", "read", "--prefix", "a/");
         foreach (var node in _cluster.Nodes)
             KvdCluster.Within(60, () => Kvctl.Run(node.LocalSocket, "token", "list"), list => list.Out.Contains("watcher", StringComparison.Ordinal));
         foreach (var words in (string[][])[["a"], [""], ["--key", "a"], ["a", "--", "echo", "ran"]])

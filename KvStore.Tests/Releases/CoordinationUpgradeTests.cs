@@ -26,7 +26,7 @@ internal sealed class CoordinationUpgradeTests
     [Test]
     public async Task A_watch_needs_the_new_release_everywhere_and_the_rest_needs_a_final_upgrade()
     {
-        using var cluster = new KvdCluster(_old.Program, new Dictionary<string, string>(), Partitions);
+        using var cluster = new KvdCluster(new ClusterOptions { Program = _old.Program, Partitions = Partitions });
         await using var load = await SteadyLoad.StartAsync(cluster);
         Succeeds(_old.Kvctl(cluster.Endpoints, "put", "web/a", "1", "--strong"));
 
@@ -57,7 +57,7 @@ internal sealed class CoordinationUpgradeTests
         var last = cluster["n3"];
         last.Stop().ShouldBe(0);
         last.Program = _old.Program;
-        last.Start(cluster.Options);
+        last.Start();
         Eventually.Holds(() => !last.IsRunning, TimeSpan.FromSeconds(30));
         last.ExitCode.ShouldBe(70);
         last.Log.ShouldContain("install kvd 0.3 or newer here");

@@ -46,7 +46,7 @@ internal sealed class FormerKvctlTests
     public void A_secured_cluster_tells_it_what_to_do()
     {
         var release = new ReleaseBuild(Release.First);
-        using var cluster = new SecuredCluster("--secured");
+        using var cluster = new KvdCluster(ClusterOptions.Secured);
         var refused = release.Kvctl(cluster.Nodes[0].Endpoint, "get", "shop/1");
         refused.ExitCode.ShouldBe(Unauthorized, $"{refused}");
         refused.Error.ShouldContain("this cluster is secured, and this client is too old");

@@ -1,4 +1,4 @@
-using System.Diagnostics;
+using KvStore.Tests.Chaos.Nodes;
 using KvStore.Tests.Processes;
 using KvStore.Tests.Tidy;
 using NUnit.Framework;
@@ -28,12 +28,12 @@ internal sealed class ReleaseBuild
         try
         {
             var archive = Path.Combine(sources, "sources.tar");
-            Require(Run(SourceFiles.Root, "git", "archive", "--output", archive, commit),
-                $"the history lacks {commit}; in a shallow clone, run 'git fetch --unshallow'");
+            if (!SystemTool.Exists("git") || Run(SourceFiles.Root, "git", "archive", "--output", archive, commit).ExitCode != 0)
+                Assert.Ignore($"the git history lacks {commit}; in a shallow clone, run 'git fetch --unshallow'");
             Require(Run(sources, "tar", "-xf", archive), $"the sources of {commit} cannot be unpacked");
             Require(
                 Run(sources, "dotnet", "build", "KvStore.Daemon", "-c", "Release", "-o", partial, "-nologo", "-v",
-                    "quiet", "--disable-build-servers", "-p:RunAnalyzers=false", "-p:TreatWarningsAsErrors=false"),
+                    "quiet", "-p:RunAnalyzers=false", "-p:TreatWarningsAsErrors=false"),
                 $"{commit} does not compile");
             Directory.Move(partial, directory);
         }
@@ -49,13 +49,6 @@ internal sealed class ReleaseBuild
         if (result.ExitCode != 0) Assert.Fail($"{failure}\n{result}");
     }
 
-    private static CtlResult Run(string directory, string program, params string[] arguments)
-    {
-        using var process = Process.Start(
-            new ProcessStartInfo(program, arguments) { WorkingDirectory = directory, RedirectStandardOutput = true, RedirectStandardError = true })!;
-        var error = process.StandardError.ReadToEndAsync();
-        var output = process.StandardOutput.ReadToEnd();
-        process.WaitForExit();
-        return new CtlResult(process.ExitCode, output, error.Result);
-    }
+    private static CtlResult Run(string directory, string program, params string[] arguments) =>
+        new ProcessRunner(program, arguments) { Directory = directory }.Run();
 }

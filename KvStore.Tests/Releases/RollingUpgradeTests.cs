@@ -17,7 +17,7 @@ internal sealed class RollingUpgradeTests
     public async Task Nodes_are_upgraded_and_downgraded_one_by_one_under_load(string commit)
     {
         var released = new ReleaseBuild(commit);
-        using var cluster = new KvdCluster(released.Program, SmallMemTables, 16);
+        using var cluster = new KvdCluster(new ClusterOptions { Program = released.Program, Variables = SmallMemTables });
         var written = new List<StoredValue>();
         await using (var load = await SteadyLoad.StartAsync(cluster))
         {

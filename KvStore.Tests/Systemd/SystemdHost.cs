@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Runtime.InteropServices;
+using System.Text;
 using KvStore.Tests.Processes;
 using KvStore.Tests.Tidy;
 using Shouldly;
@@ -50,13 +51,12 @@ internal sealed class SystemdHost : IDisposable
     {
         // After a power cut, the pid may belong to another process.
         if (!IsOn) throw new InvalidOperationException($"{Name} is off");
-        using var process = Start("nsenter", "--target", _systemdPid, "--all", "--root", "--wd", "env", "-i", "PATH=/usr/sbin:/usr/bin", "sh", "-ec", command);
-        var (output, error) = (process.StandardOutput.ReadToEndAsync(), process.StandardError.ReadToEndAsync());
-        process.StandardInput.Write(input);
-        process.StandardInput.Close();
-        if (process.WaitForExit(s_commandTimeout)) return new CtlResult(process.ExitCode, output.Result, error.Result);
-        process.Kill(entireProcessTree: true);
-        throw new TimeoutException($"{Name}: not within {s_commandTimeout}: {command}");
+        string[] enter = ["--target", _systemdPid, "--all", "--root", "--wd", "env", "-i", "PATH=/usr/sbin:/usr/bin"];
+        return new ProcessRunner("nsenter", [.. enter, "sh", "-ec", command])
+        {
+            Input = Encoding.UTF8.GetBytes(input),
+            Timeout = s_commandTimeout,
+        }.Run();
     }
 
     public void Install(string path, string text, string mode = "644") => Run($"mkdir -p \"$(dirname '{path}')\"; cat > '{path}'; chmod {mode} '{path}'", text);

@@ -1,4 +1,4 @@
-using KvStore.Protocol.Wire;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.Etcd;
 

@@ -1,6 +1,4 @@
 using System.Buffers;
-using System.Collections.Concurrent;
-using KvStore.Core.Io;
 using KvStore.Core.Node.Cluster.FailureDetection;
 using KvStore.Core.Node.Cluster.Health;
 using KvStore.Core.Node.Cluster.Leadership;
@@ -14,7 +12,6 @@ using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Scrub;
 using KvStore.Core.Node.StateMachine;
-using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
 using KvStore.Protocol.Messages;

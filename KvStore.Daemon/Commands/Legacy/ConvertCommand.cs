@@ -4,7 +4,6 @@ using System.Security.Cryptography;
 using KvStore.Core.Io;
 using KvStore.Core.Legacy;
 using KvStore.Daemon.Backup;
-using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Help;

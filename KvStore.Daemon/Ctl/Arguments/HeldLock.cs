@@ -1,5 +1,4 @@
 using System.Buffers.Text;
-using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;

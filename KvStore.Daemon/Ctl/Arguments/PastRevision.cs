@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Globalization;
-using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;

@@ -1,4 +1,3 @@
-using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 

@@ -1,4 +1,3 @@
-using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Messages;
 

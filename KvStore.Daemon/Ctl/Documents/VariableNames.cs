@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Text;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

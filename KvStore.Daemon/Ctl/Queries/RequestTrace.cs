@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

@@ -1,4 +1,4 @@
-using System.Diagnostics;
+using KvStore.Tests.Processes;
 
 namespace KvStore.Tests.Chaos.Nodes;
 
@@ -6,15 +6,7 @@ namespace KvStore.Tests.Chaos.Nodes;
 internal static class SystemTool
 {
     /// <exception cref="InvalidOperationException">It failed; what it said is in the message.</exception>
-    public static void Run(string tool, params string[] arguments)
-    {
-        var start = new ProcessStartInfo(tool, arguments) { RedirectStandardOutput = true, RedirectStandardError = true };
-        using var process = Process.Start(start)!;
-        var error = process.StandardError.ReadToEndAsync();
-        var output = process.StandardOutput.ReadToEnd();
-        process.WaitForExit();
-        if (process.ExitCode != 0) throw new InvalidOperationException($"{tool} {string.Join(' ', arguments)} failed: {output}{error.Result}".TrimEnd());
-    }
+    public static void Run(string tool, params string[] arguments) => new ProcessRunner(tool, arguments).Output();
 
     public static bool Exists(string tool) => (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':').Append("/usr/sbin").Append("/sbin")
         .Any(directory => directory.Length > 0 && File.Exists(Path.Combine(directory, tool)));

@@ -24,10 +24,8 @@ public sealed class DevCommandTests
         using var busy = new TcpListener(IPAddress.Loopback, 0);
         busy.Start();
         var listen = $"127.0.0.1:{((IPEndPoint)busy.LocalEndpoint).Port - 1}";
-        using var dev = Process.Start(new ProcessStartInfo(KvdBinary.Path, ["dev", "--listen", listen]) { RedirectStandardError = true })!;
-        var error = dev.StandardError.ReadToEnd();
-        dev.WaitForExit();
-        dev.ExitCode.ShouldBe(DaemonCommands.ExitIo);
+        var (code, _, error) = new ProcessRunner(KvdBinary.Path, "dev", "--listen", listen).Run();
+        code.ShouldBe(DaemonCommands.ExitIo);
         error.ShouldContain("another process listens there");
         error.ShouldContain("--listen sets the address of the first node");
         error.ShouldNotContain("--http");
@@ -96,7 +94,7 @@ public sealed class DevCommandTests
         {
             using var ready = JsonDocument.Parse((await dev.StandardOutput.ReadLineAsync())!);
             use(ready.RootElement);
-            using var stop = Process.Start("sh", ["-c", $"kill {dev.Id}"]);
+            BackgroundProcess.Signal(dev.Id, BackgroundProcess.SigTerm);
             (await dev.StandardOutput.ReadToEndAsync()).ShouldBeEmpty();
             await dev.WaitForExitAsync();
             dev.ExitCode.ShouldBe(0);

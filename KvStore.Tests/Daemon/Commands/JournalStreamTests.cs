@@ -1,5 +1,5 @@
-using System.Diagnostics;
 using KvStore.Daemon.Commands;
+using KvStore.Tests.Processes;
 using NUnit.Framework;
 using Shouldly;
 
@@ -11,8 +11,8 @@ public sealed class JournalStreamTests
     public void A_descriptor_is_named_as_systemd_names_it()
     {
         using var file = new FileStream(Path.GetTempFileName(), new FileStreamOptions { Options = FileOptions.DeleteOnClose });
-        using var stat = Process.Start(new ProcessStartInfo("stat", ["-c", "%d:%i", file.Name]) { RedirectStandardOutput = true })!;
-        JournalStream.NameOf((int)file.SafeFileHandle.DangerousGetHandle()).ShouldBe(stat.StandardOutput.ReadToEnd().Trim());
+        var stat = new ProcessRunner("stat", "-c", "%d:%i", file.Name).Output();
+        JournalStream.NameOf((int)file.SafeFileHandle.DangerousGetHandle()).ShouldBe(stat.Trim());
     }
 
     [Test]

@@ -1,7 +1,7 @@
-using System.Diagnostics;
 using System.Security.Cryptography;
 using System.Text;
 using KvStore.Daemon.Config;
+using KvStore.Tests.Processes;
 using NUnit.Framework;
 using Shouldly;
 
@@ -49,7 +49,7 @@ public sealed class CertificateFilesTests
     {
         using var pem = new PemFiles();
         File.Delete(pem.CertificatePath);
-        if (kind == "a pipe") Process.Start("mkfifo", pem.CertificatePath).WaitForExit();
+        if (kind == "a pipe") new ProcessRunner("mkfifo", pem.CertificatePath).Output();
         else if (kind == "DER") File.WriteAllBytes(pem.CertificatePath, Convert.FromBase64String(pem.Leaf[PemEncoding.Find(pem.Leaf).Base64Data]));
         else if (kind != "missing")
         {

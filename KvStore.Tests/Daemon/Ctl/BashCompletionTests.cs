@@ -1,4 +1,4 @@
-using System.Diagnostics;
+using KvStore.Tests.Processes;
 using NUnit.Framework;
 using Shouldly;
 
@@ -40,9 +40,7 @@ public sealed class BashCompletionTests
         var words = typed.Replace(":", " : ").Split(' ');
         var test = $"{script}\n{Cluster}\nCOMP_LINE='kvctl {typed}'; COMP_POINT=${{#COMP_LINE}}; "
             + $"COMP_WORDS=(kvctl {string.Join(" ", words.Select(w => $"'{w}'"))}); COMP_CWORD={words.Length}; _kvctl; echo \"${{COMPREPLY[*]}}\"";
-        using var bash = Process.Start(new ProcessStartInfo("bash", ["--norc", "-c", test]) { RedirectStandardOutput = true })!;
-        var printed = (await bash.StandardOutput.ReadToEndAsync()).Trim();
-        await bash.WaitForExitAsync();
+        var printed = new ProcessRunner("bash", "--norc", "-c", test).Run().Out.Trim();
         var expected = offered.Split(' ', StringSplitOptions.RemoveEmptyEntries);
         // Behind the words of the command come its options.
         var found = printed.Split(' ', StringSplitOptions.RemoveEmptyEntries).Where(w => typed.Contains("--") || !w.StartsWith('-'));

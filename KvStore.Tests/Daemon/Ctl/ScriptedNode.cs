@@ -1,11 +1,9 @@
 using System.Buffers;
 using System.Collections.Concurrent;
-using System.IO.Pipelines;
-using System.Net;
-using System.Net.Sockets;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 using KvStore.Tests.Daemon.Ctl.Documents;
+using KvStore.Tests.Protocol.Client;
 using ReadResult = KvStore.Protocol.Messages.ReadResult;
 
 namespace KvStore.Tests.Daemon.Ctl;
@@ -16,27 +14,21 @@ namespace KvStore.Tests.Daemon.Ctl;
 /// </summary>
 internal sealed class ScriptedNode : IAsyncDisposable
 {
-    private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
-    private readonly CancellationTokenSource _stop = new();
-    private readonly ConcurrentBag<Task> _connections = [];
+    private readonly StubNode _stub;
     private readonly Dictionary<FrameType, Func<byte[], ScriptedReply>> _script = [];
     private readonly SortedDictionary<string, byte[]> _records = new(StringComparer.Ordinal);
-    private readonly Task _accept;
+    private readonly ConcurrentQueue<Exception> _failures = [];
     private ulong _index;
 
-    public ScriptedNode()
-    {
-        _listener.Start();
-        _accept = AcceptAsync();
-    }
+    public ScriptedNode() => _stub = new StubNode(1, Answer) { HandlesAll = true };
 
-    public string Address => _listener.LocalEndpoint.ToString()!;
+    public string Address => _stub.Address;
 
     /// <summary>The bodies of the requests received, by type.</summary>
     public ConcurrentQueue<(FrameType Type, byte[] Body)> Received { get; } = [];
 
     /// <summary>So many were accepted.</summary>
-    public int Connections => _connections.Count;
+    public int Connections => _stub.Connections;
 
     /// <summary>A node that is the whole cluster: a client that knows the topology finds every primary and replica there.</summary>
     public static ScriptedNode Whole()
@@ -62,64 +54,25 @@ internal sealed class ScriptedNode : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await _stop.CancelAsync();
-        // Only then: a listener that is stopped refuses the next accept by another exception.
-        await _accept;
-        _listener.Stop();
-        await Task.WhenAll(_connections);
-        _stop.Dispose();
+        await _stub.DisposeAsync();
+        if (!_failures.IsEmpty) throw new AggregateException("a script has failed", _failures);
     }
 
-    private async Task AcceptAsync()
+    private void Answer(StubRequest request)
     {
+        if (request.Type is not (FrameType.Hello or FrameType.Ping)) Received.Enqueue((request.Type, request.Body));
+        var reply = ScriptedReply.Close;
         try
         {
-            while (true) _connections.Add(ServeAsync(await _listener.AcceptTcpClientAsync(_stop.Token)));
+            reply = _script.TryGetValue(request.Type, out var script) ? script(request.Body) : Default(request.Type, request.Body);
         }
-        catch (Exception e) when (e is OperationCanceledException or SocketException)
+        catch (Exception failure)
         {
-            // Stopped.
+            _failures.Enqueue(failure);
         }
-    }
 
-    private async Task ServeAsync(TcpClient connection)
-    {
-        using var _ = connection;
-        var stream = connection.GetStream();
-        var reader = PipeReader.Create(stream);
-        try
-        {
-            while (true)
-            {
-                var read = await reader.ReadAsync(_stop.Token);
-                var buffer = read.Buffer;
-                var replies = new ArrayBufferWriter<byte>();
-                while (FrameReader.TryRead(ref buffer, Limits.FrameBytes, out var frame))
-                {
-                    if (!Answer(frame, replies)) return;
-                }
-
-                reader.AdvanceTo(buffer.Start, buffer.End);
-                await stream.WriteAsync(replies.WrittenMemory, _stop.Token);
-                if (read.IsCompleted) return;
-            }
-        }
-        catch (Exception e) when (e is OperationCanceledException or IOException)
-        {
-            // The client has gone, or the test is over.
-        }
-    }
-
-    /// <returns>False to close the connection.</returns>
-    private bool Answer(in Frame frame, ArrayBufferWriter<byte> replies)
-    {
-        using var opened = FrameBody.Open(frame);
-        var body = opened.Span.ToArray();
-        if (frame.Type is not (FrameType.Hello or FrameType.Ping)) Received.Enqueue((frame.Type, body));
-        var reply = _script.TryGetValue(frame.Type, out var script) ? script(body) : Default(frame.Type, body);
-        if (reply.Closes) return false;
-        if (!reply.IsSilent) FrameWriter.Write(replies, reply.Type, frame.RequestId, reply.Body);
-        return true;
+        if (reply.Closes) request.Connection.Close();
+        else if (!reply.IsSilent) request.Reply(reply.Type, output => output.Write(reply.Body));
     }
 
     private ScriptedReply Default(FrameType type, byte[] body) => type switch

@@ -1,8 +1,8 @@
-using System.Diagnostics;
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Primitives;
 using KvStore.Daemon.Membership.Lifecycle;
+using KvStore.Tests.Processes;
 using NUnit.Framework;
 using Shouldly;
 
@@ -79,10 +79,5 @@ public sealed class CloneDetectionTests
         return origin.Unadmitted == NodeIdentity.Open(_files, Data, new Prng(1)).WithData(_files, Data).Incarnation;
     }
 
-    private void Shell(string script)
-    {
-        using var shell = Process.Start(new ProcessStartInfo("sh", ["-ec", script]) { WorkingDirectory = _root })!;
-        shell.WaitForExit();
-        shell.ExitCode.ShouldBe(0, script);
-    }
+    private void Shell(string script) => new ProcessRunner("sh", "-ec", script) { Directory = _root }.Output();
 }

@@ -6,7 +6,6 @@ using KvStore.Daemon.Api;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Input;
 using KvStore.Daemon.Ctl.Load;
 using KvStore.Daemon.Input;

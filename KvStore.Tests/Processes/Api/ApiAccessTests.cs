@@ -14,11 +14,11 @@ namespace KvStore.Tests.Processes.Api;
 [Parallelizable]
 internal sealed class ApiAccessTests
 {
-    private ApiCluster _cluster = null!;
+    private KvdCluster _cluster = null!;
     private string _shop = null!;
 
     [OneTimeSetUp]
-    public void Start() => _shop = (_cluster = new ApiCluster(isSecured: true)).Secret("shop", "--prefix", "shop/");
+    public void Start() => _shop = (_cluster = new KvdCluster(ClusterOptions.Api with { IsSecured = true })).Secret("shop", "--prefix", "shop/");
 
     [OneTimeTearDown]
     public void Stop() => _cluster.Dispose();
@@ -52,9 +52,9 @@ internal sealed class ApiAccessTests
     [Test]
     public async Task Each_request_of_a_connection_has_its_own_token()
     {
-        using var api = new ApiClient($"http://127.0.0.1:{_cluster.Ports[0]}", handler: new SocketsHttpHandler { MaxConnectionsPerServer = 1 });
+        using var api = new ApiClient($"http://127.0.0.1:{_cluster.ApiPorts[0]}", handler: new SocketsHttpHandler { MaxConnectionsPerServer = 1 });
         var basic = $"Authorization: Basic {Convert.ToBase64String(Encoding.ASCII.GetBytes($"shop:{_shop}"))}";
-        var reader = $"Authorization: Bearer {_cluster.Operate("token", "create", "reader", "--role", "read")}";
+        var reader = $"Authorization: Bearer {_cluster.OutputOf("token", "create", "reader", "--role", "read")}";
         (await api.SendAsync("PUT /v1/keys/shop/1", "book", basic)).Expect(200);
         (await api.SendAsync("GET /v1/keys/shop/1")).Expect(401);
         (await api.SendAsync("PUT /v1/keys/shop/1", "pen", reader)).Expect(403);
@@ -64,7 +64,7 @@ internal sealed class ApiAccessTests
     [Test]
     public async Task A_client_that_reads_many_keys_is_refused_only_those_outside_its_token()
     {
-        await using var client = await KvClient.ConnectAsync(_cluster.Operate("token", "create", "many", "--prefix", "shop/"));
+        await using var client = await KvClient.ConnectAsync(_cluster.OutputOf("token", "create", "many", "--prefix", "shop/"));
         await Eventually.HoldsAsync(async () =>
             (await client.GetManyAsync(["other/{a}", "shop/{a}"])).Select(read => read.Error).SequenceEqual([KvError.Unauthorized, KvError.None]));
     }
@@ -77,7 +77,7 @@ internal sealed class ApiAccessTests
         using var waiting = await api.BeginAsync(
             $"GET /v1/keys/never?wait=5m HTTP/1.1\r\nHost: x\r\nIf-None-Match: \"absent\"\r\nAuthorization: Bearer {secret}\r\n\r\n");
         await _cluster.AwaitWatchersAsync(any: true);
-        _cluster.Operate("token", "revoke", "brief");
+        _cluster.OutputOf("token", "revoke", "brief");
         (await ApiClient.ReadToEndAsync(waiting)).ShouldNotContain("never");
         (await api.SendAsync("GET /v1/keys/never")).Expect(401);
     }
@@ -86,7 +86,7 @@ internal sealed class ApiAccessTests
     public async Task Basic_is_offered_to_all_but_browsers()
     {
         var handler = new SocketsHttpHandler { Credentials = new NetworkCredential("shop", _shop) };
-        using var api = new ApiClient($"http://127.0.0.1:{_cluster.Ports[0]}", handler: handler);
+        using var api = new ApiClient($"http://127.0.0.1:{_cluster.ApiPorts[0]}", handler: handler);
         (await api.SendAsync("PUT /v1/keys/shop/basic", "v")).Expect(200);
         foreach (var header in (string[])["Sec-Fetch-Site: none", "User-Agent: Mozilla/5.0 (KHTML, like Gecko)"])
             (await api.SendAsync("GET /v1/whoami", null, header)).Expect(401);
@@ -107,7 +107,7 @@ internal sealed class ApiAccessTests
     [Test]
     public async Task Every_node_verifies_by_the_CA_of_the_cluster_and_by_no_other([Values(0, 1, 2)] int node)
     {
-        using var authority = X509Certificate2.CreateFromPem(_cluster.Operate("cluster", "ca"));
+        using var authority = X509Certificate2.CreateFromPem(_cluster.OutputOf("cluster", "ca"));
         var handler = new SocketsHttpHandler();
         handler.SslOptions.CertificateChainPolicy = new X509ChainPolicy
         {
@@ -115,12 +115,12 @@ internal sealed class ApiAccessTests
             RevocationMode = X509RevocationMode.NoCheck,
             CustomTrustStore = { authority },
         };
-        using var api = new ApiClient($"https://localhost:{_cluster.Ports[node]}", _shop, handler);
+        using var api = new ApiClient($"https://localhost:{_cluster.ApiPorts[node]}", _shop, handler);
         await Eventually.HoldsAsync(async () => (await api.SendAsync("GET /v1/whoami")).Status == 200);
         var value = new string('x', 1 << 20);
         (await api.SendAsync("PUT /v1/keys/shop/tls", value)).Expect(200);
         (await api.SendAsync("GET /v1/keys/shop/tls")).Expect(200).Text.ShouldBe(value);
-        using var untrusting = new ApiClient($"https://localhost:{_cluster.Ports[node]}", _shop);
+        using var untrusting = new ApiClient($"https://localhost:{_cluster.ApiPorts[node]}", _shop);
         (await Should.ThrowAsync<HttpRequestException>(() => untrusting.SendAsync("GET /livez"))).InnerException.ShouldBeOfType<AuthenticationException>();
     }
 }

@@ -10,11 +10,11 @@ namespace KvStore.Tests.Processes.Api;
 [Parallelizable]
 internal sealed class ApiDataTests
 {
-    private ApiCluster _cluster = null!;
+    private KvdCluster _cluster = null!;
     private ApiClient _api = null!;
 
     [OneTimeSetUp]
-    public void Start() => _api = (_cluster = new ApiCluster(isSecured: false)).Client();
+    public void Start() => _api = (_cluster = new KvdCluster(ClusterOptions.Api)).Client();
 
     [OneTimeTearDown]
     public void Stop()
@@ -28,7 +28,7 @@ internal sealed class ApiDataTests
     {
         var put = (await _api.SendAsync("PUT /v1/keys/shop/motd?ttl=1h", "hello")).Expect(200);
         (put["achieved"], put.ETag).ShouldBe(("strong", $"\"{put["revision"]}\""));
-        _cluster.Operate("get", "shop/motd").ShouldBe("hello");
+        _cluster.OutputOf("get", "shop/motd").ShouldBe("hello");
         using var other = _cluster.Client(node: 2);
         var got = (await other.SendAsync("GET /v1/keys/shop%2Fmotd?read=quorum")).Expect(200);
         (got.Text, got.ETag, got.Headers["Kvd-Achieved"], got.Headers["X-Content-Type-Options"]).ShouldBe(("hello", put.ETag, "quorum", "nosniff"));
@@ -198,7 +198,7 @@ internal sealed class ApiDataTests
     {
         foreach (var request in OpenApiCheck.Requests.Except(["GET /v1/openapi.json"]).Append("GET /status.json"))
             (await _api.SendAsync(request, null, header)).Expect(status);
-        (await _api.SendAsync("GET /v1/whoami", null, $"Origin: http://127.0.0.1:{_cluster.Ports[0]}")).Expect(200)["secured"].ShouldBe("False");
+        (await _api.SendAsync("GET /v1/whoami", null, $"Origin: http://127.0.0.1:{_cluster.ApiPorts[0]}")).Expect(200)["secured"].ShouldBe("False");
     }
 
     [TestCase("If-Match: \"REV-gzip\"", 200, 200)]

@@ -13,7 +13,7 @@ internal sealed class ApiFaultTests
     [Test]
     public async Task Adds_and_a_wait_go_through_the_death_of_another_node()
     {
-        using var cluster = new ApiCluster(isSecured: false, new Dictionary<string, string>());
+        using var cluster = new KvdCluster(ClusterOptions.Api with { Variables = null });
         using var api = cluster.Client();
         var waiting = api.SendAsync("GET /v1/keys?prefix=late/&wait=2m&timeout=1m", null, $"If-None-Match: {(await api.SendAsync("GET /v1/keys")).ETag}");
         var done = 0;
@@ -36,7 +36,7 @@ internal sealed class ApiFaultTests
     [Test]
     public async Task Without_a_quorum_writes_and_waits_fail_and_local_reads_answer()
     {
-        using var cluster = new ApiCluster(isSecured: false, new Dictionary<string, string>());
+        using var cluster = new KvdCluster(ClusterOptions.Api with { Variables = null });
         using var api = cluster.Client();
         (await api.SendAsync("PUT /v1/keys/kept", "v")).Expect(200);
         await Eventually.HoldsAsync(async () => (await api.SendAsync("GET /v1/keys/kept?read=nearest")).Status == 200);
@@ -52,7 +52,7 @@ internal sealed class ApiFaultTests
     [Test]
     public async Task A_write_whose_replicas_hang_has_an_unknown_outcome_and_its_repeat_tells_it()
     {
-        using var cluster = new ApiCluster(isSecured: false);
+        using var cluster = new KvdCluster(ClusterOptions.Api);
         using var api = cluster.Client();
         var id = $"Idempotency-Key: {DateTimeOffset.UtcNow.AddMinutes(10).ToUnixTimeMilliseconds()}:once";
         foreach (var node in cluster.Nodes[1..]) node.Signal(19);
@@ -81,7 +81,7 @@ internal sealed class ApiFaultTests
     [Test]
     public async Task A_node_that_stops_answers_its_waiting_requests_and_exits_cleanly()
     {
-        using var cluster = new ApiCluster(isSecured: false);
+        using var cluster = new KvdCluster(ClusterOptions.Api);
         using var api = cluster.Client(node: 1);
         using var idle = await api.BeginAsync("GET /v1/whoami HTTP/1.1\r\nHost: x\r\n\r\n");
         var waiting = api.SendAsync("GET /v1/keys/never?wait=5m", null, Absent);

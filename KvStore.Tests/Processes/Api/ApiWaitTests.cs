@@ -8,11 +8,11 @@ namespace KvStore.Tests.Processes.Api;
 [Parallelizable]
 internal sealed class ApiWaitTests
 {
-    private ApiCluster _cluster = null!;
+    private KvdCluster _cluster = null!;
     private ApiClient _api = null!;
 
     [OneTimeSetUp]
-    public void Start() => _api = (_cluster = new ApiCluster(isSecured: false)).Client();
+    public void Start() => _api = (_cluster = new KvdCluster(ClusterOptions.Api)).Client();
 
     [OneTimeTearDown]
     public void Stop()
@@ -97,7 +97,7 @@ internal sealed class ApiWaitTests
         var first = (await _api.SendAsync("POST /v1/locks/job?ttl=1m", "first")).Expect(200);
         (await other.SendAsync("POST /v1/locks/job?wait=50ms")).Expect(412);
         Kvctl.Run(_cluster.Nodes[0].LocalSocket, "lock", "job", "--wait", "0s", "--", "true").ExitCode.ShouldNotBe(0);
-        _cluster.Operate("leases", "job").ShouldContain(first["fence"]);
+        _cluster.OutputOf("leases", "job").ShouldContain(first["fence"]);
         await _cluster.AwaitWatchersAsync(any: false);
         var waiting = other.SendAsync("POST /v1/locks/job?wait=1m&ttl=1m");
         await _cluster.AwaitWatchersAsync(any: true);

@@ -14,7 +14,7 @@ internal sealed class EtcdAccessTests
 {
     private const string Denied = "PermissionDenied: etcdserver: permission denied";
 
-    private ApiCluster _cluster = null!;
+    private KvdCluster _cluster = null!;
     private EtcdClient _all = null!;
     private EtcdClient _mine = null!;
     private long _past;
@@ -25,7 +25,7 @@ internal sealed class EtcdAccessTests
     [OneTimeSetUp]
     public async Task Start()
     {
-        _cluster = new ApiCluster(isSecured: true, hasEtcd: true);
+        _cluster = new KvdCluster(ClusterOptions.Etcd with { IsSecured = true });
         _all = await _cluster.Etcd().LogInAsync("all", _cluster.Secret("all", "--prefix", "{etcd}"));
         _mine = await _cluster.Etcd().LogInAsync("mine", _cluster.Secret("mine", "--prefix", "{etcd}mine/"));
         _past = await _all.PutAsync("theirs/k", "old secret");
@@ -171,7 +171,7 @@ internal sealed class EtcdAccessTests
         second.Token = first.Token;
         await Eventually.HoldsAsync(() => SucceedsAsync(second.PutAsync("brief")));
         using var stream = (await second.WatchAsync(Watch("brief"))).Stream;
-        _cluster.Operate("token", "revoke", "brief");
+        _cluster.OutputOf("token", "revoke", "brief");
         await Eventually.HoldsAsync(async () => !await SucceedsAsync(second.GetAsync("brief")));
         await _all.PutAsync("brief", "later");
         await RefusalOf(stream.NextAsync());

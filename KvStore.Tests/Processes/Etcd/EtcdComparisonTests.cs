@@ -2,7 +2,6 @@ using System.Text.RegularExpressions;
 using Google.Protobuf;
 using Grpc.Core;
 using KvStore.Core.Node.Etcd.Messages;
-using KvStore.Tests.Processes.Api;
 using NUnit.Framework;
 using Shouldly;
 
@@ -19,7 +18,7 @@ internal sealed partial class EtcdComparisonTests
     public async Task Random_calls_get_the_answers_of_etcd([Range(1, 3)] int seed)
     {
         using var real = new RealEtcd();
-        using var cluster = new ApiCluster(isSecured: false, hasEtcd: true);
+        using var cluster = new KvdCluster(ClusterOptions.Etcd);
         using var expected = new EtcdClient(real.Url);
         using var actual = cluster.Etcd();
         var everything = new WatchCreateRequest { Key = EtcdClient.Bytes("\0"), RangeEnd = EtcdClient.Bytes("\0"), PrevKv = true };

@@ -1,5 +1,4 @@
 using KvStore.Core.Node.Etcd.Messages;
-using KvStore.Tests.Processes.Api;
 using NUnit.Framework;
 using Shouldly;
 using static KvStore.Tests.Processes.Etcd.EtcdClient;
@@ -17,7 +16,7 @@ internal sealed class EtcdConnectionTests
     [Test]
     public async Task An_unused_connection_and_an_unread_watch_stay_and_each_close_begins_with_GOAWAY()
     {
-        using var cluster = new ApiCluster(isSecured: true, hasEtcd: true);
+        using var cluster = new KvdCluster(ClusterOptions.Etcd with { IsSecured = true });
         using var etcd = await cluster.Etcd().LogInAsync("app", cluster.Secret("app"));
         var revision = await etcd.PutAsync("k", new string('v', 500_000));
         etcd.Headers.Add("hasleader", "true");
@@ -25,7 +24,7 @@ internal sealed class EtcdConnectionTests
         var lease = new LeaseId { ID = await etcd.GrantAsync() };
         await renewals.SendAsync(lease);
         await renewals.NextAsync();
-        using RawHttp2 unused = new(cluster.EtcdPorts![0]), slow = new(cluster.EtcdPorts[0]);
+        using RawHttp2 unused = new(cluster.EtcdPorts[0]), slow = new(cluster.EtcdPorts[0]);
         slow.Call(1, "Watch/Watch", new WatchRequest { CreateRequest = Watch("k", revision) }, etcd.Token!);
         slow.Call(3, "KV/Range", Range("k"), etcd.Token!);
         slow.Await(RawHttp2.Reset).ShouldBe(3);
@@ -37,7 +36,7 @@ internal sealed class EtcdConnectionTests
         unused.Resume(1);
         unused.Await(RawHttp2.Data).ShouldBe(1);
 
-        cluster.Operate("token", "revoke", "app");
+        cluster.OutputOf("token", "revoke", "app");
         slow.Await(RawHttp2.GoAway);
         cluster.Nodes[0].Stop();
         unused.Await(RawHttp2.GoAway);

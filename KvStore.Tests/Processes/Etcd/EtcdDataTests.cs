@@ -13,11 +13,11 @@ namespace KvStore.Tests.Processes.Etcd;
 [Parallelizable]
 internal sealed class EtcdDataTests
 {
-    private ApiCluster _cluster = null!;
+    private KvdCluster _cluster = null!;
     private EtcdClient _etcd = null!;
 
     [OneTimeSetUp]
-    public async Task Start() => await (_etcd = (_cluster = new ApiCluster(isSecured: false, hasEtcd: true)).Etcd()).PutAsync("up");
+    public async Task Start() => await (_etcd = (_cluster = new KvdCluster(ClusterOptions.Etcd)).Etcd()).PutAsync("up");
 
     [OneTimeTearDown]
     public void Stop()
@@ -30,10 +30,10 @@ internal sealed class EtcdDataTests
     public async Task Both_kinds_of_client_share_the_records_and_their_history()
     {
         var first = await _etcd.PutAsync("shared", "1");
-        _cluster.Operate("get", "{etcd}shared").ShouldBe("1");
-        _cluster.Operate("put", "{etcd}shared", "2");
-        _cluster.Operate("put", "{etcd}shared", "3", "--fast");
-        _cluster.Operate("delete", "{etcd}shared");
+        _cluster.OutputOf("get", "{etcd}shared").ShouldBe("1");
+        _cluster.OutputOf("put", "{etcd}shared", "2");
+        _cluster.OutputOf("put", "{etcd}shared", "3", "--fast");
+        _cluster.OutputOf("delete", "{etcd}shared");
         using var stream = (await _etcd.WatchAsync(Watch("shared", first))).Stream;
         var events = await stream.EventsAsync(4);
         events.Texts().ShouldBe(["shared=1", "shared=2", "shared=3", "-shared"]);

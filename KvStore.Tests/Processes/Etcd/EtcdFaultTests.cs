@@ -11,10 +11,10 @@ namespace KvStore.Tests.Processes.Etcd;
 [Slow]
 internal sealed class EtcdFaultTests
 {
-    private ApiCluster _cluster = null!;
+    private KvdCluster _cluster = null!;
 
     [SetUp]
-    public void Start() => _cluster = new ApiCluster(isSecured: false, new Dictionary<string, string>(), hasEtcd: true);
+    public void Start() => _cluster = new KvdCluster(ClusterOptions.Etcd with { Variables = null });
 
     [TearDown]
     public void Stop() => _cluster.Dispose();
@@ -67,7 +67,7 @@ internal sealed class EtcdFaultTests
         async Task<int> CountAfterRestartAsync()
         {
             _cluster.Nodes[2].Kill();
-            _cluster.Start(2);
+            _cluster.Nodes[2].Start();
             Task<MemberListResponse> list = null!;
             await Eventually.HoldsAsync(async () =>
             {
@@ -95,7 +95,7 @@ internal sealed class EtcdFaultTests
             else node.Stop();
         }
 
-        for (var node = 0; node < 3; node++) _cluster.Start(node);
+        for (var node = 0; node < 3; node++) _cluster.Nodes[node].Start();
         using var etcd = _cluster.Etcd(1);
         await Eventually.HoldsAsync(() => SucceedsAsync(etcd.GetAsync("k")));
         var record = (await etcd.SendAsync(Range("k"))).Kvs.Single();

@@ -14,12 +14,12 @@ namespace KvStore.Tests.Processes.Etcd;
 [Slow]
 internal sealed class EtcdLimitTests
 {
-    private ApiCluster _cluster = null!;
+    private KvdCluster _cluster = null!;
     private EtcdClient _etcd = null!;
 
     [OneTimeSetUp]
-    public void Start() => _cluster = new ApiCluster(
-        isSecured: false, new Dictionary<string, string>(KvdCluster.PatientNodes) { ["DOTNET_GCHeapHardLimit"] = "0x20000000" }, hasEtcd: true);
+    public void Start() => _cluster = new KvdCluster(
+        ClusterOptions.Etcd with { Variables = new Dictionary<string, string>(KvdCluster.PatientNodes) { ["DOTNET_GCHeapHardLimit"] = "0x20000000" } });
 
     [OneTimeTearDown]
     public void Stop() => _cluster.Dispose();

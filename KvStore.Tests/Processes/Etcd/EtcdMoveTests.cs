@@ -1,4 +1,3 @@
-using KvStore.Tests.Processes.Api;
 using KvStore.Tests.Systemd;
 using NUnit.Framework;
 using Shouldly;
@@ -26,7 +25,7 @@ internal sealed class EtcdMoveTests
         using var etcd = new EtcdClient(source.Url);
         await etcd.PutAsync("/shop/größe", "two\nlines");
         await etcd.PutAsync("/shop/lock", "held", await etcd.GrantAsync());
-        using var cluster = new ApiCluster(isSecured: true, hasEtcd: true);
+        using var cluster = new KvdCluster(ClusterOptions.Etcd with { IsSecured = true });
         var (page, url) = (new HowTo("move-from-etcd.md"), cluster.EtcdUrl(1, "https"));
 
         cluster.RunAsOperator(_directory, $"export ETCDCTL_ENDPOINTS={source.Url}\n{page["copy.sh"]}");
@@ -38,7 +37,7 @@ internal sealed class EtcdMoveTests
     [Test]
     public async Task A_snapshot_has_the_records_without_leases_and_its_restore_is_a_change_that_watchers_see()
     {
-        using (var old = new ApiCluster(isSecured: false, hasEtcd: true))
+        using (var old = new KvdCluster(ClusterOptions.Etcd))
         {
             using var before = old.Etcd();
             foreach (var value in (string[])["1", "2", "3"]) await before.PutAsync("k/plain", value);
@@ -46,7 +45,7 @@ internal sealed class EtcdMoveTests
             old.RunAsOperator(_directory, "kvctl snapshot save all.kvsnap");
         }
 
-        using var cluster = new ApiCluster(isSecured: false, hasEtcd: true);
+        using var cluster = new KvdCluster(ClusterOptions.Etcd);
         using var etcd = cluster.Etcd();
         using var stream = (await etcd.WatchAsync(Watch("k/*"))).Stream;
         cluster.RunAsOperator(_directory, "kvctl snapshot restore all.kvsnap");

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using KvStore.Tests.Processes.Api;
 using KvStore.Tests.Systemd;
 using NUnit.Framework;
 using NUnit.Framework.Interfaces;
@@ -14,7 +13,7 @@ namespace KvStore.Tests.Processes.Etcd;
 internal sealed class PatroniTests
 {
     private string _directory = null!;
-    private ApiCluster _cluster = null!;
+    private KvdCluster _cluster = null!;
     private PatroniMember[] _members = [];
     private string _store = null!;
 
@@ -23,11 +22,11 @@ internal sealed class PatroniTests
     {
         PatroniMember.Require();
         _directory = Directory.CreateTempSubdirectory("kvd-patroni-").FullName;
-        _cluster = new ApiCluster(isSecured: true, new Dictionary<string, string>(), hasEtcd: true);
+        _cluster = new KvdCluster(ClusterOptions.Etcd with { IsSecured = true, Variables = null });
         _members = [new PatroniMember("a", _directory), new PatroniMember("b", _directory)];
         var page = new HowTo("run-patroni.md");
         var secret = Run($"chmod 777 .; umask 022\n{page["setup.sh"]}");
-        _store = _cluster.EtcdPorts!.Index().Aggregate(
+        _store = _cluster.EtcdPorts.Index().Aggregate(
             page["patroni.yml"].Replace("SECRET", secret).Replace("/etc/patroni", _directory),
             (text, node) => text.Replace($"host{node.Index + 1}:2379", $"127.0.0.1:{node.Item}"));
     }
@@ -49,11 +48,11 @@ internal sealed class PatroniTests
     public void The_primary_stays_through_faults_of_kvd_and_changes_when_it_dies()
     {
         var (primary, replica) = Bootstrap(_store);
-        for (var node = 0; node < _cluster.Nodes.Length; node++)
+        for (var node = 0; node < _cluster.Nodes.Count; node++)
         {
             _cluster.Nodes[node].Kill();
             BothHearOfAChange(megabytes: 10 + node);
-            _cluster.Start(node);
+            _cluster.Nodes[node].Start();
             KvdCluster.Within(60, () => Kvctl.Run(_cluster.Nodes[node].LocalSocket, "cluster", "status", "--json"), status => status.ExitCode == 0);
         }
 

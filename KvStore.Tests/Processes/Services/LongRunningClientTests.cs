@@ -42,7 +42,7 @@ internal sealed class LongRunningClientTests : IDisposable
         },
     };
 
-    private readonly ConfiguredCluster _cluster = new(nodes: 4);
+    private readonly KvdCluster _cluster = new(ClusterOptions.Static with { Nodes = 4 });
     private readonly string[] _api = [.. Enumerable.Range(0, 4).Select(_ => $"127.0.0.1:{KvdBinary.FreePort()}")];
     private readonly string[] _etcd = [.. Enumerable.Range(0, 4).Select(_ => $"127.0.0.1:{KvdBinary.FreePort()}")];
     private RunningClients? _clients;

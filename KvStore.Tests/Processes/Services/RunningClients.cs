@@ -21,11 +21,11 @@ internal sealed class RunningClients : IDisposable
 
     private const int Registered = 12;
 
-    private readonly ConfiguredCluster _cluster;
+    private readonly KvdCluster _cluster;
     private readonly List<IDisposable> _owned = [];
     private volatile bool _isDisposed;
 
-    public RunningClients(ConfiguredCluster cluster, string token, string[] apiUrls, string[] etcdUrls)
+    public RunningClients(KvdCluster cluster, string token, string[] apiUrls, string[] etcdUrls)
     {
         _cluster = cluster;
         foreach (var (way, connection) in ((string, string)[])[("socket", cluster.Nodes[0].LocalSocket), ("token", token)])

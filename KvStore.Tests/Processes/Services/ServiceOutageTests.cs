@@ -29,7 +29,7 @@ internal sealed class ServiceOutageTests
         holder.Out.ShouldContain("stopping");
         holder.Error.ShouldContain("was killed");
 
-        foreach (var node in cluster.Nodes) node.Start(cluster.Options);
+        foreach (var node in cluster.Nodes) node.Start();
         waiter.End().Out.ShouldBe("started\n");
         configured.End().Out.ShouldBe("started\n");
         job.End().Out.ShouldBe("started\n");
@@ -53,7 +53,7 @@ internal sealed class ServiceOutageTests
         job.Type("\n");
         waiter.Type("\n");
         clock.End().ExitCode.ShouldBe(11);
-        foreach (var node in cluster.Nodes) node.Start(cluster.Options);
+        foreach (var node in cluster.Nodes) node.Start();
         (job.End().ExitCode, waiter.End().ExitCode, waiter.Out).ShouldBe((0, 0, ""), job.Error);
 
         BackgroundProcess Start(params string[] words) =>

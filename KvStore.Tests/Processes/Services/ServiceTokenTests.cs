@@ -7,14 +7,14 @@ namespace KvStore.Tests.Processes.Services;
 [NonParallelizable]
 internal sealed class ServiceTokenTests
 {
-    private SecuredCluster _cluster = null!;
+    private KvdCluster _cluster = null!;
     private string _token = "";
 
     [OneTimeSetUp]
     public void Start()
     {
-        _cluster = new SecuredCluster("--secured");
-        _token = _cluster.LineOf("token", "create", "app", "--role", "write", "--prefix", "app/");
+        _cluster = new KvdCluster(ClusterOptions.Secured);
+        _token = _cluster.OutputOf("token", "create", "app", "--role", "write", "--prefix", "app/");
     }
 
     [OneTimeTearDown]
@@ -44,7 +44,7 @@ internal sealed class ServiceTokenTests
     [Test]
     public void A_revoked_token_stops_the_commands_of_exec_and_watch()
     {
-        var token = _cluster.LineOf("token", "create", "brief", "--role", "read");
+        var token = _cluster.OutputOf("token", "create", "brief", "--role", "read");
         string[] command = ["--", "sh", "-c", "trap 'echo stopped; exit 0' TERM; sleep 600 & echo running; wait"];
         using var service =
             BackgroundProcess.Kvctl(token, ["exec", "--env", "none/", "--restart-on-change", .. command]);

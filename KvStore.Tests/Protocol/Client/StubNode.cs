@@ -104,6 +104,9 @@ public sealed class StubNode : IAsyncDisposable
     /// <summary>Answer the handshake with this error and close.</summary>
     public KvError RefuseHandshake { get; set; }
 
+    /// <summary>Whether the handler also gets the handshake and the pings.</summary>
+    public bool HandlesAll { get; init; }
+
     /// <summary>Swallow Pings.</summary>
     public bool Mute { get; set; }
 
@@ -203,7 +206,7 @@ public sealed class StubNode : IAsyncDisposable
 
     private async Task ServeAsync(StubConnection connection)
     {
-        var pipe = new System.IO.Pipelines.Pipe();
+        var pipe = new System.IO.Pipelines.Pipe(new(pauseWriterThreshold: 0));
         try
         {
             while (true)
@@ -228,7 +231,7 @@ public sealed class StubNode : IAsyncDisposable
         using var body = FrameBody.Open(frame);
         switch (frame.Type)
         {
-            case FrameType.Hello:
+            case FrameType.Hello when !HandlesAll:
                 LastHello = Hello.Decode(body.Span);
                 if (SaysMore) connection.Send((FrameType)0x0f, 0, output => output.Write<byte>([1, 2, 3]));
                 if (RefuseHandshake != KvError.None) connection.Send(FrameType.Error, 0, new ErrorReply { Code = RefuseHandshake, Message = "no" }.Encode);
@@ -239,7 +242,7 @@ public sealed class StubNode : IAsyncDisposable
                     if (SaysMore) output.Write<byte>([1, 2, 3]);
                 });
                 break;
-            case FrameType.Ping:
+            case FrameType.Ping when !HandlesAll:
                 Pings++;
                 if (!Mute) connection.Send(FrameType.Pong, frame.RequestId, _ => { });
                 break;

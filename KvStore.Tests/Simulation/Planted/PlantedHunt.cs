@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Text.RegularExpressions;
+using KvStore.Tests.Processes;
 using KvStore.Tests.Simulation.Runs;
 
 namespace KvStore.Tests.Simulation.Planted;
@@ -76,32 +77,28 @@ internal static partial class PlantedHunt
     private static Catch Tell(PlantedBuild build, string bug, string story)
     {
         var start = Start(build, bug, "--no-ansi", "--progress", "off", "--filter", $"FullyQualifiedName~{story}");
-        start.Environment["KVD_RAFT_SEEDS"] = $"{GroupsPerStory}";
+        start.Variables["KVD_RAFT_SEEDS"] = $"{GroupsPerStory}";
         var watch = Stopwatch.StartNew();
-        using var process = Process.Start(start)!;
-        var text = process.StandardOutput.ReadToEnd();
-        process.WaitForExit();
+        var text = start.Run().Out;
         var failed = FailedTest().Match(text);
         return new Catch(bug, failed.Success ? "story" : null, 1, watch.Elapsed, failed.Success ? failed.Value : text);
     }
 
-    private static ProcessStartInfo Start(PlantedBuild build, string bug, params string[] arguments)
-    {
-        var start = new ProcessStartInfo("dotnet", [build.Program, .. arguments]) { RedirectStandardOutput = true };
-        start.Environment[PlantedSources.Variable] = bug == None ? "" : bug;
-        return start;
-    }
+    private static ProcessRunner Start(PlantedBuild build, string bug, params string[] arguments) =>
+        new("dotnet", [build.Program, .. arguments])
+        {
+            Variables = { [PlantedSources.Variable] = bug == None ? "" : bug },
+            Timeout = Timeout.InfiniteTimeSpan,
+        };
 
     private static Catch Hunt(PlantedBuild build, string bug, int seeds, ulong first)
     {
         var start = Start(build, bug, "simulate", "--seeds", $"{seeds}", "--first", $"{first}", "--seconds", $"{SecondsPerSeed}", "--threads", "1", "--stop");
         var watch = Stopwatch.StartNew();
-        using var process = Process.Start(start)!;
-        var text = process.StandardOutput.ReadToEnd();
-        process.WaitForExit();
+        var (status, text, _) = start.Run();
         var found = Violation().Match(text);
         var tried = found.Success ? (int)(ulong.Parse(found.Groups["seed"].Value, CultureInfo.InvariantCulture) - first) + 1 : seeds;
-        var caughtBy = found.Success ? found.Groups["check"].Value : process.ExitCode is 0 or 1 ? null : $"exit status {process.ExitCode}";
+        var caughtBy = found.Success ? found.Groups["check"].Value : status is 0 or 1 ? null : $"exit status {status}";
         return new Catch(bug, caughtBy, tried, watch.Elapsed, found.Success ? found.Value : text);
     }
 

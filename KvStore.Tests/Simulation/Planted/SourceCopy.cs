@@ -1,4 +1,4 @@
-using System.Diagnostics;
+using KvStore.Tests.Processes;
 using KvStore.Tests.Tidy;
 
 namespace KvStore.Tests.Simulation.Planted;
@@ -41,23 +41,12 @@ internal sealed class SourceCopy : IDisposable
     /// <exception cref="InvalidOperationException">The changed sources do not compile.</exception>
     public string Build(string project, params string[] options)
     {
-        var start = new ProcessStartInfo("dotnet")
-        {
-            ArgumentList =
-            {
-                "build", project, "-c", "Release", "-nologo", "-v", "quiet", "-clp:ErrorsOnly",
-                "-p:TreatWarningsAsErrors=false", "-p:RunAnalyzers=false", "-p:EnforceCodeStyleInBuild=false", "-p:NoWarn=CS0162%3BCS0168%3BCS0219%3BCS8604",
-            },
-            WorkingDirectory = Directory,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        };
-        foreach (var option in options) start.ArgumentList.Add(option);
-        using var process = Process.Start(start)!;
-        var errors = process.StandardError.ReadToEndAsync();
-        var output = process.StandardOutput.ReadToEnd();
-        process.WaitForExit();
-        if (process.ExitCode != 0) throw new InvalidOperationException($"the changed sources do not compile:\n{output}{errors.Result}");
+        string[] arguments =
+        [
+            "build", project, "-c", "Release", "-nologo", "-v", "quiet", "-clp:ErrorsOnly", "-p:TreatWarningsAsErrors=false",
+            "-p:RunAnalyzers=false", "-p:EnforceCodeStyleInBuild=false", "-p:NoWarn=CS0162%3BCS0168%3BCS0219%3BCS8604", .. options,
+        ];
+        new ProcessRunner("dotnet", arguments) { Directory = Directory, Timeout = Timeout.InfiniteTimeSpan }.Output();
         return Path.Combine(Directory, project, "bin/Release/net10.0");
     }
 }

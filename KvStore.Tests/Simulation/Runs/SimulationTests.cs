@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
+using KvStore.Tests.Processes;
 using NUnit.Framework;
 using Shouldly;
 
@@ -97,12 +98,8 @@ internal sealed class SimulationTests
     /// <summary>The lines that the command prints in a process of its own.</summary>
     private static string[] Simulate(params string[] arguments)
     {
-        var start = new ProcessStartInfo("dotnet", [typeof(SimulationTests).Assembly.Location]) { RedirectStandardOutput = true };
-        foreach (var argument in (string[])["simulate", .. arguments]) start.ArgumentList.Add(argument);
-        using var process = Process.Start(start)!;
-        var text = process.StandardOutput.ReadToEnd();
-        process.WaitForExit();
-        return text.Split('\n');
+        string[] words = [typeof(SimulationTests).Assembly.Location, "simulate", .. arguments];
+        return new ProcessRunner("dotnet", words) { Timeout = Timeout.InfiniteTimeSpan }.Run().Out.Split('\n');
     }
 
     public static long Setting(string name, long otherwise) =>

@@ -1,4 +1,3 @@
-using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;

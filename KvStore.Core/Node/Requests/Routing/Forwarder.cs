@@ -1,22 +1,9 @@
-using System.Buffers;
 using System.Collections.Concurrent;
 using KvStore.Core.Io;
 using KvStore.Core.Node.Cluster.FailureDetection;
-using KvStore.Core.Node.Cluster.Health;
-using KvStore.Core.Node.Cluster.Leadership;
-using KvStore.Core.Node.Cluster.Rollback;
-using KvStore.Core.Node.Gc;
-using KvStore.Core.Node.Replicas;
-using KvStore.Core.Node.Replicas.Detached;
-using KvStore.Core.Node.Requests.Admin;
-using KvStore.Core.Node.Requests.Data;
-using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
-using KvStore.Core.Node.Scrub;
-using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
-using KvStore.Core.Raft;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;

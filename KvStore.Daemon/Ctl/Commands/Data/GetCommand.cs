@@ -1,8 +1,6 @@
 using System.CommandLine;
 using System.Diagnostics;
 using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Documents;
-using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Queries;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;

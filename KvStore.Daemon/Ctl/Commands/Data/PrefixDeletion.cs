@@ -1,6 +1,5 @@
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Input;
-using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;

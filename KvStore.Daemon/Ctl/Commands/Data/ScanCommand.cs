@@ -1,12 +1,10 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
-using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Commands.Data;
 

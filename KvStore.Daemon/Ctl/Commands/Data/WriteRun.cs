@@ -1,7 +1,5 @@
 using System.Diagnostics;
 using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Documents;
-using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Queries;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;

@@ -1,7 +1,5 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Documents;
-using KvStore.Daemon.Ctl.Queries;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;

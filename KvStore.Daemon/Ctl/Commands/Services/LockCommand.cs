@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Diagnostics;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Children;
-using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;

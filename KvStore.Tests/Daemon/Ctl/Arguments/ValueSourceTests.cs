@@ -1,4 +1,3 @@
-using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Input;
 using NUnit.Framework;

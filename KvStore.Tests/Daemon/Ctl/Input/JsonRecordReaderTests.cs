@@ -1,6 +1,5 @@
 using System.IO.Compression;
 using System.Text;
-using KvStore.Daemon.Ctl.Input;
 using KvStore.Daemon.Input;
 using NUnit.Framework;
 using Shouldly;

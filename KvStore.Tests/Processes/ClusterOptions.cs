@@ -1,0 +1,34 @@
+namespace KvStore.Tests.Processes;
+
+/// <summary>How a <see cref="KvdCluster"/> is set up.</summary>
+internal sealed record ClusterOptions
+{
+    public static ClusterOptions Secured { get; } = new() { IsSecured = true };
+
+    public static ClusterOptions Static { get; } = new() { IsStatic = true };
+
+    public static ClusterOptions Api { get; } = new() { HasApi = true, Variables = KvdCluster.PatientNodes };
+
+    public static ClusterOptions Etcd { get; } = Api with { HasEtcd = true };
+
+    public int Nodes { get; init; } = 3;
+
+    public int Partitions { get; init; } = 16;
+
+    /// <summary>Settings as KVD_SECTION__NAME. Null means the defaults.</summary>
+    public IReadOnlyDictionary<string, string>? Variables { get; init; }
+
+    /// <summary>The kvd that the nodes run at first.</summary>
+    public string Program { get; init; } = KvdBinary.Path;
+
+    public bool IsSecured { get; init; }
+
+    /// <summary>
+    /// Whether the nodes bootstrap from the section [cluster], which lists the first three. The test starts them.
+    /// </summary>
+    public bool IsStatic { get; init; }
+
+    public bool HasApi { get; init; }
+
+    public bool HasEtcd { get; init; }
+}
