@@ -4,6 +4,8 @@ set -euo pipefail
 cd "$(dirname "$0")"
 
 export DOTNET_NOLOGO=1 DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_SKIP_FIRST_TIME_EXPERIENCE=1
+# The compilers end before profiling their own code pays off.
+export DOTNET_TieredPGO=0
 # An SDK that was unpacked and not installed by apt may lack libicu, and would not even tell its version.
 if [[ $(PATH=$PATH:/sbin ldconfig -p 2> /dev/null) != *libicuuc.so* ]]; then export DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=${DOTNET_SYSTEM_GLOBALIZATION_INVARIANT:-1}; fi
 
@@ -96,21 +98,16 @@ need_rpm_tools() {
   need rpmlint rpmlint
 }
 
-# Without the optional tools, the tests of the alerts and of real processes under faults are skipped.
-need_test_tools() {
-  need_package_tools
-  if [[ $(id -u) != 0 ]]; then return; fi
-  (need ip iproute2 && need mkfs.ext4 e2fsprogs) || say "going on without"
-  command -v promtool > /dev/null || apt_install_idle prometheus || say "going on without"
-}
+# need_or_skip COMMAND...: a failed installation only makes tests skip, which CI does not accept.
+need_or_skip() { ("$@") || say "the tests that need it will be skipped"; }
 
 # need_dotnet_tool COMMAND PACKAGE VERSION: out/tools/COMMAND
 need_dotnet_tool() {
   [[ -x out/tools/$1 ]] || dotnet tool install --tool-path out/tools "$2" --version "$3" > /dev/null
 }
 
-# Without Chromium, the tests of the status page are skipped; without systemd and nginx, those of the how-tos' units; without podman, those of the image.
 need_slow_test_tools() {
+  need_package_tools
   need apt-ftparchive apt-utils
   need gpg gpg
   need git git
@@ -118,13 +115,16 @@ need_slow_test_tools() {
   need_dotnet_tool kiota Microsoft.OpenApi.Kiota 1.38.0
   need_rpm_tools
   if [[ $(id -u) != 0 ]]; then return; fi
-  (need chromium chromium) || say "going on without"
-  (need curl curl && need node nodejs && need python3 python3 && need wget wget) || say "going on without"
+  local tool
+  for tool in ip:iproute2 mkfs.ext4:e2fsprogs chromium curl node:nodejs python3 wget; do
+    need_or_skip need "${tool%:*}" "${tool#*:}"
+  done
+  command -v promtool > /dev/null || need_or_skip apt_install_idle prometheus
   [[ -x /usr/bin/etcd && -x /usr/bin/etcdctl && -x /usr/bin/patroni && -d /usr/lib/python3/dist-packages/etcd && -d /usr/lib/postgresql ]] ||
-    apt_install_idle --no-install-recommends etcd-server etcd-client patroni python3-etcd postgresql || say "going on without"
-  [[ -x /usr/lib/systemd/systemd && -x /usr/sbin/nginx ]] || apt_install_idle systemd nginx || say "going on without"
+    need_or_skip apt_install_idle --no-install-recommends etcd-server etcd-client patroni python3-etcd postgresql
+  [[ -x /usr/lib/systemd/systemd && -x /usr/sbin/nginx ]] || need_or_skip apt_install_idle systemd nginx
   [[ -x /usr/bin/podman && -x /usr/bin/podman-compose && -x /usr/sbin/runc && -x /usr/lib/podman/aardvark-dns && -x /usr/sbin/iptables ]] ||
-    apt_install_idle --no-install-recommends podman podman-compose runc netavark aardvark-dns iptables || say "going on without"
+    need_or_skip apt_install_idle --no-install-recommends podman podman-compose runc netavark aardvark-dns iptables
 }
 
 need_peers() {
@@ -213,6 +213,29 @@ run_group() {
     --settings "$results.runsettings" --filter "$filter" "$@" 2>&1 | tee "$results.log"
 }
 
+# at_idle_priority COMMAND...: call it in the background, because the priority stays with the shell.
+at_idle_priority() {
+  chrt --idle --pid 0 "$BASHPID" || say "the in-memory tests run at normal priority"
+  # Its builds get a compiler server of their own, which inherits the priority.
+  SharedCompilationId=kvd-idle-$UID "$@"
+}
+
+# stop_tree PID: kills a child of this shell with its descendants. A background job does not see Ctrl-C.
+stop_tree() {
+  local parent=${2:-$$} child
+  grep -qs "^PPid:.$parent\$" "/proc/$1/status" || return 0
+  kill -STOP "$1" 2> /dev/null || true
+  while IFS=/ read -r _ _ child _; do stop_tree "$child" "$1"; done < <(grep -ls "^PPid:.$1\$" /proc/[0-9]*/status)
+  kill -KILL "$1" 2> /dev/null || true
+}
+
+# skips FOLDER: prints "NAME: REASON" for each skipped test. The runner puts the reason on the next line.
+skips() {
+  awk '
+    name != "" { print name ": " (sub(/^ +(OneTimeSetUp: )?/, "") ? $0 : "no reason"); name = "" }
+    sub(/^skipped /, "") && sub(/ \([0-9][0-9dhms ]*\)$/, "") { name = $0 }' "$1"/{in-memory,real-time}.log
+}
+
 # print_slowest FOLDER
 print_slowest() {
   echo "== The slowest fixtures, in seconds"
@@ -251,23 +274,22 @@ run_tests() {
   done
   need_sdk
   need_linker
-  need_test_tools
-  if [[ $tier == TestCategory=Slow ]]; then need_slow_test_tools; fi
-  say "building the tests"
-  dotnet build KvStore.Tests -c Release -nologo -v quiet
-  local results native status=0 passed
+  need_or_skip need openssl openssl
+  phase "compiling and analyzing the sources" dotnet build KvStore.Tests -c Release -nologo -v quiet
+  local results in_memory status=0 unexpected=0 passed
   results=$(mktemp -d)
-  # shellcheck disable=SC2064
-  trap "rm -rf '$results'" EXIT
 
   # Tiers and groups are a category and its negation, so each test runs exactly once. They are not lists of names, because NUnit's adapter
   # may drop a filter of names that selects very many tests, and then runs all of them.
-  # The in-memory tests need neither out/kvd nor a quiet machine, so they run during the native build. The others need both.
-  build &
-  native=$!
-  run_group "$results" in-memory "$tier&TestCategory=InMemory${filter:+&($filter)}" "${arguments[@]}" || status=$?
-  wait "$native" || fail "the native build failed"
+  # The in-memory tests need neither out/kvd nor a quiet machine. So they get the CPU time that the rest leaves.
+  at_idle_priority run_group "$results" in-memory "$tier&TestCategory=InMemory${filter:+&($filter)}" "${arguments[@]}" &
+  in_memory=$!
+  # shellcheck disable=SC2064
+  trap "stop_tree $in_memory; rm -rf '$results'" EXIT
+  if [[ $tier == TestCategory=Slow ]]; then need_slow_test_tools; fi
+  RunAnalyzers=false phase "compiling to native code" build
   run_group "$results" real-time "$tier&TestCategory!=InMemory${filter:+&($filter)}" "${arguments[@]}" || status=$?
+  wait "$in_memory" || status=$?
 
   print_slowest "$results"
   echo "== Took $((SECONDS / 60)) min $((SECONDS % 60)) s, build included"
@@ -275,10 +297,16 @@ run_tests() {
     echo "Left out: most random seeds, long and loaded scenarios with real processes, upgrades, chaos, planted bugs, timed fuzzing, Chromium,"
     echo "systemd, containers and packaging. './build.sh test --slow' runs them."
   fi
+  skips "$results" | sed '1i == The skipped tests'
+  if [[ -n ${KVD_ALLOWED_SKIPS:-} ]]; then
+    skips "$results" | { grep -vEf <(grep -vE '^(#|$)' "$KVD_ALLOWED_SKIPS") || true; } |
+      sed 's/.*/failed by skipping & (0ms)/' > "$results/skips.log"
+    unexpected=$(wc -l < "$results/skips.log")
+  fi
   print_failures "$results"
   passed=$(count "$results" succeeded)
-  echo "$passed passed, $(count "$results" failed) failed"
-  if [[ $status == 0 && $passed == 0 ]]; then status=1; fi
+  echo "$passed passed, $(($(count "$results" failed) + unexpected)) failed"
+  if [[ $status == 0 && ($passed == 0 || $unexpected != 0) ]]; then status=1; fi
   return "$status"
 }
 
@@ -339,6 +367,7 @@ bench() {
     *) usage >&2; exit 2 ;;
   esac
   dotnet build KvStore.Bench -c Release -nologo -v quiet
+  unset DOTNET_TieredPGO
   KVD_BINARY=$PWD/out/kvd exec dotnet KvStore.Bench/bin/Release/net10.0/KvStore.Bench.dll "$@"
 }
 
@@ -346,7 +375,8 @@ format() {
   need_sdk
   case ${1:-} in
     '') dotnet format kvstore.sln ;;
-    --verify) dotnet format kvstore.sln --verify-no-changes ;;
+    # Each build enforces the analyzers and the style rules. That leaves whitespace and the order of imports.
+    --verify) dotnet format kvstore.sln --verify-no-changes --diagnostics IDE0065 ;;
     *) usage >&2; exit 2 ;;
   esac
 }

@@ -11,8 +11,8 @@ namespace KvStore.Tests;
 
 /// <summary>
 /// Makes the fixtures in <see cref="Folders"/> parallel, and gives them the category <c>InMemory</c>. They use simulated clocks, disks and networks,
-/// so load cannot fail them, and `./build.sh test` runs them during the native build. A fixture opts out with <c>[NonParallelizable]</c>.
-/// All other fixtures run afterwards on a quiet machine: one at a time, unless they are marked <c>[Parallelizable]</c>.
+/// so load cannot fail them, and `./build.sh test` runs them at idle priority. A fixture opts out with <c>[NonParallelizable]</c>.
+/// All other fixtures run one at a time, unless they are marked <c>[Parallelizable]</c>.
 /// </summary>
 [AttributeUsage(AttributeTargets.Assembly)]
 internal sealed class InMemoryFixturesAttribute : NUnitAttribute, IApplyToTest

@@ -21,7 +21,8 @@ publish() {
     cross=("-p:CppCompilerAndLinker=$PWD/packaging/cross-linker.sh" "-p:ObjCopyName=$1-linux-gnu-objcopy")
   fi
   for project in KvStore.Daemon KvStore.Daemon/Kvctl; do
-    dotnet publish "$project" -c Release -r "$2" -o "out/$1" -nologo -v quiet "-p:PathMap=$PWD=/kvd" ${cross[@]+"${cross[@]}"}
+    dotnet publish "$project" -c Release -r "$2" -o "out/$1" -nologo -v quiet -p:RunAnalyzers=false \
+      "-p:PathMap=$PWD=/kvd" ${cross[@]+"${cross[@]}"}
   done
 }
 

@@ -88,13 +88,13 @@ public sealed partial class PackagingTests
             string[] apt = [
                 "-o", $"Dir::Etc::sourcelist={home}/sources", "-o", "Dir::Etc::sourceparts=/none", "-o", $"Dir::State::lists={home}/lists", "-o",
                 $"Dir::Cache={home}", "-o", "APT::Sandbox::User=root"];
-            Should.Throw<ShouldAssertException>(() => Run("packaging/apt-repository.sh", environment, repository, "unknown@example.org", package));
+            Should.Throw<InvalidOperationException>(() => Run("packaging/apt-repository.sh", environment, repository, "unknown@example.org", package));
             Run("/usr/bin/apt-get", [.. apt, "-o", "APT::Update::Error-Mode=any", "update"]); // What cannot be signed changes nothing.
             Run("/usr/bin/apt-cache", [.. apt, "show", "kvd"]).ShouldContain("Description: distributed key-value store");
             foreach (var index in Directory.EnumerateFiles(repository, "Packages*", SearchOption.AllDirectories)) File.AppendAllText(index, "\n");
             Directory.Delete(Path.Combine(home, "lists"), recursive: true);
             Directory.CreateDirectory(Path.Combine(home, "lists/partial"));
-            Should.Throw<ShouldAssertException>(() => Run("/usr/bin/apt-get", [.. apt, "-o", "APT::Update::Error-Mode=any", "update"]))
+            Should.Throw<InvalidOperationException>(() => Run("/usr/bin/apt-get", [.. apt, "-o", "APT::Update::Error-Mode=any", "update"]))
                 .Message.ShouldContain("kvd-apt-");
         }
         finally

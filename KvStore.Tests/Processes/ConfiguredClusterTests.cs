@@ -6,6 +6,7 @@ namespace KvStore.Tests.Processes;
 
 /// <summary>Real processes that get their cluster from the configuration, and the commands that a provisioning tool repeats.</summary>
 [Slow]
+[Parallelizable]
 internal sealed class ConfiguredClusterTests
 {
     [Test]

@@ -9,6 +9,7 @@ namespace KvStore.Tests.Processes;
 
 /// <summary>A secret and a snapshot bring a destroyed cluster back, and a snapshot brings back a prefix.</summary>
 [Slow]
+[Parallelizable]
 internal sealed class DisasterRecoveryTests
 {
     [Test]

@@ -14,8 +14,8 @@ namespace KvStore.Tests.Processes;
 
 /// <summary>The cluster knows each node by the address of a router in front of it.</summary>
 [TestFixture]
-[NonParallelizable]
 [Slow]
+[Parallelizable]
 internal sealed class ForwardedPortTests
 {
     private string _directory = null!;

@@ -9,6 +9,7 @@ namespace KvStore.Tests.Processes;
 /// <summary>Tokens and the cluster key are rotated, and an open cluster is secured, while clients work.</summary>
 [TestFixture]
 [Slow]
+[Parallelizable]
 internal sealed class KeyChangeTests
 {
     private const int ConditionFailed = 4;

@@ -6,7 +6,7 @@ namespace KvStore.Tests.Processes;
 
 /// <summary>The main path through real processes: kvctl, three nodes, the documents and the exit codes that scripts rely on.</summary>
 [TestFixture]
-[NonParallelizable]
+[Parallelizable]
 internal sealed class KvctlTests
 {
     private KvdCluster _cluster = null!;

@@ -8,6 +8,7 @@ namespace KvStore.Tests.Processes;
 /// <summary>The packaged files for Prometheus and Grafana.</summary>
 [TestFixture]
 [Slow]
+[Parallelizable]
 internal sealed class MonitoringTests
 {
     private static readonly string s_files = Path.Combine(SourceFiles.Root, "packaging/monitoring");

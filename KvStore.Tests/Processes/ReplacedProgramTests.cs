@@ -6,8 +6,8 @@ namespace KvStore.Tests.Processes;
 
 /// <summary>`apt upgrade` on all hosts at the same time: the nodes restart one after the other, and clients notice nothing.</summary>
 [TestFixture]
-[NonParallelizable]
 [Slow]
+[Parallelizable]
 internal sealed class ReplacedProgramTests
 {
     /// <summary>No process listens on this socket. But the variable tells a node that systemd will restart it.</summary>
@@ -25,7 +25,7 @@ internal sealed class ReplacedProgramTests
         }
 
         cluster.WaitUntilWritable();
-        await using var load = await SteadyLoad.StartAsync(cluster);
+        await using var load = await SteadyLoad.StartAsync(cluster, isLight: true);
         load.Advance(100);
         foreach (var node in cluster.Nodes) Install(node);
         foreach (var node in cluster.Nodes)

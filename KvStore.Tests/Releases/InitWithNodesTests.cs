@@ -14,6 +14,7 @@ namespace KvStore.Tests.Releases;
 /// <summary>`cluster init --nodes`, as scripts for the first release use it.</summary>
 [TestFixture]
 [FixtureLifeCycle(LifeCycle.InstancePerTestCase)]
+[Parallelizable]
 internal sealed class InitWithNodesTests : IDisposable
 {
     private const string Id = "0123456789abcdef0123456789abcdef";

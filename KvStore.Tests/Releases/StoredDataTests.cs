@@ -8,6 +8,7 @@ namespace KvStore.Tests.Releases;
 
 /// <summary>Data and snapshots that a release has stored open, whole, in this build.</summary>
 [TestFixture]
+[Parallelizable]
 internal sealed class StoredDataTests
 {
     [TestCaseSource(typeof(Release), nameof(Release.Compatible))]

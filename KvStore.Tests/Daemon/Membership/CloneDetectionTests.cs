@@ -22,7 +22,7 @@ public sealed class CloneDetectionTests
     {
         Shell("mkdir -p data/wal; echo old > data/wal/segment");
         Start().ShouldBeFalse();
-        Assume.That(FileStatus.Of(Data)?.BornNs, Is.Not.Null, "the file system has no birth times");
+        if (FileStatus.Of(Data)?.BornNs is null) Assert.Ignore("the file system has no birth times");
 
         // File times have the resolution of the kernel's tick.
         Eventually.Holds(() =>

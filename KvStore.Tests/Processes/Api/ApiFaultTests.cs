@@ -6,6 +6,7 @@ namespace KvStore.Tests.Processes.Api;
 /// <summary>What HTTP clients see while nodes stop and fail.</summary>
 [TestFixture]
 [Slow]
+[Parallelizable]
 internal sealed class ApiFaultTests
 {
     private const string Absent = "If-None-Match: \"absent\"";

@@ -8,6 +8,7 @@ namespace KvStore.Tests.Processes.Etcd;
 /// <summary>etcd's keys come into a cluster from a real etcd, or from a snapshot.</summary>
 [TestFixture]
 [Slow]
+[Parallelizable]
 internal sealed class EtcdMoveTests
 {
     private string _directory = null!;

@@ -7,7 +7,7 @@ using static KvStore.Tests.Processes.BackgroundProcess;
 namespace KvStore.Tests.Processes.Services;
 
 /// <summary>The command after `--`: what it inherits, which signals it gets, and that nothing of it outlives kvctl.</summary>
-[NonParallelizable]
+[Parallelizable]
 internal sealed class ChildProcessTests : ServiceFixture
 {
     /// <summary>Prints the pids of the guard, the command, a child and a daemon, which all ignore SIGTERM.</summary>

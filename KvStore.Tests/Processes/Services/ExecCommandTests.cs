@@ -3,7 +3,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes.Services;
 
-[NonParallelizable]
+[Parallelizable]
 internal sealed class ExecCommandTests : ServiceFixture
 {
     private const string Service = "trap 'echo stop $A; exit 0' TERM; echo start $A; sleep 600 & wait";

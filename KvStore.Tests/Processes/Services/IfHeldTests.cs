@@ -3,7 +3,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes.Services;
 
-[NonParallelizable]
+[Parallelizable]
 internal sealed class IfHeldTests : ServiceFixture
 {
     [TestCase("kvctl put $KEY/data 6 --if-held", "6")]

@@ -6,7 +6,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes.Services;
 
-[NonParallelizable]
+[Parallelizable]
 internal sealed class LockCommandTests : ServiceFixture
 {
     [Test]

@@ -3,7 +3,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes.Services;
 
-[NonParallelizable]
+[Parallelizable]
 internal sealed class ServiceOutageTests
 {
     [Test]

@@ -4,7 +4,7 @@ using Shouldly;
 
 namespace KvStore.Tests.Processes.Services;
 
-[NonParallelizable]
+[Parallelizable]
 internal sealed class ServiceTokenTests
 {
     private KvdCluster _cluster = null!;

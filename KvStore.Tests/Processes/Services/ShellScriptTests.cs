@@ -4,7 +4,7 @@ using Shouldly;
 namespace KvStore.Tests.Processes.Services;
 
 /// <summary>Backups and imports with the redirections of a real shell.</summary>
-[NonParallelizable]
+[Parallelizable]
 internal sealed class ShellScriptTests : ServiceFixture
 {
     [TestCase("kvctl snapshot save - > $f 2>&1; kvctl snapshot verify $f", 0, "complete and intact")]

@@ -5,7 +5,7 @@ using static KvStore.Tests.Processes.BackgroundProcess;
 namespace KvStore.Tests.Processes.Services;
 
 /// <summary>A kvctl that SIGSTOP keeps from renewing its lease.</summary>
-[NonParallelizable]
+[Parallelizable]
 internal sealed class StoppedKvctlTests : ServiceFixture
 {
     /// <summary>No lease expires during the first five election timeouts, so these tests need the usual one.</summary>

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
 using System.Text.RegularExpressions;
@@ -46,7 +47,8 @@ internal static partial class PlantedHunt
         using var build = new PlantedBuild(PlantedCatalogue.All);
         var catches = new List<Catch>();
         output.WriteLine($"{"bug",-28} {"caught by",-18} {"seeds",6} {"s",6}");
-        Parallel.ForEach(Controls(bugs).Concat(bugs), new ParallelOptions { MaxDegreeOfParallelism = threads }, bug =>
+        var oneByOne = Partitioner.Create(Controls(bugs).Concat(bugs), EnumerablePartitionerOptions.NoBuffering);
+        Parallel.ForEach(oneByOne, new ParallelOptions { MaxDegreeOfParallelism = threads }, bug =>
         {
             var result = bug.Story is { } story
                 ? Tell(build, bug.Name, story)

@@ -3,12 +3,18 @@ using Shouldly;
 
 namespace KvStore.Tests.Simulation.Planted;
 
-/// <summary>A planted bug of each part is hunted with every change; <c>./build.sh simulate --planted</c> hunts all.</summary>
+/// <summary>
+/// Hunts a planted bug of each part, and a share of those that name a test. The share changes each day.
+/// <c>./build.sh simulate --planted</c> hunts all.
+/// </summary>
 [TestFixture]
 [Slow]
 internal sealed class PlantedHuntTests
 {
     private const int Seeds = 60;
+
+    /// <summary>It is no multiple of seven, so that no share always falls on a weekend.</summary>
+    private const int Shares = 10;
 
     /// <summary>Each is found within <see cref="Seeds"/>.</summary>
     private static readonly string[] Hunted =
@@ -19,9 +25,11 @@ internal sealed class PlantedHuntTests
     {
         var bugs = PlantedCatalogue.All.Where(bug => Hunted.Contains(bug.Name)).ToList();
         bugs.Count.ShouldBe(Hunted.Length);
+        var share = DateOnly.FromDateTime(DateTime.UtcNow).DayNumber % Shares;
+        bugs = [.. bugs.Union(PlantedCatalogue.All.Where(bug => bug.Story is not null).Where((_, at) => at % Shares == share))];
         var report = new StringWriter();
         var isRight = PlantedHunt.Run(bugs, Seeds, first: 1, threads: Environment.ProcessorCount, report);
         TestContext.Out.WriteLine(report);
-        isRight.ShouldBeTrue(report.ToString());
+        isRight.ShouldBeTrue($"again: ./build.sh simulate --seeds {Seeds} --planted {string.Join(',', bugs)}\n{report}");
     }
 }
