@@ -4,7 +4,7 @@ set -euo pipefail
 cd "$(dirname "$0")"
 
 export DOTNET_NOLOGO=1 DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_SKIP_FIRST_TIME_EXPERIENCE=1
-# The compilers end before profiling their own code pays off.
+# Turn off dynamic PGO: the compilers exit too soon to gain from it.
 export DOTNET_TieredPGO=0
 # An SDK that was unpacked and not installed by apt may lack libicu, and would not even tell its version.
 if [[ $(PATH=$PATH:/sbin ldconfig -p 2> /dev/null) != *libicuuc.so* ]]; then export DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=${DOTNET_SYSTEM_GLOBALIZATION_INVARIANT:-1}; fi
@@ -171,7 +171,7 @@ need_compilers() {
 
 build() {
   need_compilers
-  # The newer file of a development build would otherwise stay.
+  # Delete the development build, because publish does not overwrite a newer file.
   if [[ -L out/kvctl ]]; then rm -rf out/publish; fi
   say "building out/kvd and out/kvctl, which takes a few minutes"
   publish KvStore.Daemon kvd
@@ -196,7 +196,7 @@ dev() {
     # kvd acts as kvctl under that name. The link comes first, so that it also marks an interrupted build.
     mkdir -p out
     ln -sfn kvd out/kvctl
-    # The build has its own folder, so that a later one does not take the sources as analyzed.
+    # Build in out/dev. Otherwise a later build would reuse this output, and skip the analyzers.
     phase "restoring packages and compiling out/kvd" publish KvStore.Daemon kvd -p:RunAnalyzers=false --artifacts-path out/dev
   fi
   say "starting three nodes; to use kvctl in another terminal, first type: export PATH=$(printf %q "$PWD/out"):\$PATH"
@@ -314,7 +314,7 @@ run_tests() {
 quick() {
   if [[ $# != 1 ]]; then usage >&2; exit 2; fi
   need_sdk
-  dotnet build KvStore.Tests -nologo -v quiet -p:RunAnalyzers=false
+  phase "compiling the tests" dotnet build KvStore.Tests -nologo -v quiet -p:RunAnalyzers=false
   KVD_BINARY=$PWD/KvStore.Daemon/bin/Debug/net10.0/kvd \
     exec dotnet KvStore.Tests/bin/Debug/net10.0/KvStore.Tests.dll --no-ansi --filter "FullyQualifiedName~$1"
 }
@@ -375,13 +375,13 @@ format() {
   need_sdk
   case ${1:-} in
     '') dotnet format kvstore.sln ;;
-    # Each build enforces the analyzers and the style rules. That leaves whitespace and the order of imports.
-    --verify) dotnet format kvstore.sln --verify-no-changes --diagnostics IDE0065 ;;
+    # Each build enforces the analyzers and the style rules, and StyleTests checks the order of imports.
+    --verify) dotnet format whitespace . --folder --verify-no-changes --exclude out '**/bin' '**/obj' ;;
     *) usage >&2; exit 2 ;;
   esac
 }
 
-# Checks every file that begins with the line of a shell, and the one project that 'test' does not build.
+# Checks every file that has a sh or bash shebang, and the one project that 'test' does not build.
 lint() {
   need shellcheck shellcheck
   local file scripts=()

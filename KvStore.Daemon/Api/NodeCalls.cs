@@ -9,7 +9,7 @@ using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Api;
 
-/// <summary>Sends the node requests of the binary protocol, on behalf of one HTTP request. Each fails only with a <see cref="KvException"/>.</summary>
+/// <summary>Sends native requests to the node, on behalf of one HTTP request. Each fails only with a <see cref="KvException"/>.</summary>
 /// <param name="timeout">The time limit of each request.</param>
 internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Principal principal, TimeSpan timeout) : IPollTransport
 {

@@ -64,7 +64,7 @@ internal sealed class EtcdAccess(IListenerHost host, ILogger log)
     {
         if (exchange.Principal.Token is not { } token) return;
 
-        // A lease call names no key. It needs a token that has any of etcd's.
+        // A lease call names no key. Its token must cover at least one key under {etcd}.
         var isAllowed = token.Role >= (check.MayWrite ? AccessRole.Write : AccessRole.Read)
             && check.Accesses.TrueForAll(access => Authorization.Covers(token, access.Keys))
             && (token.Prefixes.Count == 0 || token.Prefixes.Any(prefix => prefix.Span.StartsWith(EtcdKeys.Prefix) || EtcdKeys.Prefix.StartsWith(prefix.Span)));

@@ -14,7 +14,7 @@ using Microsoft.Extensions.Logging;
 
 namespace KvStore.Daemon.Etcd;
 
-/// <summary>The way of the etcd listener's calls to the node. Each request fails only with an <see cref="EtcdException"/>. Any thread.</summary>
+/// <summary>Submits the etcd listener's calls to the node. Each request fails only with an <see cref="EtcdException"/>. Any thread.</summary>
 internal sealed class EtcdBackend : IDisposable
 {
     /// <summary>About the memory of one parsed operation of a transaction, which may be fifty times its encoded size.</summary>
@@ -47,7 +47,7 @@ internal sealed class EtcdBackend : IDisposable
 
     public LeaderProbe Leader { get; }
 
-    /// <summary>Returns the id by which etcd's clients know a node. That of no node is the cluster's.</summary>
+    /// <summary>Returns the id by which etcd's clients know a node. The default NodeId gives the cluster's id.</summary>
     public ulong IdOf(NodeId node)
     {
         Span<byte> cluster = stackalloc byte[16];
@@ -102,15 +102,15 @@ internal sealed class EtcdBackend : IDisposable
     {
         var deadlineNs = DeadlineOf(WatchHub.LeaderTimeout + TimeSpan.FromMilliseconds(request.WaitMs));
         if (!_isEnabled) await EnableAsync(deadlineNs);
-        var reply = new BackendRequest(exchange);
+        var pending = new BackendRequest(exchange);
         using (var body = new FrameBuffer())
         {
             request.Encode(body);
-            Submit(reply, exchange, FrameType.History, body.Written, deadlineNs);
+            Submit(pending, exchange, FrameType.History, body.Written, deadlineNs);
         }
 
-        var answer = await reply.Task;
-        reserved?.Invoke(reply.ReservedBytes);
+        var answer = await pending.Task;
+        reserved?.Invoke(pending.ReservedBytes);
         return WatchResponses.AsEvents(HistoryReply.Decode(answer));
     }
 
@@ -123,12 +123,12 @@ internal sealed class EtcdBackend : IDisposable
     {
         for (var isRepeat = false; ; isRepeat = true)
         {
-            var reply = new BackendRequest(exchange);
+            var pending = new BackendRequest(exchange);
             try
             {
                 // A plain put does not look whether history is on.
                 if (isRepeat || (call.MayWrite && !_isEnabled)) await EnableAsync(call.DeadlineNs);
-                await take(CallReply.Decode(await Submit(reply, exchange, call)));
+                await take(CallReply.Decode(await Submit(pending, exchange, call)));
                 return true;
             }
             catch (EtcdException failure) when (!isRepeat && failure.Kind == EtcdFailure.HistoryIsOff)
@@ -141,7 +141,7 @@ internal sealed class EtcdBackend : IDisposable
             }
             finally
             {
-                exchange.Reservation.Release(reply.ReservedBytes);
+                exchange.Reservation.Release(pending.ReservedBytes);
             }
         }
     }
@@ -187,31 +187,32 @@ internal sealed class EtcdBackend : IDisposable
 
     private async Task EnableAsync(long deadlineNs)
     {
-        CallReply.Decode(await Submit(new BackendRequest(null), null, new CheckedCall(new EtcdCall { Enable = new EmptyRequest() }, MayWrite: true, deadlineNs)));
+        var call = new CheckedCall(new EtcdCall { Enable = new EmptyRequest() }, MayWrite: true, deadlineNs);
+        CallReply.Decode(await Submit(new BackendRequest(null), null, call));
         _isEnabled = true;
     }
 
-    private Task<byte[]> Submit(BackendRequest reply, EtcdExchange? exchange, CheckedCall call)
+    private Task<byte[]> Submit(BackendRequest pending, EtcdExchange? exchange, CheckedCall call)
     {
         (call.Message.ClusterId, call.Message.MemberId) = (IdOf(default), IdOf(Host.Self));
         using var body = new FrameBuffer();
         call.Message.WriteTo(body);
-        Submit(reply, exchange, call.MayWrite ? FrameType.EtcdWrite : FrameType.EtcdRead, body.Written, call.DeadlineNs);
-        return reply.Task;
+        Submit(pending, exchange, call.MayWrite ? FrameType.EtcdWrite : FrameType.EtcdRead, body.Written, call.DeadlineNs);
+        return pending.Task;
     }
 
-    private void Submit(BackendRequest reply, EtcdExchange? exchange, FrameType type, ReadOnlySpan<byte> body, long deadlineNs)
+    private void Submit(BackendRequest pending, EtcdExchange? exchange, FrameType type, ReadOnlySpan<byte> body, long deadlineNs)
     {
         var context = new RequestContext
         {
-            Sink = reply,
+            Sink = pending,
             Id = 1,
             DeadlineNs = deadlineNs,
             Principal = s_listener,
             TokenName = exchange?.Login?.Token?.Name ?? "",
             Client = exchange?.Connection.Address ?? default,
         };
-        reply.Submit(Host, new RequestFrame { Type = type, Body = body, Context = context });
+        pending.Submit(Host, new RequestFrame { Type = type, Body = body, Context = context });
     }
 
     private readonly record struct CheckedCall(EtcdCall Message, bool MayWrite, long DeadlineNs);

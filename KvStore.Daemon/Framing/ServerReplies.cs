@@ -7,10 +7,10 @@ namespace KvStore.Daemon.Framing;
 /// <summary>Sends refusals on connections between nodes.</summary>
 internal static class ServerReplies
 {
-    public static void SendError(FrameConnection connection, ulong requestId, KvError code, string message, bool isWrite = false)
+    public static void SendError(FrameConnection connection, ulong requestId, KvError code, string message, bool hasEffect = false)
     {
         using var body = new FrameBuffer();
-        ErrorReply.Refusal(code, message, isWrite).Encode(body);
+        ErrorReply.Refusal(code, message, hasEffect).Encode(body);
         connection.TrySend(FrameType.Error, requestId, body.Written);
     }
 }

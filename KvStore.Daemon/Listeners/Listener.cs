@@ -17,11 +17,13 @@ namespace KvStore.Daemon.Listeners;
 /// <list type="number">
 /// <item>An accepted connection counts against <see cref="HandshakeLimits"/> until it is authenticated. An event loop serves it.</item>
 /// <item><see cref="ProtocolDetection"/> looks at its first bytes. After a TLS handshake, the path begins again inside the encryption. A
-/// <see cref="FrameChannel"/> then hides whether the caller speaks today's protocol or that of commit f1293fbd.</item>
+/// <see cref="FrameChannel"/> then hides whether the caller speaks today's protocol or that of the preview.</item>
 /// <item><see cref="HelloHandler"/> reads the Hello, and hands a peer to the peer links. A client gets a <see cref="Login"/>, and a slot from
 /// <see cref="ConnectionLimits"/>.</item>
 /// <item>Its <see cref="ClientSession"/> reads frames, and passes each request with the login's principal to <see cref="IListenerHost.Handle"/>.</item>
-/// <item>The host applies <see cref="Authorization"/>. Then it answers the request itself (status, tokens, membership) or submits it to the coordinator.
+/// <item>The host applies <see cref="Authorization"/>.
+/// It trusts the etcd listener, which authorizes its own calls.
+/// Then it answers the request itself (status, tokens, membership) or submits it to the coordinator.
 /// Peers trust what the coordinator forwards.</item>
 /// <item>The reply returns to the session on any thread, and is queued for the socket. <see cref="ClientMemory"/> counts requests until they are answered,
 /// and replies until the client has read them. The session stops reading from a client that has too many of either.</item>

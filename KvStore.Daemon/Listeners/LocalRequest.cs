@@ -20,7 +20,7 @@ internal abstract class LocalRequest<T>(MemoryReservation? memory, EventLoop? lo
     private T? _result;
     private Exception? _failure;
 
-    /// <summary>Counts the answer and the return from the submission. The second one resumes the caller.</summary>
+    /// <summary>The answer may arrive before or after Handle returns. The later event resumes the caller.</summary>
     private int _arrivals;
 
     public abstract bool IsOpen { get; }

@@ -54,7 +54,7 @@ internal sealed class Login
     /// <param name="identity"><see cref="Identity.Operator"/>, <see cref="Identity.Joining"/> or <see cref="Identity.Probe"/>.</param>
     public static Login Fixed(IListenerHost host, Identity identity, string origin) => new(host, new Principal(identity, origin), default, null);
 
-    /// <summary>What it means that the cluster lacks a token now.</summary>
+    /// <summary>Returns the failure to report for an unknown token.</summary>
     /// <remarks>Read it before the lookup, so that a token that arrives meanwhile is not called invalid.</remarks>
     public static LoginFailure MissingToken(IListenerHost host) =>
         host.AwaitsTokens ? LoginFailure.NoTokensYet : LoginFailure.InvalidToken;
@@ -73,7 +73,7 @@ internal sealed class Login
             : null;
     }
 
-    /// <summary>Authenticates a caller from the network. A failure is logged, and returns null.</summary>
+    /// <summary>Authenticates a caller from the network. Logs a failure, and returns null then.</summary>
     /// <param name="secret">Empty if the caller has sent none.</param>
     /// <param name="key">The cluster key that encrypts the connection. Null if there is none.</param>
     /// <param name="isPrivate">Whether no third party can read the connection, although no cluster key encrypts it.</param>

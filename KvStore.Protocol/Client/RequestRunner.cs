@@ -67,7 +67,7 @@ internal sealed class RequestRunner(Router router, WriteIds ids, TimeProvider ti
         where TBody : struct, IRequestBody
     {
         var reply = await ConnectAndSendAsync(channel, body, decode, deadline, default, substitute: null, cancellation).ConfigureAwait(false);
-        return reply.Ok ? reply.Value : throw ToException(reply, new RetryPolicy(isWrite: body.Type.HasEffect()).OutcomeOf(reply));
+        return reply.Ok ? reply.Value : throw ToException(reply, new RetryPolicy(hasEffect: body.Type.HasEffect()).OutcomeOf(reply));
     }
 
     /// <summary>Makes a single attempt of a read that names the member which must answer. Another node forwards it if that member cannot be reached.</summary>

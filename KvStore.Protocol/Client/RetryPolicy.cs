@@ -6,9 +6,9 @@ namespace KvStore.Protocol.Client;
 /// Decides whether a failed attempt is retried. A write without an idempotency id is retried only if it certainly had no effect: no byte of the attempt left
 /// this process, the server refused it, or the server said Goodbye without answering it. Every other request is safe to retry.
 /// </summary>
-/// <param name="isWrite">Whether the request may have an effect.</param>
+/// <param name="hasEffect">Whether the request may have an effect.</param>
 /// <param name="isRepeatable">See <see cref="IRequestBody.IsRepeatable"/>.</param>
-internal struct RetryPolicy(bool isWrite, bool isRepeatable = false)
+internal struct RetryPolicy(bool hasEffect, bool isRepeatable = false)
 {
     // A node that sees no quorum may be the one that is cut off, so two others are tried before the request fails.
     public const int SecondOpinions = 2;
@@ -21,7 +21,7 @@ internal struct RetryPolicy(bool isWrite, bool isRepeatable = false)
     public int Attempts { get; private set; }
 
     /// <summary>What is known of the effect of all attempts that <see cref="MayRetry"/> has seen.</summary>
-    public Outcome Outcome { get; private set; } = Outcomes.AtFirst(isWrite);
+    public Outcome Outcome { get; private set; } = Outcomes.AtFirst(hasEffect);
 
     /// <summary>Decides about one failed attempt.</summary>
     /// <param name="pauseMs">How long to wait before the next one.</param>

@@ -120,7 +120,10 @@ public sealed class ClusterHealth
 
         RolledBack = [.. answers.SelectMany(answer => answer.Status?.RolledBack ?? []).Distinct().Order(StringComparer.Ordinal)];
         if (RolledBack.Count > 0) Advice = $"{Advice} {OldCopy.Acknowledge}".TrimStart();
-        _refusingForSpace = Members.Where(m => m.Findings.Any(f => f.State == HealthState.Full)).Sum(m => m.Status?.PrimaryCount ?? 0);
+
+        // The reports are of different moments, so two nodes may each count a partition that has just moved.
+        var full = Members.Where(m => m.Findings.Any(f => f.State == HealthState.Full));
+        _refusingForSpace = Math.Min(Topology.PartitionCount, full.Sum(m => m.Status?.PrimaryCount ?? 0));
     }
 
     public TopologyReply Topology { get; }

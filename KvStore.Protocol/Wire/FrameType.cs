@@ -127,7 +127,7 @@ public static class FrameTypes
 
     /// <summary>Whether a reply may be large, and may be replaced by a refusal because its request had no effect.</summary>
     public static bool IsReadReply(this FrameType type) =>
-        RequestTypes.Find(type - 1) is { Effect: RequestEffect.None, HasLargeReply: true };
+        RequestTypes.AnsweredBy(type) is { Effect: RequestEffect.None, HasLargeReply: true };
 }
 
 /// <summary>Optional parts of a frame. A receiver refuses unknown bits, because they may change the layout.</summary>

@@ -26,7 +26,7 @@ internal enum RequestServer : byte
 }
 
 /// <summary>The rules of one type of request.</summary>
-/// <param name="Role">The least role that a token needs. Null if no token may send the request.</param>
+/// <param name="Role">The least role that a token needs. Null if the host refuses it from every token.</param>
 /// <param name="HasLargeReply">Whether the reply may be large, and so take the bulk lane between nodes.</param>
 internal sealed record RequestType(
     FrameType Type, RequestEffect Effect, RequestServer Server, AccessRole? Role = null, bool HasLargeReply = false);
@@ -67,6 +67,9 @@ internal static class RequestTypes
 
     /// <summary>Returns null if the frame is no request of this protocol.</summary>
     public static RequestType? Find(FrameType type) => s_rows[(byte)type];
+
+    /// <summary>Returns null if the frame is no reply to a request.</summary>
+    public static RequestType? AnsweredBy(FrameType reply) => Find(reply - 1);
 
     private static RequestType?[] Index(params ReadOnlySpan<RequestType> rows)
     {

@@ -46,6 +46,7 @@ public sealed partial class EntryPointTests
         ["PlannedHistory.Read"] = "looks a key up, and decodes nothing",
         ["LeaseListing"] = "passes a prefix on, and decodes nothing",
         ["OverviewSource.Read"] = "gets a message for people, and decodes nothing",
+        ["BackendRequest.TryRead"] = "copies an answer, and decodes nothing",
         ["WireReader"] = "through every message",
         ["SubmissionQueue.TryRead"] = "reads back what this process has encoded and holds in memory, by EntryReader.Copy",
         ["DataDirectoryInspection"] = "asks identity, cluster file, store and log, each a target",

@@ -239,7 +239,7 @@ internal sealed class HttpHowToTests
         await tab.MentionsAsync("#nodes", "n3");
     }
 
-    private CtlResult Operate(params string[] words) => KvdCluster.Order(() => _cluster.Nodes[0].LocalSocket, words);
+    private ProcessResult Operate(params string[] words) => KvdCluster.Retry(() => _cluster.Nodes[0].LocalSocket, words);
 
     private string Localized(string text) =>
         _cluster.ApiPorts.Index().Aggregate(

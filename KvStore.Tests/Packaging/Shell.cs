@@ -20,7 +20,7 @@ internal sealed class Shell(params string[] prefix)
         return result.Out.TrimEnd('\n');
     }
 
-    public CtlResult Try(string command) => new ProcessRunner(prefix[0], [.. prefix[1..], "sh", "-ec", command])
+    public ProcessResult Try(string command) => new ProcessRunner(prefix[0], [.. prefix[1..], "sh", "-ec", command])
     {
         Directory = SourceFiles.Root,
         Timeout = s_commandTimeout,

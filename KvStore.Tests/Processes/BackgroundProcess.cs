@@ -79,10 +79,10 @@ internal sealed class BackgroundProcess : IDisposable
     public int[] Pids() => [.. Prints("\n").Out.Split('\n')[0].Split(' ').Select(pid => int.Parse(pid, CultureInfo.InvariantCulture))];
 
     /// <summary>Waits until the process has ended, and every process that shares its output.</summary>
-    public CtlResult End()
+    public ProcessResult End()
     {
         Until(() => _process.HasExited && _reading.IsCompleted, "the end");
-        return new CtlResult(_process.ExitCode, Out, Error);
+        return new ProcessResult(_process.ExitCode, Out, Error);
     }
 
     public void Dispose()

@@ -202,7 +202,7 @@ public sealed class BootstrapTests
         KvdCluster.Within(20, () => Kvctl.Run(node.LocalSocket, "cluster", "init", "--partitions", "16", "--json"), r => r.ExitCode == 0)
             .Json.GetProperty("invitation").GetString()!;
 
-    private static CtlResult Join(KvdProcess node, string invitation, params string[] options) =>
+    private static ProcessResult Join(KvdProcess node, string invitation, params string[] options) =>
         KvdCluster.Within(20, () => Kvctl.Run(node.LocalSocket, ["cluster", "join", invitation, .. options]), r => r.ExitCode == 0);
 
     private static string Refusal(KvdProcess node, string invitation) =>

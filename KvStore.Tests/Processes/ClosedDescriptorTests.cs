@@ -30,7 +30,7 @@ internal sealed class ClosedDescriptorTests
         node.Only(FrameType.Write).ShouldNotBeEmpty();
     }
 
-    private static CtlResult Run(ScriptedNode node, string line) =>
+    private static ProcessResult Run(ScriptedNode node, string line) =>
         new ProcessRunner("/bin/sh", "-c", $"exec \"$0\" --endpoints {node.Address} --timeout 30s {line}", KvdBinary.Ctl)
         {
             Timeout = TimeSpan.FromMinutes(1),

@@ -30,7 +30,7 @@ internal sealed class FailoverTests
     [Test]
     public async Task Fast_writes_survive_strong_ones_stay_linearizable_and_the_replicas_converge()
     {
-        using var cluster = new KvdCluster();
+        using var cluster = new KvdCluster(64);
         await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [.. cluster.Nodes.Select(n => n.Endpoint)] });
         using var stop = new CancellationTokenSource();
         var loops = Enumerable.Range(0, FastLoops).Select(i => Task.Run(() => PutFastAsync(client, i, stop.Token)))

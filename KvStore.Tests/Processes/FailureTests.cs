@@ -11,7 +11,7 @@ internal sealed class FailureTests
     [Test]
     public void With_two_of_three_dead_strong_writes_are_refused_and_local_reads_answer()
     {
-        using var cluster = new KvdCluster();
+        using var cluster = new KvdCluster(64);
         Kvctl.Run(cluster.Endpoints, "put", "k", "v", "--strong").ExitCode.ShouldBe(0);
         KvdCluster.Within(10, () => Kvctl.Run(cluster.Nodes[0].Endpoint, "get", "k", "--nearest"), r => r.Out == "v\n");
         cluster.Nodes[1].Kill();
@@ -83,7 +83,7 @@ internal sealed class FailureTests
     [Test]
     public void A_node_transfers_its_primaries_and_exits_0_on_SIGTERM()
     {
-        using var cluster = new KvdCluster();
+        using var cluster = new KvdCluster(64);
         cluster.Nodes[0].Stop().ShouldBe(0, cluster.Nodes[0].Log);
         var put = Kvctl.Run(cluster.Nodes[1].Endpoint, "put", "k", "v", "--strong", "--timeout", "2s");
         put.ExitCode.ShouldBe(0, put.ToString());

@@ -91,10 +91,10 @@ internal sealed class ForwardedPortTests
 
     private void Form(params string[] options)
     {
-        var bootstrapped = KvdCluster.Order(() => _nodes[0].LocalSocket,
+        var bootstrapped = KvdCluster.Retry(() => _nodes[0].LocalSocket,
             ["cluster", "init", "--partitions", "16", "--json", "--address", _routers[0].Address, .. options]);
         foreach (var i in (int[])[1, 2])
-            KvdCluster.Order(() => _nodes[i].LocalSocket, "cluster", "join", bootstrapped.Json.GetProperty("invitation").GetString()!, "--address",
+            KvdCluster.Retry(() => _nodes[i].LocalSocket, "cluster", "join", bootstrapped.Json.GetProperty("invitation").GetString()!, "--address",
                 _routers[i].Address);
     }
 }

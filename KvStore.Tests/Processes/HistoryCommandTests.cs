@@ -14,7 +14,7 @@ internal sealed class HistoryCommandTests
 
     private KvdCluster _cluster = null!;
     private int _etcdPort;
-    private CtlResult[] _withoutHistory = [];
+    private ProcessResult[] _withoutHistory = [];
     private string _overwritten = "";
     private string _kept = "";
 
@@ -101,7 +101,7 @@ internal sealed class HistoryCommandTests
     {
         var script = $"kvctl --endpoints \"$0\" --timeout 30s watch {{etcd}}idle/ --from {Put("{etcd}other", "y")} | head -n 1";
         using var pipe = new BackgroundProcess("bash", "-o", "pipefail", "-c", script, _cluster.Endpoints);
-        pipe.End().ShouldBe(new CtlResult(0, "synced\n", ""));
+        pipe.End().ShouldBe(new ProcessResult(0, "synced\n", ""));
     }
 
     [Test]
@@ -186,7 +186,7 @@ internal sealed class HistoryCommandTests
         }
     }
 
-    private static void ShouldFail(CtlResult result, int code, string cause)
+    private static void ShouldFail(ProcessResult result, int code, string cause)
     {
         (result.ExitCode, result.Out).ShouldBe((code, ""), result.ToString());
         result.Error.ShouldContain(cause);
@@ -205,7 +205,7 @@ internal sealed class HistoryCommandTests
 
     private BackgroundProcess Watch(params string[] words) => BackgroundProcess.Kvctl(_cluster.Endpoints, ["--timeout", "30s", "watch", .. words]);
 
-    private CtlResult Try(params string[] words) => Kvctl.Run(_cluster.Endpoints, ["--timeout", "30s", .. words]);
+    private ProcessResult Try(params string[] words) => Kvctl.Run(_cluster.Endpoints, ["--timeout", "30s", .. words]);
 
     private string Run(params string[] words)
     {

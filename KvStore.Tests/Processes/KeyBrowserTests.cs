@@ -252,7 +252,7 @@ public sealed class KeyBrowserTests
     }
 
     private string CreateToken(string name, params string[] options) =>
-        KvdCluster.Order(() => _cluster.Nodes[0].LocalSocket, ["token", "create", name, .. options]).Out.Trim();
+        KvdCluster.Retry(() => _cluster.Nodes[0].LocalSocket, ["token", "create", name, .. options]).Out.Trim();
 
     private async Task PutAsync(string key, string value) => await _client.PutAsync(Encoding.UTF8.GetBytes(key), Encoding.UTF8.GetBytes(value));
 

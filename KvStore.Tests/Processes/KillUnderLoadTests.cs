@@ -20,7 +20,7 @@ internal sealed class KillUnderLoadTests
     [Test]
     public async Task Nothing_acknowledged_is_missing_after_kill_9_of_a_primary()
     {
-        using var cluster = new KvdCluster();
+        using var cluster = new KvdCluster(64);
         await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [.. cluster.Nodes.Select(n => n.Endpoint)] });
         var acknowledged = new ConcurrentDictionary<string, int>();
         var maybe = new ConcurrentDictionary<string, int>();

@@ -12,7 +12,7 @@ internal sealed class KvctlTests
     private KvdCluster _cluster = null!;
 
     [OneTimeSetUp]
-    public void Start() => _cluster = new KvdCluster();
+    public void Start() => _cluster = new KvdCluster(64);
 
     [OneTimeTearDown]
     public void Stop() => _cluster.Dispose();
@@ -143,5 +143,5 @@ internal sealed class KvctlTests
         explained.Json.GetProperty("nodes").GetArrayLength().ShouldBe(3);
     }
 
-    private CtlResult Run(params string[] arguments) => Kvctl.Run(_cluster.Endpoints, arguments);
+    private ProcessResult Run(params string[] arguments) => Kvctl.Run(_cluster.Endpoints, arguments);
 }

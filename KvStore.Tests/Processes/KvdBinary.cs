@@ -3,7 +3,7 @@ using System.Net.Sockets;
 
 namespace KvStore.Tests.Processes;
 
-/// <summary>The AOT binary that `./build.sh build` made. Without it, tests of real processes fail instead of being skipped.</summary>
+/// <summary>The kvd under test: KVD_BINARY, or else out/kvd. Without it, tests of real processes fail instead of being skipped.</summary>
 internal static class KvdBinary
 {
     // These ports are below the ephemeral range (/proc/sys/net/ipv4/ip_local_port_range), which begins at 32768.
@@ -59,8 +59,8 @@ internal static class KvdBinary
 /// <summary>Runs the real kvctl.</summary>
 internal static class Kvctl
 {
-    public static CtlResult Run(string endpoints, params string[] arguments) => RunWithInput(endpoints, null, arguments);
+    public static ProcessResult Run(string endpoints, params string[] arguments) => RunWithInput(endpoints, null, arguments);
 
-    public static CtlResult RunWithInput(string endpoints, byte[]? input, params string[] arguments) =>
+    public static ProcessResult RunWithInput(string endpoints, byte[]? input, params string[] arguments) =>
         new ProcessRunner(KvdBinary.Ctl, ["--endpoints", endpoints, .. arguments]) { Input = input }.Run();
 }

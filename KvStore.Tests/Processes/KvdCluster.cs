@@ -26,12 +26,12 @@ internal sealed class KvdCluster : IDisposable
     private readonly string _directory = Directory.CreateTempSubdirectory("kvd-test-").FullName;
     private readonly ClusterOptions _options;
 
-    public KvdCluster(int partitions = 64)
+    public KvdCluster(int partitions)
         : this(new ClusterOptions { Partitions = partitions })
     {
     }
 
-    public KvdCluster(IReadOnlyDictionary<string, string> variables, int partitions = 64)
+    public KvdCluster(IReadOnlyDictionary<string, string> variables, int partitions)
         : this(new ClusterOptions { Variables = variables, Partitions = partitions })
     {
     }
@@ -90,9 +90,9 @@ internal sealed class KvdCluster : IDisposable
     /// <param name="options">The options of `cluster init`.</param>
     public static void Form(IReadOnlyList<string> sockets, int partitions, params string[] options)
     {
-        var bootstrapped = Order(sockets[0], ["cluster", "init", "--size", $"{sockets.Count}", "--partitions", $"{partitions}", "--json", .. options]);
+        var bootstrapped = Retry(sockets[0], ["cluster", "init", "--size", $"{sockets.Count}", "--partitions", $"{partitions}", "--json", .. options]);
         var invitation = bootstrapped.Json.GetProperty("invitation").GetString()!;
-        foreach (var socket in sockets.Skip(1)) Order(socket, "cluster", "join", invitation);
+        foreach (var socket in sockets.Skip(1)) Retry(socket, "cluster", "join", invitation);
     }
 
     /// <summary>Starts another node, which joins. It gets its share of the data later, when all other nodes are up.</summary>
@@ -101,8 +101,8 @@ internal sealed class KvdCluster : IDisposable
         var node = NewNode(name, KvdBinary.Path);
         Nodes.Add(node);
         node.Start();
-        var invitation = Order(Nodes[0].LocalSocket, "cluster", "invite", "--json").Json.GetProperty("invitation").GetString()!;
-        Order(node.LocalSocket, "cluster", "join", invitation, "--detach");
+        var invitation = Retry(Nodes[0].LocalSocket, "cluster", "invite", "--json").Json.GetProperty("invitation").GetString()!;
+        Retry(node.LocalSocket, "cluster", "join", invitation, "--detach");
     }
 
     /// <summary>Has a node acknowledge a fast write while no other node runs. Afterwards that node is down, and the others run.</summary>
@@ -153,10 +153,10 @@ internal sealed class KvdCluster : IDisposable
     }
 
     /// <summary>Runs kvctl as root on the first host would.</summary>
-    public CtlResult Operate(params string[] words) => Kvctl.Run(Nodes[0].LocalSocket, words);
+    public ProcessResult Operate(params string[] words) => Kvctl.Run(Nodes[0].LocalSocket, words);
 
     /// <summary>The same for a command that must succeed.</summary>
-    public CtlResult Done(params string[] words)
+    public ProcessResult Done(params string[] words)
     {
         var result = Operate(words);
         result.ExitCode.ShouldBe(0, $"{result}\n{KvdProcess.DescribeAll()}");
@@ -166,7 +166,7 @@ internal sealed class KvdCluster : IDisposable
     /// <summary>Writes a first record.</summary>
     public KvdCluster With(string key, string value)
     {
-        Order(Nodes[0].LocalSocket, "put", key, value);
+        Retry(Nodes[0].LocalSocket, "put", key, value);
         return this;
     }
 
@@ -214,14 +214,14 @@ internal sealed class KvdCluster : IDisposable
         Variables[Settings.WalSegment.EnvironmentVariable] = "4MiB";
     }
 
-    private CtlResult Status() =>
+    private ProcessResult Status() =>
         Kvctl.Run(_options.IsSecured || _options.IsStatic ? Nodes[0].LocalSocket : Endpoints, "cluster", "status", "--json");
 
-    private static CtlResult Order(string socket, params string[] order) => Order(() => socket, order);
+    private static ProcessResult Retry(string socket, params string[] order) => Retry(() => socket, order);
 
     /// <summary>Repeats a command until it succeeds.</summary>
     /// <param name="endpoints">Returns the endpoints for each attempt.</param>
-    public static CtlResult Order(Func<string> endpoints, params string[] order)
+    public static ProcessResult Retry(Func<string> endpoints, params string[] order)
     {
         var result = Within(60, () => Kvctl.Run(endpoints(), order), r => r.ExitCode is 0 or Usage);
         return result.ExitCode == 0 ? result : throw new AssertionException($"refused for good: {result}");
@@ -240,7 +240,7 @@ internal sealed class KvdCluster : IDisposable
     /// Repeats until the result satisfies the condition, for as long as the nodes make progress, because a busy machine can delay them for any time.
     /// Fails when no node has logged anything, and no partition has gained or lost its primary, for <see cref="Timeout"/>.
     /// </summary>
-    private void Until(Func<CtlResult> attempt, Func<CtlResult, bool> condition)
+    private void Until(Func<ProcessResult> attempt, Func<ProcessResult, bool> condition)
     {
         var before = "";
         var still = Stopwatch.StartNew();
@@ -257,11 +257,11 @@ internal sealed class KvdCluster : IDisposable
     }
 
     /// <summary>Whether a JSON status says that every partition has a primary and all nodes are up. They may be slow on a busy machine.</summary>
-    public static bool IsWritable(CtlResult status) =>
+    public static bool IsWritable(ProcessResult status) =>
         IsLed(status) && status.Json.GetProperty("nodes").EnumerateArray().All(node => node.GetProperty("state").GetString() is "up" or "balancing" or "slow");
 
-    private static bool IsLed(CtlResult status) => status.ExitCode is 0 or Degraded && WithoutPrimary(status) == 0;
+    private static bool IsLed(ProcessResult status) => status.ExitCode is 0 or Degraded && WithoutPrimary(status) == 0;
 
-    private static int? WithoutPrimary(CtlResult status) =>
+    private static int? WithoutPrimary(ProcessResult status) =>
         status.Out.StartsWith('{') && status.Json.TryGetProperty("without_primary", out var count) ? count.GetInt32() : null;
 }

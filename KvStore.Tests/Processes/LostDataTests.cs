@@ -371,7 +371,7 @@ internal sealed class LostDataTests
         Told(KvdCluster.Within(60, () => Kvctl.Run(asked.Endpoint, "cluster", "status"), status => parts.All(status.Out.ReplaceLineEndings(" ").Contains)));
 
     /// <summary>Prints the output, and returns it without the line breaks that were added for a terminal.</summary>
-    private static string Told(CtlResult result)
+    private static string Told(ProcessResult result)
     {
         TestContext.Out.WriteLine($"{result.Out}{result.Error}");
         return (result.Out + result.Error).ReplaceLineEndings(" ");

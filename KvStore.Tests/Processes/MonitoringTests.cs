@@ -35,7 +35,7 @@ internal sealed class MonitoringTests
     [Test]
     public void Every_query_of_the_dashboard_has_an_answer()
     {
-        using var cluster = new KvdCluster();
+        using var cluster = new KvdCluster(64);
         var directory = Directory.CreateTempSubdirectory("kvd-prometheus-").FullName;
         var targets = string.Join(", ", cluster.Nodes.Select(node => $"'127.0.0.1:{node.HttpPort}'"));
         File.WriteAllText(Path.Combine(directory, "prometheus.yml"), $$"""

@@ -16,7 +16,7 @@ internal sealed class NoHomeDirectoryTests
         (got.ExitCode, got.Out.Trim()).ShouldBe((0, "book"), got.Error);
     }
 
-    private static CtlResult RunAsUnknownUser(string connectionString, params string[] command) =>
+    private static ProcessResult RunAsUnknownUser(string connectionString, params string[] command) =>
         new ProcessRunner("unshare", ["--user", "--map-user=61234", .. command])
         {
             Variables = { ["HOME"] = null, ["KVCTL_ENDPOINTS"] = connectionString },

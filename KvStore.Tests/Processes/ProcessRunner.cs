@@ -5,7 +5,7 @@ using System.Text.Json;
 namespace KvStore.Tests.Processes;
 
 /// <summary>The result of one run of a program.</summary>
-internal sealed record CtlResult(int ExitCode, string Out, string Error)
+internal sealed record ProcessResult(int ExitCode, string Out, string Error)
 {
     public JsonElement Json => Parsed(Out);
 
@@ -40,7 +40,7 @@ internal sealed class ProcessRunner(string program, params string[] arguments)
         : throw new InvalidOperationException($"{this} has failed: {result}");
 
     /// <exception cref="TimeoutException">The program was killed, or a child has kept its output open.</exception>
-    public CtlResult Run()
+    public ProcessResult Run()
     {
         var start = new ProcessStartInfo(program, arguments)
         {
@@ -62,7 +62,7 @@ internal sealed class ProcessRunner(string program, params string[] arguments)
         if (Input is { Length: > 0 }) process.StandardInput.BaseStream.Write(Input);
         process.StandardInput.Close();
         if (process.WaitForExit(Timeout) && Task.WaitAll([output, error], Timeout))
-            return new CtlResult(process.ExitCode, output.Result, error.Result);
+            return new ProcessResult(process.ExitCode, output.Result, error.Result);
         process.Kill(entireProcessTree: true);
         throw new TimeoutException($"not within {Timeout}: {this}");
     }

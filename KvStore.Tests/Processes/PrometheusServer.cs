@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Net;
 using System.Text.Json;
 
@@ -9,11 +8,11 @@ internal sealed class PrometheusServer : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("kvd-prometheus-").FullName;
     private readonly int _port = KvdBinary.FreePort();
-    private readonly Process _process;
+    private readonly BackgroundProcess _process;
 
-    public PrometheusServer(string configurationFile) => _process = Process.Start(
+    public PrometheusServer(string configurationFile) => _process = new BackgroundProcess(
         "prometheus",
-        [$"--config.file={configurationFile}", $"--storage.tsdb.path={_directory}", $"--web.listen-address=127.0.0.1:{_port}", "--log.level=error"]);
+        $"--config.file={configurationFile}", $"--storage.tsdb.path={_directory}", $"--web.listen-address=127.0.0.1:{_port}", "--log.level=error");
 
     /// <summary>Returns the data of an answer of its API. While Prometheus starts, the result is empty.</summary>
     public JsonElement Ask(string question)
@@ -33,8 +32,6 @@ internal sealed class PrometheusServer : IDisposable
 
     public void Dispose()
     {
-        _process.Kill();
-        _process.WaitForExit();
         _process.Dispose();
         Directory.Delete(_directory, recursive: true);
     }

@@ -155,7 +155,7 @@ internal sealed class SnapshotTests
         return imported.Last.GetProperty("written").GetString()!;
     }
 
-    private static CtlResult Done(KvdCluster cluster, params string[] arguments)
+    private static ProcessResult Done(KvdCluster cluster, params string[] arguments)
     {
         var result = Kvctl.Run(cluster.Endpoints, arguments);
         result.ExitCode.ShouldBe(0, result.ToString());

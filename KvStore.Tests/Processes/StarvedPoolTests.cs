@@ -30,7 +30,7 @@ internal sealed class StarvedPoolTests
         }
 
         cluster.Done("delete", "cache/running");
-        program.End().ShouldBe(new CtlResult(0, "starved\nheld\n", ""));
+        program.End().ShouldBe(new ProcessResult(0, "starved\nheld\n", ""));
     }
 
     /// <summary>The program under test. It runs in a process of its own.</summary>

@@ -14,7 +14,7 @@ internal sealed class StatusTests
     [Test]
     public void The_status_is_true_while_nodes_stop_and_start()
     {
-        using var cluster = new KvdCluster();
+        using var cluster = new KvdCluster(64);
         KvdCluster.Within(30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status"), r => r.ExitCode == 0).Out.ShouldStartWith("healthy: all 3 nodes are up");
 
         cluster["n3"].Kill();
@@ -35,7 +35,7 @@ internal sealed class StatusTests
     [Test]
     public async Task A_survey_that_is_interrupted_says_nothing_about_the_members()
     {
-        using var cluster = new KvdCluster();
+        using var cluster = new KvdCluster(64);
         await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = [cluster["n1"].Endpoint], CoordinatorOnly = true });
         cluster["n3"].Signal(19);
         using var interrupted = new CancellationTokenSource(TimeSpan.FromMilliseconds(300));
@@ -46,7 +46,7 @@ internal sealed class StatusTests
     [Test]
     public void The_health_endpoints_agree_with_the_status()
     {
-        using var cluster = new KvdCluster();
+        using var cluster = new KvdCluster(64);
         KvdCluster.Within(30, () => Kvctl.Run(cluster.Endpoints, "cluster", "status"), r => r.ExitCode == 0);
         Page("n3", "livez").ShouldBe((200, "ok\n"));
         Page("n3", "readyz", status: 200)
@@ -81,7 +81,7 @@ internal sealed class StatusTests
     public async Task The_status_page_agrees_with_the_status()
     {
         using var browser = new Chromium();
-        using var cluster = new KvdCluster();
+        using var cluster = new KvdCluster(64);
         await using var tab = await browser.OpenAsync($"http://127.0.0.1:{cluster["n1"].HttpPort}/");
         KvdCluster.Within(60, Read, said => said.Page == said.Kvctl);
         cluster["n2"].Kill();

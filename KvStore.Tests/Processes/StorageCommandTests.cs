@@ -88,5 +88,5 @@ internal sealed class StorageCommandTests
             .Select(file => $"{file} {Convert.ToHexString(System.Security.Cryptography.SHA256.HashData(File.ReadAllBytes(file)))}"),
     ];
 
-    public static CtlResult Kvd(params string[] arguments) => new ProcessRunner(KvdBinary.Path, arguments).Run();
+    public static ProcessResult Kvd(params string[] arguments) => new ProcessRunner(KvdBinary.Path, arguments).Run();
 }

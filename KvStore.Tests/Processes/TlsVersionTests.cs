@@ -76,7 +76,7 @@ internal sealed class TlsVersionTests
         Run(0, "get", "k").Out.Trim().ShouldBe(value);
         Run(Strict, "get", "k", "--timeout", "2s").ToString().ShouldContain("tls.min_version = 1.2");
 
-        CtlResult Run(int node, params string[] words)
+        ProcessResult Run(int node, params string[] words)
         {
             var line = Regex.Replace(token, "@.*/", $"@{_cluster.Nodes[node].Endpoint}/");
             using var ctl =

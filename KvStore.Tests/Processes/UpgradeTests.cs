@@ -88,7 +88,7 @@ internal sealed class UpgradeTests
         // A new node with the old release is refused too.
         using var joining = new KvdProcess("n4", Path.GetDirectoryName(old.DataDirectory)!, KvdCluster.PatientNodes);
         joining.Start();
-        var invitation = KvdCluster.Order(() => cluster["n2"].LocalSocket, "cluster", "invite", "--json").Json.GetProperty("invitation").GetString()!;
+        var invitation = KvdCluster.Retry(() => cluster["n2"].LocalSocket, "cluster", "invite", "--json").Json.GetProperty("invitation").GetString()!;
         KvdCluster.Within(30, () => Kvctl.Run(joining.LocalSocket, "cluster", "join", invitation, "--timeout", "5s"),
             join => $"{join}".Contains("install kvd 0.4 or newer there", StringComparison.Ordinal));
     }
@@ -127,7 +127,7 @@ internal sealed class UpgradeTests
         foreach (var node in cluster.Nodes) (await node.MetricAsync("kvd_snapshot_installed_total")).ShouldBe(0, "the log has everything");
     }
 
-    private static CtlResult Finalize(KvdCluster cluster) => Kvctl.Run(cluster.Endpoints, "cluster", "finalize-upgrade");
+    private static ProcessResult Finalize(KvdCluster cluster) => Kvctl.Run(cluster.Endpoints, "cluster", "finalize-upgrade");
 
     /// <summary>Starts the older release, waits until it exits, and returns its log.</summary>
     private static string Refused(KvdProcess node)

@@ -52,7 +52,7 @@ internal sealed class WatchProcessTests
     public void A_watch_ends_with_its_reader_although_nothing_changes()
     {
         using var pipe = new BackgroundProcess("bash", "-o", "pipefail", "-c", "kvctl --endpoints \"$0\" --timeout 30s watch idle/ | head -n 1", Socket);
-        pipe.End().ShouldBe(new CtlResult(0, "synced\n", ""));
+        pipe.End().ShouldBe(new ProcessResult(0, "synced\n", ""));
     }
 
     [Test]
@@ -153,7 +153,7 @@ internal sealed class WatchProcessTests
     private string[] Batch(string operations, params string[] options) =>
         Output(Kvctl.RunWithInput(Socket, Encoding.UTF8.GetBytes(operations.Replace('\'', '"')), ["--timeout", "30s", "batch", "-", .. options])).Split('\n');
 
-    private static string Output(CtlResult result)
+    private static string Output(ProcessResult result)
     {
         result.ExitCode.ShouldBe(0, result.ToString());
         return result.Out;

@@ -47,7 +47,7 @@ internal sealed class CoordinationUpgradeTests
         load.Advance(300);
 
         Install(cluster, KvdBinary.Path, "n1");
-        KvdCluster.Order(() => cluster.Endpoints, "cluster", "finalize-upgrade");
+        KvdCluster.Retry(() => cluster.Endpoints, "cluster", "finalize-upgrade");
         WaitForLevel(cluster, level => level.Number == FeatureLevel.Newest.Number);
         await WatchWorksAsync(cluster, "web/c", records: 3);
         await using var client = await ConnectAsync(cluster.Nodes);
@@ -96,7 +96,7 @@ internal sealed class CoordinationUpgradeTests
         Succeeds(Old("snapshot", "restore", ofNew));
         StoredValue.Parse(Old("scan", "--quorum", "--json").Out).ShouldBe([all[0], all[2]], "a snapshot has no leased record");
 
-        CtlResult Old(params string[] arguments) => _old.Kvctl(cluster.Endpoints, arguments);
+        ProcessResult Old(params string[] arguments) => _old.Kvctl(cluster.Endpoints, arguments);
     }
 
     [Test]
@@ -109,8 +109,8 @@ internal sealed class CoordinationUpgradeTests
             nodes[2].Program = _old.Program;
             foreach (var node in nodes) node.Start();
             const string refusal = "n3 runs an older release than this cluster allows: install kvd 0.3 or newer there";
-            var invitation = KvdCluster.Order(() => nodes[0].LocalSocket, "cluster", "init", "--json").Json.GetProperty("invitation").GetString()!;
-            KvdCluster.Order(() => nodes[1].LocalSocket, "cluster", "join", invitation);
+            var invitation = KvdCluster.Retry(() => nodes[0].LocalSocket, "cluster", "init", "--json").Json.GetProperty("invitation").GetString()!;
+            KvdCluster.Retry(() => nodes[1].LocalSocket, "cluster", "join", invitation);
             KvdCluster.Within(30, () => _old.Kvctl(nodes[2].LocalSocket, "cluster", "join", invitation, "--timeout", "3s"),
                 join => $"{join}".Contains(refusal, StringComparison.Ordinal));
 
@@ -206,7 +206,7 @@ internal sealed class CoordinationUpgradeTests
             PingInterval = TimeSpan.FromSeconds(60),
         });
 
-    private static void Succeeds(CtlResult result) => result.ExitCode.ShouldBe(0, result.ToString());
+    private static void Succeeds(ProcessResult result) => result.ExitCode.ShouldBe(0, result.ToString());
 
     private static byte[] Utf8(string text) => Encoding.UTF8.GetBytes(text);
 }

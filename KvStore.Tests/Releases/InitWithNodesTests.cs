@@ -42,7 +42,7 @@ internal sealed class InitWithNodesTests : IDisposable
         Kvctl.Run(b.Endpoint, "put", "key", "value", "--strong", "--timeout", "30s").ExitCode.ShouldBe(0);
 
         Init(nodes, "--cluster-id", Id, "--partitions", "16").ShouldBe(formed, "the same id resumes");
-        foreach (var again in (CtlResult[])[Init(nodes), Init(nodes, "--abort"), Init(nodes, "--abort", "--cluster-id", Id)])
+        foreach (var again in (ProcessResult[])[Init(nodes), Init(nodes, "--abort"), Init(nodes, "--abort", "--cluster-id", Id)])
             (again.ExitCode, again.Json.GetProperty("error").GetString()).ShouldBe((5, "already_initialized"));
     }
 
@@ -51,8 +51,8 @@ internal sealed class InitWithNodesTests : IDisposable
     {
         var (a, b, c) = (Start("a"), Start("b"), Start("c"));
         var nodes = $"{a.Endpoint},{b.Endpoint},{c.Endpoint}";
-        var invitation = KvdCluster.Order(() => a.LocalSocket, "cluster", "init", "--json").Json.GetProperty("invitation").GetString()!;
-        KvdCluster.Order(() => b.LocalSocket, "cluster", "join", invitation);
+        var invitation = KvdCluster.Retry(() => a.LocalSocket, "cluster", "init", "--json").Json.GetProperty("invitation").GetString()!;
+        KvdCluster.Retry(() => b.LocalSocket, "cluster", "join", invitation);
 
         Init(nodes, "--abort").Json.GetProperty("state").GetString().ShouldBe("aborted");
         Directory.GetFiles(_directory, "cluster*", SearchOption.AllDirectories).ShouldBeEmpty();
@@ -63,14 +63,14 @@ internal sealed class InitWithNodesTests : IDisposable
     public void A_node_that_waits_for_a_secured_cluster_cannot_be_taken_over()
     {
         var (a, b, c) = (Start("a"), Start("b"), Start("c"));
-        var invitation = KvdCluster.Order(() => b.LocalSocket, "cluster", "init", "--secured", "--json").Json.GetProperty("invitation").GetString()!;
+        var invitation = KvdCluster.Retry(() => b.LocalSocket, "cluster", "init", "--secured", "--json").Json.GetProperty("invitation").GetString()!;
         foreach (var nodes in (string[])[$"{a.Endpoint},{b.Endpoint},{c.Endpoint}", $"{b.Endpoint},{a.Endpoint},{c.Endpoint}"])
         {
             Init(nodes).Out.ShouldContain("b waits for a secured cluster");
             Init(nodes, "--abort").Out.ShouldContain("b waits for a secured cluster");
         }
 
-        KvdCluster.Order(() => b.LocalSocket, "cluster", "init", "--secured", "--json").Json.GetProperty("invitation").GetString().ShouldBe(invitation);
+        KvdCluster.Retry(() => b.LocalSocket, "cluster", "init", "--secured", "--json").Json.GetProperty("invitation").GetString().ShouldBe(invitation);
         Init($"{a.Endpoint},localhost:{a.Port},{c.Endpoint}").Out.ShouldContain("the same node");
     }
 
@@ -117,7 +117,7 @@ internal sealed class InitWithNodesTests : IDisposable
         Directory.Delete(_directory, recursive: true);
     }
 
-    private static CtlResult Init(string nodes, params string[] options) =>
+    private static ProcessResult Init(string nodes, params string[] options) =>
         StorageCommandTests.Kvd(["ctl", "cluster", "init", "--nodes", nodes, "--json", "--timeout", "60s", .. options]);
 
     private KvdProcess Start(string name)

@@ -18,7 +18,7 @@ internal sealed class ReleaseBuild
     public string Program { get; }
 
     /// <summary>Runs the kvctl of the release.</summary>
-    public CtlResult Kvctl(string endpoints, params string[] arguments) => Run(SourceFiles.Root, Program, ["ctl", "--endpoints", endpoints, .. arguments]);
+    public ProcessResult Kvctl(string endpoints, params string[] arguments) => Run(SourceFiles.Root, Program, ["ctl", "--endpoints", endpoints, .. arguments]);
 
     /// <summary>The directory appears only when the build is complete. A native build would take minutes, and write the same bytes.</summary>
     private static void Build(string commit, string directory)
@@ -44,11 +44,11 @@ internal sealed class ReleaseBuild
         }
     }
 
-    private static void Require(CtlResult result, string failure)
+    private static void Require(ProcessResult result, string failure)
     {
         if (result.ExitCode != 0) Assert.Fail($"{failure}\n{result}");
     }
 
-    private static CtlResult Run(string directory, string program, params string[] arguments) =>
+    private static ProcessResult Run(string directory, string program, params string[] arguments) =>
         new ProcessRunner(program, arguments) { Directory = directory }.Run();
 }

@@ -48,7 +48,7 @@ internal sealed class RollingUpgradeTests
     private static StoredValue[] WriteWithBothClients(ReleaseBuild released, KvdProcess node, string key)
     {
         var large = new string('v', 120_000);
-        foreach (var put in (CtlResult[])[released.Kvctl(node.Endpoint, "put", $"{key}/a", large, "--if-absent"),
+        foreach (var put in (ProcessResult[])[released.Kvctl(node.Endpoint, "put", $"{key}/a", large, "--if-absent"),
             Kvctl.Run(node.Endpoint, "put", $"{key}/b", "small", "--strong")])
             put.ExitCode.ShouldBe(0, put.ToString());
         return [StoredValue.Of(System.Text.Encoding.UTF8.GetBytes($"{key}/a"), System.Text.Encoding.UTF8.GetBytes(large), 0), new($"{key}/b", "small")];

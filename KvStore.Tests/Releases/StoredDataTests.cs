@@ -45,7 +45,7 @@ internal sealed class StoredDataTests
                 (await node.MetricAsync("kvd_corruptions_total")).ShouldBe(0);
             }
 
-            KvdCluster.Order(() => nodes[2].Endpoint, "put", "new", "value", "--strong");
+            KvdCluster.Retry(() => nodes[2].Endpoint, "put", "new", "value", "--strong");
             if (hasTokens) await CheckTokensLeasesAndHistoryAsync(release, nodes[0], etcd);
         }
         finally
@@ -93,7 +93,7 @@ internal sealed class StoredDataTests
     /// <summary>Expects what record.sh has written, also after the upgrade is final.</summary>
     private static async Task CheckTokensLeasesAndHistoryAsync(Release release, KvdProcess node, string etcd)
     {
-        KvdCluster.Order(() => node.LocalSocket, "cluster", "finalize-upgrade");
+        KvdCluster.Retry(() => node.LocalSocket, "cluster", "finalize-upgrade");
         Kvctl.Run(node.Endpoint, "--token-file", release.PathOf("token.txt"), "get", "tables/plain").ExitCode.ShouldBe(0);
         Kvctl.Run(node.Endpoint, "--token-file", release.PathOf("token.txt"), "get", "log/plain").ExitCode.ShouldBe(7);
         Kvctl.Run(node.Endpoint, "leases").Out.ShouldMatch(@"\nlock .* 720 h .* holder\n\{etcd} +0{15}7 +720 h ");

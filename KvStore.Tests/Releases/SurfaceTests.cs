@@ -59,7 +59,7 @@ internal sealed class SurfaceTests
     {
         using var cluster = new KvdCluster(KvdCluster.PatientNodes, 16);
         var node = cluster["n1"];
-        KvdCluster.Order(() => node.Endpoint, "put", "key", "value", "--strong");
+        KvdCluster.Retry(() => node.Endpoint, "put", "key", "value", "--strong");
         using var http = new HttpClient { BaseAddress = new Uri($"http://127.0.0.1:{node.HttpPort}") };
         var lines = (await http.GetStringAsync(new Uri("/metrics", UriKind.Relative))).Split('\n');
         foreach (var commit in Release.All)
@@ -90,7 +90,7 @@ internal sealed class SurfaceTests
     [Test]
     public void The_hidden_options_of_kvd_work()
     {
-        StorageCommandTests.Kvd("--version").ShouldBe(new CtlResult(0, $"{KvStore.Daemon.BuildInfo.Version}\n", ""));
+        StorageCommandTests.Kvd("--version").ShouldBe(new ProcessResult(0, $"{KvStore.Daemon.BuildInfo.Version}\n", ""));
         var help = StorageCommandTests.Kvd("run", "--help");
         StorageCommandTests.Kvd("run", "-?").ShouldBe(help);
         help.Out.ShouldNotContain("-?");

@@ -47,7 +47,7 @@ internal sealed class SystemdHost : IDisposable
     }
 
     /// <summary>Runs a shell command as root.</summary>
-    public CtlResult Try(string command, string input = "")
+    public ProcessResult Try(string command, string input = "")
     {
         // After a power cut, the pid may belong to another process.
         if (!IsOn) throw new InvalidOperationException($"{Name} is off");

@@ -26,6 +26,20 @@ public sealed partial class StyleTests
     public void No_line_is_longer_than_160_columns() =>
         Sources.SelectMany(f => f.Lines.Where(l => l.Text.Length > LongestLine).Select(l => $"{f.Path}:{l.Number}")).ShouldBeEmpty();
 
+    /// <summary>`./build.sh format` sorts them.</summary>
+    [Test]
+    public void Imports_are_sorted()
+    {
+        var unsorted =
+            from file in Sources
+            let names = Regex.Matches(file.Text, @"^using (static )?([\w.]+)( = .*)?;", RegexOptions.Multiline).ToList()
+            let sorted = names.OrderBy(name => (name.Groups[3].Success, name.Groups[1].Success, name.Groups[2].Value.Split('.')[0] != "System"))
+                .ThenBy(name => name.Groups[2].Value, StringComparer.OrdinalIgnoreCase)
+            where !names.SequenceEqual(sorted)
+            select file.Path;
+        unsorted.ShouldBeEmpty();
+    }
+
     /// <summary>docs/reference/glossary.md has the terms. A sentence names its actor: the client, the leader, the operator.</summary>
     [Test]
     public void Sources_and_docs_use_the_terms_of_the_field() => Found(Sources.Concat(SourceFiles.With(".md")), PrivateWord()).ShouldBeEmpty();

@@ -22,16 +22,16 @@ internal static class Failure
 
     /// <summary><see cref="ErrorReply.Refusal"/> with what the node knows.</summary>
     public static ErrorReply Refusal(
-        KvError code, string message, bool isWrite, PartitionId? partition, IReadOnlyList<MissingNode>? missing = null, NodeId leader = default) =>
-        ErrorReply.Refusal(code, message, isWrite) with { Partition = partition?.Value, Leader = leader.Value, Missing = missing ?? [] };
+        KvError code, string message, bool hasEffect, PartitionId? partition, IReadOnlyList<MissingNode>? missing = null, NodeId leader = default) =>
+        ErrorReply.Refusal(code, message, hasEffect) with { Partition = partition?.Value, Leader = leader.Value, Missing = missing ?? [] };
 
     /// <summary>An error with an unknown outcome: a write may have taken effect, or may still do so.</summary>
-    public static ErrorReply NoVerdict(KvError code, string message, bool isWrite, PartitionId? partition) => new()
+    public static ErrorReply NoVerdict(KvError code, string message, bool hasEffect, PartitionId? partition) => new()
     {
         Code = code,
         Message = message,
-        Outcome = isWrite ? Outcome.Unknown : Outcome.None,
-        Retryable = !isWrite,
+        Outcome = hasEffect ? Outcome.Unknown : Outcome.None,
+        Retryable = !hasEffect,
         Partition = partition?.Value,
     };
 

@@ -123,10 +123,10 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
     public void Announce(int bytes) => Volatile.Write(ref _expectedReplyBytes, Math.Max(bytes, Volatile.Read(ref _expectedReplyBytes)));
 
     /// <summary>Refuses a request, or with id 0 the connection, and logs it.</summary>
-    public void RefuseAsOverloaded(ulong requestId, string reason, bool isWrite = false)
+    public void RefuseAsOverloaded(ulong requestId, string reason, bool hasEffect = false)
     {
         _host.NoteOverload(reason);
-        _channel.SendError(requestId, KvError.Overloaded, reason, isWrite);
+        _channel.SendError(requestId, KvError.Overloaded, reason, hasEffect);
     }
 
     public void Tick()
@@ -235,9 +235,9 @@ internal sealed class ClientSession : IClientConnection, IReplySink, IDisposable
         var isEvicted = Volatile.Read(ref _isEvicted) != 0;
         if (isEvicted || remainingMs <= 0)
         {
-            var (id, isWrite) = (frame.RequestId, frame.Type.HasEffect());
-            if (isEvicted) RefuseAsOverloaded(id, "this connection ends, because clients of another host need its connection slot", isWrite);
-            else _channel.SendError(id, KvError.DeadlineExceeded, "too many earlier requests of the connection were not answered in time", isWrite);
+            var (id, hasEffect) = (frame.RequestId, frame.Type.HasEffect());
+            if (isEvicted) RefuseAsOverloaded(id, "this connection ends, because clients of another host need its connection slot", hasEffect);
+            else _channel.SendError(id, KvError.DeadlineExceeded, "too many earlier requests of the connection were not answered in time", hasEffect);
             Interlocked.Decrement(ref _pending);
             return true;
         }

@@ -23,10 +23,10 @@ internal abstract class FrameChannel(FrameConnection connection)
     public abstract bool TrySend(FrameType type, ulong requestId, ReadOnlySpan<byte> body, in FrameOptions options = default);
 
     /// <summary>Refuses a request, or with id 0 the connection.</summary>
-    public void SendError(ulong requestId, KvError code, string message, bool isWrite = false)
+    public void SendError(ulong requestId, KvError code, string message, bool hasEffect = false)
     {
         using var body = new FrameBuffer();
-        ErrorReply.Refusal(code, message, isWrite).Encode(body);
+        ErrorReply.Refusal(code, message, hasEffect).Encode(body);
         TrySend(FrameType.Error, requestId, body.Written);
     }
 }

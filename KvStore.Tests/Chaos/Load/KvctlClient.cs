@@ -155,7 +155,7 @@ internal sealed class KvctlClient(int number, ChaosCluster cluster, KeySpace key
         }
         : write with { Outcome = OutcomeOf(json, Outcome.None), Error = ErrorOf(json), Revision = RevisionOf(json, "current_revision") };
 
-    private (CtlResult Result, JsonElement? Json) Run(params string[] arguments)
+    private (ProcessResult Result, JsonElement? Json) Run(params string[] arguments)
     {
         var nodes = cluster.Endpoints.OrderBy(_ => random.NextUInt64());
         var timeout = $"{random.Next(500, 4_000).ToString(CultureInfo.InvariantCulture)}ms";
@@ -165,7 +165,7 @@ internal sealed class KvctlClient(int number, ChaosCluster cluster, KeySpace key
         return (result, null);
     }
 
-    private void Expect(CtlResult result, int exitCode)
+    private void Expect(ProcessResult result, int exitCode)
     {
         if (result.ExitCode != exitCode) journal.Problem("exit-status", $"kvctl should have ended with {exitCode}: {result}");
     }

@@ -177,15 +177,15 @@ internal sealed class Membership(ChaosCluster cluster, KvClient client, ChaosJou
         var members = cluster.Nodes;
         var newNode = cluster.Add();
         newNode.Start();
-        var invitation = KvdCluster.Order(() => (members.FirstOrDefault(member => member.IsRunning) ?? members[0]).LocalSocket,
+        var invitation = KvdCluster.Retry(() => (members.FirstOrDefault(member => member.IsRunning) ?? members[0]).LocalSocket,
             ["cluster", .. invite, "--json"]).Json.GetProperty("invitation").GetString()!;
-        return IdIn(KvdCluster.Order(() => newNode.LocalSocket, "cluster", "join", invitation, "--detach", "--json"));
+        return IdIn(KvdCluster.Retry(() => newNode.LocalSocket, "cluster", "join", invitation, "--detach", "--json"));
     }
 
     private ulong Order(params string[] change) =>
-        IdIn(KvdCluster.Order(() => string.Join(',', cluster.Endpoints), ["cluster", .. change, "--detach", "--json"]));
+        IdIn(KvdCluster.Retry(() => string.Join(',', cluster.Endpoints), ["cluster", .. change, "--detach", "--json"]));
 
-    private static ulong IdIn(CtlResult begun) => begun.Json.GetProperty("operation").GetString() is { } id ? ulong.Parse(id, CultureInfo.InvariantCulture)
+    private static ulong IdIn(ProcessResult begun) => begun.Json.GetProperty("operation").GetString() is { } id ? ulong.Parse(id, CultureInfo.InvariantCulture)
         : throw new InvalidOperationException($"there is no operation: {begun}");
 
     private void AwaitEnd(ulong id)

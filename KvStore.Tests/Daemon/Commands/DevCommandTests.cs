@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
@@ -88,20 +87,12 @@ public sealed class DevCommandTests
 
     private static async Task RunFixtureAsync(string directory, Action<JsonElement> use)
     {
-        string[] arguments = ["dev", "--listen", "127.0.0.1:0", "--json", "--data-dir", directory];
-        using var dev = Process.Start(new ProcessStartInfo(KvdBinary.Path, arguments) { RedirectStandardOutput = true })!;
-        try
-        {
-            using var ready = JsonDocument.Parse((await dev.StandardOutput.ReadLineAsync())!);
-            use(ready.RootElement);
-            BackgroundProcess.Signal(dev.Id, BackgroundProcess.SigTerm);
-            (await dev.StandardOutput.ReadToEndAsync()).ShouldBeEmpty();
-            await dev.WaitForExitAsync();
-            dev.ExitCode.ShouldBe(0);
-        }
-        finally
-        {
-            dev.Kill();
-        }
+        using var dev = new BackgroundProcess(KvdBinary.Path, "dev", "--listen", "127.0.0.1:0", "--json", "--data-dir", directory);
+        await Eventually.HoldsAsync(() => dev.Out.EndsWith('\n') || !dev.IsRunning, TimeSpan.FromMinutes(2));
+        var ready = dev.Out;
+        use(JsonElement.Parse(ready));
+        dev.Signal(BackgroundProcess.SigTerm);
+        var end = dev.End();
+        (end.ExitCode, end.Out).ShouldBe((0, ready), end.Error);
     }
 }

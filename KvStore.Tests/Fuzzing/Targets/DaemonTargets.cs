@@ -6,6 +6,7 @@ using KvStore.Daemon.Api;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl;
 using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Commands.Data;
 using KvStore.Daemon.Ctl.Input;
 using KvStore.Daemon.Ctl.Load;
 using KvStore.Daemon.Input;
@@ -99,8 +100,9 @@ internal static class DaemonTargets
             : null),
         Text("revision", ["WireRevision.TryParse", "WireRevision.TryParseVersion", "WireRevision.Parse"], ["1.2@3.4.n5", "7.8"], ReadRevision,
             typeof(FormatException)),
-        Text("ctl-request-id", ["IdempotencyId.TryParse", "RequestIds.TryParse"], ["1795360600000:order-7", "1795360600000::"],
-            t => RequestIds.TryParse(RawArguments.ToBytes(t), out var id) ? $"{id}" : null),
+        Text("ctl-request-id", ["IdempotencyId.TryParse", "RequestIds.TryParse", "WriteModeOptions.TryParseId"],
+            ["1795360600000:order-7", "1795360600000::"],
+            t => WriteModeOptions.TryParseId(t, out var id) ? $"{id}" : null),
         Text("ctl-command-line", ["CommandTree.Parse", "RawArguments.MarkLiterals", "RawArguments.Printable"], CommandLines,
             ParseCommand) with { StatedBytes = 4 << 20, BytesPerByte = 20_000 },
         Text("ctl-batch", ["BatchOperations.ReadAsync", "Amounts.TryParse", "Conditions.TryParse"], BatchLines, ReadBatch,

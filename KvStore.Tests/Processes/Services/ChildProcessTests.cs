@@ -37,7 +37,7 @@ internal sealed class ChildProcessTests : ServiceFixture
     [TestCase("exit 130", 130)]
     [TestCase("kill -KILL $$", 137)]
     public void The_status_is_that_of_the_command(string script, int status) =>
-        Run("lock", Key, "--", "sh", "-c", script).ShouldBe(new CtlResult(status, "", ""));
+        Run("lock", Key, "--", "sh", "-c", script).ShouldBe(new ProcessResult(status, "", ""));
 
     [Test]
     public void A_command_that_dies_of_SIGTERM_makes_kvctl_do_the_same_after_the_release()

@@ -22,7 +22,7 @@ internal abstract class ServiceFixture
 
     protected BackgroundProcess Start(params string[] arguments) => BackgroundProcess.Kvctl(Cluster.Endpoints, ["--timeout", "30s", .. arguments]);
 
-    protected CtlResult Run(params string[] arguments) => Kvctl.Run(Cluster.Endpoints, ["--timeout", "30s", .. arguments]);
+    protected ProcessResult Run(params string[] arguments) => Kvctl.Run(Cluster.Endpoints, ["--timeout", "30s", .. arguments]);
 
     /// <summary>Null if the key has no record.</summary>
     protected string? ValueOf(string key) => Run("get", key, "--quorum") switch
@@ -34,7 +34,7 @@ internal abstract class ServiceFixture
 
     protected void WaitForValue(string key, string? value) => KvdCluster.Within(60, () => ValueOf(key), found => found == value);
 
-    protected CtlResult Shell(string script)
+    protected ProcessResult Shell(string script)
     {
         using var shell = new BackgroundProcess($"KVCTL_ENDPOINTS={Cluster.Endpoints}", $"KEY={Key}", "bash", "-c", script);
         return shell.End();

@@ -22,7 +22,7 @@ public sealed class RetryPolicyTests
     [TestCase(KvError.DeadlineExceeded, Outcome.NotApplied, true, false)]
     public void A_refused_write(KvError code, Outcome outcome, bool retryable, bool again)
     {
-        var policy = new RetryPolicy(isWrite: true);
+        var policy = new RetryPolicy(hasEffect: true);
         var reply = Reply<int>.Refused(new ErrorReply { Code = code, Message = "", Outcome = outcome, Retryable = retryable });
         policy.MayRetry(reply, out _).ShouldBe(again);
         policy.OutcomeOf(reply).ShouldBe(outcome == Outcome.NotApplied ? Outcome.NotApplied : Outcome.Unknown);
@@ -39,7 +39,7 @@ public sealed class RetryPolicyTests
     [TestCase(KvError.ProtocolViolation, true, false, Outcome.Unknown)]
     public void A_write_without_a_reply(KvError failure, bool sent, bool again, Outcome outcome)
     {
-        var policy = new RetryPolicy(isWrite: true);
+        var policy = new RetryPolicy(hasEffect: true);
         var reply = Reply<int>.Failed(failure, "", sent);
         policy.MayRetry(reply, out _).ShouldBe(again);
         policy.OutcomeOf(reply).ShouldBe(outcome);
@@ -53,7 +53,7 @@ public sealed class RetryPolicyTests
     [TestCase(KvError.Overloaded, Outcome.NotApplied, true)]
     public void A_write_with_an_id_after_a_first_attempt_without_a_reply(KvError code, Outcome told, bool again)
     {
-        var policy = new RetryPolicy(isWrite: true, isRepeatable: true);
+        var policy = new RetryPolicy(hasEffect: true, isRepeatable: true);
         policy.MayRetry(Reply<int>.Failed(KvError.ConnectionLost, "", sent: true), out _).ShouldBeTrue();
         var reply = Reply<int>.Refused(new ErrorReply { Code = code, Message = "", Outcome = told, Retryable = told == Outcome.NotApplied });
         policy.MayRetry(reply, out _).ShouldBe(again);
@@ -63,7 +63,7 @@ public sealed class RetryPolicyTests
     [Test]
     public void A_read_may_always_be_asked_again_and_has_no_outcome()
     {
-        var policy = new RetryPolicy(isWrite: false);
+        var policy = new RetryPolicy(hasEffect: false);
         var reply = Reply<int>.Failed(KvError.ConnectionLost, "", sent: true);
         policy.MayRetry(reply, out _).ShouldBeTrue();
         policy.OutcomeOf(reply).ShouldBe(Outcome.None);
@@ -72,7 +72,7 @@ public sealed class RetryPolicyTests
     [Test]
     public void Pauses_grow_and_are_bounded()
     {
-        var policy = new RetryPolicy(isWrite: true);
+        var policy = new RetryPolicy(hasEffect: true);
         var reply = Reply<int>.Refused(new ErrorReply { Code = KvError.Overloaded, Message = "", Outcome = Outcome.NotApplied, Retryable = true });
         var pauses = Enumerable.Range(0, 20).Select(_ => policy.MayRetry(reply, out var pauseMs) ? pauseMs : -1).ToArray();
         pauses[0].ShouldBeInRange(2, 4);

@@ -310,6 +310,10 @@ public sealed class ClusterHealthTests
         var cluster = HealthSamples.Third(view => view with { Condition = NodeCondition.DiskFull });
         cluster.Level.ShouldBe(HealthLevel.Critical);
         cluster.Sentence.ShouldBe("n3 has a full disk; 5 of 16 partitions refuse writes");
+        HealthSamples.Third(
+                view => view with { Condition = NodeCondition.DiskFull },
+                status => status with { Leaders = [.. status.Leaders.SelectMany(each => Enumerable.Repeat(each, 5))] })
+            .Sentence.ShouldContain("16 of 16");
         var measured = HealthSamples.Third(view => view with { Condition = NodeCondition.DiskFull }, status => status with { FreeBytes = 120 << 20 });
         measured.Members[2].Findings[0].What.ShouldBe("has a full disk: 120 MiB are free");
     }

@@ -1,11 +1,11 @@
 using System.Buffers;
-using System.Diagnostics;
 using System.IO.Pipelines;
 using System.Net;
 using System.Net.Sockets;
 using KvStore.Core.Io;
 using KvStore.Protocol.Links;
 using KvStore.Tests.Chaos.Nodes;
+using KvStore.Tests.Processes;
 using NUnit.Framework;
 using Shouldly;
 
@@ -120,26 +120,14 @@ public sealed class TlsRecordTests
         using var loops = new EventLoops(1, e => throw e);
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
-        using var client = Process.Start(new ProcessStartInfo("openssl", ["s_client", "-brief", "-connect", $"{listener.LocalEndpoint}"])
-        {
-            RedirectStandardInput = true,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        })!;
-        try
-        {
-            using var link = await TlsLink.AnswerAsync(loops.Serve(await listener.AcceptSocketAsync().WaitAsync(s_deadline)), [_key], default);
-            await client.StandardInput.WriteAsync("K\n");
-            while (await client.StandardError.ReadLineAsync().WaitAsync(s_deadline) is var line and not "KEYUPDATE") line.ShouldNotBeNull();
-            await client.StandardInput.WriteAsync("ask\n");
-            (await link.Input.ReadAtLeastAsync(4).AsTask().WaitAsync(s_deadline)).Buffer.ToArray().ShouldBe("ask\n"u8.ToArray());
-            (await link.SendAsync("answer\n"u8.ToArray())).ShouldBeTrue();
-            (await client.StandardOutput.ReadLineAsync().WaitAsync(s_deadline)).ShouldBe("answer");
-        }
-        finally
-        {
-            client.Kill();
-        }
+        using var client = new BackgroundProcess("openssl", "s_client", "-brief", "-connect", $"{listener.LocalEndpoint}");
+        using var link = await TlsLink.AnswerAsync(loops.Serve(await listener.AcceptSocketAsync().WaitAsync(s_deadline)), [_key], default);
+        client.Type("K\n");
+        await Eventually.HoldsAsync(() => client.Error.Contains("KEYUPDATE\n"), s_deadline);
+        client.Type("ask\n");
+        (await link.Input.ReadAtLeastAsync(4).AsTask().WaitAsync(s_deadline)).Buffer.ToArray().ShouldBe("ask\n"u8.ToArray());
+        (await link.SendAsync("answer\n"u8.ToArray())).ShouldBeTrue();
+        await Eventually.HoldsAsync(() => client.Out == "answer\n", s_deadline);
     }
 
     /// <summary>Returns the records of the messages, each sent by itself.</summary>

@@ -1,10 +1,11 @@
+using KvStore.Tests.Packaging;
 using NUnit.Framework;
 using Shouldly;
 
 namespace KvStore.Tests.Simulation.Planted;
 
 /// <summary>
-/// Hunts a planted bug of each part, and a share of those that name a test. The share changes each day.
+/// Hunts a planted bug of each part, and a share of those that name a test. The share changes with each commit.
 /// <c>./build.sh simulate --planted</c> hunts all.
 /// </summary>
 [TestFixture]
@@ -13,7 +14,6 @@ internal sealed class PlantedHuntTests
 {
     private const int Seeds = 60;
 
-    /// <summary>It is no multiple of seven, so that no share always falls on a weekend.</summary>
     private const int Shares = 10;
 
     /// <summary>Each is found within <see cref="Seeds"/>.</summary>
@@ -25,7 +25,8 @@ internal sealed class PlantedHuntTests
     {
         var bugs = PlantedCatalogue.All.Where(bug => Hunted.Contains(bug.Name)).ToList();
         bugs.Count.ShouldBe(Hunted.Length);
-        var share = DateOnly.FromDateTime(DateTime.UtcNow).DayNumber % Shares;
+        var commit = Shell.Local.Run("git rev-parse HEAD || echo 0000");
+        var share = Convert.ToInt32(commit[^4..], 16) % Shares;
         bugs = [.. bugs.Union(PlantedCatalogue.All.Where(bug => bug.Story is not null).Where((_, at) => at % Shares == share))];
         var report = new StringWriter();
         var isRight = PlantedHunt.Run(bugs, Seeds, first: 1, threads: Environment.ProcessorCount, report);

@@ -170,7 +170,7 @@ internal sealed class GatheredGet : ScatterGather
         SpareBuffers.Return(body);
     }
 
-    private static ErrorReply ReplyIsFull(PartitionId partition) => Failure.Refusal(KvError.TooLarge, Failure.ReplyIsFull, isWrite: false, partition);
+    private static ErrorReply ReplyIsFull(PartitionId partition) => Failure.Refusal(KvError.TooLarge, Failure.ReplyIsFull, hasEffect: false, partition);
 
     /// <summary>A value that no longer fits into the reply is dropped when it arrives.</summary>
     private void Put(int place, in ReadResult result) => _results[place] =

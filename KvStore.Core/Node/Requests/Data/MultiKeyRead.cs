@@ -79,7 +79,7 @@ internal sealed class MultiKeyRead(Coordinator coordinator, ReadConsistency cons
     private void AppendError(ref WireWriter writer, PartitionId partition, in RequestFault fault)
     {
         coordinator.ThisNode.NoteRefusal(fault.Code, fault.Message);
-        var result = GatheredGet.Failed(Failure.Refusal(fault.Code, fault.Message, isWrite: false, partition));
+        var result = GatheredGet.Failed(Failure.Refusal(fault.Code, fault.Message, hasEffect: false, partition));
         GetReply.Append(ref writer, result, result.Value.Span);
     }
 }

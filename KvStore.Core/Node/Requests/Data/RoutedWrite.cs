@@ -85,7 +85,7 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
                 ConditionAt(end.FailedAt) + (end.Revision.IsNone ? "there is no record" : $"the record's revision is {end.Revision}")),
         };
         var current = end.Failure == OperationFailure.Condition ? end.Revision.ToWire() : (WireRevision?)null;
-        End(Failure.Refusal(code, message, isWrite: true, Partition) with { CurrentRevision = current, Operation = (ushort)end.FailedAt });
+        End(Failure.Refusal(code, message, hasEffect: true, Partition) with { CurrentRevision = current, Operation = (ushort)end.FailedAt });
     }
 
     /// <summary>The request's operations are the entry's, byte by byte; the leader fills in the header.</summary>

@@ -14,6 +14,7 @@ public readonly ref struct EtcdRequest : IRequest<EtcdRequest>
 
     private EtcdRequest(ReadOnlySpan<byte> body) => _body = body;
 
+    /// <summary>A call counts as a write until it is parsed. Then <see cref="RoutedEtcdCall"/> has its real type.</summary>
     public static FrameType Type => FrameType.EtcdWrite;
 
     public static RequestKind? Kind => null;

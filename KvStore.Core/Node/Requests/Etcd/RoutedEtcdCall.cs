@@ -48,7 +48,7 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
 
     public override bool NeedsMajority => true;
 
-    public override bool MayHaveLargeReply => check.MayWrite && check.ReturnsRecords;
+    public override bool MayHaveLargeReply => base.MayHaveLargeReply && check.ReturnsRecords;
 
     /// <summary>The primary answers if there is one, because an etcd member always shows the writes that it has acknowledged.</summary>
     public override bool MayServeWithoutLeader => call.Range is { Serializable: true } && Coordinator.Reads.Holds(Partition);

@@ -18,8 +18,8 @@ internal sealed class PeerSink(NodeContext node, NodeId peer, ClientAddress clie
     public void Forget(int bytes) => node.ForwardedMemory.Return(client.Host, bytes);
 
     /// <summary>
-    /// Replies to reads may be large and many, and queue behind those of the same client. Other replies take the lane of
-    /// the Goodbye, which therefore cannot overtake them, unless <see cref="RoutedRequest.MayHaveLargeReply"/>.
+    /// Replies to reads may be large and many, and queue behind those of the same client. A small reply to a write takes
+    /// the log lane, so it arrives before the Goodbye. A large one takes the bulk lane, and may arrive after it.
     /// </summary>
     public void Reply(ulong requestId, in Answer answer)
     {
@@ -35,7 +35,7 @@ internal sealed class PeerSink(NodeContext node, NodeId peer, ClientAddress clie
             isLost = !node.Fragments.TrySend(peer, PeerFrame.ForwardReply, requestId, buffer);
         SpareBuffers.Return(buffer);
         if (refusal != KvError.None) Refuse(requestId, refusal);
-        if (isLost && answer.Type == FrameType.EtcdWriteReply) ReportLoss(requestId);
+        if (isLost && RequestTypes.AnsweredBy(answer.Type) is { HasLargeReply: true }) ReportLoss(requestId);
     }
 
     /// <summary>The log lane may still work, and the peer would otherwise wait until the deadline.</summary>

@@ -52,18 +52,18 @@ internal abstract class RoutedEntry(Coordinator coordinator, in RequestContext c
                 break;
             case WriteVerdict.IdExpired:
                 End(Failure.NoVerdict(KvError.IdExpired, "the idempotency id has expired: the cluster no longer knows whether an earlier attempt took effect",
-                    isWrite: true, Partition) with
+                    hasEffect: true, Partition) with
                 { CurrentRevision = end.Revision.ToWire() });
                 break;
             case WriteVerdict.IdReused:
-                End(Failure.Refusal(KvError.IdReused, "the idempotency id belongs to another request", isWrite: true, Partition));
+                End(Failure.Refusal(KvError.IdReused, "the idempotency id belongs to another request", hasEffect: true, Partition));
                 break;
             case WriteVerdict.IdCancelled:
-                End(Failure.Refusal(KvError.NotFound, "the write has had no effect, and never will", isWrite: true, Partition));
+                End(Failure.Refusal(KvError.NotFound, "the write has had no effect, and never will", hasEffect: true, Partition));
                 break;
             case WriteVerdict.IdTooLate:
                 End(Failure.Refusal(KvError.IdReused, "an outcome query has cancelled the write with this idempotency id: it never took effect, and never will",
-                    isWrite: true, Partition) with
+                    hasEffect: true, Partition) with
                 { Advice = "send it with a new id" });
                 break;
             case WriteVerdict.Overloaded:

@@ -30,7 +30,7 @@ internal sealed class ClusterRotateKeyCommand : OrderCommand
         var request = new ChangeKeyRequest(parse.GetValue(_finish));
         await using var client = await context.ConnectAsync();
         var survey = await TokenSurvey.AskAsync(client, context.Interrupted);
-        if (request.EndsOlder && !parse.GetValue(_force)) RequireRotatedTokens(survey);
+        if (request.EndsOlder && survey.Known.IsChangingKey && !parse.GetValue(_force)) RequireRotatedTokens(survey);
         await client.Admin.ChangeKeyAsync(request, cancellation: context.Interrupted);
         await TokenSurvey.SpreadAsync(client, known => known.IsChangingKey != request.EndsOlder, context.Interrupted);
         context.Print(
@@ -44,7 +44,7 @@ internal sealed class ClusterRotateKeyCommand : OrderCommand
     {
         survey.RequireNoOutdated(survey.Known.Tokens);
         var without = survey.Known.Tokens.Where(token => token.Name != AccessToken.Anybody && !token.IsBeingReplaced).Select(token => token.Name).ToList();
-        if (survey.Known.IsChangingKey && without.Count > 0)
+        if (without.Count > 0)
             throw new KvException(KvError.ConditionFailed, $"no new connection string was issued for {string.Join(", ", without)}", Outcome.NotApplied)
             {
                 Advice = $"'sudo kvctl token rotate {without[0]}' issues one. To revoke these tokens instead, add --force",

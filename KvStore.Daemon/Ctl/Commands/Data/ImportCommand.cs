@@ -176,7 +176,8 @@ internal sealed class ImportCommand : CtlCommand
             await writer.CompleteAsync();
             canContinue = writer.Written + writer.Kept > 0;
             var advice = AdviceFor(parse.GetValue(_format), parse.GetRequiredValue(_source));
-            return context.Fail(new RequestError(KvError.BadFile, e.Message, Outcome.None) { IsHalfDone = writer.HasWritten, Advice = canContinue ? "" : advice });
+            return context.Fail(
+                new RequestError(KvError.BadFile, e.Message, Outcome.None) { IsHalfDone = writer.HasWritten, Advice = canContinue ? "" : advice });
         }
         finally
         {

@@ -73,6 +73,7 @@ internal sealed class LockCommand : CtlCommand
             return Refuse("the holder has just changed", "repeat the command to evict the new one");
         }
 
-        int Refuse(string message, string advice) => context.Fail(new RequestError(KvError.ConditionFailed, message, Outcome.NotApplied) { Advice = advice }, key);
+        int Refuse(string message, string advice) =>
+            context.Fail(new RequestError(KvError.ConditionFailed, message, Outcome.NotApplied) { Advice = advice }, key);
     }
 }

@@ -99,7 +99,8 @@ public sealed class DocumentTests
         ["scan-end"] = () => ScanDocument.Json(Record, Page(more: false), ReadConsistency.Local, withValue: true, isLast: true),
         ["error"] = () => ErrorDocument.Json(Samples.Key, NoQuorum, "strong", s_names),
         ["error-condition"] = () => ErrorDocument.Json(
-            Samples.Key, new RequestError(KvError.ConditionFailed, "the record is another", Outcome.NotApplied) { Current = Samples.Revision }, "strong", s_names),
+            Samples.Key, new RequestError(KvError.ConditionFailed, "the record is another", Outcome.NotApplied) { Current = Samples.Revision },
+            "strong", s_names),
         ["error-unreachable"] = () => ErrorDocument.Json(null, new RequestError(KvError.Unreachable, "no node answers", Outcome.None), null, s_names),
         ["init"] = () => InitDocument.Json(s_bootstrapped),
         ["join"] = () => InitDocument.Json(s_joined),
