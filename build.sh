@@ -122,6 +122,8 @@ need_slow_test_tools() {
   command -v promtool > /dev/null || need_or_skip apt_install_idle prometheus
   [[ -x /usr/bin/etcd && -x /usr/bin/etcdctl && -x /usr/bin/patroni && -d /usr/lib/python3/dist-packages/etcd && -d /usr/lib/postgresql ]] ||
     need_or_skip apt_install_idle --no-install-recommends etcd-server etcd-client patroni python3-etcd postgresql
+  # Patroni's etcd client needs this for TLS, but no package depends on it.
+  [[ -d /usr/lib/python3/dist-packages/idna ]] || need_or_skip apt_install python3-idna
   [[ -x /usr/lib/systemd/systemd && -x /usr/sbin/nginx ]] || need_or_skip apt_install_idle systemd nginx
   [[ -x /usr/bin/podman && -x /usr/bin/podman-compose && -x /usr/sbin/runc && -x /usr/lib/podman/aardvark-dns && -x /usr/sbin/iptables ]] ||
     need_or_skip apt_install_idle --no-install-recommends podman podman-compose runc netavark aardvark-dns iptables
@@ -287,7 +289,7 @@ run_tests() {
   # shellcheck disable=SC2064
   trap "stop_tree $in_memory; rm -rf '$results'" EXIT
   if [[ $tier == TestCategory=Slow ]]; then need_slow_test_tools; fi
-  RunAnalyzers=false phase "compiling to native code" build
+  RunAnalyzers=false phase "compiling to native code" build_if_older
   run_group "$results" real-time "$tier&TestCategory!=InMemory${filter:+&($filter)}" "${arguments[@]}" || status=$?
   wait "$in_memory" || status=$?
 
