@@ -215,20 +215,30 @@ run_group() {
     --settings "$results.runsettings" --filter "$filter" "$@" 2>&1 | tee "$results.log"
 }
 
+# Tells whether a process can take idle priority, and leave it again. That usually needs root.
+can_lower_priority() { chrt --idle 0 chrt --other 0 true 2> /dev/null; }
+
 # at_idle_priority COMMAND...: call it in the background, because the priority stays with the shell.
 at_idle_priority() {
-  chrt --idle --pid 0 "$BASHPID" || say "the in-memory tests run at normal priority"
+  if ! can_lower_priority; then "$@"; return; fi
+  chrt --idle --pid 0 "$BASHPID"
   # Its builds get a compiler server of their own, which inherits the priority.
-  SharedCompilationId=kvd-idle-$UID "$@"
+  SharedCompilationId=kvd-idle "$@"
 }
 
-# stop_tree PID: kills a child of this shell with its descendants. A background job does not see Ctrl-C.
-stop_tree() {
-  local parent=${2:-$$} child
-  grep -qs "^PPid:.$parent\$" "/proc/$1/status" || return 0
-  kill -STOP "$1" 2> /dev/null || true
-  while IFS=/ read -r _ _ child _; do stop_tree "$child" "$1"; done < <(grep -ls "^PPid:.$1\$" /proc/[0-9]*/status)
-  kill -KILL "$1" 2> /dev/null || true
+# process_tree PID: prints it and its descendants.
+process_tree() {
+  local child
+  echo "$1"
+  while IFS=/ read -r _ _ child _; do process_tree "$child"; done < <(grep -ls "^PPid:.$1\$" /proc/[0-9]*/status)
+}
+
+# for_background_processes COMMAND...: runs it with the pid of each process of this shell's running jobs.
+for_background_processes() {
+  local job pid
+  for job in $(jobs -rp); do
+    for pid in $(process_tree "$job"); do "$@" "$pid" 2> /dev/null || true; done
+  done
 }
 
 # skips FOLDER: prints "NAME: REASON" for each skipped test. The runner puts the reason on the next line.
@@ -286,12 +296,19 @@ run_tests() {
   # The in-memory tests need neither out/kvd nor a quiet machine. So they get the CPU time that the rest leaves.
   at_idle_priority run_group "$results" in-memory "$tier&TestCategory=InMemory${filter:+&($filter)}" "${arguments[@]}" &
   in_memory=$!
+  # A background job does not see Ctrl-C.
   # shellcheck disable=SC2064
-  trap "stop_tree $in_memory; rm -rf '$results'" EXIT
+  trap "for_background_processes kill -KILL; rm -rf '$results'" EXIT
   if [[ $tier == TestCategory=Slow ]]; then need_slow_test_tools; fi
   RunAnalyzers=false phase "compiling to native code" build_if_older
+  # At normal priority, they would disturb the real-time tests.
+  can_lower_priority || wait "$in_memory" || status=$?
   run_group "$results" real-time "$tier&TestCategory!=InMemory${filter:+&($filter)}" "${arguments[@]}" || status=$?
-  wait "$in_memory" || status=$?
+  if can_lower_priority; then
+    # On a busy machine, idle priority would starve them.
+    for_background_processes chrt --all-tasks --other --pid 0
+    wait "$in_memory" || status=$?
+  fi
 
   print_slowest "$results"
   echo "== Took $((SECONDS / 60)) min $((SECONDS % 60)) s, build included"
