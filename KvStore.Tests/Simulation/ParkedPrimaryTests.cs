@@ -45,6 +45,10 @@ internal sealed class ParkedPrimaryTests
         cluster.Await(cluster.Put(second, $"{{{Key}}}fast", "f", WriteMode.Fast)).Type.ShouldBe(FrameType.WriteReply);
         var wanting = AtLeast(cluster, second, changed, Key);
         var several = cluster.Running.Select(node => AtLeast(cluster, node.Self.Value, changed, Key, $"{{{Key}}}fast")).ToList();
+
+        // Keys with different revisions are gathered, and take another path than one group.
+        GetKey[] mixed = [new(Encoding.UTF8.GetBytes(Key), changed), new(Encoding.UTF8.GetBytes($"{{{Key}}}fast"), default)];
+        several.Add(cluster.Send(second, FrameType.Get, body => GetRequest.Encode(body, ReadConsistency.Nearest, mixed), 30_000));
         cluster.World.RunFor(Second);
         wanting.IsDone.ShouldBeFalse(wanting.Value);
         several.ShouldAllBe(reply => !reply.IsDone);
