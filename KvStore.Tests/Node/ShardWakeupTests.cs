@@ -11,6 +11,7 @@ namespace KvStore.Tests.Node;
 
 /// <summary>A real thread posts to a shard at the very moment at which another one ends the shard's slice.</summary>
 [TestFixture]
+[NonParallelizable]
 internal sealed class ShardWakeupTests
 {
     [Test]

@@ -33,7 +33,7 @@ internal sealed partial class ParallelFixtureTests
     [GeneratedRegex(@"^\[Parallelizable", RegexOptions.Multiline)]
     private static partial Regex OptsIn();
 
-    [GeneratedRegex(@"\b(KvdBinary|KvdCluster|KvdProcess|Kvctl\.Run|Eventually\.|Elapsed\.Should)|\.Wait(Async)?\(TimeSpan")]
+    [GeneratedRegex(@"\b(KvdBinary|KvdCluster|KvdProcess|Kvctl\.Run|Eventually\.|SpinUntil|Elapsed\.Should)|\.Wait(Async)?\(TimeSpan")]
     private static partial Regex RealTime();
 
     [GeneratedRegex(@"\b(GC\.(Get|Collect)|NoDescriptors|SetEnvironmentVariable|SetCurrentDirectory|Console\.Set)")]

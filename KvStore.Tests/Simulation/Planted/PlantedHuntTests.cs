@@ -20,6 +20,9 @@ internal sealed class PlantedHuntTests
     private static readonly string[] Hunted =
         ["acked-by-everybody", "follower-acks-unsynced", "recycle-last-vote", "resend-after-break", "revoke-deletes-detached", "trimming-unnoticed"];
 
+    /// <summary>These tests need real time or racing threads, which a hunt at idle priority does not give them.</summary>
+    private static readonly string[] RealTimeStories = ["EngineStressTests", "HolderTimeTests", "Storage.SnapshotTests"];
+
     [Test]
     public void The_simulation_finds_planted_bugs_and_nothing_without_them()
     {
@@ -27,7 +30,8 @@ internal sealed class PlantedHuntTests
         bugs.Count.ShouldBe(Hunted.Length);
         var commit = Shell.Local.Run("git rev-parse HEAD || echo 0000");
         var share = Convert.ToInt32(commit[^4..], 16) % Shares;
-        bugs = [.. bugs.Union(PlantedCatalogue.All.Where(bug => bug.Story is not null).Where((_, at) => at % Shares == share))];
+        var told = PlantedCatalogue.All.Where(bug => bug.Story is not null && !RealTimeStories.Contains(bug.Story));
+        bugs = [.. bugs.Union(told.Where((_, at) => at % Shares == share))];
         var report = new StringWriter();
         var isRight = PlantedHunt.Run(bugs, Seeds, first: 1, threads: Environment.ProcessorCount, report);
         TestContext.Out.WriteLine(report);
