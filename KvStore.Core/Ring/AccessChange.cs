@@ -22,6 +22,11 @@ internal static class AccessChange
         if (token.Name == AccessToken.Anybody != token.Has(AccessToken.HashOf([])))
             throw new ChangeRefusedException($"the token {AccessToken.Anybody}, and no other one, is for callers without a secret");
 
+        // The kvctl of release 0.2 sees a backup token as a monitor, and rotates it as one.
+        var role = topology.Tokens?.FirstOrDefault(other => other.Name == token.Name)?.Role;
+        if (role == AccessRole.Backup && token.Role == AccessRole.Monitor) token = token with { Role = AccessRole.Backup };
+        if (token.Role == AccessRole.Backup) CheckBackup(topology, token);
+
         // During a key rotation, each new connection string names the new key. So it stays valid when the old key is retired.
         if (topology.Secrets.Length > 1 && !token.IsBeingReplaced && token.Name != AccessToken.Anybody)
             token = token with { Hash = AccessToken.NoHash, NextHash = token.Hash };
@@ -86,6 +91,15 @@ internal static class AccessChange
         return new ChangeResult(
             topology.Next(topology.Members, secrets: [.. next], isOldKeyForClients: change.IsOldForClients,
                 tokens: ends ? WithoutOlderSecrets(topology.Tokens!.Value) : null), Operation: null);
+    }
+
+    private static void CheckBackup(Topology topology, AccessToken token)
+    {
+        if (token.Name == AccessToken.Anybody || token.Prefixes.Count > 0)
+            throw new ChangeRefusedException("a backup token needs a secret, and cannot have a prefix");
+        if (topology.Level.Number < FeatureLevel.Retention)
+            throw new ChangeRefusedException(
+                "the role backup needs feature level 3: upgrade all nodes, and run 'sudo kvctl cluster finalize-upgrade'");
     }
 
     /// <summary>The cluster's key pin is public. So an old connection string would work again if its holder wrote the new key into it.</summary>

@@ -190,7 +190,7 @@ public sealed class PartitionStore
     public PinnedRecords PinRecords()
     {
         using var state = PinState();
-        return state.Open(StorageKey.UserSpace + 1, Table.BlockAccess.Direct);
+        return state.OpenUserRecords();
     }
 
     /// <summary>Reports corruption that a reader of pinned records has met.</summary>

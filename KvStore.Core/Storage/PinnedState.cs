@@ -35,20 +35,28 @@ public sealed class PinnedState : IDisposable
     /// <exception cref="Io.CorruptionException">A table is corrupt.</exception>
     public PinnedRecords OpenFromDisk() => Open(StorageKey.SpaceCount, BlockAccess.Disk);
 
-    /// <param name="spaces">How many spaces: from the users' on.</param>
-    internal PinnedRecords Open(byte spaces, BlockAccess access)
+    /// <summary>Whether the records with a greater index are all the changes since an entry.</summary>
+    /// <remarks>
+    /// Below the GC horizon, a tombstone may be gone. A forced recovery skips at least 2^32 indexes, and may have lost
+    /// writes without leaving a tombstone.
+    /// </remarks>
+    internal bool HasChangesSince(LogIndex since) =>
+        _view!.GcHorizon <= since && since <= State.Index && State.Index.Value - since.Value < 1UL << 31;
+
+    /// <summary>Opens the user records.</summary>
+    /// <param name="since">
+    /// Allows it to skip what has not changed after this entry. The caller must ignore all records up to that index,
+    /// because they may be outdated.
+    /// </param>
+    /// <exception cref="Io.CorruptionException">A table is corrupt.</exception>
+    internal PinnedRecords OpenUserRecords(LogIndex since = default) =>
+        Open(StorageKey.UserSpace + 1, BlockAccess.Direct, since);
+
+    /// <summary>Releases the tables of other partitions, so that those that compaction replaces can be deleted.</summary>
+    internal void ReleaseOthers()
     {
-        var view = WithoutOthers(_view!);
-        _view = null;
-        try
-        {
-            return new PinnedRecords(view, ReadContext.OpenExport(view, _partition, State.Index, spaces, access), State);
-        }
-        catch
-        {
-            view.Release();
-            throw;
-        }
+        var first = StorageKey.Prefix(_partition, _view!.Generation, StorageKey.UserSpace);
+        KeepOnly(_view.Tables.Within(first, StorageKey.Prefix(_partition, _view.Generation, StorageKey.SpaceCount)));
     }
 
     public void Dispose()
@@ -57,17 +65,29 @@ public sealed class PinnedState : IDisposable
         _view = null;
     }
 
-    /// <summary>
-    /// The same View without the tables of other partitions, to be pinned for long. Otherwise those that a merge replaces would stay on the disk. Takes over
-    /// the reference.
-    /// </summary>
-    private View WithoutOthers(View view)
+    /// <param name="spaces">How many spaces: from the users' on.</param>
+    private PinnedRecords Open(byte spaces, BlockAccess access, LogIndex since = default)
     {
-        var first = StorageKey.Prefix(_partition, view.Generation, StorageKey.UserSpace);
-        var tables = view.Tables.Within(first, StorageKey.Prefix(_partition, view.Generation, StorageKey.SpaceCount));
-        var own = new View(view.Generation, view.GcHorizon, [], view.Active, view.Frozen, tables);
+        try
+        {
+            ReleaseOthers();
+            if (since != LogIndex.Zero) KeepOnly(_view!.Tables.Where(table => table.HasChanges(_partition, since)));
+            var cursor = ReadContext.OpenExport(_view!, _partition, State.Index, spaces, access, since);
+            (var records, _view) = (new PinnedRecords(_view!, cursor, State), null);
+            return records;
+        }
+        finally
+        {
+            Dispose();
+        }
+    }
+
+    /// <summary>Takes over the reference to the tables.</summary>
+    private void KeepOnly(TableVersion tables)
+    {
+        var view = _view!;
+        _view = new View(view.Generation, view.GcHorizon, [], view.Active, view.Frozen, tables);
         tables.Release();
         view.Release();
-        return own;
     }
 }

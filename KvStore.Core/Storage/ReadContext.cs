@@ -190,12 +190,14 @@ internal sealed unsafe class ReadContext
 
     /// <summary>A cursor over everything that is applied up to an entry, at its first record. The caller holds the View as long as the cursor.</summary>
     /// <param name="spaces">How many spaces it shows: from the users' on.</param>
-    public static RecordCursor OpenExport(View view, PartitionId partition, LogIndex through, byte spaces, BlockAccess access)
+    /// <param name="since">The memtables show only records after this entry.</param>
+    public static RecordCursor OpenExport(
+        View view, PartitionId partition, LogIndex through, byte spaces, BlockAccess access, LogIndex since = default)
     {
         var prefix = StorageKey.Prefix(partition, view.Generation, StorageKey.UserSpace);
         var last = StorageKey.Prefix(partition, view.Generation, spaces);
         var sources = new List<RecordCursor>();
-        for (byte space = 0; space < spaces; space++) AddApplied(sources, view, StorageKey.Prefix(partition, view.Generation, space), through);
+        for (byte space = 0; space < spaces; space++) AddApplied(sources, view, StorageKey.Prefix(partition, view.Generation, space), through, since);
         view.Tables.AddCursors(sources, prefix, last, access);
         var cursor = new BoundedCursor(new MergeCursor(sources), last);
         try
@@ -260,10 +262,10 @@ internal sealed unsafe class ReadContext
         _held = default;
     }
 
-    private static void AddApplied(List<RecordCursor> sources, View view, byte[] prefix, LogIndex through)
+    private static void AddApplied(List<RecordCursor> sources, View view, byte[] prefix, LogIndex through, LogIndex after = default)
     {
-        sources.Add(new MemTableCursor(view.Active, prefix, LogIndex.Zero, through));
-        foreach (var table in view.Frozen) sources.Add(new MemTableCursor(table, prefix, LogIndex.Zero, through));
+        sources.Add(new MemTableCursor(view.Active, prefix, after, through));
+        foreach (var table in view.Frozen) sources.Add(new MemTableCursor(table, prefix, after, through));
     }
 
     private MemRecord* FindInOverlays(PartitionMemTable[] overlays, ReadOnlySpan<byte> key)

@@ -39,6 +39,9 @@ internal sealed class TableVersion
     /// <summary>The same without the tables that hold nothing of one generation between two keys (both inclusive). While the caller owns a reference.</summary>
     public TableVersion Within(byte[] smallest, byte[] largest) => new([.. Enumerable.Range(0, LevelCount).Select(level => Holding(level, smallest, largest))]);
 
+    /// <summary>The same with only some tables. While the caller owns a reference.</summary>
+    public TableVersion Where(Predicate<TableFile> isKept) => new([.. _levels.Select(level => Array.FindAll(level, isKept))]);
+
     /// <summary>Only while the caller owns a reference or holds the engine's lock.</summary>
     public void AddReference() => Interlocked.Increment(ref _references);
 

@@ -78,6 +78,15 @@ internal sealed partial class CompleteFile : IDisposable
     /// <summary>Leaves twice as much space as a node needs to take writes, because its data may be on the same disk.</summary>
     public void LeaveSpaceFor(ulong reserveBytes) => SpaceForOthersBytes = Math.Max(SpaceForOthersBytes, 2 * (long)Math.Min(reserveBytes, long.MaxValue / 2));
 
+    /// <summary>Leaves space for other files, too, and checks it at once. Many small files must not fill the disk either.</summary>
+    /// <exception cref="IOException">Too little space is left.</exception>
+    public void AlsoLeave(long bytes)
+    {
+        SpaceForOthersBytes += Math.Min(bytes, long.MaxValue - SpaceForOthersBytes);
+        _nextCheck = 0;
+        CheckSpace();
+    }
+
     /// <summary>A large file must not fill the disk, because a node may have its data there. Call this while writing.</summary>
     /// <exception cref="IOException">Too little space is left.</exception>
     public void CheckSpace()
@@ -86,16 +95,17 @@ internal sealed partial class CompleteFile : IDisposable
         _nextCheck = Stream.Position + BytesPerCheck;
         if (new DriveInfo(Path.GetDirectoryName(_path)!).AvailableFreeSpace >= SpaceForOthersBytes) return;
         throw new IOException(
-            $"the disk of '{_path}' has less than {HumanText.Bytes((ulong)SpaceForOthersBytes)} left, which a node may need: free some space, "
-            + "or choose another disk");
+            $"the disk of '{Path.GetDirectoryName(_path)}' has less than {HumanText.Bytes((ulong)SpaceForOthersBytes)} left, "
+            + "which a node or the next snapshot may need: free some space, or choose another disk");
     }
 
     /// <summary>Waits until everything is on the disk, and gives the file its name.</summary>
     /// <exception cref="IOException">The disk did not take all of it, or the name is taken now.</exception>
-    public void Complete()
+    /// <param name="path">Another name in the same directory, for a file that is named by its content.</param>
+    public void Complete(string? path = null)
     {
         if (Sync(Stream.SafeFileHandle) != 0) throw SyncFailure(_part);
-        File.Move(_part, _path);
+        File.Move(_part, path ?? _path);
         SyncDirectory(Path.GetDirectoryName(_path)!);
         Stream.Dispose();
     }

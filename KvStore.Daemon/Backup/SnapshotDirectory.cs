@@ -7,8 +7,8 @@ namespace KvStore.Daemon.Backup;
 /// <summary>A directory of snapshots whose names tell when they were begun: `kvd-20261218T030000Z.snapshot`.</summary>
 internal static class SnapshotDirectory
 {
+    public const string Suffix = ".snapshot";
     private const string Prefix = "kvd-";
-    private const string Suffix = ".snapshot";
     private const string TimeFormat = "yyyyMMdd'T'HHmmss'Z'";
 
     public static string NameAt(DateTime utc) => Prefix + utc.ToString(TimeFormat, CultureInfo.InvariantCulture) + Suffix;
@@ -29,9 +29,15 @@ internal static class SnapshotDirectory
         }
     }
 
-    /// <summary>The file of <see cref="Newest"/>.</summary>
-    public static string? NewestPath(string directory, DateTime nowUtc) =>
-        Newest(directory, nowUtc) is { } begun ? Path.Combine(directory, NameAt(begun)) : null;
+    /// <summary>Returns the chains of a directory, oldest first.</summary>
+    public static SnapshotChain[] Chains(string directory) =>
+        [.. Directory.EnumerateFileSystemEntries(directory)
+            .Select(path => TimeOf(Path.GetFileName(path).Replace(SnapshotChain.DirectorySuffix, Suffix, StringComparison.Ordinal)))
+            .OfType<DateTime>().Distinct().Order()
+            .Select(time => new SnapshotChain(Path.Combine(directory, NameAt(time)))
+            {
+                BeganMs = new DateTimeOffset(time).ToUnixTimeMilliseconds(),
+            })];
 
     /// <summary>Returns the newest snapshot beside this one that another cluster has saved, or null. That cluster may be the one to restore.</summary>
     public static string? NewestOfAnotherCluster(string snapshot) => ClusterOf(snapshot, warn: _ => { }) is not { } cluster
@@ -52,8 +58,8 @@ internal static class SnapshotDirectory
     }
 
     /// <summary>
-    /// Deletes the oldest snapshots of a cluster, and leaves others alone: they may be all that is left of a cluster that was lost. The new one stays
-    /// whatever its name says, because the clock may be wrong.
+    /// Deletes the oldest snapshots of a cluster with their increments. Those of other clusters stay: they may be all that
+    /// is left of a lost one. The new one stays whatever its name says, because the clock may be wrong.
     /// </summary>
     /// <param name="newest">The file that was just written.</param>
     /// <param name="clusterId">The cluster whose snapshots are pruned.</param>
@@ -65,7 +71,15 @@ internal static class SnapshotDirectory
         var older = Directory.GetFiles(Path.GetDirectoryName(newest)!)
             .Where(path => Path.GetFileName(path) != name && TimeOf(Path.GetFileName(path)) is not null && ClusterOf(path, warn) == clusterId)
             .OrderByDescending(path => TimeOf(Path.GetFileName(path)));
-        foreach (var path in older.Skip(keep - 1)) Delete(path, File.Delete, warn);
+        foreach (var path in older.Skip(keep - 1)) Delete(path, DeleteChain, warn);
+    }
+
+    /// <summary>The snapshot goes last, so that the next run finds what an interrupted one has left.</summary>
+    private static void DeleteChain(string snapshot)
+    {
+        var increments = new SnapshotChain(snapshot).IncrementsPath;
+        if (Directory.Exists(increments)) Directory.Delete(increments, recursive: true);
+        File.Delete(snapshot);
     }
 
     private static void Delete(string path, Action<string> delete, Action<string> warn)
@@ -81,7 +95,7 @@ internal static class SnapshotDirectory
     }
 
     /// <summary>Returns the cluster of a snapshot, or null if the file is unreadable. Such a file is never deleted, so the operator gets a warning.</summary>
-    private static UInt128? ClusterOf(string path, Action<string> warn)
+    public static UInt128? ClusterOf(string path, Action<string> warn)
     {
         try
         {

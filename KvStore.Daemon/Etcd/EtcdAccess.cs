@@ -65,7 +65,7 @@ internal sealed class EtcdAccess(IListenerHost host, ILogger log)
         if (exchange.Principal.Token is not { } token) return;
 
         // A lease call names no key. Its token must cover at least one key under {etcd}.
-        var isAllowed = token.Role >= (check.MayWrite ? AccessRole.Write : AccessRole.Read)
+        var isAllowed = token.Allows(check.MayWrite ? AccessRole.Write : AccessRole.Read)
             && check.Accesses.TrueForAll(access => Authorization.Covers(token, access.Keys))
             && (token.Prefixes.Count == 0 || token.Prefixes.Any(prefix => prefix.Span.StartsWith(EtcdKeys.Prefix) || EtcdKeys.Prefix.StartsWith(prefix.Span)));
         if (!isAllowed) throw Refusal(exchange.Connection, Login.MissingToken(host), EtcdException.PermissionDenied);
@@ -73,7 +73,7 @@ internal sealed class EtcdAccess(IListenerHost host, ILogger log)
     }
 
     public static bool MayRead(EtcdExchange exchange, KeyRange keys) =>
-        exchange.Principal.Token is not { } token || (token.Role >= AccessRole.Read && Authorization.Covers(token, keys));
+        exchange.Principal.Token is not { } token || (token.Allows(AccessRole.Read) && Authorization.Covers(token, keys));
 
     private static string MacOf(ReadOnlySpan<byte> clusterSecret, ReadOnlySpan<byte> hash) =>
         Base64Url.EncodeToString(HMACSHA256.HashData(clusterSecret, [.. "kvd etcd session"u8, .. hash]));

@@ -26,6 +26,7 @@ internal static class HostStatus
             BuildVersion = BuildInfo.Version,
         };
         if (host.Node is { } node) report = report with { LagMs = FollowerLag.MsOf(node) };
+        report = report with { Backup = host.Overview.ReadBackup() };
         return SnapshotDirectory.Newest(config.SnapshotDirectory, DateTime.UtcNow) is { } begun
             ? report with { NewestSnapshotMs = (ulong)new DateTimeOffset(begun).ToUnixTimeMilliseconds() } : report;
     }

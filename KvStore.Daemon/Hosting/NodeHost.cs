@@ -148,7 +148,11 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _http = Binding.Listen(_config.Http, _config.HttpOn, Settings.Http, address =>
             HttpEndpoint.Start(address, pages, _log, hosts: HttpRoutes.HostsOf(this, _config)));
         _metrics.ReadSamplesFrom(() =>
-            MetricsSource.Of(this, _clock) with { NewestSnapshot = SnapshotDirectory.Newest(_config.SnapshotDirectory, DateTime.UtcNow) });
+            MetricsSource.Of(this, _clock) with
+            {
+                NewestSnapshot = SnapshotDirectory.Newest(_config.SnapshotDirectory, DateTime.UtcNow),
+                Backup = Overview.ReadBackup(),
+            });
 
         // A bootstrap or join may make this node a member as soon as the data port is open. That code then opens the store itself.
         var isMember = Lifecycle.TryFindSelf();

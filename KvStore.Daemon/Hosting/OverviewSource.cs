@@ -5,6 +5,7 @@ using KvStore.Daemon.Config;
 using KvStore.Daemon.Diagnostics;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Health;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Daemon.Hosting;
 
@@ -14,6 +15,8 @@ internal sealed class OverviewSource : IDisposable
     private readonly KvdConfig _config;
     private readonly LastHour _lastHour;
     private readonly RecentEvents _events = new();
+    private readonly BackupMonitor _backups;
+    private readonly Timer _backupTimer;
     private readonly Timer _graphTimer;
     private readonly Timer _eventTimer;
 
@@ -23,6 +26,8 @@ internal sealed class OverviewSource : IDisposable
         _config = config;
         _lastHour = new LastHour(clock);
         _graphTimer = new Timer(_ => _lastHour.Note(node()?.Health, metrics.Latency), null, LatencyWindow.SliceTime, LatencyWindow.SliceTime);
+        _backups = new BackupMonitor(config.SnapshotDirectory);
+        _backupTimer = new Timer(_ => PublishBackup(node()), null, LatencyWindow.SliceTime, LatencyWindow.SliceTime);
         _eventTimer = WholeSeconds.Every(() => NoteEvents(node(), clock.WallMs));
     }
 
@@ -39,10 +44,21 @@ internal sealed class OverviewSource : IDisposable
         };
     }
 
+    public BackupReport ReadBackup() => _backups.Read(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+
     public void Dispose()
     {
+        _backupTimer.Dispose();
         _graphTimer.Dispose();
         _eventTimer.Dispose();
+    }
+
+    /// <summary>A network mount that hangs blocks only one thread.</summary>
+    private void PublishBackup(KvNode? node)
+    {
+        if (node is null || !Monitor.TryEnter(_backups)) return;
+        node.Coordinator.Health.Backup = ReadBackup();
+        Monitor.Exit(_backups);
     }
 
     private void NoteEvents(KvNode? node, long nowMs)

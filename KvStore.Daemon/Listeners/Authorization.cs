@@ -48,9 +48,10 @@ internal static class Authorization
     private static string? RefusalOf(AccessToken token, FrameType type, ReadOnlySpan<byte> body)
     {
         var role = RequestTypes.Find(type)?.Role;
-        if (role == AccessRole.Monitor || (token.Role >= role && CoversKeys(token, type, body))) return null;
+        if (role == AccessRole.Monitor || (role is { } needed && token.Allows(needed) && CoversKeys(token, type, body))) return null;
         var denied = $"permission denied: the token {token.Name} may only {TokenText.Rights(token)}";
-        return role is null ? $"{denied}. For everything else, use 'sudo kvctl' on the host of a node" : denied;
+        if (role == AccessRole.Backup) denied += ". A snapshot needs a token with the role backup";
+        return role is null or AccessRole.Backup ? $"{denied}. For everything else, use 'sudo kvctl' on the host of a node" : denied;
     }
 
     private static bool CoversKeys(AccessToken token, FrameType type, ReadOnlySpan<byte> body) => type switch
@@ -64,6 +65,7 @@ internal static class Authorization
         FrameType.History => Covers(token, HistoryRequest.Decode(body).Keys),
         FrameType.Explain => Covers(token, ExplainRequest.Decode(body).Key.Span),
         FrameType.Write => Covers(token, WriteRequestView.Decode(body)),
+        FrameType.Export or FrameType.Cut or FrameType.Tokens => token.Prefixes.Count == 0,
         _ => false,
     };
 

@@ -21,7 +21,7 @@ internal static class CallerDocument
             new("node", Shape.Text, "the node that answered"),
             new("secured", Shape.Flag, "whether the cluster needs tokens"),
             new("token", Shape.Text.OrNull(), "the name of the caller's token; null on an open cluster"),
-            new("role", Shape.OneOf([.. Enum.GetValues<AccessRole>().Select(TokenText.WordOf)]), "its role; each role includes those before it"),
+            new("role", Shape.OneOf([.. Enum.GetValues<AccessRole>().Select(TokenText.WordOf)]), "its role; write and backup include read"),
             new("prefixes", Shape.List(Shape.Bytes), "the prefixes of the keys that it allows; empty: all keys"),
         ]);
 }

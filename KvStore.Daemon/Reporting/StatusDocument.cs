@@ -21,6 +21,7 @@ internal static class StatusDocument
     public static DocumentWriter Json(ClusterHealth cluster)
     {
         var owns = RingShare.Of(cluster.Topology).ToDictionary(s => s.Member.Node, s => s.Owns);
+        var point = NewestRestorePoint.Of(cluster);
         return new DocumentWriter(Schema, ok: true)
             .Text("cluster_id", ClusterIdText.Write(cluster.Topology.ClusterId))
             .Text("health", cluster.Word)
@@ -33,6 +34,9 @@ internal static class StatusDocument
             .Number("feature_level", cluster.Topology.Level.Number)
             .Optional("upgrade", UpgradeNews.Of(cluster))
             .Texts("shared_hosts", SharedHosts.Of(cluster.Topology))
+            .Moment("restore_point", (long?)point?.Report.TimeMs)
+            .Number("restore_point_age_ms", (long?)point?.Report.AgeMs)
+            .Text("restore_point_node", point?.Node)
             .List("nodes", cluster.Members, (item, member) => WriteMember(item, member, owns[member.Member.Node]))
             .Texts("operations", OpenOperations(cluster).Select(operation => operation.Id.ToString(CultureInfo.InvariantCulture)));
     }
@@ -44,6 +48,7 @@ internal static class StatusDocument
         var table = new TextTable("NODE", "STATE", "PRIMARIES", "DATA", "LAG", "FSYNC", "SKEW").Right("PRIMARIES", "DATA", "LAG", "FSYNC", "SKEW");
         foreach (var member in cluster.Members.OrderBy(member => member.Member.Name, NameOrder.Instance)) table.Add(Row(member));
         table.AppendTo(text);
+        if (NewestRestorePoint.Of(cluster) is { } point) text.Append('\n').Append(HumanText.Wrap($"{point.Sentence}."));
         AppendOperations(text, cluster);
         foreach (var remark in Remarks(cluster)) text.Append('\n').Append(HumanText.Wrap(remark));
         return text.ToString();
@@ -75,6 +80,9 @@ internal static class StatusDocument
         new("feature_level", Shape.Integer, "the newest formats that nodes may write; rises some days after an upgrade"),
         new("upgrade", Shape.Text.OrNull(), "human-readable progress of an upgrade; null if there is none"),
         new("shared_hosts", Shape.List(Shape.Text), "human-readable: the hosts with so many nodes that their failure costs a quorum"),
+        new("restore_point", Shape.Moment.OrNull(), "time of the newest snapshot or increment on a reachable node's host; null if there is none"),
+        new("restore_point_age_ms", Shape.Integer.OrNull(), "its age"),
+        new("restore_point_node", Shape.Text.OrNull(), "the node whose host has it"),
         new("nodes", Shape.List(Shape.Object(MemberFields())), "the members"),
         new("operations", Shape.List(Shape.Wide), "ids of operations in progress"),
     ];

@@ -10,7 +10,13 @@ internal static class TokenText
     /// <summary>What a token allows, as a clause that follows "to" or "may".</summary>
     public static string Rights(AccessToken token)
     {
-        var what = token.Role switch { AccessRole.Monitor => "see the cluster status", AccessRole.Read => "read", _ => "read and write" };
+        var what = token.Role switch
+        {
+            AccessRole.Monitor => "see the cluster status",
+            AccessRole.Read => "read",
+            AccessRole.Backup => "read and save snapshots",
+            _ => "read and write",
+        };
         return token.Role == AccessRole.Monitor || token.Prefixes.Count == 0 ? what
             : $"{what} keys that begin with {string.Join(" or ", token.Prefixes.Select(prefix => EscapedText.Of(prefix.Span, keepsLines: false)))}";
     }

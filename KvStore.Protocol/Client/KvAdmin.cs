@@ -43,7 +43,7 @@ public sealed class KvAdmin
     public ValueTask<FloorsReply> GcHorizonsAsync(string endpoint, TimeSpan timeout = default, CancellationToken cancellation = default) =>
         _client.AskAsync(endpoint, new OtherRequest(FrameType.Floors), FloorsReply.Decode, timeout, cancellation);
 
-    /// <summary>Returns the cluster's tokens, and their use on one node. Only operators may ask.</summary>
+    /// <summary>Returns the cluster's tokens, and their use on one node. Only operators and backup tokens may ask.</summary>
     /// <param name="endpoint">The "host:port" of that node. Empty = any node.</param>
     public ValueTask<TokensReply> TokensAsync(string endpoint = "", TimeSpan timeout = default, CancellationToken cancellation = default)
     {
@@ -65,6 +65,12 @@ public sealed class KvAdmin
     public ValueTask<ExportReply> ExportAsync(ExportRequest request, TimeSpan timeout = default, CancellationToken cancellation = default) =>
         _client.AskAsync(
             new Target(request.Partition, ToPrimary: true), new OtherRequest(FrameType.Export, request.Encode), ExportReply.Decode, timeout, cancellation);
+
+    /// <summary>Sends one step of a cut.</summary>
+    internal ValueTask<CutReply> CutAsync(CutRequest request, TimeSpan timeout, CancellationToken cancellation) =>
+        _client.AskAsync(
+            new Target(request.Partition, ToPrimary: true), new OtherRequest(FrameType.Cut, request.Encode),
+            CutReply.Decode, timeout, cancellation);
 
     /// <summary>Reads the conflict journal of a partition, from a position on.</summary>
     public ValueTask<ConflictsReply> ConflictsAsync(ConflictId from, TimeSpan timeout = default, CancellationToken cancellation = default) =>

@@ -16,6 +16,9 @@ public enum AccessRole : byte
 
     /// <summary>The client may also write records.</summary>
     Write = 3,
+
+    /// <summary>The client may read all records, and save snapshots. It may not write.</summary>
+    Backup = 4,
 }
 
 /// <summary>
@@ -63,6 +66,9 @@ public sealed record AccessToken(string Name, AccessRole Role)
     /// <summary>A hash that no known secret has.</summary>
     public static ReadOnlyMemory<byte> NoHash { get; } = new byte[SHA256.HashSizeInBytes];
 
+    /// <summary>Whether the token has the rights of a role. Write and Backup each include Read.</summary>
+    internal bool Allows(AccessRole needed) => needed <= AccessRole.Read ? Role >= needed : Role == needed;
+
     /// <summary>Returns the token with only its second secret.</summary>
     public AccessToken Replaced() => this with { Hash = NextHash, NextHash = default };
 
@@ -90,12 +96,29 @@ public sealed record AccessToken(string Name, AccessRole Role)
         writer.UInt64(EndsMs);
     }
 
+    /// <summary>
+    /// Writes an element of a list that release 0.2 must be able to read. That release refuses the role Backup. So the
+    /// element has the role Monitor, and the real one in a last byte.
+    /// </summary>
+    internal static void EncodeListed(ref WireWriter element, AccessToken token)
+    {
+        var isBackup = token.Role == AccessRole.Backup;
+        (isBackup ? token with { Role = AccessRole.Monitor } : token).Encode(ref element);
+        if (isBackup) element.UInt8((byte)token.Role);
+    }
+
+    internal static AccessToken DecodeListed(ref WireReader element)
+    {
+        var token = Decode(ref element);
+        return element.ReadUInt8() == (byte)AccessRole.Backup ? token with { Role = AccessRole.Backup } : token;
+    }
+
     /// <exception cref="WireException">Truncated or malformed.</exception>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public static AccessToken Decode(ref WireReader reader)
     {
         var name = reader.ReadString();
-        var role = reader.ReadUInt8() is >= 1 and <= 3 and var known
+        var role = reader.ReadUInt8() is >= 1 and <= 4 and var known
             ? (AccessRole)known
             : throw new WireException(WireError.Malformed, "this release does not know the role of a token");
         return new AccessToken(name, role)

@@ -173,6 +173,8 @@ public sealed partial record StatusReply
 
     internal UsageReport Usage { get; init; } = UsageReport.None;
 
+    internal BackupReport Backup { get; init; } = BackupReport.None;
+
     /// <summary>The members at whose addresses a node of another cluster answers, which clients would accept.</summary>
     internal IReadOnlyList<ushort> Foreign { get; init; } = [];
 
@@ -229,6 +231,7 @@ public sealed partial record StatusReply
         writer.String(EtcdListen);
         Usage.Encode(ref writer);
         writer.Numbers(Foreign);
+        Backup.Encode(ref writer);
         writer.Complete();
     }
 
@@ -282,6 +285,7 @@ public sealed partial record StatusReply
             EtcdListen = reader.ReadString(),
             Usage = UsageReport.Decode(ref reader),
             Foreign = reader.ReadNumbers(Limits.MaxNodes),
+            Backup = BackupReport.Decode(ref reader),
         };
     }
 }

@@ -27,7 +27,7 @@ public sealed record TokensReply(bool IsSecured, IReadOnlyList<AccessToken> Toke
     {
         var writer = new WireWriter(output);
         writer.UInt8((byte)((IsSecured ? SecuredFlag : 0) | (IsChangingKey ? ChangingFlag : 0)));
-        writer.List(Tokens, static (ref WireWriter element, AccessToken token) => token.Encode(ref element));
+        writer.List(Tokens, AccessToken.EncodeListed);
         writer.List(Uses, static (ref WireWriter element, TokenUse use) =>
         {
             element.String(use.Name);
@@ -43,7 +43,7 @@ public sealed record TokensReply(bool IsSecured, IReadOnlyList<AccessToken> Toke
     {
         var reader = WireReader.OpenAtEnd(body);
         var flags = reader.ReadUInt8();
-        return new TokensReply((flags & SecuredFlag) != 0, reader.ReadList(AccessToken.Decode, AccessToken.Most))
+        return new TokensReply((flags & SecuredFlag) != 0, reader.ReadList(AccessToken.DecodeListed, AccessToken.Most))
         {
             IsChangingKey = (flags & ChangingFlag) != 0,
             Uses = reader.ReadList(

@@ -10,6 +10,9 @@ internal enum SnapshotBlockKind : byte
     Records = 2,
     End = 3,
 
+    /// <summary>Follows the head of an increment. Older releases refuse it, so they never take one for a snapshot.</summary>
+    Previous = 4,
+
     /// <summary>Kinds from here on can be passed over by a release that does not know them.</summary>
     FirstOptional = 128,
 

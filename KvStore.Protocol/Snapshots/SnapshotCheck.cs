@@ -12,6 +12,8 @@ public sealed class SnapshotCheck(SnapshotHead head)
     {
         public uint Parts { get; set; }
 
+        public bool HasDeletion { get; set; }
+
         public SnapshotTally Tally { get; set; }
 
         public byte[] LastKey { get; set; } = [];
@@ -29,7 +31,7 @@ public sealed class SnapshotCheck(SnapshotHead head)
             progress?.Invoke(reader.Position);
         }
 
-        check.Compare(reader.End!);
+        check.Compare(reader.End!, isIncrement: reader.Previous is not null);
         return reader.End!;
     }
 
@@ -45,12 +47,13 @@ public sealed class SnapshotCheck(SnapshotHead head)
         {
             if (record.Key.SequenceCompareTo(last) <= 0) throw new SnapshotException($"partition {partition}: the keys are out of order");
             last = record.Key;
+            seen.HasDeletion |= record.IsDeletion;
         }
 
         seen.LastKey = last.ToArray();
     }
 
-    private void Compare(SnapshotEnd end)
+    private void Compare(SnapshotEnd end, bool isIncrement)
     {
         if (end.Partitions.Count != head.Partitions)
             throw new SnapshotException($"there are {head.Partitions} partitions according to the head, and {end.Partitions.Count} according to the end");
@@ -58,6 +61,8 @@ public sealed class SnapshotCheck(SnapshotHead head)
         {
             var stated = end.Partitions[partition];
             var seen = _seen.GetValueOrDefault((partition, stated.Attempt)) ?? new Seen();
+            if (stated.IsIncremental ? !isIncrement : seen.HasDeletion)
+                throw new SnapshotException($"partition {partition} has changes where all records are expected");
             if (seen.Parts != stated.Parts || seen.Tally != stated.Tally)
                 throw new SnapshotException($"partition {partition}: the records do not match their number and digest at the end of the file");
         }

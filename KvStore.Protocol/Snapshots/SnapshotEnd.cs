@@ -10,11 +10,15 @@ namespace KvStore.Protocol.Snapshots;
 /// <param name="Index">The index of the entry.</param>
 /// <param name="Tally">The tally of the records.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct SnapshotPartition(ushort Attempt, uint Parts, ulong Term, ulong Index, SnapshotTally Tally);
+public readonly record struct SnapshotPartition(ushort Attempt, uint Parts, ulong Term, ulong Index, SnapshotTally Tally)
+{
+    /// <summary>Whether it has only the changes since the previous file. Otherwise it replaces all earlier files.</summary>
+    internal bool IsIncremental { get; init; }
+}
 
 /// <summary>
 /// The last block of a snapshot file. Without it, the file is incomplete. It has u64 ended at, and for each partition, from 0 on, an element with the fields of
-/// <see cref="SnapshotPartition"/>.
+/// <see cref="SnapshotPartition"/>. Then follow u64 as of, u64 cluster time and u32 pause.
 /// </summary>
 /// <param name="EndedAtMs">Milliseconds since the Unix epoch.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -22,6 +26,20 @@ public sealed record SnapshotEnd(ulong EndedAtMs, IReadOnlyList<SnapshotPartitio
 {
     /// <summary>The tally of all partitions.</summary>
     public SnapshotTally Tally => Partitions.Aggregate(default(SnapshotTally), (sum, partition) => sum + partition.Tally);
+
+    /// <summary>The moment of the cut, since the Unix epoch. 0 if the partitions are of different moments.</summary>
+    internal ulong AsOfMs { get; init; }
+
+    /// <summary>The cluster time by which expired records were left out, or 0 if it is unknown.</summary>
+    internal ulong ClusterTimeMs { get; init; }
+
+    /// <summary>The longest time for which an attempt at the cut paused writes.</summary>
+    internal uint PauseUs { get; init; }
+
+    internal bool IsConsistent => AsOfMs != 0;
+
+    /// <summary>The time of the restore point. The file has no later write.</summary>
+    internal long TimeMs => (long)(IsConsistent ? AsOfMs : EndedAtMs);
 
     internal void Write(ref WireWriter writer)
     {
@@ -36,7 +54,11 @@ public sealed record SnapshotEnd(ulong EndedAtMs, IReadOnlyList<SnapshotPartitio
             element.UInt64(partition.Tally.Bytes);
             element.UInt64(partition.Tally.Expiring);
             element.UInt64(partition.Tally.Digest);
+            element.Bool(partition.IsIncremental);
         });
+        writer.UInt64(AsOfMs);
+        writer.UInt64(ClusterTimeMs);
+        writer.UInt32(PauseUs);
     }
 
     internal static SnapshotEnd Decode(ReadOnlySpan<byte> body)
@@ -45,7 +67,15 @@ public sealed record SnapshotEnd(ulong EndedAtMs, IReadOnlyList<SnapshotPartitio
         return new SnapshotEnd(reader.ReadUInt64(), reader.ReadList(
             static (ref WireReader element) => new SnapshotPartition(
                 element.ReadUInt16(), element.ReadUInt32(), element.ReadUInt64(), element.ReadUInt64(),
-                new SnapshotTally(element.ReadUInt64(), element.ReadUInt64(), element.ReadUInt64(), element.ReadUInt64())),
-            Limits.MaxPartitions));
+                new SnapshotTally(element.ReadUInt64(), element.ReadUInt64(), element.ReadUInt64(), element.ReadUInt64()))
+            {
+                IsIncremental = element.ReadBool(),
+            },
+            Limits.MaxPartitions))
+        {
+            AsOfMs = reader.ReadUInt64(),
+            ClusterTimeMs = reader.ReadUInt64(),
+            PauseUs = reader.ReadUInt32(),
+        };
     }
 }

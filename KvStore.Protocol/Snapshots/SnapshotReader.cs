@@ -34,6 +34,12 @@ public sealed class SnapshotReader
     /// <summary>Null if the snapshot has none, or until their block was read.</summary>
     public SnapshotTokens? Tokens { get; private set; }
 
+    /// <summary>The id of the previous file if this is an increment. It is known after the first move.</summary>
+    internal UInt128? Previous { get; private set; }
+
+    /// <summary>Without this, an increment is refused, because the caller would take it for all records.</summary>
+    internal bool ReadsIncrements { get; init; }
+
     /// <summary>How many bytes of the file have been read.</summary>
     public long Position { get; private set; }
 
@@ -71,6 +77,11 @@ public sealed class SnapshotReader
         {
             switch (ReadBlock(mayPass))
             {
+                case SnapshotBlockKind.Previous when !ReadsIncrements:
+                    throw new SnapshotException("this is an increment, which has only changes: name its snapshot's directory, and add --at");
+                case SnapshotBlockKind.Previous:
+                    Previous = Decode(body => new Wire.WireReader(body).ReadUInt128());
+                    continue;
                 case SnapshotBlockKind.Tokens:
                     Tokens = Decode(SnapshotTokens.Decode);
                     continue;

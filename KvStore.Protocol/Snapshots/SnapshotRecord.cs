@@ -6,7 +6,8 @@ namespace KvStore.Protocol.Snapshots;
 /// <summary>One record of a snapshot. It has the same bytes in the reply of a node and in a file. Valid as long as these bytes.</summary>
 /// <remarks>
 /// <code>
-/// u8 flags (2 expires, 16 extension), u16 key length, u32 value length, u64 written at, [u64 expires at], [u16 n + n bytes extension], key, value
+/// u8 flags (1 deletion, 2 expires, 16 extension), u16 key length, u32 value length, u64 written at,
+/// [u64 expires at], [u16 n + n bytes extension], key, value
 /// </code>
 /// Times are milliseconds since the Unix epoch. An extension consists of fields: u8 tag, u16 length, bytes. Fields with a tag from 128 on can be passed over.
 /// </remarks>
@@ -16,6 +17,7 @@ public readonly ref struct SnapshotRecord
     /// <summary>The most bytes beside key, value and extension.</summary>
     public const int HeadBytes = 1 + 2 + 4 + 8 + 8;
 
+    private const byte DeletionFlag = 1;
     private const byte ExpiresFlag = 2;
     private const byte ExtensionFlag = 16;
     private const byte FirstOptionalTag = 128;
@@ -29,10 +31,13 @@ public readonly ref struct SnapshotRecord
     /// <summary>0 = never.</summary>
     public required ulong ExpiresAtMs { get; init; }
 
+    /// <summary>Whether the key has no record any more. Only increments have deletions.</summary>
+    internal bool IsDeletion { get; init; }
+
     [EditorBrowsable(EditorBrowsableState.Never)]
     public void Write(ref WireWriter writer)
     {
-        writer.UInt8(ExpiresAtMs == 0 ? (byte)0 : ExpiresFlag);
+        writer.UInt8((byte)((ExpiresAtMs == 0 ? 0 : ExpiresFlag) | (IsDeletion ? DeletionFlag : 0)));
         writer.UInt16(checked((ushort)Key.Length));
         writer.UInt32((uint)Value.Length);
         writer.UInt64(WrittenAtMs);
@@ -57,6 +62,7 @@ public readonly ref struct SnapshotRecord
                 Value = bytes.Slice(reader.Position, reader.ReadBytes(valueBytes).Length),
                 WrittenAtMs = writtenAtMs,
                 ExpiresAtMs = expiresAtMs,
+                IsDeletion = (bytes[0] & DeletionFlag) != 0,
             };
             bytes = bytes[reader.Position..];
             return true;
@@ -70,7 +76,7 @@ public readonly ref struct SnapshotRecord
     private static (int KeyBytes, int ValueBytes, ulong WrittenAtMs, ulong ExpiresAtMs) ReadHead(ref WireReader reader)
     {
         var flags = reader.ReadUInt8();
-        if ((flags & ~(ExpiresFlag | ExtensionFlag)) != 0) throw NewerRelease($"flags 0x{flags:x2}");
+        if ((flags & ~(DeletionFlag | ExpiresFlag | ExtensionFlag)) != 0) throw NewerRelease($"flags 0x{flags:x2}");
         var keyBytes = reader.ReadUInt16();
         var valueBytes = reader.ReadUInt32();
         if (keyBytes is 0 or > Limits.KeyBytes || valueBytes > Limits.ValueBytes)

@@ -13,13 +13,13 @@ public sealed record SnapshotTokens(KeyPin Key, IReadOnlyList<AccessToken> Token
     internal void Write(ref WireWriter writer)
     {
         writer.Bytes16(Key.ToBytes());
-        writer.List(Tokens, static (ref WireWriter element, AccessToken token) => token.Encode(ref element));
+        writer.List(Tokens, AccessToken.EncodeListed);
     }
 
     internal static SnapshotTokens Decode(ReadOnlySpan<byte> body)
     {
         var reader = WireReader.OpenAtEnd(body);
         if (!KeyPin.TryRead(reader.ReadBytes16(), out var key)) throw new WireException(WireError.Malformed, "the key of the tokens has the wrong length");
-        return new SnapshotTokens(key, reader.ReadList(AccessToken.Decode, AccessToken.Most));
+        return new SnapshotTokens(key, reader.ReadList(AccessToken.DecodeListed, AccessToken.Most));
     }
 }

@@ -30,6 +30,11 @@ public sealed class SnapshotWriter
     /// <exception cref="IOException">The stream takes no more.</exception>
     public void AppendTokens(SnapshotTokens tokens) => Write(SnapshotBlockKind.Tokens, tokens.Write);
 
+    /// <summary>Makes the file an increment. Call it before anything is appended.</summary>
+    /// <param name="previous">The id of the previous file of the chain.</param>
+    internal void Follow(UInt128 previous) =>
+        Write(SnapshotBlockKind.Previous, (ref WireWriter writer) => writer.UInt128(previous));
+
     /// <summary>Writes the last block, which completes the snapshot.</summary>
     /// <exception cref="IOException">The stream takes no more.</exception>
     public void Complete(SnapshotEnd end) => Write(SnapshotBlockKind.End, end.Write);

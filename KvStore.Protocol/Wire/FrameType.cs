@@ -117,6 +117,10 @@ public enum FrameType : byte
     /// <summary>A call of the etcd listener that only reads. Only nodes send it.</summary>
     EtcdRead = 0x80,
     EtcdReadReply = 0x81,
+
+    /// <summary>A step of pinning all partitions at the same moment, for a snapshot.</summary>
+    Cut = 0x82,
+    CutReply = 0x83,
 }
 
 [EditorBrowsable(EditorBrowsableState.Never)]

@@ -26,7 +26,7 @@ internal enum RequestServer : byte
 }
 
 /// <summary>The rules of one type of request.</summary>
-/// <param name="Role">The least role that a token needs. Null if the host refuses it from every token.</param>
+/// <param name="Role">The role whose rights a token needs. Null if the host refuses it from every token.</param>
 /// <param name="HasLargeReply">Whether the reply may be large, and so take the bulk lane between nodes.</param>
 internal sealed record RequestType(
     FrameType Type, RequestEffect Effect, RequestServer Server, AccessRole? Role = null, bool HasLargeReply = false);
@@ -43,7 +43,8 @@ internal static class RequestTypes
         new(FrameType.Write, Write, Coordinator, AccessRole.Write),
         new(FrameType.EtcdRead, None, Coordinator, HasLargeReply: true),
         new(FrameType.EtcdWrite, Write, Coordinator, HasLargeReply: true),
-        new(FrameType.Export, None, Coordinator, HasLargeReply: true),
+        new(FrameType.Export, None, Coordinator, AccessRole.Backup, HasLargeReply: true),
+        new(FrameType.Cut, None, Coordinator, AccessRole.Backup),
         new(FrameType.Conflicts, None, Coordinator, HasLargeReply: true),
         new(FrameType.EndConflict, Administration, Coordinator),
         new(FrameType.Topology, None, Coordinator, AccessRole.Monitor),
@@ -55,7 +56,7 @@ internal static class RequestTypes
         new(FrameType.ChangeTopology, Administration, Coordinator),
         new(FrameType.Status, None, Host, AccessRole.Monitor),
         new(FrameType.CaCertificates, None, Host, AccessRole.Monitor),
-        new(FrameType.Tokens, None, Host),
+        new(FrameType.Tokens, None, Host, AccessRole.Backup),
         new(FrameType.Secret, None, Membership),
         new(FrameType.Invite, None, Membership),
         new(FrameType.Init, Administration, Membership),

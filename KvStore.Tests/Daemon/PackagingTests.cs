@@ -120,6 +120,7 @@ public sealed partial class PackagingTests
 
     [TestCase("kvd.service")]
     [TestCase("kvd-snapshot.service")]
+    [TestCase("kvd-snapshot-incremental.service")]
     public void A_core_dump_holds_no_memory(string name)
     {
         var unit = File.ReadAllLines(Path.Combine(Root, "systemd", name));
@@ -182,7 +183,7 @@ public sealed partial class PackagingTests
         unit.ShouldContain($"StateDirectory={Path.GetFileName(Settings.Snapshots.Default)}\n");
         var install = File.ReadAllText(Path.Combine(Root, "packaging/debian/postinst"));
         install.ShouldNotContain("enable kvd-snapshot");
-        install.ShouldContain("if systemctl --quiet is-enabled kvd-snapshot.timer");
+        install.ShouldContain("kvd-snapshot.timer kvd-snapshot-incremental.timer; do\n  if systemctl --quiet is-enabled");
     }
 
     private static string Run(string script, params string[] arguments) => Run(script, [], arguments);

@@ -90,7 +90,7 @@ public sealed partial class SyncFailureTests
         using var file = new CompleteFile(path);
         file.Stream.Write("x"u8);
         SyncFilter.FailAllSyncs(Eio);
-        return $"{Should.Throw<IOException>(file.Complete).Message}; there is {(File.Exists(path) ? "a file" : "no file")}";
+        return $"{Should.Throw<IOException>(() => file.Complete()).Message}; there is {(File.Exists(path) ? "a file" : "no file")}";
     }
 
     private static string SyncLog(string directory)

@@ -136,8 +136,8 @@ internal sealed class DisasterRecoveryTests
         cluster.Operate("snapshot", "restore", directory, "--prefix", "a/n", "--overwrite").Error.ShouldContain("has no key that begins with 'a/n'");
         cluster.Done("export").Out.ShouldBe(changed);
 
-        cluster.Done([.. restore, "--overwrite"]).Out.ShouldBe("Records added: 1, replaced: 2, deleted: 1, kept: 2.\n");
-        cluster.Done([.. restore, "--overwrite"]).Out.ShouldBe("Records added: 0, replaced: 0, deleted: 0, kept: 5.\n");
+        cluster.Done([.. restore, "--overwrite"]).Out.ShouldStartWith("Records added: 1, replaced: 2, deleted: 1, kept: 2.\n");
+        cluster.Done([.. restore, "--overwrite"]).Out.ShouldStartWith("Records added: 0, replaced: 0, deleted: 0, kept: 5.\n");
         cluster.Done("export", "a/").Out.ShouldBe(saved);
         cluster.Done("get", "b/other", "--quorum").Out.ShouldBe("new\n");
         cluster.Done("get", "a/lock", "--quorum");

@@ -104,6 +104,7 @@ internal sealed class SnapshotTests
         _old.WaitUntilWritable();
         saved.ExitCode.ShouldBe(0, saved.ToString());
         saved.Last.GetProperty("records").GetString().ShouldBe($"{before}");
+        saved.Last.GetProperty("consistent").GetBoolean().ShouldBeTrue();
         Done(_old, "snapshot", "verify", file);
     }
 

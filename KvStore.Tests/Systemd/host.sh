@@ -93,7 +93,7 @@ install_kvd() {
   echo 'kvd:x:900:900::/var/lib/kvd:/usr/sbin/nologin' >> etc/passwd
   echo 'kvd:x:900:' >> etc/group
   install -D -m 644 -t etc/kvd "$repository/packaging/kvd.conf"
-  install -m 644 "$repository"/systemd/kvd{,@}.service usr/lib/systemd/system
+  install -m 644 "$repository"/systemd/* usr/lib/systemd/system
   if [[ -z $runtime ]]; then
     install "$kvd" "$(dirname "$kvd")/kvctl" usr/bin
   else

@@ -232,3 +232,19 @@ tests:
             exp_annotations:
               summary: The newest snapshot of kvd is 2d 21h 0m 0s old
               action: "On the host with the snapshots, 'journalctl -u kvd-snapshot' says why there is no newer one."
+
+  - name: increments stop after twenty minutes
+    interval: 1m
+    input_series:
+      - series: kvd_restore_point_newest_timestamp_seconds{job="kvd", instance="a"}
+        values: 0+60x20
+    alert_rule_test:
+      - eval_time: 29m
+        alertname: KvdRestorePointOld
+      - eval_time: 35m
+        alertname: KvdRestorePointOld
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: kvd }
+            exp_annotations:
+              summary: The newest restore point of kvd is 15m 0s old
+              action: "On the host with the snapshots, 'journalctl -u kvd-snapshot-incremental' says why there is no newer one."

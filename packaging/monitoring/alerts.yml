@@ -105,3 +105,12 @@ groups:
         annotations:
           summary: "The newest snapshot of {{ $labels.job }} is {{ $value | humanizeDuration }} old"
           action: "On the host with the snapshots, 'journalctl -u kvd-snapshot' says why there is no newer one."
+
+      - alert: KvdRestorePointOld
+        expr: time() - max by (job) (max_over_time(kvd_restore_point_newest_timestamp_seconds[2d])) > 600
+        for: 1m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "The newest restore point of {{ $labels.job }} is {{ $value | humanizeDuration }} old"
+          action: "On the host with the snapshots, 'journalctl -u kvd-snapshot-incremental' says why there is no newer one."

@@ -35,7 +35,7 @@ fi
 [ -d /run/systemd/system ] || exit 0
 systemctl --system daemon-reload > /dev/null || true
 # A running node restarts automatically, when it is its turn.
-for unit in kvd.service kvd-snapshot.timer; do
+for unit in kvd.service kvd-snapshot.timer kvd-snapshot-incremental.timer; do
   if systemctl --quiet is-enabled "$unit" 2> /dev/null; then
     systemctl start "$unit" > /dev/null || true
   fi
@@ -45,10 +45,11 @@ done
 # An upgrade leaves the running daemon alone.
 [ "$1" = 0 ] || exit 0
 if [ -d /run/systemd/system ]; then
-  systemctl stop kvd-snapshot.timer kvd-snapshot.service kvd.service 'kvd@*.service' > /dev/null || true
+  systemctl stop kvd-snapshot.timer kvd-snapshot-incremental.timer kvd-snapshot.service kvd-snapshot-incremental.service \
+    kvd.service 'kvd@*.service' > /dev/null || true
 fi
 if command -v systemctl > /dev/null; then
-  systemctl --quiet --no-reload disable kvd.service kvd-snapshot.timer || true
+  systemctl --quiet --no-reload disable kvd.service kvd-snapshot.timer kvd-snapshot-incremental.timer || true
 fi
 
 %postun

@@ -28,11 +28,17 @@ internal sealed class GcHorizonAdvancer(NodeContext context, ReplicaMap replicaM
     private const int MaxIntervals = 144;
 
     /// <summary>
-    /// A horizon is late after this many intervals. A delete is usually flushed on all nodes within two, and the horizon passes it in the next.
+    /// A horizon is late after this many intervals. A delete is usually flushed on all nodes within two, and the horizon passes it in two more.
     /// </summary>
-    private const int LateIntervals = 4;
+    private const int LateIntervals = 5;
 
     private readonly Progress[] _progress = new Progress[context.Topology.PartitionCount];
+
+    /// <summary>
+    /// What each replica had applied at the previous run. The horizon stays at or below that, so an incremental snapshot
+    /// within an interval of the previous one finds all tombstones.
+    /// </summary>
+    private readonly LogIndex[] _applied = new LogIndex[context.Topology.PartitionCount];
 
     private long IntervalNs => context.Options.GcHorizonIntervalMs * 1_000_000L;
 
@@ -67,11 +73,14 @@ internal sealed class GcHorizonAdvancer(NodeContext context, ReplicaMap replicaM
         context.Storage().RequestFlushOfPerishable();
         foreach (var held in replicaMap.All)
         {
+            var limit = _applied[held.Id.Value];
+            _applied[held.Id.Value] = held.Store.Applied.Index;
             var isLed = held.Status.Role == RaftRole.Leader;
             var isAwaited = isLed && held.Store.NewestPerishable > held.Store.GcHorizon;
             var progress = _progress[held.Id.Value] = _progress[held.Id.Value].Next(held.Store.GcHorizon, isAwaited, context.NowNs);
             if (!isLed || (progress.WaitingSinceNs == 0 && context.NowNs - progress.AdvancedNs < MaxIntervals * IntervalNs)) continue;
             var gcHorizon = HoldsOf(held.Status).Select(hold => hold.Index).DefaultIfEmpty().Min();
+            gcHorizon = LogIndex.Min(gcHorizon, limit);
             if (gcHorizon > held.Store.GcHorizon) held.Shard.Post(ShardEvent.GcHorizonMayRise(held.Id, gcHorizon));
         }
 

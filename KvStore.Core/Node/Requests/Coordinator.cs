@@ -7,6 +7,7 @@ using KvStore.Core.Node.Gc;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Replicas.Detached;
 using KvStore.Core.Node.Requests.Admin;
+using KvStore.Core.Node.Requests.Backup;
 using KvStore.Core.Node.Requests.Data;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;

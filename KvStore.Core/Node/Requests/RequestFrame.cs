@@ -1,4 +1,5 @@
 using KvStore.Core.Node.Requests.Admin;
+using KvStore.Core.Node.Requests.Backup;
 using KvStore.Core.Node.Requests.Data;
 using KvStore.Core.Node.Requests.Etcd;
 using KvStore.Core.Node.Requests.Watch;
@@ -28,6 +29,7 @@ public readonly ref struct RequestFrame
             case FrameType.History: Submit<ReadHistory>(coordinator); break;
             case FrameType.EtcdRead or FrameType.EtcdWrite: Submit<EtcdRequest>(coordinator); break;
             case FrameType.Export: Submit<ExportPartition>(coordinator); break;
+            case FrameType.Cut: Submit<CutPartition>(coordinator); break;
             case FrameType.Conflicts: Submit<ListConflicts>(coordinator); break;
             case FrameType.Leases: Submit<ListLeases>(coordinator); break;
             case FrameType.EndConflict: Submit<DeleteConflict>(coordinator); break;

@@ -13,6 +13,7 @@ internal sealed class TableFile(
 {
     private readonly Lock _opening = new();
     private TableReader? _reader;
+    private IReadOnlyList<TableSection>? _sections;
     private int _references;
     private bool _isKept;
 
@@ -55,6 +56,11 @@ internal sealed class TableFile(
 
     /// <summary>Whether it may have records of a generation. So a corrupt table does not affect a partition that was replaced after it was written.</summary>
     public bool MayHold(Generation generation) => generation.CompareTo(next) < 0;
+
+    /// <summary>Whether it may have a user record that was written after an entry. The first call reads the disk.</summary>
+    /// <exception cref="CorruptionException">The table is missing or corrupt.</exception>
+    public bool HasChanges(PartitionId partition, LogIndex since) => (_sections ??= Reader.ReadProperties().Sections)
+        .Any(section => section.Partition == partition && section.NewestIndex > since);
 
     /// <summary>Reads from the disk what no record stands in: the end of the file, properties and filter.</summary>
     /// <returns>Its size.</returns>

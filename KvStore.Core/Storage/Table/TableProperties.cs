@@ -18,6 +18,9 @@ internal readonly record struct TableSection(PartitionId Partition, Generation G
     /// <summary>When the last record expires, in ms since the Unix epoch.</summary>
     public long LatestExpiryMs { get; init; }
 
+    /// <summary>The last entry that wrote a user record. Tables of releases up to 0.2 count as newer than any entry.</summary>
+    public LogIndex NewestIndex { get; init; }
+
     /// <summary>The same with one more record.</summary>
     public TableSection With(LogIndex index, in RecordInfo info, int bytes)
     {
@@ -38,7 +41,7 @@ internal readonly record struct TableSection(PartitionId Partition, Generation G
 /// <summary>
 /// Facts about a table, for planning and inspection; stored as varints: records, tombstones, key bytes, value bytes, data blocks,
 /// number of sections, then of each section partition, generation, records, bytes. Then of each section again tombstones, records that expire, the last
-/// entry that wrote one of these, the latest expiry.
+/// entry that wrote one of these, the latest expiry. Then of each section the newest index.
 /// </summary>
 internal sealed record TableProperties(
     long Records, long Tombstones, long KeyBytes, long ValueBytes, long DataBlocks, IReadOnlyList<TableSection> Sections)
@@ -65,6 +68,7 @@ internal sealed record TableProperties(
             Append(bytes, section.LatestExpiryMs);
         }
 
+        foreach (var section in Sections) Append(bytes, (long)section.NewestIndex.Value);
         return bytes.WrittenSpan.ToArray();
     }
 
@@ -98,6 +102,9 @@ internal sealed record TableProperties(
             };
         }
 
+        var hasIndexes = at < bytes.Length;
+        for (var i = 0; i < count; i++)
+            sections[i] = sections[i] with { NewestIndex = new LogIndex((ulong)(hasIndexes ? Take(bytes, ref at) : long.MaxValue)) };
         return new TableProperties(records, tombstones, keyBytes, valueBytes, blocks, sections);
     }
 

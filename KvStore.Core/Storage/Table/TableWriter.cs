@@ -152,6 +152,8 @@ internal sealed class TableWriter : IDisposable
             _sections.Add(new TableSection(partition, generation, 0, 0));
         var needsGcHorizon = !StorageKey.HasEnded(key, info, long.MaxValue);
         _sections[^1] = _sections[^1].With(index, needsGcHorizon ? info : info with { ExpiresAtMs = 0 }, key.Length + headerBytes + value.Length);
+        if (key[StorageKey.PrefixBytes - 1] == StorageKey.UserSpace && index > _sections[^1].NewestIndex)
+            _sections[^1] = _sections[^1] with { NewestIndex = index };
     }
 
     private void EndDataBlock()

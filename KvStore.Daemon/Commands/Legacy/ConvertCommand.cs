@@ -103,8 +103,9 @@ internal static class ConvertCommand
 
         if (conversion.IncompletePartitions > 0) Warn($"{conversion.IncompletePartitions} of {cluster.Partitions} partitions may lack committed records");
         else if (!cluster.HasAllLogs) Warn("the snapshot has every committed record. It may lack the last fast writes of the nodes named above");
-        using var document = SnapshotDocument.Json(to, bytes, head, end, verified: false);
-        output.Write(json ? System.Text.Encoding.UTF8.GetString(document.Finish().Span) : SnapshotDocument.Text(to, bytes, head, end, verified: false));
+        var saved = new SnapshotDocument(to, bytes, head, end);
+        using var document = saved.Json();
+        output.Write(json ? System.Text.Encoding.UTF8.GetString(document.Finish().Span) : saved.Text());
 
         void Warn(string message) => say($"warning: {message}");
     }

@@ -13,6 +13,9 @@ internal sealed record RestoreDocument(long Written, long Kept, long Expired, Sn
 {
     public const string Schema = "kvd.restore/1";
 
+    /// <summary>The end of the newest file that was restored.</summary>
+    public SnapshotEnd Source { get; init; } = new(0, []);
+
     /// <summary>The names of the tokens that were added.</summary>
     public IReadOnlyList<string> Tokens { get; init; } = [];
 
@@ -26,14 +29,16 @@ internal sealed record RestoreDocument(long Written, long Kept, long Expired, Sn
         .Wide("records", Cluster.Records)
         .Text("digest", $"{Cluster.Digest:x16}")
         .Flag("equal", IsEqual)
-        .Texts("restored_tokens", Tokens);
+        .Texts("restored_tokens", Tokens)
+        .Consistency(Source);
 
     public string Text()
     {
         var expired = Expired == 0 ? "" : $"Records that have expired since the snapshot: {HumanText.Count(Expired)}.\n";
         var tokens = Tokens.Count == 0 ? ""
             : HumanText.Wrap($"Tokens restored: {string.Join(", ", Tokens)}. Revoke those that were revoked after the snapshot.");
-        return $"{new ImportDocument(Written, Kept).Text()}{expired}The cluster was read back: {Comparison()}\n{tokens}";
+        return $"{new ImportDocument(Written, Kept).Text()}{expired}The cluster was read back: {Comparison()}\n"
+            + $"{SnapshotConsistency.Text(Source)}\n{tokens}";
     }
 
     private string Comparison()
@@ -56,5 +61,6 @@ internal sealed record RestoreDocument(long Written, long Kept, long Expired, Sn
             new("digest", Shape.Pattern("^[0-9a-f]{16}$"), "digest of the records without a TTL, as in kvd.snapshot/1"),
             new("equal", Shape.Flag, "whether those records match the snapshot exactly"),
             new("restored_tokens", Shape.List(Shape.Text), "names of the tokens that were restored"),
+            .. SnapshotConsistency.Fields,
         ]);
 }

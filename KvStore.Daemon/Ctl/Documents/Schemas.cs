@@ -44,6 +44,7 @@ internal static class Schemas
         (ScanDocument.Schema, ScanDocument.JsonSchema),
         (SecretDocument.Schema, SecretDocument.JsonSchema),
         (SnapshotDocument.Schema, SnapshotDocument.JsonSchema),
+        (ChainDocument.Schema, ChainDocument.JsonSchema),
         (StatusDocument.Schema, StatusDocument.JsonSchema),
         (StopDocument.Schema, StopDocument.JsonSchema),
         (TopDocument.Schema, TopDocument.JsonSchema),

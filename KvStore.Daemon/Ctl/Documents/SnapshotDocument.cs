@@ -5,48 +5,66 @@ using KvStore.Protocol.Snapshots;
 namespace KvStore.Daemon.Ctl.Documents;
 
 /// <summary>A snapshot file: written, looked at or verified.</summary>
-internal static class SnapshotDocument
+internal sealed record SnapshotDocument(string File, long FileBytes, SnapshotHead Head, SnapshotEnd End, SnapshotTokens? Tokens = null)
 {
     public const string Schema = "kvd.snapshot/1";
 
-    /// <param name="verified">Every byte was checked.</param>
-    public static DocumentWriter Json(string file, long fileBytes, SnapshotHead head, SnapshotEnd end, bool verified, SnapshotTokens? tokens = null)
-    {
-        var tally = end.Tally;
-        return new DocumentWriter(Schema, ok: true)
-            .Text("file", file)
-            .Text("snapshot_id", ClusterIdText.Write(head.Id))
-            .Text("cluster_id", ClusterIdText.Write(head.ClusterId))
-            .Moment("started_at", (long)head.BeganAtMs)
-            .Moment("ended_at", (long)end.EndedAtMs)
-            .Number("partitions", head.Partitions)
-            .Wide("records", tally.Records)
-            .Wide("expiring", tally.Expiring)
-            .Wide("data_bytes", tally.Bytes)
-            .Wide("file_bytes", (ulong)fileBytes)
-            .Text("digest", $"{tally.Digest:x16}")
-            .Text("release", head.Release)
-            .Flag("verified", verified)
-            .Number("tokens", tokens?.Tokens.Count ?? 0);
-    }
+    /// <summary>Whether every byte was checked.</summary>
+    public bool IsVerified { get; init; }
 
-    public static string Text(string file, long fileBytes, SnapshotHead head, SnapshotEnd end, bool verified, SnapshotTokens? tokens = null)
+    /// <summary>Whether it describes one increment, and so only changes.</summary>
+    public bool IsIncrement { get; init; }
+
+    /// <summary>The number of increments that the tally and the size include, beside their snapshot.</summary>
+    public int Increments { get; init; }
+
+    public SnapshotTally Tally { get; init; } = End.Tally;
+
+    private int FullPartitions => End.Partitions.Count(partition => !partition.IsIncremental);
+
+    public DocumentWriter Json() => new DocumentWriter(Schema, ok: true)
+        .Text("file", File)
+        .Text("snapshot_id", ClusterIdText.Write(Head.Id))
+        .Text("cluster_id", ClusterIdText.Write(Head.ClusterId))
+        .Moment("started_at", (long)Head.BeganAtMs)
+        .Moment("ended_at", (long)End.EndedAtMs)
+        .Number("partitions", Head.Partitions)
+        .Wide("records", Tally.Records)
+        .Wide("expiring", Tally.Expiring)
+        .Wide("data_bytes", Tally.Bytes)
+        .Wide("file_bytes", (ulong)FileBytes)
+        .Text("digest", $"{Tally.Digest:x16}")
+        .Text("release", Head.Release)
+        .Flag("verified", IsVerified)
+        .Number("tokens", Tokens?.Tokens.Count ?? 0)
+        .Consistency(End)
+        .Number("pause_us", End.PauseUs)
+        .Flag("incremental", IsIncrement)
+        .Number("full_partitions", FullPartitions)
+        .Number("increments", Increments);
+
+    /// <summary>An increment takes two lines, because a timer logs one each minute.</summary>
+    public string Text(bool withPause = false)
     {
-        var tally = end.Tally;
-        var expiring = tally.Expiring > 0 ? $" ({HumanText.Count((long)tally.Expiring)} of them expire)" : "";
+        var (name, size, records) = (RawArguments.Printable(File), HumanText.Bytes((ulong)FileBytes), HumanText.Count((long)Tally.Records));
+        var pause = withPause && End.PauseUs > 0 ? $" Writes paused for at most {(End.PauseUs + 999L) / 1_000} ms." : "";
+        var moment = HumanText.Wrap(SnapshotConsistency.Text(End) + pause);
+        if (IsIncrement)
+            return $"{name}: {size}, changed keys: {records}{(FullPartitions > 0 ? $", partitions in full: {FullPartitions}" : "")}\n{moment}";
+        var expiring = Tally.Expiring > 0 ? $" ({HumanText.Count((long)Tally.Expiring)} of them expire)" : "";
         return $"""
-            {RawArguments.Printable(file)}: {(verified ? "complete and intact" : "complete")}
-              taken     {DocumentWriter.MomentText((long)head.BeganAtMs)} to {DocumentWriter.MomentText((long)end.EndedAtMs)}
-              cluster   {ClusterIdText.Write(head.ClusterId)}, {head.Partitions} partitions, kvd {RawArguments.Printable(head.Release)}
-              records   {HumanText.Count((long)tally.Records)}{expiring}
-              tokens    {tokens?.Tokens.Count ?? 0}
-              size      {HumanText.Bytes(tally.Bytes)} of keys and values, {HumanText.Bytes((ulong)fileBytes)} in the file
-
+            {name}: {(IsVerified ? "complete and intact" : "complete")}
+              taken     {DocumentWriter.MomentText((long)Head.BeganAtMs)} to {DocumentWriter.MomentText((long)End.EndedAtMs)}
+              cluster   {ClusterIdText.Write(Head.ClusterId)}, {Head.Partitions} partitions, kvd {RawArguments.Printable(Head.Release)}
+              records   {records}{expiring}
+              tokens    {Tokens?.Tokens.Count ?? 0}
+              size      {HumanText.Bytes(Tally.Bytes)} of keys and values, {size} in {(Increments > 0 ? $"{Increments + 1} files" : "the file")}
+            {moment}
             """;
     }
 
     public static string JsonSchema() => Shape.Document(
-        Schema, ok: true, "A snapshot file.",
+        Schema, ok: true, "A snapshot, an increment, or a verified restore point.",
         [
             new("file", Shape.Text, "its path, or - for a pipe"),
             new("snapshot_id", Shape.Pattern(ClusterIdText.Pattern), "unique ID of the snapshot"),
@@ -62,5 +80,10 @@ internal static class SnapshotDocument
             new("release", Shape.Text, "the version of the kvctl that wrote it"),
             new("verified", Shape.Flag, "whether every byte was checked"),
             new("tokens", Shape.Integer, "number of access tokens"),
+            .. SnapshotConsistency.Fields,
+            new("pause_us", Shape.Integer, "longest pause of writes, microseconds; a failed attempt counts with its time limit"),
+            new("incremental", Shape.Flag, "whether this is one increment, so that the counts and the digest are of its changes"),
+            new("full_partitions", Shape.Integer, "number of partitions of which the file has all records"),
+            new("increments", Shape.Integer, "number of increments that were verified with their snapshot; the counts and sizes are of all"),
         ]);
 }

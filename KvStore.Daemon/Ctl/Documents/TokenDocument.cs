@@ -38,7 +38,7 @@ internal static class TokenDocument
         Schema, ok: true, "A client access token.",
         [
             new("name", Shape.Text, "token name"),
-            new("role", Shape.OneOf([.. Enum.GetValues<AccessRole>().Select(TokenText.WordOf)]), "its role; each role includes those before it"),
+            new("role", Shape.OneOf([.. Enum.GetValues<AccessRole>().Select(TokenText.WordOf)]), "its role; write and backup include read"),
             new(
                 "prefixes", Shape.List(Shape.Object(new Field("prefix", Shape.Bytes, "a key prefix"))),
                 "the prefixes that the token is restricted to; empty: all keys"),

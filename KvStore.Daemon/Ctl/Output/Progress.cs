@@ -14,24 +14,31 @@ internal sealed class Progress : IDisposable
     public const string ClearLine = "\r\e[K";
     private const int BarCells = 24;
 
+    private const int SecondsPerLogLine = 10;
+
     private readonly CtlContext _context;
     private readonly string _doing;
     private readonly Func<(long Bytes, double? Share)> _done;
     private readonly Throughput _pace = new();
     private readonly long _start = Stopwatch.GetTimestamp();
     private readonly EverySecond? _ticks;
+    private int _seconds;
 
     /// <param name="context">Says where to.</param>
     /// <param name="doing">One word, such as `saving`.</param>
     /// <param name="done">What is done, in bytes and as a share of the whole from 0 to 1; null if it has no known end. Any thread.</param>
-    public Progress(CtlContext context, string doing, Func<(long Bytes, double? Share)> done)
+    public Progress(CtlContext context, string doing, Func<(long Bytes, double? Share)> done, bool isLogged = false)
     {
         // A thread of its own shows it: an exception there would end the process.
         _context = context.ToTheEnd();
         _doing = doing;
         _done = done;
-        if (context.Settings.Json || context.Streams.ErrorIsTerminal) _ticks = new EverySecond(Show);
+        if (isLogged || context.Settings.Json || context.Streams.ErrorIsTerminal) _ticks = new EverySecond(Show);
     }
+
+    /// <summary>Without a terminal, it also writes a line every ten seconds, for the journal of a service.</summary>
+    public static Progress Logged(CtlContext context, string doing, Func<(long Bytes, double? Share)> done) =>
+        new(context, doing, done, isLogged: true);
 
     /// <summary>The bar and its numbers, in less than 80 columns.</summary>
     public static string Line(string doing, long bytes, double? share, Throughput pace)
@@ -46,7 +53,7 @@ internal sealed class Progress : IDisposable
     public void Dispose()
     {
         _ticks?.Dispose();
-        if (_ticks is not null && !_context.Settings.Json) _context.Streams.Error.Write(ClearLine);
+        if (_context.Streams.ErrorIsTerminal && !_context.Settings.Json) _context.Streams.Error.Write(ClearLine);
     }
 
     private void Show()
@@ -55,7 +62,8 @@ internal sealed class Progress : IDisposable
         _pace.Note(Stopwatch.GetElapsedTime(_start), bytes, share ?? 0);
         if (!_context.Settings.Json)
         {
-            _context.Streams.Error.Write(ClearLine + Line(_doing, bytes, share, _pace));
+            if (_context.Streams.ErrorIsTerminal) _context.Streams.Error.Write(ClearLine + Line(_doing, bytes, share, _pace));
+            else if (++_seconds % SecondsPerLogLine == 0) _context.Say(Line(_doing, bytes, share, _pace));
             return;
         }
 

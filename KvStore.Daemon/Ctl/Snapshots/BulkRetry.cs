@@ -17,6 +17,8 @@ internal sealed class BulkRetry(CtlContext context, TimeSpan limit)
 
     private readonly HashSet<KvError> _told = [];
 
+    public TimeSpan Limit => limit;
+
     /// <param name="request">Gets the number of the attempt, from 1 on. Repeating it must do no harm, whatever became of the one before.</param>
     /// <exception cref="KvException">The last attempt failed, or no other one can help.</exception>
     public async Task<T> RunAsync<T>(Func<ushort, Task<T>> request, CancellationToken cancellation)

@@ -1,3 +1,4 @@
+using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Queries;
@@ -10,7 +11,7 @@ using KvStore.Protocol.Wire;
 namespace KvStore.Daemon.Ctl.Snapshots;
 
 /// <summary>Writes a whole snapshot into a cluster of any size, and reads it back. No record or token that exists is changed.</summary>
-internal sealed class ClusterRestore(KvClient client, VerifiedSnapshot snapshot, CtlContext context)
+internal sealed class ClusterRestore(KvClient client, RestorePoint snapshot, CtlContext context)
 {
     /// <summary>Whether the restore has passed its checks.</summary>
     public bool HasBegun { get; private set; }
@@ -65,7 +66,7 @@ internal sealed class ClusterRestore(KvClient client, VerifiedSnapshot snapshot,
         HasBegun = true;
         try
         {
-            using var writing = new Progress(context, "restoring", () => snapshot.Done);
+            using var writing = Progress.Logged(context, "restoring", () => snapshot.Done);
             foreach (var put in snapshot.Records())
             {
                 if (put.ExpiresAtMs is 0 || put.ExpiresAtMs > nowMs) await writer.AddAsync(put, position: 0);
@@ -80,10 +81,10 @@ internal sealed class ClusterRestore(KvClient client, VerifiedSnapshot snapshot,
             HasWritten = writer.HasWritten;
         }
 
-        var export = new ClusterExport(client, partitions, context.Retry, (_, _, _, _) => { });
-        using var comparing = new Progress(context, "comparing", () => export.Done);
-        var cluster = new SnapshotEnd(0, await export.RunAsync(context.Interrupted));
-        return new RestoreDocument(writer.Written, writer.Kept, expired, snapshot.End.Tally, cluster.Tally);
+        var export = new ClusterExport(client, partitions, (_, _, _, _) => { });
+        using var comparing = Progress.Logged(context, "comparing", () => export.Done);
+        var cluster = new SnapshotEnd(0, await export.RunAsync(context.Retry, pin: null, context.Interrupted));
+        return new RestoreDocument(writer.Written, writer.Kept, expired, snapshot.Tally(), cluster.Tally) { Source = snapshot.End };
     }
 
     /// <summary>

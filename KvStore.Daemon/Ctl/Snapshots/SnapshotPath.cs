@@ -1,3 +1,4 @@
+using KvStore.Daemon.Backup;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Input;
 
@@ -14,6 +15,23 @@ internal static class SnapshotPath
 
     /// <summary>The directory for data of the size of a snapshot. /tmp is often in memory.</summary>
     public static string TemporaryDirectory(CtlContext context) => context.Streams.Environment("TMPDIR") is { Length: > 0 } named ? named : "/var/tmp";
+
+    /// <summary>Returns the chains of a directory, with their increments listed.</summary>
+    /// <exception cref="UsageException">It has none, or cannot be read.</exception>
+    public static SnapshotChain[] ChainsIn(string directory)
+    {
+        try
+        {
+            var chains = SnapshotDirectory.Chains(directory)
+                .Where(chain => chain.Increments.Count > 0 || File.Exists(chain.SnapshotPath)).ToArray();
+            return chains.Length > 0 ? chains
+                : throw new UsageException($"'{directory}' has no snapshot that 'kvctl snapshot save' has named");
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new UsageException($"cannot list '{directory}': {(File.Exists(directory) ? "it is not a directory" : e.Message)}");
+        }
+    }
 
     /// <summary>Opens anything to read it once.</summary>
     /// <exception cref="UsageException">The file cannot be opened.</exception>

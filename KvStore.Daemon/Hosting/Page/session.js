@@ -6,7 +6,7 @@ import { pause } from './follow.js';
 /** `identity` is the answer of /v1/whoami, or null on a port without the API. */
 export const session = { isKnown: false, needsSignIn: false, identity: null };
 
-export const mayWrite = () => !['monitor', 'read'].includes(session.identity.role);
+export const mayWrite = () => session.identity.role === 'write';
 
 /** Whether the token allows a key, or every key under a prefix. */
 export const allows = key => session.identity.prefixes.length === 0 || session.identity.prefixes.some(prefix => key.startsWith(prefix));

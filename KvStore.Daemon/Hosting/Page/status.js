@@ -36,10 +36,9 @@ const drawPast = ({ status, history: { levels: past }, step_seconds: step }) => 
     : `In the last ${time(known)}: ${spent.length === 0 ? unbroken : spent.map(([level, steps]) => `${level} for ${time(steps)}`).join(', ')}`);
 };
 
-const drawSnapshot = ({ status, node, until, newest_snapshot: began }) => {
-  const age = duration(Math.max(new Date(until) - new Date(began), 1000) * 1000);
-  show($('snapshot'), !status ? '' : began ? `Last nightly snapshot on ${node}: ${age} ago` : `No nightly snapshot on ${node}`);
-};
+const drawSnapshot = ({ status }) => show($('snapshot'), !status ? ''
+  : !status.restore_point ? 'No restore point on a reachable node'
+  : `Newest restore point: ${duration(Math.max(status.restore_point_age_ms, 1000) * 1000)} ago, on ${status.restore_point_node}`);
 
 const columns = [
   ['Leads', node => count(node.primaries)], ['Requests/s', node => count(node.requests_per_second)], ['p99', node => duration(node.latency_p99_us)],

@@ -23,7 +23,7 @@ public sealed class CompleteFileTests
         {
             Should.NotThrow(file.CheckSpace);
             file.Stream.Position = 16 << 20;
-            Should.Throw<IOException>(file.CheckSpace).Message.ShouldContain($"the disk of '{FilePath}'");
+            Should.Throw<IOException>(file.CheckSpace).Message.ShouldContain($"the disk of '{Path.GetDirectoryName(FilePath)}'");
         }
 
         Directory.GetFiles(_directory).ShouldBeEmpty();
@@ -55,7 +55,7 @@ public sealed class CompleteFileTests
         {
             Should.Throw<IOException>(() => new CompleteFile(FilePath)).Message.ShouldContain("another command is writing");
             File.WriteAllText(FilePath, "other");
-            Should.Throw<IOException>(file.Complete);
+            Should.Throw<IOException>(() => file.Complete());
         }
 
         File.ReadAllText(FilePath).ShouldBe("other");

@@ -36,6 +36,7 @@ internal sealed class ScriptedNode : IAsyncDisposable
         var node = new ScriptedNode();
         var sample = Samples.Topology();
         var topology = sample with { Members = [.. sample.Members.Select(m => m with { Address = node.Address })] };
+        node.On(FrameType.Cut, _ => ScriptedReply.Of(FrameType.CutReply, new CutReply(1, 1, false, 0).Encode));
         return node.On(FrameType.Topology, _ => ScriptedReply.Of(FrameType.TopologyReply, topology.Encode));
     }
 

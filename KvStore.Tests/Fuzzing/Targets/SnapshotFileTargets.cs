@@ -1,3 +1,4 @@
+using KvStore.Daemon.Backup;
 using KvStore.Protocol.Snapshots;
 using KvStore.Tests.Protocol.Snapshots;
 
@@ -19,7 +20,26 @@ internal static class SnapshotFileTargets
             StatedBytes = 3L * SnapshotBlock.MaxBodyBytes,
             BytesPerByte = 60,
         },
+        new DecoderTarget
+        {
+            Name = "snapshot-increment",
+            Covers = ["RestorePoint", "ChainMerge"],
+            Valid = random => SnapshotFiles.Link(2, 1, 2_000, [.. "abcde".Select(key => ($"{key}", new string('v', 40 * random.Next(3))))]),
+            Read = ReadChain,
+            Refuses = [typeof(SnapshotException)],
+            Checksums = SnapshotFiles.Repair,
+            StatedBytes = 3L * SnapshotBlock.MaxBodyBytes,
+            BytesPerByte = 60,
+        },
     ];
+
+    private static Decoded ReadChain(ReadOnlyMemory<byte> input)
+    {
+        using var point = new RestorePoint("snapshot", new MemoryStream(SnapshotFiles.Link(1, 0, 1_000, ("a", "1"), ("z", "2"))));
+        point.Add(new ChainFile("increment", 1, 2_000), () => new MemoryStream(input.ToArray()));
+        var records = point.Records().Count();
+        return new Digest().Add(point.Tally().Digest).Done($"{records}");
+    }
 
     private static Decoded Read(ReadOnlyMemory<byte> input)
     {

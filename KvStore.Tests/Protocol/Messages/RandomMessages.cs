@@ -29,6 +29,8 @@ internal static class RandomMessages
         new("ChangesReply", r => Bytes(RandomChanges(r).Encode), b => Bytes(ChangesReply.Decode(b.Span).Encode)),
         new("Scan", r => Bytes(RandomScan(r).Encode), b => Bytes(ScanRequest.Decode(b.Span).Encode)),
         new("ScanReply", r => Bytes(o => ScanReply.Encode(o, RandomPage(r))), b => Bytes(o => ScanReply.Encode(o, ScanReply.Decode(b.Span)))),
+        new("Cut", r => Bytes(new CutRequest(CutAction.Release, U16(r), 1, U64(r), U16(r), U64(r)).Encode), b => Bytes(CutRequest.Decode(b.Span).Encode)),
+        new("CutReply", r => Bytes(new CutReply(U16(r), U64(r), r.Next(2) == 0, U64(r), U16(r)).Encode), b => Bytes(CutReply.Decode(b.Span).Encode)),
         new("Export", r => Bytes(new ExportRequest(U16(r), U16(r), U64(r), (uint)r.Next()).Encode), b => Bytes(ExportRequest.Decode(b.Span).Encode)),
         new("ExportReply", r => Bytes(new ExportReply(U16(r), U64(r), r.Next(2) == 0, U64(r), U64(r), Blob(r, 300)).Encode),
             b => Bytes(ExportReply.Decode(b.Span).Encode)),

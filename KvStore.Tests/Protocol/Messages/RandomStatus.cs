@@ -61,6 +61,7 @@ internal static class RandomStatus
         FeatureLevel = (byte)r.Next(256),
         Counts = new RequestCounts(U64(r), U64(r), U64(r)),
         NewestSnapshotMs = U64(r),
+        Backup = new BackupReport(U64(r), U64(r), r.Next(2) == 0, r.Next(2) == 0),
         Watchers = (uint)r.Next(),
         Leases = (uint)r.Next(),
         Peers = RandomList(r, 5, RandomPeer),

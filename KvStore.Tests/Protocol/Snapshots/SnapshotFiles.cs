@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.IO.Hashing;
+using System.Text;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Snapshots;
@@ -53,6 +54,25 @@ internal static class SnapshotFiles
             SnapshotPart.Pack(block, partition, attempt, number, records);
             writer.Append(block);
         }
+    }
+
+    /// <summary>A file of a chain, with one partition. An empty value stands for a deletion.</summary>
+    /// <param name="previous">The id of the previous file, or 0 for a snapshot.</param>
+    public static byte[] Link(uint id, uint previous, long timeMs, params (string Key, string Value)[] changes)
+    {
+        using FrameBuffer records = new(), block = new();
+        var encoder = new WireWriter(records);
+        foreach (var (key, value) in changes.Select(change => (Encoding.UTF8.GetBytes(change.Key), Encoding.UTF8.GetBytes(change.Value))))
+            new SnapshotRecord { Key = key, Value = value, WrittenAtMs = 1, ExpiresAtMs = 0, IsDeletion = value is [] }.Write(ref encoder);
+        encoder.Complete();
+        var output = new MemoryStream();
+        var writer = new SnapshotWriter(output, new SnapshotHead(id, 9, 1, (ulong)timeMs, "0.3.0"));
+        if (previous != 0) writer.Follow(previous);
+        SnapshotPart.Pack(block, 0, 1, 0, records.Written);
+        writer.Append(block);
+        var partition = new SnapshotPartition(1, 1, 3, id, SnapshotTally.Of(records.Written)) { IsIncremental = previous != 0 };
+        writer.Complete(new SnapshotEnd((ulong)timeMs + 5, [partition]) { AsOfMs = (ulong)timeMs });
+        return output.ToArray();
     }
 
     /// <summary>Random content: up to four partitions with up to three parts, in key order.</summary>

@@ -58,6 +58,9 @@ internal sealed class HealthReporter(
     /// <inheritdoc cref="StatusReply.Foreign"/>
     public IReadOnlyList<ushort> Foreign { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = [];
 
+    /// <summary>The host sets this, so that all members learn of its restore points.</summary>
+    public BackupReport Backup { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = BackupReport.None;
+
     public RollbackDetector Rollbacks { get; } = new(context, watermarks);
 
     /// <summary>What this node waits for before it may take part on its cloned directory. Empty if it does not wait. Any thread.</summary>
@@ -107,6 +110,7 @@ internal sealed class HealthReporter(
             Leases = (uint)context.Counters.Leases,
             EtcdListen = context.Options.EtcdListen,
             Usage = Usage(),
+            Backup = Backup,
             Foreign = [.. Foreign.Where(node => !heartbeats.IsAlive(new NodeId(node)))],
             AddressObstacle = context.AddressBlockedReason,
             FeatureLevel = context.Options.FeatureLevel,

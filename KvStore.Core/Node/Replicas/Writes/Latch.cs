@@ -20,6 +20,9 @@ internal sealed class Latch(IReadOnlyList<KeyRange>? ranges, long deadlineNs)
     /// <summary>Set if this is only the place of a plain write that waits behind a latch.</summary>
     public PendingWrite? Waiting { get; init; }
 
+    /// <summary>Whether it belongs to a cut, and so has all keys of the partition.</summary>
+    public bool IsCut { get; init; }
+
     public Term Term { get; set; }
 
     public bool IsGranted { get; set; }
@@ -46,7 +49,7 @@ internal sealed class Latch(IReadOnlyList<KeyRange>? ranges, long deadlineNs)
         for (var i = 0; i < Ranges?.Count; i++)
             if (Ranges[i].Contains(key)) return true;
         // No call depends on the partition's other keys, so their writes must not wait behind a queue of calls.
-        return Ranges is null && EtcdKeys.Contains(key);
+        return IsCut || (Ranges is null && EtcdKeys.Contains(key));
     }
 
     /// <summary>Replaces many ranges by one around them all, because latches are compared in pairs.</summary>

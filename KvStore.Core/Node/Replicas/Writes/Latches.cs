@@ -31,12 +31,15 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
 
     private readonly List<Latch> _queue = [];
 
+    public PauseBudget Pauses { get; } = new();
+
     public bool IsEmpty => _queue.Count == 0;
 
     /// <summary>Queues a latch. <see cref="Advance"/> decides about it.</summary>
     public void Acquire(Latch latch)
     {
         latch.Term = raft.Term;
+        if (latch.IsCut) Pauses.Begin(latch, shard.NowNs);
         if (_queue.Count < MaxWaiting) _queue.Add(latch);
         else Refuse(latch, WriteVerdict.Overloaded);
     }
@@ -75,6 +78,7 @@ internal sealed class Latches(Shard shard, RaftNode raft, PayloadLog log, Action
             else if (!latch.IsReleased && !latch.IsGranted && !IsBlocked(at)) Continue(latch);
         }
 
+        Pauses.Settle(shard.NowNs);
         _queue.RemoveAll(static latch => latch.IsReleased);
     }
 

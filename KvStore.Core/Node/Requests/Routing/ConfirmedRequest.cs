@@ -20,6 +20,8 @@ internal abstract class ConfirmedRequest(Coordinator coordinator, in RequestCont
 
     protected override bool IsObserved => false;
 
+    protected virtual ReadConsistency Consistency => ReadConsistency.Quorum;
+
     public void OnBarrier(PartitionId partition, BarrierVerdict verdict, NodeId leader)
     {
         if (verdict == BarrierVerdict.Ready) OnConfirmed();
@@ -59,5 +61,5 @@ internal abstract class ConfirmedRequest(Coordinator coordinator, in RequestCont
     }
 
     protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body) =>
-        shard.TryPostRead(new ReadBarrier { Partition = Partition, DeadlineNs = DeadlineNs, Completion = this });
+        shard.TryPostRead(new ReadBarrier { Partition = Partition, DeadlineNs = DeadlineNs, Completion = this, Consistency = Consistency });
 }

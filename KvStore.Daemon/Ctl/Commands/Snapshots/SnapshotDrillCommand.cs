@@ -1,5 +1,4 @@
 using System.CommandLine;
-using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Snapshots;
 
 namespace KvStore.Daemon.Ctl.Commands.Snapshots;
@@ -7,10 +6,10 @@ namespace KvStore.Daemon.Ctl.Commands.Snapshots;
 /// <summary>`snapshot drill FILE`: proves that a snapshot can be restored. It contacts no node but those that it starts.</summary>
 internal sealed class SnapshotDrillCommand : CtlCommand
 {
-    private readonly Argument<string> _file = Parameters.Operand("FILE", VerifiedSnapshot.Argument);
+    private readonly SnapshotSource _source;
 
     public SnapshotDrillCommand() : base("drill", "test a snapshot by restoring it into a temporary cluster", "kvctl snapshot drill before-upgrade.snapshot") =>
-        Arguments.Add(_file);
+        _source = new SnapshotSource(this);
 
     public override string Details =>
         "It starts three nodes in TMPDIR or /var/tmp, restores the snapshot, reads it back, and deletes them. "
@@ -22,7 +21,7 @@ internal sealed class SnapshotDrillCommand : CtlCommand
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        using var snapshot = await VerifiedSnapshot.OfAsync(parse.GetRequiredValue(_file), context);
+        using var snapshot = await _source.OpenAsync(parse, context);
         using var cluster = new TemporaryCluster(SnapshotPath.TemporaryDirectory(context));
         var temporary = await cluster.StartAsync(context);
         await using var client = await temporary.ConnectToAllAsync();

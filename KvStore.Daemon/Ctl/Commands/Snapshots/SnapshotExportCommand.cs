@@ -8,18 +8,18 @@ namespace KvStore.Daemon.Ctl.Commands.Snapshots;
 /// <summary>`snapshot export FILE [PREFIX]`: prints the records of a snapshot as `export` does. It contacts no node.</summary>
 internal sealed class SnapshotExportCommand : CtlCommand
 {
-    private readonly Argument<string> _file = Parameters.Operand("FILE", VerifiedSnapshot.Argument);
+    private readonly SnapshotSource _source;
     private readonly Argument<string?> _prefix = Parameters.OptionalOperand("PREFIX", "only keys with this prefix");
     private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "PREFIX is base64-encoded");
 
     public SnapshotExportCommand() : base("export", "print a snapshot's records as JSON lines", "kvctl snapshot export before-upgrade.snapshot user/")
     {
-        Arguments.Add(_file);
+        _source = new SnapshotSource(this);
         Arguments.Add(_prefix);
         Options.Add(_keyBase64);
     }
 
-    public override string Details => "The lines are those of 'kvctl export', but in key order only within a partition. They include expired records.";
+    public override string Details => "The lines are those of 'kvctl export', but not in key order. They include records that have expired since.";
 
     public override bool WarnsOfFallback => false;
 
@@ -28,7 +28,7 @@ internal sealed class SnapshotExportCommand : CtlCommand
         var prefix = parse.GetValue(_prefix) is { } word ? ValueSource.Text(word, parse.GetValue(_keyBase64)) : [];
 
         // With --json, the progress would stand between the records.
-        using var snapshot = await VerifiedSnapshot.OfAsync(parse.GetRequiredValue(_file), context.WithoutResults());
+        using var snapshot = await _source.OpenAsync(parse, context.WithoutResults());
         foreach (var put in snapshot.Records(prefix))
         {
             context.Interrupted.ThrowIfCancellationRequested();

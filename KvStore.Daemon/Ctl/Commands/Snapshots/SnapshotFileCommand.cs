@@ -1,8 +1,7 @@
 using System.CommandLine;
-using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Snapshots;
-using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Snapshots;
 
@@ -11,49 +10,55 @@ namespace KvStore.Daemon.Ctl.Commands.Snapshots;
 /// <summary>`snapshot info FILE` and `snapshot verify FILE`: describes a snapshot file. Neither contacts a node.</summary>
 internal sealed class SnapshotFileCommand : CtlCommand
 {
-    private readonly Argument<string> _file = Parameters.Operand("FILE", VerifiedSnapshot.Argument);
+    private readonly SnapshotSource _source;
     private readonly bool _verifies;
 
     private SnapshotFileCommand(string name, string description, bool verifies) : base(name, description, $"kvctl snapshot {name} before-upgrade.snapshot")
     {
         _verifies = verifies;
-        Arguments.Add(_file);
+        _source = new SnapshotSource(this) { NeedsRecords = false };
     }
 
     public static SnapshotFileCommand Info() => new("info", "show a snapshot file's metadata", verifies: false);
 
-    public static SnapshotFileCommand Verify() => new("verify", "verify all checksums of a snapshot file", verifies: true);
+    public static SnapshotFileCommand Verify() => new("verify", "verify a snapshot and its increments", verifies: true);
 
     public override bool WarnsOfFallback => false;
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        var (name, input) = VerifiedSnapshot.Open(parse.GetRequiredValue(_file), context);
+        var (name, increments) = _source.Find(parse, context);
+        if (!_verifies && increments.Length > 0) name = increments[^1].Path;
+        var input = SnapshotSource.Open(name, context);
+        SnapshotDocument document;
+
+        // A pipe must be read to its end anyway.
+        if (_verifies || name == "-" || !input.CanSeek)
+        {
+            using var point = await _source.VerifyAsync(name, input, increments, context);
+            document = new SnapshotDocument(point.Name, point.Bytes, point.Head, point.End, point.Tokens)
+            {
+                IsVerified = true,
+                Increments = point.Increments,
+                Tally = point.Tally(context.Interrupted),
+            };
+        }
+        else document = Describe(name, input);
+        context.Print(document.Json(), (document with { File = SnapshotPath.Spoken(document.File) }).Text());
+        return ExitCode.Done;
+    }
+
+    private static SnapshotDocument Describe(string name, Stream input)
+    {
+        using var file = input;
         try
         {
-            // A pipe must be read to its end anyway.
-            if (_verifies || name == "-" || !input.CanSeek)
-            {
-                using var snapshot = await VerifiedSnapshot.OfAsync(name, input, context);
-                Print(snapshot.Bytes, snapshot.Head, snapshot.End, verified: true, snapshot.Tokens);
-            }
-            else
-            {
-                await using var file = input;
-                var reader = new SnapshotReader(file);
-                Print(file.Length, reader.Head, reader.SkipToEnd(), verified: false, reader.Tokens);
-            }
-
-            return ExitCode.Done;
+            var reader = new SnapshotReader(file) { ReadsIncrements = true };
+            return new(name, file.Length, reader.Head, reader.SkipToEnd(), reader.Tokens) { IsIncrement = reader.Previous is not null };
         }
         catch (SnapshotException corruption)
         {
-            await input.DisposeAsync();
-            return context.Fail(new RequestError(KvError.BadFile, $"{SnapshotPath.Spoken(name)}: {corruption.Message}", Outcome.None));
+            throw new KvException(KvError.BadFile, $"{name}: {corruption.Message}");
         }
-
-        void Print(long bytes, SnapshotHead head, SnapshotEnd end, bool verified, SnapshotTokens? tokens) => context.Print(
-            SnapshotDocument.Json(name, bytes, head, end, verified, tokens),
-            SnapshotDocument.Text(SnapshotPath.Spoken(name), bytes, head, end, verified, tokens));
     }
 }

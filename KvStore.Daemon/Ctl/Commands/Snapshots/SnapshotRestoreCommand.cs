@@ -11,41 +11,46 @@ namespace KvStore.Daemon.Ctl.Commands.Snapshots;
 /// <summary>`snapshot restore FILE`: writes the records of a snapshot into a cluster, all of them or those with a prefix.</summary>
 internal sealed class SnapshotRestoreCommand : CtlCommand
 {
-    private readonly Argument<string> _file = Parameters.Operand("FILE", VerifiedSnapshot.Argument);
+    private readonly SnapshotSource _source;
     private readonly Option<bool> _merge = Parameters.Flag("--merge", "restore into a cluster that has data: add the missing keys, and keep the existing ones");
     private readonly Option<bool> _tokens = Parameters.Flag("--tokens", "with --merge: also add the missing tokens, even those that were revoked since");
     private readonly Option<string?> _prefix = Parameters.Text("--prefix", "PREFIX", "restore only keys with this prefix; needs --merge or --overwrite");
+    private readonly Option<string?> _key = Parameters.Text("--key", "KEY", "restore only this key; needs --merge or --overwrite");
     private readonly Option<bool> _overwrite =
-        Parameters.Flag("--overwrite", "with --prefix: also replace changed records, and delete those that the snapshot lacks");
-    private readonly Option<bool> _plan = Parameters.Flag("--plan", "with --prefix: only count what would be written and deleted");
-    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "PREFIX is base64-encoded");
+        Parameters.Flag("--overwrite", "with --key or --prefix: also replace changed records, and delete those that the snapshot lacks");
+    private readonly Option<bool> _plan = Parameters.Flag("--plan", "with --key or --prefix: only list the keys that would be written and deleted");
+    private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY or PREFIX is base64-encoded");
 
     public SnapshotRestoreCommand() : base("restore", "load a snapshot into a running cluster", "kvctl snapshot restore before-upgrade.snapshot")
     {
-        Arguments.Add(_file);
-        foreach (var option in (Option[])[_merge, _tokens, _prefix, _overwrite, _plan, _keyBase64]) Options.Add(option);
+        _source = new SnapshotSource(this) { NeedsTime = true };
+        foreach (var option in (Option[])[_merge, _tokens, _key, _prefix, _overwrite, _plan, _keyBase64]) Options.Add(option);
         Exclusive(_merge, _overwrite);
         Exclusive(_prefix, _tokens);
+        Exclusive(_key, _tokens);
+        Exclusive(_key, _prefix);
     }
 
     public override string Details =>
         "The cluster may have any size. It must be empty except for leased records, unless --merge or --overwrite is given. "
-        + "An empty cluster with the same secret also gets the tokens. Nothing is written before the whole snapshot is verified.";
+        + "An empty cluster with the same secret also gets the tokens. Nothing is written before the restore point is verified. "
+        + "A directory with increments needs --at.";
 
     public override bool NeedsThroughput => true;
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        var prefix = PrefixOf(parse);
+        var isOneKey = parse.GetValue(_key) is not null;
+        var prefix = PrefixOf(parse, isOneKey ? _key : _prefix);
         var (merges, tokens) = (parse.GetValue(_merge), parse.GetValue(_tokens));
         if (tokens && !merges) throw new UsageException("--tokens needs --merge: without it, the tokens are restored anyway");
         if (parse.GetValue(_overwrite) && !parse.GetValue(_plan))
-            await Confirmation.AskAfterFallbackAsync(context, $"Overwrite all keys under '{KeyText.Display(prefix)}'");
-        using var snapshot = await VerifiedSnapshot.OfAsync(parse.GetRequiredValue(_file), context, needsOneCluster: prefix is null);
+            await Confirmation.AskAfterFallbackAsync(context, $"Overwrite {(isOneKey ? "the key" : "all keys under")} '{KeyText.Display(prefix)}'");
+        using var snapshot = await _source.OpenAsync(parse, context, needsOneCluster: prefix is null);
         await using var client = await context.ConnectToAllAsync();
-        return prefix is null
-            ? await RestoreAsync(new ClusterRestore(client, snapshot, context), merges, tokens || !merges, context)
-            : await RestoreAsync(new PrefixRestore(client, snapshot, prefix, parse.GetValue(_overwrite), context), parse.GetValue(_plan), context);
+        if (prefix is null) return await RestoreAsync(new ClusterRestore(client, snapshot, context), merges, tokens || !merges, context);
+        var restore = new PrefixRestore(client, snapshot, prefix, parse.GetValue(_overwrite), context) { IsOneKey = isOneKey };
+        return await RestoreAsync(restore, parse.GetValue(_plan), context);
     }
 
     private static async Task<int> RestoreAsync(ClusterRestore restore, bool merges, bool withTokens, CtlContext context)
@@ -92,13 +97,16 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
     }
 
     /// <summary>Returns null for a restore of everything.</summary>
-    private byte[]? PrefixOf(ParseResult parse)
+    private byte[]? PrefixOf(ParseResult parse, Option<string?> option)
     {
-        if (parse.GetValue(_prefix) is not { } word)
-            return Array.Find([_overwrite, _plan, _keyBase64], parse.GetValue) is { } alone ? throw new UsageException($"{alone.Name} needs --prefix") : null;
+        if (parse.GetValue(option) is not { } word)
+            return Array.Find([_overwrite, _plan, _keyBase64], parse.GetValue) is { } alone
+                ? throw new UsageException($"{alone.Name} needs --prefix or --key")
+                : null;
         if (!parse.GetValue(_merge) && !parse.GetValue(_overwrite))
-            throw new UsageException("--prefix needs --merge, which adds missing keys, or --overwrite, which also replaces and deletes records");
+            throw new UsageException($"{option.Name} needs --merge, which adds missing keys, or --overwrite, which also replaces and deletes records");
         var prefix = ValueSource.Text(word, parse.GetValue(_keyBase64));
-        return prefix.Length > 0 ? prefix : throw new UsageException("--prefix is empty, which would cover all keys: give at least one byte");
+        if (prefix.Length > 0) return prefix;
+        throw new UsageException($"{option.Name} is empty{(option == _key ? "" : ", which would cover all keys")}: give at least one byte");
     }
 }

@@ -1,19 +1,13 @@
 using System.CommandLine;
-using System.Runtime.InteropServices;
-using System.Security.Cryptography;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Queries;
 using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
-using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Snapshots;
-using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Commands.Snapshots;
 
@@ -22,16 +16,25 @@ internal sealed class SnapshotSaveCommand : CtlCommand
 {
     private const string Unfinished = "a restore has not finished, so the cluster may have only a part of its data";
 
-    private static readonly TimeSpan s_timeoutWithNode = TimeSpan.FromSeconds(1);
+    
     private readonly Argument<string> _path =
         Parameters.Operand("PATH", "the file to create, a directory in which to create a timestamped file, or - for standard output");
     private readonly Option<long?> _keep = Parameters.Number("--keep", "N", "after saving, delete all but the N newest snapshots in the directory", 1, 10_000);
+    private readonly Option<bool> _incremental =
+        Parameters.Flag("--incremental", "save only the changes since the newest restore point in the directory");
+    private readonly Option<bool> _strict = Parameters.Flag("--strict", "fail rather than save partitions of different moments");
+    private readonly Option<bool> _noPause = Parameters.Flag("--no-pause", "do not pause writes; the partitions are then of different moments");
 
     public SnapshotSaveCommand() : base("save", "back up the running cluster to a snapshot file", "kvctl snapshot save before-upgrade.snapshot")
     {
         Arguments.Add(_path);
-        Options.Add(_keep);
+        foreach (var option in (Option[])[_keep, _incremental, _strict, _noPause]) Options.Add(option);
+        Exclusive(_strict, _noPause);
+        Exclusive(_keep, _incremental);
     }
+
+    public override string Details =>
+        "Writes pause briefly, so that all partitions are saved as of one moment. --keep deletes increments with their snapshot.";
 
     public override bool NeedsThroughput => true;
 
@@ -41,14 +44,14 @@ internal sealed class SnapshotSaveCommand : CtlCommand
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
         var path = SnapshotPath.Of(parse.GetRequiredValue(_path));
-        var keep = parse.GetValue(_keep);
-        var directory = path != "-" && Directory.Exists(path) ? path : null;
-        if (keep is not null && directory is null) throw new UsageException($"--keep needs a directory, but '{path}' does not exist, or is a file");
+        var (keep, isIncremental) = (parse.GetValue(_keep), parse.GetValue(_incremental));
+        var policy = parse.GetValue(_strict) ? CutPolicy.Required : parse.GetValue(_noPause) ? CutPolicy.Skipped : CutPolicy.Preferred;
         try
         {
-            if (path == "-") return await SaveToOutputAsync(context);
-            var file = directory is null ? path : Path.Combine(directory, SnapshotDirectory.NameAt(DateTime.UtcNow));
-            return await SaveToFileAsync(directory, file, keep, context);
+            if (path != "-" && Directory.Exists(path)) return await SaveToDirectoryAsync(path, isIncremental, keep, policy, context);
+            if (keep is not null || isIncremental)
+                throw new UsageException($"{(isIncremental ? "--incremental" : "--keep")} needs a directory, but '{path}' does not exist, or is a file");
+            return path == "-" ? await SaveToOutputAsync(policy, context) : await SaveToFileAsync(path, policy, context);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -56,24 +59,39 @@ internal sealed class SnapshotSaveCommand : CtlCommand
         }
     }
 
-    private static async Task<int> SaveToFileAsync(string? directory, string path, long? keep, CtlContext context)
+    private static async Task<int> SaveToFileAsync(string path, CutPolicy policy, CtlContext context)
     {
         if (Path.Exists(path))
             throw new IOException($"'{path}' exists already: name another file, or - for standard output");
-        if (directory is not null) SnapshotDirectory.DeleteLeftovers(directory, context.Say);
-        Saved saved;
-        using (var file = new CompleteFile(path))
-        {
-            await using var client = await ConnectAsync(context);
-            if (directory is not null) RequireFinishedRestore(client);
-            file.LeaveSpaceFor(await ReserveHereAsync(client, context));
-            saved = await SaveAsync(client, file.Stream, file.CheckSpace, context);
-            file.Complete();
-        }
+        using var file = new CompleteFile(path);
+        await using var client = await ConnectAsync(context);
+        var code = WarnOfRestore(client, context);
+        var saved = await new SnapshotSave(client, policy, context).RunAsync(path, file);
+        file.Complete();
+        context.Print(saved.Json(), saved.Text(withPause: true));
+        return code;
+    }
 
-        if (keep is { } most) SnapshotDirectory.Thin(path, saved.Head.ClusterId, (int)most, context.Say);
-        context.Print(SnapshotDocument.Json(path, saved.Bytes, saved.Head, saved.End, verified: false, saved.Tokens), saved.Text(path));
-        return saved.Code;
+    private static async Task<int> SaveToDirectoryAsync(string directory, bool isIncremental, long? keep, CutPolicy policy, CtlContext context)
+    {
+        await using var client = await ConnectAsync(context, awaitsMerges: !isIncremental);
+        RequireFinishedRestore(client);
+        ServiceUser.AssumeFor(directory);
+        var save = new DirectorySave(directory, new SnapshotSave(client, policy, context), context);
+        var saved = await (isIncremental ? save.IncrementAsync() : save.SnapshotAsync());
+        if (SnapshotDirectory.Chains(directory)[^1] is var last && last.BeganMs > (long)context.NowMs)
+            context.Say($"kvctl: {last.SnapshotPath} is dated later than this host's clock: correct the clock, or move that file");
+        if (keep is { } most) SnapshotDirectory.Thin(saved.File, saved.Head.ClusterId, (int)most, context.Say);
+        context.Print(saved.Json(), saved.Text(withPause: true));
+        return ExitCode.Done;
+    }
+
+    /// <summary>Returns the exit status of a successful save.</summary>
+    private static int WarnOfRestore(KvClient client, CtlContext context)
+    {
+        if (!client.KnownTopology!.Restore.IsRunning) return ExitCode.Done;
+        context.Say($"kvctl: {Unfinished}");
+        return ExitCode.Partial;
     }
 
     /// <summary>A part of the data must not become the newest snapshot of a directory, nor push out whole ones.</summary>
@@ -86,7 +104,7 @@ internal sealed class SnapshotSaveCommand : CtlCommand
         };
     }
 
-    private static async Task<int> SaveToOutputAsync(CtlContext context)
+    private static async Task<int> SaveToOutputAsync(CutPolicy policy, CtlContext context)
     {
         if (context.Streams.OutIsTerminal) throw new UsageException("standard output is a terminal: pipe the snapshot into a command, or name a file");
         if (context.Settings.Json) throw new UsageException("--json and - cannot be used together, because the snapshot takes standard output");
@@ -94,10 +112,11 @@ internal sealed class SnapshotSaveCommand : CtlCommand
         await using var client = await ConnectAsync(context);
         try
         {
-            var saved = await SaveAsync(client, context.Streams.Out, beforePart: () => { }, context);
+            var code = WarnOfRestore(client, context);
+            var saved = await new SnapshotSave(client, policy, context).RunAsync(context.Streams.Out);
             await context.Streams.Out.FlushAsync(context.Interrupted);
-            await context.Streams.Error.WriteAsync(saved.Text("standard output"));
-            return saved.Code;
+            await context.Streams.Error.WriteAsync(saved.Text(withPause: true));
+            return code;
         }
         catch (OutputClosedException closed)
         {
@@ -124,68 +143,11 @@ internal sealed class SnapshotSaveCommand : CtlCommand
     }
 
     /// <summary>Connects with retries, because the nightly job is unattended and must not fail when a node happens to restart.</summary>
-    private static async Task<KvClient> ConnectAsync(CtlContext context)
+    private static async Task<KvClient> ConnectAsync(CtlContext context, bool awaitsMerges = true)
     {
         GlobalOptions.WarnOfFallback(context);
         var client = await context.Retry.RunAsync(_ => context.ConnectToAllAsync(), context.Interrupted);
-        await ClusterSurvey.AwaitMergesAsync(client, context);
+        if (awaitsMerges) await ClusterSurvey.AwaitMergesAsync(client, context);
         return client;
-    }
-
-    private static async Task<Saved> SaveAsync(KvClient client, Stream output, Action beforePart, CtlContext context)
-    {
-        var topology = client.KnownTopology!;
-        if (topology.Restore.IsRunning) context.Say($"kvctl: {Unfinished}");
-        var head = new SnapshotHead(DrawId(), topology.ClusterId, (ushort)topology.PartitionCount, NowMs(), BuildInfo.Version);
-        var writer = new SnapshotWriter(output, head);
-        var export = new ClusterExport(client, head.Partitions, context.Retry, (partition, attempt, number, records) =>
-        {
-            using var part = new FrameBuffer();
-            SnapshotPart.Pack(part, partition, attempt, number, records);
-            lock (writer)
-            {
-                beforePart();
-                writer.Append(part);
-            }
-        });
-        using var progress = new Progress(context, "saving", () => export.Done);
-        var partitions = await export.RunAsync(context.Interrupted);
-        var tokens = await TokensAsync(client, context);
-        if (tokens is not null) writer.AppendTokens(tokens);
-        var end = new SnapshotEnd(NowMs(), partitions);
-        writer.Complete(end);
-        var code = topology.Restore.IsRunning ? ExitCode.Partial : ExitCode.Done;
-        return new Saved(head, end, tokens, writer.Position, code);
-    }
-
-    /// <summary>Returns null for an open cluster.</summary>
-    private static async Task<SnapshotTokens?> TokensAsync(KvClient client, CtlContext context)
-    {
-        if (client.Credentials is not { Cluster: var key }) return null;
-        var known = await context.Retry.RunAsync(async _ => await client.Admin.TokensAsync(cancellation: context.Interrupted), context.Interrupted);
-        return new SnapshotTokens(key, known.Tokens);
-    }
-
-    /// <summary>The free space that the node on this host needs. 0 if there is none, or it does not say.</summary>
-    private static async Task<ulong> ReserveHereAsync(KvClient client, CtlContext context)
-    {
-        if ((context.Settings.Endpoints.FirstOrDefault(NodeAddress.IsPath) ?? OwnNode.Endpoint()) is var node && !NodeAddress.IsPath(node)) return 0;
-        try
-        {
-            return (await client.Admin.StatusAsync(node, s_timeoutWithNode, context.Interrupted)).ReserveBytes;
-        }
-        catch (KvException e) when (e.Code != KvError.Cancelled)
-        {
-            return 0;
-        }
-    }
-
-    private static ulong NowMs() => (ulong)DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
-
-    private static UInt128 DrawId() => MemoryMarshal.Read<UInt128>(RandomNumberGenerator.GetBytes(16));
-
-    private sealed record Saved(SnapshotHead Head, SnapshotEnd End, SnapshotTokens? Tokens, long Bytes, int Code)
-    {
-        public string Text(string name) => SnapshotDocument.Text(name, Bytes, Head, End, verified: false, Tokens);
     }
 }

@@ -15,7 +15,7 @@ internal sealed class TokenCreateCommand : OrderCommand
     private readonly Argument<string> _name =
         Parameters.Operand("NAME", "name of the token, such as the service that uses it; the name 'anybody' grants access to clients without a token");
     private readonly Option<AccessRole> _role =
-        Parameters.Word("--role", "ROLE", "monitor (status only), read or write; each role includes those before it (default write)", "monitor, read or write",
+        Parameters.Word("--role", "ROLE", "monitor (status only), read, write (default), or backup (read, and save snapshots)", "monitor, read, write or backup",
         (string word, out AccessRole role) => Enum.TryParse(word, ignoreCase: true, out role) && TokenText.WordOf(role) == word, AccessRole.Write);
     private readonly Option<string[]> _prefixes = Parameters.Repeated("--prefix", "PREFIX", "restrict the token to keys with this prefix");
     private readonly Option<TimeSpan?> _expires = Parameters.Duration("--expires", "expire the token after this duration");
@@ -35,8 +35,8 @@ internal sealed class TokenCreateCommand : OrderCommand
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
-        if (parse.GetValue(_role) == AccessRole.Monitor && parse.GetValue(_prefixes) is [_, ..])
-            throw new UsageException("--prefix needs the role read or write, because a monitor reads no keys");
+        if (parse.GetValue(_role) is AccessRole.Monitor or AccessRole.Backup && parse.GetValue(_prefixes) is [_, ..])
+            throw new UsageException("--prefix needs the role read or write, because a monitor reads no keys, and a backup all");
         var (name, file) = (parse.GetRequiredValue(_name), parse.GetValue(_secretFile));
         if (name == AccessToken.Anybody && file is not null) throw new UsageException($"the token {name} has no secret: leave out --secret-file");
         var secret = name == AccessToken.Anybody ? [] : file is null ? TokenLine.DrawSecret() : TokenLine.SecretOf(name, file);

@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -36,12 +37,45 @@ internal sealed class SnapshotCommandTests
                 ? ScriptedReply.Of(FrameType.Error, ErrorReply.Refusal(KvError.NotFound, "gone", isWrite: false).Encode)
                 : Part(request, request.Copy, more: false);
         });
-        var saved = await CtlRun.AtAsync(node, "snapshot", "save", File);
+        var saved = await CtlRun.AtAsync(node, "snapshot", "save", File, "--no-pause");
         saved.Code.ShouldBe(ExitCode.Done, saved.Error);
         copies.ShouldBe(2);
         var verified = await CtlRun.OfAsync("snapshot", "verify", File, "--json");
         verified.Code.ShouldBe(ExitCode.Done, verified.Error);
         verified.Documents[^1].GetProperty("records").GetString().ShouldBe("17");
+    }
+
+    [Test]
+    public async Task After_a_lost_cut_all_partitions_begin_again([Values] bool isPipe)
+    {
+        var latches = 0;
+        await using var node = ScriptedNode.Whole()
+            .On(FrameType.Cut, body => Pinned(CutRequest.Decode(body).Action == CutAction.Latch ? Interlocked.Increment(ref latches) : 0))
+            .On(FrameType.Export, body => ExportRequest.Decode(body) is var request && request is { Partition: 9, Copy: <= 16 }
+                ? ScriptedReply.Of(FrameType.Error, ErrorReply.Refusal(KvError.NotFound, "gone", isWrite: false).Encode)
+                : Part(request with { Number = request.Copy <= 16 ? 'a' : 'b' }, request.Copy, more: false));
+        var saved = await CtlRun.AtAsync(node, "snapshot", "save", isPipe ? "-" : File, "--strict");
+        saved.Code.ShouldBe(ExitCode.Done, saved.Error);
+
+        using var point = new RestorePoint("", new MemoryStream(isPipe ? saved.OutBytes : System.IO.File.ReadAllBytes(File)));
+        point.End.IsConsistent.ShouldBeTrue();
+        point.Records().Select(put => (char)put.Key.Span[1]).ShouldBe(Enumerable.Repeat('b', 16));
+    }
+
+    [Test]
+    public async Task Without_a_cut_the_snapshot_says_so_or_fails([Values] bool isStrict)
+    {
+        await using var node = Empty().On(FrameType.Cut, body => CutRequest.Decode(body) is { Action: CutAction.Release, Partition: 3 }
+            ? ScriptedReply.Of(FrameType.Error, ErrorReply.Refusal(KvError.ConditionFailed, "the reason", isWrite: false).Encode)
+            : Pinned(1));
+        var run = await CtlRun.AtAsync(node, ["snapshot", "save", File, .. isStrict ? (string[])["--strict"] : []]);
+        run.Code.ShouldBe(isStrict ? ExitCode.Refused : ExitCode.Done);
+        run.Error.ShouldContain("the reason");
+        var sent = node.Received.Where(frame => frame.Type == FrameType.Cut).Select(frame => CutRequest.Decode(frame.Body)).ToList();
+        sent.Where(cut => cut is { Action: CutAction.Latch, Partition: 0 }).Select(cut => (int)cut.LimitMs).ShouldBe([100, 300, 900]);
+        sent.Count(cut => cut.Action == CutAction.Drop).ShouldBe(3 * 16);
+        if (isStrict) Directory.GetFiles(_directory).ShouldBeEmpty();
+        else (await CtlRun.OfAsync("snapshot", "info", File)).Out.ShouldContain("Not consistent");
     }
 
     [Test]
@@ -208,6 +242,8 @@ internal sealed class SnapshotCommandTests
         run.Out.ShouldContain("expired since the snapshot: 1");
         node.Received.ShouldNotContain(r => r.Type == FrameType.Write);
     }
+
+    private static ScriptedReply Pinned(int export) => ScriptedReply.Of(FrameType.CutReply, new CutReply(1, (ulong)export, false, 0).Encode);
 
     private static ScriptedReply NoRecords => ScriptedReply.Of(FrameType.ExportReply, new ExportReply(1, 1, More: false, 7, 318, default).Encode);
 

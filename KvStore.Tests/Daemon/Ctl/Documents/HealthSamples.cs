@@ -127,6 +127,7 @@ internal static class HealthSamples
         FsyncP95Us = 35_000,
         SkewMs = -1_200,
         NewestSnapshotMs = (ulong)Samples.WallMs - (100 * 3_600_000),
+        Backup = new BackupReport((ulong)Samples.WallMs - 900_000, 900_000, IsInconsistent: true, HasIncrements: true),
     });
 
     /// <summary>The third node lives, but not for kvctl.</summary>

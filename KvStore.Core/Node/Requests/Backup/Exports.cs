@@ -1,14 +1,12 @@
-using KvStore.Core.Io;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Snapshots;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Requests.Admin;
+namespace KvStore.Core.Node.Requests.Backup;
 
 /// <summary>
 /// The exports of partitions that clients read from this node, each as of one moment. A client asks for one part after the other. If it stops asking, its
@@ -22,48 +20,75 @@ internal sealed class Exports(NodeContext context, ulong starts, ReplicaMap repl
 
     private const long SilenceNs = 30_000_000_000;
 
-    /// <summary>
-    /// The size of a part, unless its first record is larger. Records that are left out count, too: otherwise a part could take longer than its reader
-    /// waits.
-    /// </summary>
-    private const int PartBytes = 1 << 20;
+    /// <summary>The exports of one partition that may wait for their first read: a snapshot's and an increment's.</summary>
+    private const int MaxWaiting = 2;
+
+    /// <summary>On a full disk, an export waits no longer, because it keeps replaced tables.</summary>
+    private const long FullDiskWaitNs = 10_000_000_000;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<ulong, Export> _idle = [];
     private readonly FairShares _places = new(MaxExports);
     private ulong _last = starts << 32;
 
-    private sealed record Export(ulong Id, ulong Host, LocalReplica From, PinnedRecords Records)
-    {
-        public uint Sent { get; set; }
-
-        public long LastNs { get; set; }
-    }
-
     /// <summary>Begins an export, and answers with its first part.</summary>
-    public void Begin(PartitionId partition, RequestContext request) => RunElsewhere(request, () =>
+    public void Begin(PartitionId partition, RequestContext request) =>
+        RunElsewhere(request, () => Reply(Pin(partition, LogIndex.Zero), request));
+
+    /// <summary>Pins the applied state of a partition. It does not read the disk. The caller owns the result.</summary>
+    /// <param name="since">The entry after which the changes are wanted. If they are unknown, the export is full.</param>
+    public Export Pin(PartitionId partition, LogIndex since)
     {
         var from = replicaMap.Readable(partition);
-        if (!_places.TryTake(request.Client.Host, 1))
-        {
-            Refuse(request, KvError.Overloaded, $"{MaxExports} partitions are already being exported from this node: wait until one of these exports ends");
-            return;
-        }
+        var state = replicaMap.StillHeld(from, from.Store.PinState());
+        if (!state.HasChangesSince(since)) since = LogIndex.Zero;
+        var timeMs = context.Clock.ExpiryNowMs(state.State.LogTime);
+        return new Export(Interlocked.Increment(ref _last), from, state, since, timeMs) { PinnedNs = context.NowNs };
+    }
 
-        Export export;
-        try
-        {
-            export = new Export(Interlocked.Increment(ref _last), request.Client.Host, from,
-                ReadFrom(from, () => replicaMap.StillHeld(from, from.Store.PinRecords())));
-        }
-        catch
-        {
-            _places.Return(request.Client.Host, 1);
-            throw;
-        }
+    /// <summary>Whether another export of a partition may wait. If necessary, it ends one whose client has left.</summary>
+    public bool MakeRoom(PartitionId partition)
+    {
+        List<Export> waiting;
+        lock (_gate) waiting = [.. _idle.Values.Where(export => export.Reader is null && export.From.Id == partition)];
+        if (waiting.Count < MaxWaiting) return true;
+        if (waiting.Where(export => !export.IsWanted()).MinBy(export => export.LastNs) is not { } abandoned) return false;
+        Drop(abandoned.Id);
+        return waiting.Count == MaxWaiting;
+    }
 
-        Reply(export, request);
-    });
+    /// <summary>Stores an export until its next part is requested.</summary>
+    public void Add(Export export)
+    {
+        export.LastNs = context.NowNs;
+        lock (_gate) _idle.Add(export.Id, export);
+    }
+
+    /// <summary>Returns null if the export has ended, or a part of it is being read.</summary>
+    public Export? Find(ulong id)
+    {
+        lock (_gate) return _idle.GetValueOrDefault(id);
+    }
+
+    /// <summary>Resets the idle timeout of an export.</summary>
+    public void Keep(ulong id)
+    {
+        lock (_gate)
+        {
+            if (!_idle.TryGetValue(id, out var export)) return;
+            export.LastNs = context.NowNs;
+            if (export.Reader is null) export.Pinned.ReleaseOthers();
+        }
+    }
+
+    /// <summary>Ends an export, and its pause.</summary>
+    public void Drop(ulong id)
+    {
+        Export? export;
+        lock (_gate) _idle.Remove(id, out export);
+        if (export?.Latch is { } latch) export.From.Post(_ => latch.IsReleased = true);
+        if (export is not null) End(export);
+    }
 
     /// <summary>Answers with the next part of an export.</summary>
     public void Continue(ExportRequest wanted, RequestContext request)
@@ -86,7 +111,7 @@ internal sealed class Exports(NodeContext context, ulong starts, ReplicaMap repl
         List<Export> silent;
         lock (_gate)
         {
-            silent = [.. _idle.Values.Where(export => context.NowNs - export.LastNs > SilenceNs)];
+            silent = [.. _idle.Values.Where(HasTimedOut)];
             foreach (var export in silent) _idle.Remove(export.Id);
         }
 
@@ -100,21 +125,33 @@ internal sealed class Exports(NodeContext context, ulong starts, ReplicaMap repl
         _idle.Clear();
     }
 
+    private bool HasTimedOut(Export export) => context.NowNs - export.LastNs > SilenceNs
+        || (export.Reader is null && context.NowNs - export.PinnedNs > FullDiskWaitNs
+            && context.Storage().Pressure == WritePressure.DiskFull);
+
     private void Reply(Export export, in RequestContext request)
     {
+        if (export.Reader is null && !_places.TryTake(request.Client.Host, 1))
+        {
+            End(export);
+            Refuse(request, KvError.Overloaded, $"{MaxExports} partitions are already being exported from this node: wait until one of these exports ends");
+            return;
+        }
+
+        export.Reader ??= request.Client.Host;
         var (records, reply) = (SpareBuffers.Rent(), SpareBuffers.Rent());
         var more = false;
         try
         {
-            more = ReadFrom(export.From, () => Read(export.Records, records));
-            var state = export.Records.State;
+            more = export.Read(records);
+            var state = export.Pinned.State;
             var body = new ExportReply(context.Self.Value, export.Id, more, state.Term.Value, state.Index.Value, records.Detach());
             body.Encode(reply);
         }
         finally
         {
             // The export is stored before the reply, because the next request may come at once.
-            if (more) Keep(export);
+            if (more) Add(export);
             else End(export);
             SpareBuffers.Return(records);
         }
@@ -123,62 +160,10 @@ internal sealed class Exports(NodeContext context, ulong starts, ReplicaMap repl
         SpareBuffers.Return(reply);
     }
 
-    /// <summary>
-    /// If this replica is corrupt, another one must lead the partition. The next export then reads a healthy replica, and this one is rebuilt.
-    /// </summary>
-    private static T ReadFrom<T>(LocalReplica replica, Func<T> read)
-    {
-        try
-        {
-            return read();
-        }
-        catch (IOException cause) when (CorruptionException.Of(cause) is { } corruption)
-        {
-            replica.Store.Report(corruption);
-            throw;
-        }
-    }
-
-    /// <summary>Reads one part, and returns whether more records follow.</summary>
-    private bool Read(PinnedRecords records, ByteBuffer part)
-    {
-        // Records that expire later are kept with their expiry, and those that have expired are gone for readers, too.
-        var nowMs = context.Clock.ExpiryNowMs(records.State.LogTime);
-        var writer = new WireWriter(part);
-        long bytes = 0;
-        for (; !records.IsAtEnd; records.Next())
-        {
-            var size = SnapshotRecord.HeadBytes + records.Key.Length + records.ValueBytes;
-            if (bytes > 0 && bytes + size > PartBytes) break;
-            bytes += size;
-            var info = records.Info;
-
-            // A restored record would outlive its lease.
-            if (info.IsDead(nowMs) || info.Lease != 0) continue;
-            new SnapshotRecord
-            {
-                Key = records.Key,
-                Value = records.Value,
-                WrittenAtMs = info.Revision.Timestamp.Ticks >> 16,
-                ExpiresAtMs = (ulong)info.ExpiresAtMs,
-            }.Write(ref writer);
-        }
-
-        writer.Complete();
-        return !records.IsAtEnd;
-    }
-
-    private void Keep(Export export)
-    {
-        export.Sent++;
-        export.LastNs = context.NowNs;
-        lock (_gate) _idle.Add(export.Id, export);
-    }
-
     private void End(Export export)
     {
-        export.Records.Dispose();
-        _places.Return(export.Host, 1);
+        export.Dispose();
+        if (export.Reader is { } host) _places.Return(host, 1);
     }
 
     /// <summary>Runs a read on a thread that may wait for the disk. The read is refused if the queue is full, or if its deadline passes there.</summary>

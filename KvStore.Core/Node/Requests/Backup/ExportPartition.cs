@@ -5,7 +5,7 @@ using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
-namespace KvStore.Core.Node.Requests.Admin;
+namespace KvStore.Core.Node.Requests.Backup;
 
 /// <summary>Reads all records of a partition as of one moment, one part at a time. Answered by an <see cref="ExportReply"/>.</summary>
 public readonly ref struct ExportPartition(ExportRequest export) : IRequest<ExportPartition>

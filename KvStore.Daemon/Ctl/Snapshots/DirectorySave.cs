@@ -1,0 +1,91 @@
+using KvStore.Daemon.Backup;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Reporting;
+
+namespace KvStore.Daemon.Ctl.Snapshots;
+
+/// <summary>Adds a snapshot or an increment to a directory.</summary>
+internal sealed class DirectorySave(string directory, SnapshotSave save, CtlContext context)
+{
+    private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+    private const int WouldBlockError = 11;
+
+    /// <summary>Begins a new chain.</summary>
+    public async Task<SnapshotDocument> SnapshotAsync(long? spareBytes = null)
+    {
+        SnapshotDirectory.DeleteLeftovers(directory, context.Say);
+        var path = NextPath();
+
+        // Names have whole seconds.
+        if (Path.Exists(path) || Path.Exists($"{path}.part")) await Task.Delay(TimeSpan.FromSeconds(1), context.Interrupted);
+        using var file = new CompleteFile(path = NextPath());
+        var saved = await save.RunAsync(path, file, previous: null, spareBytes);
+        file.Complete();
+        return saved;
+
+        string NextPath() => Path.Combine(directory, SnapshotDirectory.NameAt(context.Streams.Time.GetUtcNow().UtcDateTime));
+    }
+
+    /// <summary>Continues the cluster's newest chain. If that is not possible, it begins a new one.</summary>
+    public async Task<SnapshotDocument> IncrementAsync()
+    {
+        await using var held = TakeLock();
+        var chain = SnapshotDirectory.Chains(directory)
+            .LastOrDefault(chain => SnapshotDirectory.ClusterOf(chain.SnapshotPath, warn: _ => { }) == save.Topology.ClusterId);
+        if (chain is null) return await InsteadAsync($"'{directory}' has no snapshot of this cluster", spareBytes: null);
+
+        // The nightly snapshot needs this space before it can delete old chains.
+        var spareBytes = 2 * new FileInfo(chain.SnapshotPath).Length;
+        var last = chain.LastInOrder;
+        RequireLater((long)context.NowMs, last);
+        if (chain.Problem is { } gap) return await InsteadAsync(gap, spareBytes);
+        if (ChainFile.TryRead(last.Path, out var problem, checksAll: true) is not { } previous) return await InsteadAsync(problem, spareBytes);
+        if (previous.End!.TimeMs != last.TimeMs || previous.End.Partitions.Count != save.Topology.PartitionCount)
+            return await InsteadAsync($"{last.Path} does not belong to its chain", spareBytes);
+
+        Directory.CreateDirectory(chain.IncrementsPath, OwnerOnly | UnixFileMode.UserExecute);
+        if (last.Number == 0) CompleteFile.SyncDirectory(directory);
+        using var file = new CompleteFile(Path.Combine(chain.IncrementsPath, "next"));
+        var saved = await save.RunAsync("", file, previous, spareBytes);
+        RequireLater(saved.End.TimeMs, last);
+        var path = Path.Combine(chain.IncrementsPath, ChainFile.NameOf(last.Number + 1, saved.End.TimeMs));
+        file.Complete(path);
+        return saved with { File = path };
+    }
+
+    /// <summary>With times out of order, --at would choose a restore point that has later writes.</summary>
+    private static void RequireLater(long nowMs, ChainFile last)
+    {
+        if (nowMs >= last.TimeMs) return;
+        throw new IOException(
+            $"this host's clock says {DocumentWriter.MomentText(nowMs)}, which is before the last restore point, {last.Path}. "
+            + "Correct the clock. If it is right, move the files with later times out of the directory");
+    }
+
+    private Task<SnapshotDocument> InsteadAsync(string reason, long? spareBytes)
+    {
+        context.Say($"kvctl: {reason}, so a full snapshot begins a new chain");
+        return SnapshotAsync(spareBytes);
+    }
+
+    private FileStream TakeLock()
+    {
+        var path = Path.Combine(directory, ".lock");
+        if (new FileInfo(path).LinkTarget is not null) throw new IOException($"'{path}' is a symbolic link: delete it");
+        try
+        {
+            return new FileStream(path, new FileStreamOptions
+            {
+                Mode = FileMode.OpenOrCreate,
+                Access = FileAccess.Write,
+                Share = FileShare.None,
+                UnixCreateMode = OwnerOnly,
+            });
+        }
+        catch (IOException e) when (e.HResult == WouldBlockError)
+        {
+            throw new IOException(
+                $"another command is saving an increment into '{directory}': wait for it, and give each host a directory of its own", e);
+        }
+    }
+}

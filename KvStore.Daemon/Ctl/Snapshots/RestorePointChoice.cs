@@ -1,0 +1,73 @@
+using KvStore.Daemon.Backup;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Health;
+
+namespace KvStore.Daemon.Ctl.Snapshots;
+
+/// <summary>Chooses a restore point in a directory. It never falls back to an older one than was asked for.</summary>
+/// <param name="at">The value of --at, or null.</param>
+internal sealed class RestorePointChoice(string directory, string? at, CtlContext context)
+{
+    private readonly DateTimeOffset _now = context.Streams.Time.GetUtcNow();
+
+    private bool IsLatest => at?.Trim() is null or RestoreTime.Latest;
+
+    /// <param name="needsTime">Whether --at is required if there are increments.</param>
+    /// <param name="needsOneCluster">Whether the latest of several clusters is an error, and not only worth a warning.</param>
+    /// <exception cref="UsageException">There is no such restore point.</exception>
+    public (SnapshotChain Chain, ChainFile Point) Choose(bool needsTime, bool needsOneCluster)
+    {
+        var timeMs = ReadTime();
+        var chains = SnapshotPath.ChainsIn(directory);
+        if (at is null && needsTime && Array.Exists(chains, chain => chain.Increments.Count > 0))
+            throw new UsageException(
+                $"'{directory}' has increments, and the newest may contain a mistake: add --at TIME, or --at {RestoreTime.Latest}");
+        CheckClock(Newest(chains, long.MaxValue).Point!, timeMs);
+        if (Newest(chains, timeMs) is not ({ } chain, { } point))
+            throw new UsageException($"'{directory}' has no restore point before {Moment(chains[0].Snapshot.TimeMs)}");
+
+        // The missing file may be the one that was asked for.
+        var next = chain.Increments.FirstOrDefault(file => file.Number > point.Number);
+        if (point.TimeMs < timeMs && next?.Number > point.Number + 1)
+            throw SnapshotSource.Broken(chain.Problem!, chain.LastInOrder.TimeMs);
+
+        // After a disaster, the timer of the new cluster may have saved an empty snapshot already.
+        var other = SnapshotDirectory.NewestOfAnotherCluster(chain.SnapshotPath);
+        var choice = $"the {(IsLatest ? "newest " : "")}restore point is {Moment(point.TimeMs)}, "
+            + $"{SpokenDuration.Of(TimeSpan.FromMilliseconds(timeMs - point.TimeMs))} {(IsLatest ? "ago" : "earlier")}, in {point.Path}"
+            + (other is null ? "" : $", but the directory also has snapshots of another cluster, up to {other}");
+        if (other is not null && needsOneCluster && IsLatest)
+            throw new UsageException($"{choice}. Name the file to restore, or its time with --at; 'kvctl snapshot list' shows both");
+        if (!context.Settings.Json || at is not null) context.Say($"kvctl: {choice}");
+        return (chain, point);
+    }
+
+    private static (SnapshotChain? Chain, ChainFile? Point) Newest(SnapshotChain[] chains, long timeMs) =>
+        chains.Select(chain => (Chain: chain, Point: chain.At(timeMs))).MaxBy(found => found.Point?.TimeMs);
+
+    private static string Moment(long timeMs) => DocumentWriter.MomentText(timeMs);
+
+    private long ReadTime()
+    {
+        if (IsLatest) return _now.ToUnixTimeMilliseconds();
+        var zone = context.Streams.Time.LocalTimeZone;
+        var time = RestoreTime.Parse(at!, _now, zone);
+        var local = TimeZoneInfo.ConvertTime(time, zone);
+        var here = local.Offset == TimeSpan.Zero ? "" : $", which is {RestoreTime.Text(local)} in {zone.Id}";
+        context.Say($"kvctl: --at means {Moment(time.ToUnixTimeMilliseconds())}{here}");
+        return time.ToUnixTimeMilliseconds();
+    }
+
+    /// <summary>A time in the future usually has the wrong zone, and would choose the restore point with the mistake.</summary>
+    private void CheckClock(ChainFile newest, long timeMs)
+    {
+        var nowMs = context.Streams.Time.GetUtcNow().ToUnixTimeMilliseconds();
+        if (timeMs > Math.Max(nowMs, newest.TimeMs))
+            throw new UsageException($"--at is in the future, because it is {Moment(nowMs)} now: check the date and the time zone");
+        if (!IsLatest || newest.TimeMs <= nowMs) return;
+        var problem = $"{newest.Path} is dated {Moment(newest.TimeMs)}, but this host's clock says {Moment(nowMs)}";
+        if (at is not null) throw new UsageException($"{problem}: give --at a time from 'kvctl snapshot list'");
+        context.Say($"kvctl: {problem}, so it is ignored");
+    }
+}

@@ -1,0 +1,133 @@
+using System.Runtime.InteropServices;
+using System.Security.Cryptography;
+using KvStore.Daemon.Backup;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Output;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Links;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Snapshots;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Ctl.Snapshots;
+
+/// <summary>Whether a snapshot must be of one moment.</summary>
+internal enum CutPolicy
+{
+    Preferred,
+    Required,
+    Skipped,
+}
+
+/// <summary>Writes one snapshot or increment of a cluster.</summary>
+internal sealed class SnapshotSave(KvClient client, CutPolicy policy, CtlContext context)
+{
+    private static readonly TimeSpan s_timeoutWithNode = TimeSpan.FromSeconds(1);
+
+    /// <summary>The topology at the start.</summary>
+    public TopologyReply Topology { get; } = client.KnownTopology!;
+
+    /// <summary>Writes into a file, which the caller then completes.</summary>
+    /// <param name="previous">For an increment, the previous file.</param>
+    /// <param name="spareBytes">If it is given, even a small file must leave so much space beyond a node's reserve.</param>
+    public async Task<SnapshotDocument> RunAsync(string name, CompleteFile file, SnapshotReader? previous = null, long? spareBytes = null)
+    {
+        file.LeaveSpaceFor(await ReserveHereAsync());
+        if (spareBytes is { } spare) file.AlsoLeave(spare);
+        return await RunAsync(name, file.Stream, file, previous);
+    }
+
+    public Task<SnapshotDocument> RunAsync(Stream pipe) => RunAsync("standard output", pipe, file: null, previous: null);
+
+    private async Task<SnapshotDocument> RunAsync(string name, Stream output, CompleteFile? file, SnapshotReader? previous)
+    {
+        var id = MemoryMarshal.Read<UInt128>(RandomNumberGenerator.GetBytes(16));
+        var head = new SnapshotHead(id, Topology.ClusterId, (ushort)Topology.PartitionCount, context.NowMs, BuildInfo.Version);
+        var writer = Begin();
+        var export = new ClusterExport(client, head.Partitions, (partition, attempt, number, records) =>
+        {
+            using var part = new FrameBuffer();
+            SnapshotPart.Pack(part, partition, attempt, number, records);
+            lock (head)
+            {
+                file?.CheckSpace();
+                writer.Append(part);
+            }
+        });
+        using var progress = Progress.Logged(context, "saving", () => export.Done);
+
+        // A pipe cannot take back the parts of a lost cut. The numbers of the attempts tell them apart.
+        var end = await ExportAsync(export, previous?.End, discard: () => writer = file is null ? writer : Begin());
+        var tokens = await TokensAsync();
+        if (tokens is not null) writer.AppendTokens(tokens);
+        writer.Complete(end = end with { EndedAtMs = context.NowMs });
+        return new SnapshotDocument(name, writer.Position, head, end, tokens) { IsIncrement = previous is not null };
+
+        SnapshotWriter Begin()
+        {
+            file?.Stream.SetLength(0);
+            var begun = new SnapshotWriter(output, head);
+            if (previous is not null) begun.Follow(previous.Head.Id);
+            return begun;
+        }
+    }
+
+    private async Task<SnapshotEnd> ExportAsync(ClusterExport export, SnapshotEnd? previous, Action discard)
+    {
+        var since = previous?.Partitions.Select(partition => partition.Index).ToArray() ?? new ulong[Topology.PartitionCount];
+        var cut = new ClusterCut(client, export, since, context);
+        if (policy != CutPolicy.Skipped)
+        {
+            if (await cut.TryExportAsync(discard) is { } end) return end with { PauseUs = cut.PauseUs };
+            var problem = $"the partitions cannot be saved as of one moment: {cut.Failure}";
+            if (policy == CutPolicy.Required)
+                throw new KvException(KvError.Unavailable, problem) { Advice = "see 'kvctl cluster status', or leave out --strict" };
+            context.Say($"kvctl: {problem}. Each is saved as of a moment of its own");
+        }
+
+        var timesMs = new ulong[since.Length];
+        var partitions = await export.RunAsync(context.Retry, previous is null ? null : PinAsync, context.Interrupted);
+        return new SnapshotEnd(0, partitions) { PauseUs = cut.PauseUs, ClusterTimeMs = timesMs.Min() };
+
+        async Task<CutReply> PinAsync(ushort partition)
+        {
+            try
+            {
+                var request = new CutRequest(CutAction.Pin, partition, Since: since[partition]);
+                var pin = await client.Admin.CutAsync(request, timeout: default, context.Interrupted);
+                timesMs[partition] = pin.TimeMs;
+                return pin;
+            }
+            catch (KvException refusal) when (refusal.Code == KvError.InvalidRequest)
+            {
+                throw new KvException(KvError.UnsupportedVersion, "increments need release 0.3 or later on all nodes")
+                {
+                    Advice = "finish the upgrade, or leave out --incremental",
+                };
+            }
+        }
+    }
+
+    /// <summary>Returns null for an open cluster.</summary>
+    private async Task<SnapshotTokens?> TokensAsync()
+    {
+        if (client.Credentials is not { Cluster: var key }) return null;
+        var known = await context.Retry.RunAsync(async _ => await client.Admin.TokensAsync(cancellation: context.Interrupted), context.Interrupted);
+        return new SnapshotTokens(key, known.Tokens);
+    }
+
+    /// <summary>The free space that the node on this host needs. 0 if there is none, or it does not say.</summary>
+    private async Task<ulong> ReserveHereAsync()
+    {
+        if ((context.Settings.Endpoints.FirstOrDefault(NodeAddress.IsPath) ?? OwnNode.Endpoint()) is var node && !NodeAddress.IsPath(node)) return 0;
+        try
+        {
+            return (await client.Admin.StatusAsync(node, s_timeoutWithNode, context.Interrupted)).ReserveBytes;
+        }
+        catch (KvException e) when (e.Code != KvError.Cancelled)
+        {
+            return 0;
+        }
+    }
+}

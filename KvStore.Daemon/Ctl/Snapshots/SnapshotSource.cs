@@ -1,0 +1,130 @@
+using System.CommandLine;
+using KvStore.Daemon.Backup;
+using KvStore.Daemon.Config;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Snapshots;
+
+namespace KvStore.Daemon.Ctl.Snapshots;
+
+/// <summary>The operand FILE and the option --at, by which a command names a restore point.</summary>
+internal sealed class SnapshotSource
+{
+    private readonly Argument<string> _file =
+        Parameters.Operand("FILE", "a snapshot, an increment, a directory of snapshots, or - for standard input");
+    private readonly Option<string?> _at = Parameters.Literal(
+        "--at", "TIME", "in a directory, the newest restore point up to this time: 2026-12-28T14:31Z, 15:31 (local), 10m (ago) or latest");
+
+    public SnapshotSource(Command command)
+    {
+        command.Arguments.Add(_file);
+        command.Options.Add(_at);
+    }
+
+    /// <summary>Whether the command changes a cluster, and so must not choose among increments by itself.</summary>
+    public bool NeedsTime { get; init; }
+
+    /// <summary>Whether the command reads the records, for which it must keep a copy of a pipe.</summary>
+    public bool NeedsRecords { get; init; } = true;
+
+    public static KvException Broken(string problem, long? usableMs) => new(KvError.BadFile, problem)
+    {
+        Advice = "nothing was changed. Copy the file again, or " + (usableMs is { } timeMs
+            ? $"use the last usable restore point: --at {DocumentWriter.MomentText(timeMs)}"
+            : "choose an earlier restore point from 'kvctl snapshot list'"),
+    };
+
+    /// <summary>Returns the snapshot and the increments of the restore point.</summary>
+    /// <exception cref="UsageException">There is no such restore point.</exception>
+    public (string Snapshot, ChainFile[] Increments) Find(ParseResult parse, CtlContext context, bool needsOneCluster = false)
+    {
+        var (path, at) = (SnapshotPath.Of(parse.GetRequiredValue(_file)), parse.GetValue(_at));
+        if (path != "-" && Directory.Exists(path))
+        {
+            var (chain, point) = new RestorePointChoice(path, at, context).Choose(NeedsTime, needsOneCluster);
+            return Files(chain, point);
+        }
+
+        if (at is not null) throw new UsageException($"--at needs a directory, but '{path}' does not exist, or is a file");
+        return File.Exists(path) && ChainFile.Increment(path) is { } named ? Files(SnapshotChain.Of(named), named) : (path, []);
+
+        static (string, ChainFile[]) Files(SnapshotChain chain, ChainFile point) => File.Exists(chain.SnapshotPath)
+            ? (chain.SnapshotPath, chain.Through(point))
+            : throw Broken(chain.Problem!, usableMs: null);
+    }
+
+    /// <summary>Finds and verifies the restore point.</summary>
+    /// <exception cref="KvException">A file is missing, corrupt or incomplete.</exception>
+    public async Task<RestorePoint> OpenAsync(ParseResult parse, CtlContext context, bool needsOneCluster = false)
+    {
+        try
+        {
+            var (name, increments) = Find(parse, context, needsOneCluster);
+            return await VerifyAsync(name, Open(name, context), increments, context);
+        }
+        catch (KvException failure) when (NeedsRecords)
+        {
+            throw new KvException(failure.Code, failure.Message, Outcome.NotApplied) { Advice = failure.Advice };
+        }
+    }
+
+    /// <exception cref="UsageException">It cannot be opened.</exception>
+    public static Stream Open(string name, CtlContext context) => name != "-" ? SnapshotPath.Open(name)
+        : !context.Streams.InIsTerminal ? context.Streams.OpenInput()
+        : throw new UsageException("standard input is a terminal: pipe a snapshot into this command, or name a file");
+
+    /// <summary>Verifies a snapshot and its increments, and shows the progress. It takes over the stream.</summary>
+    public async Task<RestorePoint> VerifyAsync(string name, Stream input, ChainFile[] increments, CtlContext context)
+    {
+        var position = 0L;
+        try
+        {
+            // Standard input may be a file whose offset is not 0.
+            if (NeedsRecords && (name == "-" || !input.CanSeek)) input = new RewindablePipe(input, SnapshotPath.TemporaryDirectory(context));
+            double? length = input.CanSeek ? input.Length + increments.Sum(file => new FileInfo(file.Path).Length) : null;
+            using var progress = Progress.Logged(
+                context, "verifying", () => (Interlocked.Read(ref position), Interlocked.Read(ref position) / length));
+
+            // A read of a pipe does not notice an interruption, so that thread is left behind.
+            return await Task.Run(() => Extend(new RestorePoint(name, input, Advance), increments, Advance)).WaitAsync(context.Interrupted);
+        }
+        catch (Exception e) when (e is not OperationCanceledException)
+        {
+            await input.DisposeAsync();
+            if (e is not SnapshotException) throw;
+            if (increments.Length > 0) throw Broken($"{name}: {e.Message}", usableMs: null);
+            throw new KvException(KvError.BadFile, $"{SnapshotPath.Spoken(name)}: {e.Message}")
+            {
+                Advice = !NeedsRecords ? "" : "nothing was changed" + (name == "-" ? "; check the command that writes into the pipe" : ""),
+            };
+        }
+
+        void Advance(long at)
+        {
+            context.Interrupted.ThrowIfCancellationRequested();
+            Interlocked.Exchange(ref position, at);
+        }
+    }
+
+    private static RestorePoint Extend(RestorePoint point, ChainFile[] increments, Action<long> progress)
+    {
+        foreach (var file in increments)
+        {
+            if (SnapshotChain.ProblemOf(file, point.Increments + 1) is { } problem) throw Broken(problem, point.End.TimeMs);
+            try
+            {
+                point.Add(file, () => InputFile.OpenRead(file.Path), progress);
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+            {
+                throw Broken($"{file.Path}: {e.Message}", point.End.TimeMs);
+            }
+        }
+
+        return point;
+    }
+}

@@ -1,0 +1,30 @@
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Protocol.Messages;
+
+/// <summary>
+/// The newest restore point on a node's host.
+/// <code>u64 time, u64 age, u8 flags (1 not consistent, 2 the host has increments)</code>
+/// </summary>
+/// <param name="TimeMs">Its time since the Unix epoch, or 0 if there is none.</param>
+/// <param name="AgeMs">Its age by the clock of that host.</param>
+internal sealed record BackupReport(ulong TimeMs, ulong AgeMs, bool IsInconsistent, bool HasIncrements)
+{
+    private const byte InconsistentFlag = 1;
+    private const byte IncrementsFlag = 2;
+
+    public static BackupReport None { get; } = new(0, 0, false, false);
+
+    public void Encode(ref WireWriter writer)
+    {
+        writer.UInt64(TimeMs);
+        writer.UInt64(AgeMs);
+        writer.UInt8((byte)((IsInconsistent ? InconsistentFlag : 0) | (HasIncrements ? IncrementsFlag : 0)));
+    }
+
+    public static BackupReport Decode(ref WireReader reader)
+    {
+        var (timeMs, ageMs, flags) = (reader.ReadUInt64(), reader.ReadUInt64(), reader.ReadUInt8());
+        return new(timeMs, ageMs, (flags & InconsistentFlag) != 0, (flags & IncrementsFlag) != 0);
+    }
+}

@@ -1,0 +1,94 @@
+using System.Globalization;
+using KvStore.Tests.Chaos.Nodes;
+using KvStore.Tests.Processes;
+using KvStore.Tests.Tidy;
+using NUnit.Framework;
+using Shouldly;
+using static KvStore.Tests.Systemd.SystemdCluster;
+
+namespace KvStore.Tests.Systemd;
+
+/// <summary>The backup guide and the runbook "Undo a mistake", with the real timer.</summary>
+[TestFixture]
+[NonParallelizable]
+[Slow]
+internal sealed class BackupRunbookTests
+{
+    private const string Copy = "/mnt/backup/kvd";
+
+    [Test]
+    public void A_prefix_returns_under_load_and_the_cluster_returns_from_the_copy()
+    {
+        if ((BlockedReason() ?? (SystemTool.Exists("rclone") ? null : "rclone is not installed")) is { } reason) Assert.Ignore(reason);
+        var secret = Convert.ToHexString(System.Security.Cryptography.RandomNumberGenerator.GetBytes(32));
+        string archive, shop;
+        long destroyedAt;
+        using (var cluster = new SystemdCluster())
+        {
+            var host = Deploy(cluster, secret);
+            host.Run("seq 100 | sed 's/.*/K&=&/' | kvctl import - --format env --prefix shop/");
+            shop = host.Run("kvctl export shop/");
+            StartLoadAndBackups(host);
+            UndoDeletion(host);
+            host.Run("kvctl export shop/").ShouldBe(shop);
+
+            // Only the timer saves from here on.
+            var undoneAt = host.Run("date -u +%FT%T.%3NZ");
+            Await("the copy has a newer restore point", () =>
+                host.Try($"kvctl snapshot list {Copy} --json | jq -se '[.[].restore_points[]] | max > \"{undoneAt}\"'").ExitCode == 0);
+            host.Run("systemctl is-active writer; systemctl is-active kvd-snapshot.timer");
+            cluster.Hosts[1].Try("kvctl cluster status").Out.ShouldMatch("The newest restore point is .* old, on host1.");
+            archive = host.Run($"tar -cz -C {Copy} . | base64");
+            destroyedAt = DateTimeOffset.UtcNow.ToUnixTimeSeconds();
+        }
+
+        using var rebuilt = new SystemdCluster();
+        var first = Deploy(rebuilt, secret);
+        first.Run($"mkdir -p {Copy}; base64 -d | tar -xz -C {Copy}", archive);
+        first.Run($"kvctl snapshot restore {Copy} --at latest").ShouldContain("Consistent as of");
+        first.Run("kvctl export shop/").ShouldBe(shop);
+        var numbers = first.Run("kvctl export n/ | jq -r '.key.utf8[2:]' | sort -n").Split('\n');
+        numbers.ShouldBe(Enumerable.Range(1, numbers.Length).Select(number => $"{number}"));
+        var missingSeconds = destroyedAt - long.Parse(first.Run($"kvctl get n/{numbers[^1]}"), CultureInfo.InvariantCulture);
+        TestContext.Out.WriteLine($"{numbers.Length} writes are restored, and the last {missingSeconds} s are missing");
+        missingSeconds.ShouldBeLessThanOrEqualTo(70);
+    }
+
+    private static SystemdHost Deploy(SystemdCluster cluster, string secret)
+    {
+        cluster.Boot();
+        foreach (var host in cluster.Hosts)
+        {
+            host.Install("/etc/kvd/kvd.conf", "[cluster]\nmembers = host1, host2, host3\npartitions = 16\n");
+            host.Run("install -g kvd -m 640 /dev/stdin /etc/kvd/cluster.secret; systemctl start kvd", secret);
+        }
+
+        Await("the hosts are a cluster", () => KvdCluster.IsWritable(cluster.Hosts[0].Try("kvctl cluster status --json")));
+        return cluster.Hosts[0];
+    }
+
+    private static void StartLoadAndBackups(SystemdHost host)
+    {
+        const string Units = "/etc/systemd/system";
+        foreach (var path in (string[])["/usr/local/bin/kvd-copy", $"{Units}/kvd-copy.service", $"{Units}/kvd-snapshot-incremental.service.d/copy.conf"])
+            host.Install(path, new HowTo("back-up-and-restore.md")[path]);
+        host.Install("/usr/local/bin/writer", "n=1\nwhile kvctl put n/$n $(date +%s) --quiet --timeout 30s; do n=$((n + 1)); sleep 0.02; done\n");
+        host.Install($"{Units}/writer.service", "[Service]\nExecStart=/bin/sh /usr/local/bin/writer\n");
+        host.Run($"install -d -o kvd -g kvd -m 750 {Copy}; systemctl daemon-reload; systemctl start writer kvd-snapshot-incremental.service");
+
+        // The timer must be able to continue a chain to which root has added.
+        host.Run("kvctl snapshot save --incremental /var/lib/kvd-snapshots");
+        host.Run("find /var/lib/kvd-snapshots ! -user kvd").ShouldBeEmpty();
+        host.Run("systemctl enable --now kvd-snapshot-incremental.timer");
+    }
+
+    private static void UndoDeletion(SystemdHost host)
+    {
+        var before = host.Run("date '+%F %T.%3N'");
+        host.Run("kvctl delete --prefix shop/");
+        host.Run("kvctl export shop/").ShouldBeEmpty();
+        var runbook = File.ReadLines(Path.Combine(SourceFiles.Root, "docs/runbooks/undo-a-mistake.md"));
+        foreach (var line in runbook.Where(line => line.StartsWith("   sudo ", StringComparison.Ordinal)))
+            host.Run(line.Replace("sudo ", "").Replace("14:31", $"'{before}'"));
+    }
+}
