@@ -20,7 +20,7 @@ _kvctl() {
     local cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]} path= words= asks= word
     for word in "${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
         case "${path:+$path }$word" in
-            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
                 path="${path:+$path }$word" ;;
             'exec --'|'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ $prev == -- ]]; then COMPREPLY=($(compgen -c -- "$cur")); fi; return ;;
@@ -61,7 +61,7 @@ _kvctl() {
         --lost) _kvctl_offer nodes; return ;;
         --partition) return ;;
         --keep) return ;;
-        --role) COMPREPLY=($(compgen -W 'monitor read write' -- "$cur")); return ;;
+        --role) COMPREPLY=($(compgen -W 'backup monitor read write' -- "$cur")); return ;;
         --expires) return ;;
         --secret-file) return ;;
         --members) return ;;
@@ -133,13 +133,14 @@ _kvctl() {
         'gc') words='why forget --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'gc why') asks=keys words='--key-base64 --partition --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'gc forget') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'snapshot') words='save info verify restore export drill --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'snapshot save') words='--keep --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'snapshot info') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'snapshot verify') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'snapshot restore') words='--merge --tokens --prefix --overwrite --plan --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'snapshot export') words='--key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'snapshot drill') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'snapshot') words='save info verify restore export drill list --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'snapshot save') words='--keep --incremental --strict --no-pause --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'snapshot info') words='--at --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'snapshot verify') words='--at --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'snapshot restore') words='--at --merge --tokens --key --prefix --overwrite --plan --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'snapshot export') words='--at --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'snapshot drill') words='--at --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'snapshot list') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token') words='create derive list rotate revoke --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token create') words='--role --prefix --expires --secret-file --if-absent --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'token derive') words='--members --cluster-secret --secret-file --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -154,7 +155,7 @@ _kvctl() {
         'bench') words='--clients --depth --connections --rate --ops --duration --mix --keys --value-size --strong --fast --quorum --local --nearest --zipf --no-fill --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'help') words='add batch bench check cluster completion conflicts delete doctor exec explain export gc get help import leases lock node op outcome put register repair run-once scan schema snapshot token top version watch --man --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'version') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'schema') words='kvd.accept/1 kvd.bench/1 kvd.ca/1 kvd.change/1 kvd.conflict/1 kvd.connect/1 kvd.count/1 kvd.delete/1 kvd.doctor/1 kvd.drain/1 kvd.error/1 kvd.event/1 kvd.explain/1 kvd.gc/1 kvd.import/1 kvd.init/1 kvd.key/1 kvd.lease/1 kvd.members/1 kvd.op/1 kvd.overview/1 kvd.prefix-restore/1 kvd.prefix/1 kvd.progress/1 kvd.read/1 kvd.record/1 kvd.recover/1 kvd.repair/1 kvd.restore/1 kvd.ring/1 kvd.scan/1 kvd.secret/1 kvd.snapshot/1 kvd.status/1 kvd.stop/1 kvd.token/1 kvd.top/1 kvd.version/1 kvd.whoami/1 kvd.write/1 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'schema') words='kvd.accept/1 kvd.bench/1 kvd.ca/1 kvd.change/1 kvd.conflict/1 kvd.connect/1 kvd.count/1 kvd.delete/1 kvd.doctor/1 kvd.drain/1 kvd.error/1 kvd.event/1 kvd.explain/1 kvd.gc/1 kvd.import/1 kvd.init/1 kvd.key/1 kvd.lease/1 kvd.members/1 kvd.op/1 kvd.overview/1 kvd.prefix-restore/1 kvd.prefix/1 kvd.progress/1 kvd.read/1 kvd.record/1 kvd.recover/1 kvd.repair/1 kvd.restore/1 kvd.ring/1 kvd.scan/1 kvd.secret/1 kvd.snapshot-chain/1 kvd.snapshot/1 kvd.status/1 kvd.stop/1 kvd.token/1 kvd.top/1 kvd.version/1 kvd.whoami/1 kvd.write/1 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'completion') words='bash fish zsh --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
     esac
     COMPREPLY=($(compgen -W "$words" -- "$cur"))

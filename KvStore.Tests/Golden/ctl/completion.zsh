@@ -12,7 +12,7 @@ _kvctl() {
     local -a offers
     for word in "${(@)words[2,CURRENT-1]}"; do
         case "${place:+$place }$word" in
-            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
                 place="${place:+$place }$word" ;;
             'exec --'|'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ ${words[CURRENT-1]} == -- ]]; then _command_names -e; else _files; fi; return ;;
@@ -53,7 +53,7 @@ _kvctl() {
         --lost) compadd -- ${(f)"$(_kvctl_ask nodes "$PREFIX")"}; return ;;
         --partition) return ;;
         --keep) return ;;
-        --role) compadd -- monitor read write; return ;;
+        --role) compadd -- backup monitor read write; return ;;
         --expires) return ;;
         --secret-file) return ;;
         --members) return ;;
@@ -746,10 +746,11 @@ _kvctl() {
         'snapshot') offers=(
             'save:back up the running cluster to a snapshot file'
             'info:show a snapshot file'\''s metadata'
-            'verify:verify all checksums of a snapshot file'
+            'verify:verify a snapshot and its increments'
             'restore:load a snapshot into a running cluster'
             'export:print a snapshot'\''s records as JSON lines'
             'drill:test a snapshot by restoring it into a temporary cluster'
+            'list:list the restore points in a directory'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -760,6 +761,9 @@ _kvctl() {
             ) ;;
         'snapshot save') offers=(
             '--keep:after saving, delete all but the N newest snapshots in the directory'
+            '--incremental:save only the changes since the newest restore point in the directory'
+            '--strict:fail rather than save partitions of different moments'
+            '--no-pause:do not pause writes; the partitions are then of different moments'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -769,6 +773,7 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'snapshot info') offers=(
+            '--at:in a directory, the newest restore point up to this time\: 2026-12-28T14\:31Z, 15\:31 (local), 10m (ago) or latest'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -778,6 +783,7 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'snapshot verify') offers=(
+            '--at:in a directory, the newest restore point up to this time\: 2026-12-28T14\:31Z, 15\:31 (local), 10m (ago) or latest'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -787,12 +793,14 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'snapshot restore') offers=(
+            '--at:in a directory, the newest restore point up to this time\: 2026-12-28T14\:31Z, 15\:31 (local), 10m (ago) or latest'
             '--merge:restore into a cluster that has data\: add the missing keys, and keep the existing ones'
             '--tokens:with --merge\: also add the missing tokens, even those that were revoked since'
+            '--key:restore only this key; needs --merge or --overwrite'
             '--prefix:restore only keys with this prefix; needs --merge or --overwrite'
-            '--overwrite:with --prefix\: also replace changed records, and delete those that the snapshot lacks'
-            '--plan:with --prefix\: only count what would be written and deleted'
-            '--key-base64:PREFIX is base64-encoded'
+            '--overwrite:with --key or --prefix\: also replace changed records, and delete those that the snapshot lacks'
+            '--plan:with --key or --prefix\: only list the keys that would be written and deleted'
+            '--key-base64:KEY or PREFIX is base64-encoded'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -802,6 +810,7 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'snapshot export') offers=(
+            '--at:in a directory, the newest restore point up to this time\: 2026-12-28T14\:31Z, 15\:31 (local), 10m (ago) or latest'
             '--key-base64:PREFIX is base64-encoded'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
@@ -812,6 +821,16 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'snapshot drill') offers=(
+            '--at:in a directory, the newest restore point up to this time\: 2026-12-28T14\:31Z, 15\:31 (local), 10m (ago) or latest'
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'snapshot list') offers=(
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -835,7 +854,7 @@ _kvctl() {
             '--no-color:disable coloured output (env NO_COLOR)'
             ) ;;
         'token create') offers=(
-            '--role:monitor (status only), read or write; each role includes those before it (default write)'
+            '--role:monitor (status only), read, write (default), or backup (read, and save snapshots)'
             '--prefix:restrict the token to keys with this prefix; may be repeated'
             '--expires:expire the token after this duration'
             '--secret-file:derive the token'\''s secret from NAME and this file, such as the output of '\''kvctl cluster new-secret'\'', instead of drawing it'
@@ -1050,6 +1069,7 @@ _kvctl() {
             'kvd.ring/1'
             'kvd.scan/1'
             'kvd.secret/1'
+            'kvd.snapshot-chain/1'
             'kvd.snapshot/1'
             'kvd.status/1'
             'kvd.stop/1'

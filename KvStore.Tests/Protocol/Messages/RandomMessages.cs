@@ -74,7 +74,7 @@ internal static class RandomMessages
 
     /// <summary>The requests, which must have exactly their fields.</summary>
     public static IEnumerable<MessageCase> Requests => All.Where(message => message.Name is
-        "Write" or "Get" or "Scan" or "Changes" or "Export" or "Conflicts" or "Init" or "Join" or "Invite" or "Recover"
+        "Write" or "Get" or "Scan" or "Changes" or "Export" or "Cut" or "Conflicts" or "Init" or "Join" or "Invite" or "Recover"
         or "Explain" or "ChangeTopology" or "Drain" or "Repair" or "ChangeKey" or "Accept" or "Times"
         or "Leases");
 

@@ -10,7 +10,7 @@ internal sealed class SnapshotListCommand : CtlCommand
 {
     private readonly Argument<string> _directory = Parameters.Operand("DIR", "a directory of snapshots");
 
-    public SnapshotListCommand() : base("list", "list the restore points in a directory", "sudo kvctl snapshot list /var/lib/kvd-snapshots") =>
+    public SnapshotListCommand() : base("list", "list the restore points in a directory", "kvctl snapshot list /var/lib/kvd-snapshots") =>
         Arguments.Add(_directory);
 
     public override string Details => "It exits with 10 if a file is missing or incomplete. Only 'kvctl snapshot verify' reads the records.";

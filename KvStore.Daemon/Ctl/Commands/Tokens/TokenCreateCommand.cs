@@ -15,7 +15,8 @@ internal sealed class TokenCreateCommand : OrderCommand
     private readonly Argument<string> _name =
         Parameters.Operand("NAME", "name of the token, such as the service that uses it; the name 'anybody' grants access to clients without a token");
     private readonly Option<AccessRole> _role =
-        Parameters.Word("--role", "ROLE", "monitor (status only), read, write (default), or backup (read, and save snapshots)", "monitor, read, write or backup",
+        Parameters.Word("--role", "ROLE", "monitor (status only), read, write (default), or backup (read, and save snapshots)",
+        "monitor, read, write or backup",
         (string word, out AccessRole role) => Enum.TryParse(word, ignoreCase: true, out role) && TokenText.WordOf(role) == word, AccessRole.Write);
     private readonly Option<string[]> _prefixes = Parameters.Repeated("--prefix", "PREFIX", "restrict the token to keys with this prefix");
     private readonly Option<TimeSpan?> _expires = Parameters.Duration("--expires", "expire the token after this duration");
