@@ -21,6 +21,7 @@ public sealed class PartitionStore
 
     private readonly StorageEngine _engine;
     private readonly Lock _gate = new();
+    private readonly TermStarts _termStarts = new();
     private readonly AppliedCell _durable = new();
     private View _view;
     private byte[] _configuration;
@@ -145,6 +146,7 @@ public sealed class PartitionStore
         EnterEntry();
         var active = _view.Active;
         Invariant.Check(state.Index > active.Published.Index && state.Index >= active.LastIndex);
+        _termStarts.OnApplied(state);
         active.Published.Set(state);
         Overlay.OnApplied(state.Index);
         _inEntry = false;
@@ -175,6 +177,12 @@ public sealed class PartitionStore
             var view = AcquireView();
             return new PinnedState(Id, view, view.Active.Published.Get(), _configuration);
         }
+    }
+
+    /// <summary>Whether the log has diverged from one that had an entry with this index and time. Any thread.</summary>
+    internal bool HasDiverged(LogIndex index, ulong logTime)
+    {
+        lock (_gate) return _termStarts.Contradict(index, logTime);
     }
 
     /// <summary>Pins the applied state, so that it can be sent to another replica. Any thread, but not within an entry.</summary>

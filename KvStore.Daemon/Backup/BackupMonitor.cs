@@ -8,22 +8,23 @@ internal sealed class BackupMonitor(string directory)
     /// <summary>The end of the last file that was read. Files never change, and a large one takes many seeks.</summary>
     private volatile Tuple<string, BackupReport>? _read;
 
-    /// <summary>It ignores files from the future, and those behind a gap, because they would hide that backups fail.</summary>
-    public BackupReport Read(long nowMs)
+    /// <summary>It ignores files of other clusters, from the future, and behind a gap: they would hide that backups fail.</summary>
+    public BackupReport Read(long nowMs, UInt128 cluster)
     {
         try
         {
             if (!Directory.Exists(directory)) return BackupReport.None;
             var chains = SnapshotDirectory.Chains(directory);
-            if (chains.LastOrDefault(chain => chain.BeganMs <= nowMs && File.Exists(chain.SnapshotPath)) is not { } newest)
-                return BackupReport.None;
+            var newest = chains.LastOrDefault(chain => chain.BeganMs <= nowMs && File.Exists(chain.SnapshotPath)
+                && (SnapshotDirectory.ClusterOf(chain.SnapshotPath, warn: _ => { }) ?? cluster) == cluster);
+            if (newest is null) return BackupReport.None;
             var report = Describe(
                 newest.Increments.TakeWhile((file, at) => file.Number == at + 1 && file.TimeMs <= nowMs).LastOrDefault()
                 ?? new ChainFile(newest.SnapshotPath, 0, newest.BeganMs));
             return report with
             {
                 AgeMs = (ulong)Math.Max(0, nowMs - (long)report.TimeMs),
-                HasIncrements = Array.Exists(chains, chain => Directory.Exists(chain.IncrementsPath)),
+                HasIncrements = newest.Increments.Count > 0 || File.Exists(Path.Combine(directory, SnapshotDirectory.LockName)),
             };
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -7,8 +7,8 @@ namespace KvStore.Daemon.Backup;
 /// Takes the files of a chain from the newest to the oldest, and keeps only the first record of each key. It remembers
 /// the hashes of the keys that have changed, so its memory does not depend on the size of the snapshot.
 /// </summary>
-/// <param name="timeMs">The cluster time of the newest file. A snapshot would lack the records that had expired by then.</param>
-internal sealed class ChainMerge(ulong timeMs)
+/// <param name="newest">The end of the newest file. A snapshot would lack the records that had expired by then.</param>
+internal sealed class ChainMerge(SnapshotEnd newest)
 {
     private readonly HashSet<UInt128> _changed = [];
 
@@ -26,6 +26,7 @@ internal sealed class ChainMerge(ulong timeMs)
     {
         if (_replaced.Contains(reader.Partition)) return default;
         var isIncremental = end.Partitions[reader.Partition].IsIncremental;
+        var timeMs = newest.Partitions[reader.Partition].TimeMs;
         var rest = reader.Records();
         var (kept, length) = (new byte[rest.Length], 0);
         for (var before = rest; SnapshotRecord.TryTake(ref rest, out var record); before = rest)

@@ -1,5 +1,6 @@
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Backup;
 
@@ -8,17 +9,15 @@ namespace KvStore.Daemon.Backup;
 /// The rounds are Probe, Latch and Release. Each begins when the previous one has all its answers. So between the last
 /// two, every latch was granted and none was released: that is the moment of the cut.
 /// </remarks>
-/// <param name="since">For each partition, <see cref="CutRequest.Since"/>.</param>
+/// <param name="since">Each partition in the previous file. For a snapshot, they are empty.</param>
 /// <param name="limitMs">The longest pause.</param>
-internal sealed class CutAttempt(IReadOnlyList<ulong> since, ushort limitMs)
+internal sealed class CutAttempt(IReadOnlyList<SnapshotPartition> since, ushort limitMs)
 {
     private readonly CutReply[] _pins = new CutReply[since.Count];
     private int _awaited = since.Count;
 
     /// <summary>The current round, or the last one.</summary>
     public CutAction Round { get; private set; } = CutAction.Probe;
-
-    
 
     /// <summary>The first failure. An attempt that has ended without one is a cut.</summary>
     public KvException? Failure { get; private set; }
@@ -49,6 +48,6 @@ internal sealed class CutAttempt(IReadOnlyList<ulong> since, ushort limitMs)
     }
 
     private CutRequest To(CutAction action, ushort partition) => action <= CutAction.Pin
-        ? new(action, partition, LimitMs: limitMs, Since: since[partition])
+        ? new(action, partition, LimitMs: limitMs, Since: since[partition].Index, SinceLogTime: since[partition].LogTime)
         : new(action, partition, _pins[partition].Node, _pins[partition].Export);
 }

@@ -95,7 +95,7 @@ internal sealed class RestorePoint : IDisposable
 
     private IEnumerable<ReadOnlyMemory<byte>> Parts()
     {
-        var merge = Increments == 0 ? null : new ChainMerge(End.ClusterTimeMs);
+        var merge = Increments == 0 ? null : new ChainMerge(End);
         var before = 0L;
         foreach (var (input, end) in NewestFirst())
         {

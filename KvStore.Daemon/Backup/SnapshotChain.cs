@@ -1,6 +1,6 @@
 namespace KvStore.Daemon.Backup;
 
-/// <summary>The files `kvd-TIME.snapshot` and `kvd-TIME.increments/*`. It lists them once, and verifies none.</summary>
+/// <summary>The files `kvd-TIME.snapshot` and `kvd-TIME.increments/*`. It lists them once.</summary>
 /// <param name="snapshotPath">The snapshot, which a half-copied chain may lack.</param>
 internal sealed class SnapshotChain(string snapshotPath)
 {
@@ -36,6 +36,18 @@ internal sealed class SnapshotChain(string snapshotPath)
     /// <summary>Returns the chain to which the path of an increment belongs.</summary>
     public static SnapshotChain Of(ChainFile increment) =>
         new(Path.ChangeExtension(Path.GetDirectoryName(Path.GetFullPath(increment.Path))!, SnapshotDirectory.Suffix));
+
+    /// <summary>
+    /// Verifies the last file, and those that were modified after it was written. Each other one was verified when it
+    /// was the last. Returns the first problem, or null.
+    /// </summary>
+    public string? VerifyModified()
+    {
+        var since = File.GetLastWriteTimeUtc(LastInOrder.Path);
+        foreach (var path in Increments.Select(file => file.Path).Prepend(snapshotPath))
+            if (File.GetLastWriteTimeUtc(path) >= since && ChainFile.TryRead(path, out var problem, checksAll: true) is null) return problem;
+        return null;
+    }
 
     /// <summary>Returns the newest file that is not after a time, or null.</summary>
     public ChainFile? At(long timeMs) => BeganMs > timeMs ? null

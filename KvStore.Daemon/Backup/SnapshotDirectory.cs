@@ -8,6 +8,10 @@ namespace KvStore.Daemon.Backup;
 internal static class SnapshotDirectory
 {
     public const string Suffix = ".snapshot";
+
+    /// <summary>The file that `save --incremental` locks. It stays, and so shows that increments are expected.</summary>
+    public const string LockName = ".increments.lock";
+
     private const string Prefix = "kvd-";
     private const string TimeFormat = "yyyyMMdd'T'HHmmss'Z'";
 
@@ -63,15 +67,21 @@ internal static class SnapshotDirectory
     /// </summary>
     /// <param name="newest">The file that was just written.</param>
     /// <param name="clusterId">The cluster whose snapshots are pruned.</param>
-    /// <param name="keep">The number of snapshots to keep, including the new one.</param>
+    /// <param name="keep">The number of intact snapshots to keep, including the new one.</param>
     /// <param name="warn">Gets what cannot be deleted, and why.</param>
     public static void Thin(string newest, UInt128 clusterId, int keep, Action<string> warn)
     {
         var name = Path.GetFileName(newest);
         var older = Directory.GetFiles(Path.GetDirectoryName(newest)!)
             .Where(path => Path.GetFileName(path) != name && TimeOf(Path.GetFileName(path)) is not null && ClusterOf(path, warn) == clusterId)
-            .OrderByDescending(path => TimeOf(Path.GetFileName(path)));
-        foreach (var path in older.Skip(keep - 1)) Delete(path, DeleteChain, warn);
+            .OrderByDescending(path => TimeOf(Path.GetFileName(path))).ToList();
+        if (older.Count < keep) return;
+        foreach (var path in older)
+        {
+            if (keep == 1) Delete(path, DeleteChain, warn);
+            else if (ChainFile.TryRead(path, out var problem, checksAll: true) is not null) keep--;
+            else warn($"kvctl: {problem}. It does not count towards --keep");
+        }
     }
 
     /// <summary>The snapshot goes last, so that the next run finds what an interrupted one has left.</summary>

@@ -27,9 +27,6 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
     /// <summary>Cancelled by Ctrl-C or SIGTERM.</summary>
     public CancellationToken Interrupted => interrupted;
 
-    /// <summary>This host's time since the Unix epoch.</summary>
-    public ulong NowMs => (ulong)streams.Time.GetUtcNow().ToUnixTimeMilliseconds();
-
     /// <summary>The retry policy of long-running commands.</summary>
     public BulkRetry Retry => _retry ??= new BulkRetry(this, settings.IsTimeoutGiven ? settings.Timeout : BulkRetry.Usual);
 

@@ -26,7 +26,7 @@ internal static class HostStatus
             BuildVersion = BuildInfo.Version,
         };
         if (host.Node is { } node) report = report with { LagMs = FollowerLag.MsOf(node) };
-        report = report with { Backup = host.Overview.ReadBackup() };
+        report = report with { Backup = host.Overview.ReadBackup(report.ClusterId) };
         return SnapshotDirectory.Newest(config.SnapshotDirectory, DateTime.UtcNow) is { } begun
             ? report with { NewestSnapshotMs = (ulong)new DateTimeOffset(begun).ToUnixTimeMilliseconds() } : report;
     }

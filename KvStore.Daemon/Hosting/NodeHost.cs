@@ -151,7 +151,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
             MetricsSource.Of(this, _clock) with
             {
                 NewestSnapshot = SnapshotDirectory.Newest(_config.SnapshotDirectory, DateTime.UtcNow),
-                Backup = Overview.ReadBackup(),
+                Backup = Overview.ReadBackup(Lifecycle.ClusterId),
             });
 
         // A bootstrap or join may make this node a member as soon as the data port is open. That code then opens the store itself.

@@ -44,7 +44,7 @@ internal sealed class OverviewSource : IDisposable
         };
     }
 
-    public BackupReport ReadBackup() => _backups.Read(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+    public BackupReport ReadBackup(UInt128 cluster) => _backups.Read(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), cluster);
 
     public void Dispose()
     {
@@ -57,7 +57,7 @@ internal sealed class OverviewSource : IDisposable
     private void PublishBackup(KvNode? node)
     {
         if (node is null || !Monitor.TryEnter(_backups)) return;
-        node.Coordinator.Health.Backup = ReadBackup();
+        node.Coordinator.Health.Backup = ReadBackup(node.Topology.ClusterId);
         Monitor.Exit(_backups);
     }
 

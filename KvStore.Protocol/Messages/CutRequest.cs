@@ -27,13 +27,14 @@ internal enum CutAction : byte
 
 /// <summary>
 /// One partition's step of a cut, which pins all partitions at the same moment.
-/// <code>u8 action, u16 partition, u16 node, u64 export, u16 limit, u64 since</code>
+/// <code>u8 action, u16 partition, u16 node, u64 export, u16 limit, u64 since, u64 its log time</code>
 /// </summary>
 /// <param name="Node">The node that has the export, or 0 if the request goes to the primary.</param>
 /// <param name="LimitMs">The longest pause.</param>
 /// <param name="Since">Asks for only the changes after this log index. 0 asks for all records.</param>
+/// <param name="SinceLogTime">The <see cref="CutReply.LogTime"/> of that entry, or 0 if it is unknown.</param>
 internal readonly record struct CutRequest(
-    CutAction Action, ushort Partition, ushort Node = 0, ulong Export = 0, ushort LimitMs = 0, ulong Since = 0)
+    CutAction Action, ushort Partition, ushort Node = 0, ulong Export = 0, ushort LimitMs = 0, ulong Since = 0, ulong SinceLogTime = 0)
 {
     public bool IsForPrimary => Action <= CutAction.Pin;
 
@@ -46,6 +47,7 @@ internal readonly record struct CutRequest(
         writer.UInt64(Export);
         writer.UInt16(LimitMs);
         writer.UInt64(Since);
+        writer.UInt64(SinceLogTime);
         writer.Complete();
     }
 
@@ -55,7 +57,7 @@ internal readonly record struct CutRequest(
         var reader = new WireReader(body);
         var request = new CutRequest(
             (CutAction)reader.ReadUInt8(), reader.ReadUInt16(), reader.ReadUInt16(), reader.ReadUInt64(),
-            reader.ReadUInt16(), reader.ReadUInt64());
+            reader.ReadUInt16(), reader.ReadUInt64(), reader.ReadUInt64());
         reader.End();
         return request.Action is >= CutAction.Probe and <= CutAction.Drop && request.IsForPrimary == (request.Node == 0)
             ? request

@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Protocol.Snapshots;
@@ -14,11 +15,21 @@ public readonly record struct SnapshotPartition(ushort Attempt, uint Parts, ulon
 {
     /// <summary>Whether it has only the changes since the previous file. Otherwise it replaces all earlier files.</summary>
     internal bool IsIncremental { get; init; }
+
+    /// <summary>The cluster time by which expired records were left out, or 0 if it is unknown.</summary>
+    internal ulong TimeMs { get; init; }
+
+    /// <summary>The hybrid clock ticks of the entry, or 0 if they are unknown.</summary>
+    internal ulong LogTime { get; init; }
+
+    /// <summary>Adds what the node has said about the export.</summary>
+    internal SnapshotPartition With(CutReply pin) =>
+        this with { IsIncremental = pin.IsIncremental, TimeMs = pin.TimeMs, LogTime = pin.LogTime };
 }
 
 /// <summary>
 /// The last block of a snapshot file. Without it, the file is incomplete. It has u64 ended at, and for each partition, from 0 on, an element with the fields of
-/// <see cref="SnapshotPartition"/>. Then follow u64 as of, u64 cluster time and u32 pause.
+/// <see cref="SnapshotPartition"/>. Then follow u64 as of and u32 pause.
 /// </summary>
 /// <param name="EndedAtMs">Milliseconds since the Unix epoch.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -29,9 +40,6 @@ public sealed record SnapshotEnd(ulong EndedAtMs, IReadOnlyList<SnapshotPartitio
 
     /// <summary>The moment of the cut, since the Unix epoch. 0 if the partitions are of different moments.</summary>
     internal ulong AsOfMs { get; init; }
-
-    /// <summary>The cluster time by which expired records were left out, or 0 if it is unknown.</summary>
-    internal ulong ClusterTimeMs { get; init; }
 
     /// <summary>The longest time for which an attempt at the cut paused writes.</summary>
     internal uint PauseUs { get; init; }
@@ -55,9 +63,10 @@ public sealed record SnapshotEnd(ulong EndedAtMs, IReadOnlyList<SnapshotPartitio
             element.UInt64(partition.Tally.Expiring);
             element.UInt64(partition.Tally.Digest);
             element.Bool(partition.IsIncremental);
+            element.UInt64(partition.TimeMs);
+            element.UInt64(partition.LogTime);
         });
         writer.UInt64(AsOfMs);
-        writer.UInt64(ClusterTimeMs);
         writer.UInt32(PauseUs);
     }
 
@@ -70,11 +79,12 @@ public sealed record SnapshotEnd(ulong EndedAtMs, IReadOnlyList<SnapshotPartitio
                 new SnapshotTally(element.ReadUInt64(), element.ReadUInt64(), element.ReadUInt64(), element.ReadUInt64()))
             {
                 IsIncremental = element.ReadBool(),
+                TimeMs = element.ReadUInt64(),
+                LogTime = element.ReadUInt64(),
             },
             Limits.MaxPartitions))
         {
             AsOfMs = reader.ReadUInt64(),
-            ClusterTimeMs = reader.ReadUInt64(),
             PauseUs = reader.ReadUInt32(),
         };
     }

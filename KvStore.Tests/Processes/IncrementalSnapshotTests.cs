@@ -82,15 +82,15 @@ internal sealed class IncrementalSnapshotTests
     }
 
     [Test]
-    public void A_broken_chain_stays_and_a_new_one_begins([Values] bool isMissing)
+    public void A_broken_chain_stays_and_a_new_one_begins([Values] bool isMissing, [Values(0, 1)] int number)
     {
         var files = Enumerable.Range(0, 3).Select(_ => Save().GetProperty("file").GetString()!).ToList();
-        if (isMissing) File.Delete(files[1]);
-        else File.WriteAllBytes(files[2], File.ReadAllBytes(files[2])[..^1]);
+        if (isMissing) File.Delete(files[number]);
+        else File.WriteAllBytes(files[number], File.ReadAllBytes(files[number])[..^1]);
         Save().GetProperty("incremental").GetBoolean().ShouldBeFalse();
         Save().GetProperty("incremental").GetBoolean().ShouldBeTrue();
         _cluster.Done("snapshot", "verify", _directory);
-        _cluster.Done("snapshot", "verify", files[0]);
+        File.Exists(files[2]).ShouldBeTrue();
     }
 
     [Test]
@@ -98,7 +98,7 @@ internal sealed class IncrementalSnapshotTests
     {
         Save();
         var last = Save().GetProperty("file").GetString()!;
-        using (File.Open(Path.Combine(_directory, ".lock"), FileMode.Open, FileAccess.Write, FileShare.None))
+        using (File.Open(Path.Combine(_directory, SnapshotDirectory.LockName), FileMode.Open, FileAccess.Write, FileShare.None))
             Kvctl.Run(_token, "snapshot", "save", "--incremental", _directory).Error.ShouldContain("another command is saving");
         File.Copy(last, Path.Combine(Path.GetDirectoryName(last)!, "000002-20990101T000000.000Z.increment"));
         Kvctl.Run(_token, "snapshot", "save", "--incremental", _directory).Error.ShouldContain("Correct the clock");

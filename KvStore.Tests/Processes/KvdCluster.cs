@@ -121,7 +121,7 @@ internal sealed class KvdCluster : IDisposable
     {
         // A node that is still down is safe to stop, too. But SIGTERM would end its process before that has a handler, with status 143.
         Within(60, () => Kvctl.Run(node.LocalSocket, "cluster", "members"), members => members.ExitCode == 0);
-        Within(60, () => Kvctl.Run(Endpoints, "node", "safe-to-stop", node.Name), safety => safety.ExitCode == 0);
+        Within(60, () => Kvctl.Run(node.LocalSocket, "node", "safe-to-stop", node.Name), safety => safety.ExitCode == 0);
         node.Stop().ShouldBe(0);
         node.Program = program;
         node.Start();

@@ -27,7 +27,6 @@ internal static class Diagnosis
     private const ulong LowSpaceFactor = 4;
 
     private static readonly TimeSpan s_latestSnapshot = TimeSpan.FromDays(2);
-    private static readonly TimeSpan s_latestIncrement = TimeSpan.FromMinutes(10);
     private static readonly string[] s_remoteFileSystems = ["nfs", "nfs4", "cifs", "smb3", "9p", "ceph", "fuse.sshfs", "fuse.glusterfs"];
 
     public static IEnumerable<DoctorFinding> Of(ClusterHealth cluster, DateTimeOffset now)
@@ -43,7 +42,7 @@ internal static class Diagnosis
                         + "run 'sudo systemctl enable --now kvd-snapshot-incremental.timer' on one host."
                     : "Check again when all nodes are back: the unreachable ones may have snapshots.");
         var point = NewestRestorePoint.Of(cluster);
-        if (point is { Report.HasIncrements: true } && point.Age > s_latestIncrement)
+        if (point is { IsLate: true })
             yield return new(point.Sentence, "On that host, 'sudo journalctl -u kvd-snapshot-incremental' says why there is no newer one.");
         else if (point is { Report.IsInconsistent: true })
             yield return new(point.Sentence, "It may have a write without an earlier one. Save another snapshot: if that is not consistent, it says why.");

@@ -25,6 +25,7 @@ internal sealed record MonitoringState(int Code, string Sentence, string Perform
         var age = SnapshotAge.Of(cluster, now);
         var isLate = snapshotAge is { } most && (age is null || age > most);
         var sentence = isLate ? $"{cluster.Sentence}; {SnapshotAge.Describe(age)}" : cluster.Sentence;
+        if (NewestRestorePoint.Of(cluster) is { IsLate: true } point) (isLate, sentence) = (true, $"{sentence}. {point.Sentence}");
         return new MonitoringState(isLate || cluster.ExpiresLate ? Math.Max(code, Warning) : code, sentence, PerformanceDataOf(cluster, age, snapshotAge));
     }
 

@@ -9,7 +9,7 @@ internal static class SnapshotConsistency
     public static Field[] Fields =>
     [
         new("consistent", Shape.Flag, "whether all partitions were saved as of one moment"),
-        new("as_of", Shape.Moment.OrNull(), "that moment, by the clock of the host that saved them; null if there is none"),
+        new("as_of", Shape.Moment.OrNull(), "that moment; null if there is none"),
     ];
 
     public static DocumentWriter Consistency(this DocumentWriter document, SnapshotEnd end) =>

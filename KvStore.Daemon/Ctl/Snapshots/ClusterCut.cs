@@ -7,7 +7,8 @@ using KvStore.Protocol.Snapshots;
 namespace KvStore.Daemon.Ctl.Snapshots;
 
 /// <summary>Exports all partitions as of one moment. It sends the requests of each <see cref="CutAttempt"/>.</summary>
-internal sealed class ClusterCut(KvClient client, ClusterExport export, ulong[] since, CtlContext context)
+internal sealed class ClusterCut(
+    KvClient client, ClusterExport export, IReadOnlyList<SnapshotPartition> since, BackupClock clock, CtlContext context)
 {
     private const int MaxLostCuts = 3;
 
@@ -38,7 +39,7 @@ internal sealed class ClusterCut(KvClient client, ClusterExport export, ulong[] 
             if (await TryCutAsync(s_limitsMs[failed]) is not { } cut) return null;
             PauseUs = Math.Max(PauseUs, cut.Failure is null ? cut.PauseUs : s_limitsMs[failed] * 1_000u);
             if (await TryReadAsync(cut) is { } partitions)
-                return new SnapshotEnd(0, partitions) { AsOfMs = cut.AsOfMs, ClusterTimeMs = cut.Pins.Min(pin => pin.TimeMs) };
+                return new SnapshotEnd(0, partitions) { AsOfMs = cut.AsOfMs };
             if (cut.Failure is null) lost++;
             else failed++;
             discard();
@@ -70,7 +71,7 @@ internal sealed class ClusterCut(KvClient client, ClusterExport export, ulong[] 
     {
         var (reply, failure) = await SendAsync(request, context.Interrupted);
         CutRequest[] next;
-        lock (cut) next = cut.OnAnswer(request, reply, failure, context.NowMs);
+        lock (cut) next = cut.OnAnswer(request, reply, failure, (ulong)clock.NowMs);
         await RunAsync(cut, next);
     }));
 

@@ -52,7 +52,7 @@ internal sealed class ClusterExport(KvClient client, int partitions, PartTaker t
     {
         try
         {
-            return await TryExportAsync(partition, pin, cancellation) with { IsIncremental = pin.IsIncremental };
+            return (await TryExportAsync(partition, pin, cancellation)).With(pin);
         }
         catch (KvException lost) when (lost.Code == KvError.NotFound)
         {

@@ -23,7 +23,7 @@ internal sealed class DirectorySave(string directory, SnapshotSave save, CtlCont
         file.Complete();
         return saved;
 
-        string NextPath() => Path.Combine(directory, SnapshotDirectory.NameAt(context.Streams.Time.GetUtcNow().UtcDateTime));
+        string NextPath() => Path.Combine(directory, SnapshotDirectory.NameAt(DateTime.UnixEpoch.AddMilliseconds(save.Clock.NowMs)));
     }
 
     /// <summary>Continues the cluster's newest chain. If that is not possible, it begins a new one.</summary>
@@ -37,9 +37,9 @@ internal sealed class DirectorySave(string directory, SnapshotSave save, CtlCont
         // The nightly snapshot needs this space before it can delete old chains.
         var spareBytes = 2 * new FileInfo(chain.SnapshotPath).Length;
         var last = chain.LastInOrder;
-        RequireLater((long)context.NowMs, last);
-        if (chain.Problem is { } gap) return await InsteadAsync(gap, spareBytes);
-        if (ChainFile.TryRead(last.Path, out var problem, checksAll: true) is not { } previous) return await InsteadAsync(problem, spareBytes);
+        RequireLater(Math.Min(save.Clock.HostMs, save.Clock.NowMs), last);
+        if ((chain.Problem ?? chain.VerifyModified()) is { } broken) return await InsteadAsync(broken, spareBytes);
+        if (ChainFile.TryRead(last.Path, out var problem) is not { } previous) return await InsteadAsync(problem, spareBytes);
         if (previous.End!.TimeMs != last.TimeMs || previous.End.Partitions.Count != save.Topology.PartitionCount)
             return await InsteadAsync($"{last.Path} does not belong to its chain", spareBytes);
 
@@ -47,7 +47,6 @@ internal sealed class DirectorySave(string directory, SnapshotSave save, CtlCont
         if (last.Number == 0) CompleteFile.SyncDirectory(directory);
         using var file = new CompleteFile(Path.Combine(chain.IncrementsPath, "next"));
         var saved = await save.RunAsync("", file, previous, spareBytes);
-        RequireLater(saved.End.TimeMs, last);
         var path = Path.Combine(chain.IncrementsPath, ChainFile.NameOf(last.Number + 1, saved.End.TimeMs));
         file.Complete(path);
         return saved with { File = path };
@@ -70,7 +69,7 @@ internal sealed class DirectorySave(string directory, SnapshotSave save, CtlCont
 
     private FileStream TakeLock()
     {
-        var path = Path.Combine(directory, ".lock");
+        var path = Path.Combine(directory, SnapshotDirectory.LockName);
         if (new FileInfo(path).LinkTarget is not null) throw new IOException($"'{path}' is a symbolic link: delete it");
         try
         {

@@ -21,12 +21,17 @@ internal enum CutPolicy
 }
 
 /// <summary>Writes one snapshot or increment of a cluster.</summary>
-internal sealed class SnapshotSave(KvClient client, CutPolicy policy, CtlContext context)
+internal sealed class SnapshotSave(KvClient client, CutPolicy policy, BackupClock clock, CtlContext context)
 {
     private static readonly TimeSpan s_timeoutWithNode = TimeSpan.FromSeconds(1);
 
     /// <summary>The topology at the start.</summary>
     public TopologyReply Topology { get; } = client.KnownTopology!;
+
+    public BackupClock Clock => clock;
+
+    public static async Task<SnapshotSave> OfAsync(KvClient client, CutPolicy policy, CtlContext context) =>
+        new(client, policy, await BackupClock.OfAsync(client, context), context);
 
     /// <summary>Writes into a file, which the caller then completes.</summary>
     /// <param name="previous">For an increment, the previous file.</param>
@@ -43,7 +48,7 @@ internal sealed class SnapshotSave(KvClient client, CutPolicy policy, CtlContext
     private async Task<SnapshotDocument> RunAsync(string name, Stream output, CompleteFile? file, SnapshotReader? previous)
     {
         var id = MemoryMarshal.Read<UInt128>(RandomNumberGenerator.GetBytes(16));
-        var head = new SnapshotHead(id, Topology.ClusterId, (ushort)Topology.PartitionCount, context.NowMs, BuildInfo.Version);
+        var head = new SnapshotHead(id, Topology.ClusterId, (ushort)Topology.PartitionCount, (ulong)clock.NowMs, BuildInfo.Version);
         var writer = Begin();
         var export = new ClusterExport(client, head.Partitions, (partition, attempt, number, records) =>
         {
@@ -61,7 +66,7 @@ internal sealed class SnapshotSave(KvClient client, CutPolicy policy, CtlContext
         var end = await ExportAsync(export, previous?.End, discard: () => writer = file is null ? writer : Begin());
         var tokens = await TokensAsync();
         if (tokens is not null) writer.AppendTokens(tokens);
-        writer.Complete(end = end with { EndedAtMs = context.NowMs });
+        writer.Complete(end = end with { EndedAtMs = (ulong)clock.NowMs });
         return new SnapshotDocument(name, writer.Position, head, end, tokens) { IsIncrement = previous is not null };
 
         SnapshotWriter Begin()
@@ -75,8 +80,8 @@ internal sealed class SnapshotSave(KvClient client, CutPolicy policy, CtlContext
 
     private async Task<SnapshotEnd> ExportAsync(ClusterExport export, SnapshotEnd? previous, Action discard)
     {
-        var since = previous?.Partitions.Select(partition => partition.Index).ToArray() ?? new ulong[Topology.PartitionCount];
-        var cut = new ClusterCut(client, export, since, context);
+        var since = previous?.Partitions ?? new SnapshotPartition[Topology.PartitionCount];
+        var cut = new ClusterCut(client, export, since, clock, context);
         if (policy != CutPolicy.Skipped)
         {
             if (await cut.TryExportAsync(discard) is { } end) return end with { PauseUs = cut.PauseUs };
@@ -86,18 +91,15 @@ internal sealed class SnapshotSave(KvClient client, CutPolicy policy, CtlContext
             context.Say($"kvctl: {problem}. Each is saved as of a moment of its own");
         }
 
-        var timesMs = new ulong[since.Length];
         var partitions = await export.RunAsync(context.Retry, previous is null ? null : PinAsync, context.Interrupted);
-        return new SnapshotEnd(0, partitions) { PauseUs = cut.PauseUs, ClusterTimeMs = timesMs.Min() };
+        return new SnapshotEnd(0, partitions) { PauseUs = cut.PauseUs };
 
         async Task<CutReply> PinAsync(ushort partition)
         {
             try
             {
-                var request = new CutRequest(CutAction.Pin, partition, Since: since[partition]);
-                var pin = await client.Admin.CutAsync(request, timeout: default, context.Interrupted);
-                timesMs[partition] = pin.TimeMs;
-                return pin;
+                var request = new CutRequest(CutAction.Pin, partition, Since: since[partition].Index, SinceLogTime: since[partition].LogTime);
+                return await client.Admin.CutAsync(request, timeout: default, context.Interrupted);
             }
             catch (KvException refusal) when (refusal.Code == KvError.InvalidRequest)
             {

@@ -50,6 +50,8 @@ internal sealed class SnapshotSource
         }
 
         if (at is not null) throw new UsageException($"--at needs a directory, but '{path}' does not exist, or is a file");
+        if (NeedsRecords && path.EndsWith(SnapshotDirectory.Suffix, StringComparison.Ordinal) && Directory.Exists(new SnapshotChain(path).IncrementsPath))
+            context.Say($"kvctl: the increments of {path} are left out. To include them, name its directory, and add --at");
         return File.Exists(path) && ChainFile.Increment(path) is { } named ? Files(SnapshotChain.Of(named), named) : (path, []);
 
         static (string, ChainFile[]) Files(SnapshotChain chain, ChainFile point) => File.Exists(chain.SnapshotPath)

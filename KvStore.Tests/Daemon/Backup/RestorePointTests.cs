@@ -1,6 +1,7 @@
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl;
 using KvStore.Protocol.Messages;
+using KvStore.Protocol.Snapshots;
 using KvStore.Tests.Daemon.Ctl;
 using KvStore.Tests.Protocol.Snapshots;
 using NUnit.Framework;
@@ -82,6 +83,29 @@ internal sealed class RestorePointTests
     }
 
     [Test]
+    public async Task The_choice_between_two_clusters_names_the_last_increment_of_the_lost_one()
+    {
+        await using (var file = File.Create(Path.Combine(_directory, "kvd-20200102T000000Z.snapshot")))
+            new SnapshotWriter(file, new SnapshotHead(1, 8, 0, 0, "")).Complete(new SnapshotEnd((ulong)TimeOf(1_440), []));
+        await using var node = ScriptedNode.Whole();
+        (await CtlRun.AtAsync(node, "snapshot", "restore", _directory, "--at", "latest")).Error.ShouldContain(FileOf(3));
+        (await CtlRun.OfAsync("snapshot", "export", FileOf(0))).Error.ShouldContain("are left out");
+    }
+
+    [Test]
+    public void A_corrupt_snapshot_does_not_push_out_an_intact_one()
+    {
+        var (bytes, newest) = (File.ReadAllBytes(FileOf(0)), Path.Combine(_directory, "kvd-20200103T000000Z.snapshot"));
+        File.WriteAllBytes(newest, bytes);
+        bytes[100] ^= 1;
+        File.WriteAllBytes(Path.Combine(_directory, "kvd-20200102T000000Z.snapshot"), bytes);
+        var warnings = new List<string>();
+        SnapshotDirectory.Thin(newest, clusterId: 9, keep: 2, warnings.Add);
+        warnings.ShouldHaveSingleItem().ShouldContain("does not count");
+        File.Exists(FileOf(3)).ShouldBeTrue();
+    }
+
+    [Test]
     public async Task Two_increments_with_one_number_end_the_chain()
     {
         var twin = Path.Combine(Path.GetDirectoryName(FileOf(2))!, ChainFile.NameOf(2, TimeOf(2) + 1));
@@ -95,12 +119,13 @@ internal sealed class RestorePointTests
     public async Task The_list_and_the_status_end_at_a_missing_file()
     {
         var monitor = new BackupMonitor(_directory);
-        monitor.Read(TimeOf(4)).ShouldBe(new BackupReport((ulong)TimeOf(3), 60_000, IsInconsistent: false, HasIncrements: true));
-        monitor.Read(TimeOf(2)).TimeMs.ShouldBe((ulong)TimeOf(2), "a file from the future does not count");
+        monitor.Read(TimeOf(4), cluster: 8).ShouldBe(BackupReport.None);
+        monitor.Read(TimeOf(4), cluster: 9).ShouldBe(new BackupReport((ulong)TimeOf(3), 60_000, IsInconsistent: false, HasIncrements: true));
+        monitor.Read(TimeOf(2), cluster: 9).TimeMs.ShouldBe((ulong)TimeOf(2), "a file from the future does not count");
         (await CtlRun.OfAsync("snapshot", "list", _directory)).Out.ShouldContain("4: 2020-01-01T04:00:07.000Z to 2020-01-01T04:03:07.000Z");
 
         File.Delete(FileOf(2));
-        monitor.Read(TimeOf(4)).TimeMs.ShouldBe((ulong)TimeOf(1));
+        monitor.Read(TimeOf(4), cluster: 9).TimeMs.ShouldBe((ulong)TimeOf(1));
         var chain = (await CtlRun.OfAsync("snapshot", "list", _directory, "--json")).Document;
         chain.GetProperty("restore_points").GetArrayLength().ShouldBe(2);
         chain.GetProperty("problem").GetString()!.ShouldContain("increment 2 is missing");

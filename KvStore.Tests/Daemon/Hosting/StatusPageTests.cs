@@ -75,18 +75,17 @@ public sealed class StatusPageTests
     [Slow]
     public Task It_shows_latencies_events_and_the_last_snapshot()
     {
-        var overview = Overview(HealthSamples.Healthy) with
+        var overview = Overview(HealthSamples.Neglected) with
         {
             Latencies = [default, default, new(90, 400, 1_200, 5_000)],
             Events = [new(Samples.WallMs, ClusterEventKind.Election, "n1 became the primary of 5 partitions")],
-            SnapshotMs = Samples.WallMs - (7 * 3_600_000),
         };
         return VisitAsync(() => overview, async tab =>
         {
             await tab.ShowsAsync("figure:nth-child(2) figcaption span", "read p99 400 µs", "read median 90 µs", "write p99 5 ms", "write median 1.2 ms");
             await tab.ShowsAsync("figure:nth-child(2) .y-axis span", "6 ms", "3 ms", "0");
             await tab.ShowsAsync("#events span", "election", "n1 became the primary of 5 partitions");
-            await tab.ShowsAsync("#snapshot", "Last nightly snapshot on n1: 7 h ago");
+            await tab.ShowsAsync("#snapshot", "Newest restore point: 15 min ago, on n3");
         });
     }
 

@@ -129,12 +129,13 @@ internal sealed class EtcdAccessTests
         using var reader = await _cluster.Etcd().LogInAsync("reader", _cluster.Secret("reader", "--role", "read"));
         using var outside = await _cluster.Etcd().LogInAsync("outside", _cluster.Secret("outside", "--prefix", "theirs/"));
         using var monitor = await _cluster.Etcd().LogInAsync("monitor", _cluster.Secret("monitor", "--role", "monitor"));
+        using var backup = await _cluster.Etcd().LogInAsync("backup", _cluster.Secret("backup", "--role", "backup"));
         (await reader.GetAsync("theirs/k", _past)).ShouldBe("old secret");
-        foreach (var etcd in (EtcdClient[])[reader, outside, monitor])
+        foreach (var etcd in (EtcdClient[])[reader, outside, monitor, backup])
         {
             (await RefusalOf(etcd.PutAsync("theirs/k"))).ShouldBe(Denied);
             (await RefusalOf(etcd.GrantAsync())).ShouldBe(Denied);
-            if (etcd != reader) (await RefusalOf(etcd.GetAsync("theirs/k"))).ShouldBe(Denied);
+            if (etcd != reader && etcd != backup) (await RefusalOf(etcd.GetAsync("theirs/k"))).ShouldBe(Denied);
         }
     }
 

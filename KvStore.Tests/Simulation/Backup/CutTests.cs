@@ -98,7 +98,7 @@ internal sealed class CutTests
     [Test]
     public void No_partition_is_released_before_all_are_pinned()
     {
-        var cut = new CutAttempt([0, 7], limitMs: 100);
+        var cut = new CutAttempt([default, new() { Index = 7 }], limitMs: 100);
         var probes = cut.ToAll(CutAction.Probe);
         cut.OnAnswer(probes[0], default, null, 1).ShouldBeEmpty();
         var latches = cut.OnAnswer(probes[1], default, null, 2);
@@ -133,7 +133,9 @@ internal sealed class CutTests
         RefusalOf(scene, Send(scene, CutAction.Latch)).ShouldContain("another snapshot");
         scene.Cluster.BodyOf(Send(scene, CutAction.Release, first));
         var second = scene.Cluster.Await(Send(scene, CutAction.Pin));
-        RefusalOf(scene, Send(scene, CutAction.Probe)).ShouldContain("two other snapshots");
+        RefusalOf(scene, Send(scene, CutAction.Probe)).ShouldContain("other snapshots");
+        var increment = new CutRequest(CutAction.Probe, scene.Cluster.PartitionOf(Key).Value, Since: 1);
+        scene.Cluster.BodyOf(scene.Cluster.Send(scene.Primary, FrameType.Cut, increment.Encode));
 
         second.IsOpen = false;
         scene.Cluster.BodyOf(Send(scene, CutAction.Probe));

@@ -117,6 +117,36 @@ internal sealed class IncrementTests
         backup.Records.ShouldBeEmpty();
     }
 
+    [Test]
+    public void After_all_nodes_restart_only_old_copies_cause_a_full_export([Values] bool isOldCopy, [Range(1, 3)] int seed)
+    {
+        using var cluster = new SimCluster((ulong)seed).Led();
+        using var backup = new SimBackup(new SimLink(cluster, new Prng(1)));
+        var copies = RestartAll(null);
+        Write("before", 5);
+        backup.Save();
+        RestartAll(isOldCopy ? copies : null);
+        Write("after", 10);
+        backup.Save();
+        backup.Records.Count.ShouldBe(isOldCopy ? 10 : 15);
+        (backup.Partitions.Full > 0).ShouldBe(isOldCopy);
+
+        void Write(string name, int count)
+        {
+            for (var i = 0; i < count; i++) cluster.BodyOf(cluster.Put(1, $"{Key}{name}{i}", "v"));
+        }
+
+        SimDisk[] RestartAll(SimDisk[]? disks)
+        {
+            for (var node = 1; node <= 3; node++) cluster.Kill(node);
+            SimDisk[] images = [.. cluster.Hosts.Select(host => host.Disk.Clone())];
+            for (var node = 1; node <= disks?.Length; node++) cluster.PutDisk(node, disks[node - 1]);
+            for (var node = 1; node <= 3; node++) cluster.Restart(node);
+            cluster.Led(1_000_000_000);
+            return images;
+        }
+    }
+
     private static SimBackup Saved(CoordinationScene scene)
     {
         scene.Put("k");

@@ -42,7 +42,7 @@ internal sealed class SimBackup(SimLink link) : IDisposable
     public bool TrySave(ushort limitMs = 900)
     {
         var count = Cluster.Topology.PartitionCount;
-        var cut = new CutAttempt(Point?.End.Partitions.Select(part => part.Index).ToArray() ?? new ulong[count], limitMs);
+        var cut = new CutAttempt(Point?.End.Partitions ?? new SnapshotPartition[count], limitMs);
         var (states, pins, pinned, awaited) = (new State?[count], new CutReply[count], 0, 0);
         SendAll(cut.ToAll(limitMs == 0 ? CutAction.Pin : CutAction.Probe));
         Await(() => awaited == 0);
@@ -102,7 +102,7 @@ internal sealed class SimBackup(SimLink link) : IDisposable
         for (ushort at = 0; at < pins.Length; at++) Read(new ExportRequest(at, pins[at].Node, pins[at].Export), default);
         Await(() => awaited == 0);
         if (Array.Exists(parts, part => part.Attempt == 0)) return false;
-        writer.Complete(new SnapshotEnd((ulong)link.NowMs, parts) { ClusterTimeMs = pins.Min(pin => pin.TimeMs) });
+        writer.Complete(new SnapshotEnd((ulong)link.NowMs, parts));
         _latestMs = Math.Max(_latestMs, (long)pins.Max(pin => pin.TimeMs));
         var (bytes, incremental) = (file.ToArray(), pins.Count(pin => pin.IsIncremental));
         if (Point is not null) Partitions = (Partitions.Full + pins.Length - incremental, Partitions.Incremental + incremental);
@@ -118,8 +118,9 @@ internal sealed class SimBackup(SimLink link) : IDisposable
             SnapshotPart.Pack(block, request.Partition, 1, request.Number, part.Records.Span);
             writer.Append(block);
             tally += SnapshotTally.Of(part.Records.Span);
+            var pin = pins[request.Partition];
             if (part.More) Read(request with { Number = request.Number + 1 }, tally);
-            else parts[request.Partition] = new(1, request.Number + 1, part.Term, part.Index, tally) { IsIncremental = pins[request.Partition].IsIncremental };
+            else parts[request.Partition] = new SnapshotPartition(1, request.Number + 1, part.Term, part.Index, tally).With(pin);
         });
     }
 
@@ -129,7 +130,7 @@ internal sealed class SimBackup(SimLink link) : IDisposable
         Records = restored.ToDictionary(record => record.Key, record => record.Value);
         var expected = states.OfType<State>().SelectMany(state => state.Records).ToHashSet();
         restored.Where(record => states[Cluster.PartitionOf(record.Key).Value] is not null)
-            .Where(record => !expected.Remove(record) || record.HasExpired((long)Point.End.ClusterTimeMs)).ToList()
+            .Where(record => !expected.Remove(record) || record.HasExpired((long)Point.End.Partitions[Cluster.PartitionOf(record.Key).Value].TimeMs)).ToList()
             .ShouldBeEmpty($"increment {Point.Increments} has these records, and the cluster had not\n{Cluster.Told}");
 
         // Each primary judges expiry by its own clock.

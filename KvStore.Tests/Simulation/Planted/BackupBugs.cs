@@ -66,6 +66,8 @@ internal static class BackupBugs
             new PlantedEdit(Storage + "PinnedState.cs", "_view!.GcHorizon <= since", "_view!.GcHorizon <= since.Next")),
         Told("changes-ignore-recovery", "a forced recovery means a full export", nameof(IncrementTests),
             new PlantedEdit(Storage + "PinnedState.cs", "State.Index.Value - since.Value < 1UL << 31", "true")),
+        Told("changes-ignore-old-copy", "indexes that are used again mean a full export", nameof(IncrementTests),
+            new PlantedEdit(Node + "Exports.cs", "from.Store.HasDiverged(since, sinceLogTime)", "false")),
         Told("changes-skip-old-table", "a table without its newest index is read", nameof(IncrementTests),
             new PlantedEdit(
                 Storage + "Table/TableProperties.cs", "hasIndexes ? Take(bytes, ref at) : long.MaxValue",

@@ -20,7 +20,10 @@ internal sealed class Exports(NodeContext context, ulong starts, ReplicaMap repl
 
     private const long SilenceNs = 30_000_000_000;
 
-    /// <summary>The exports of one partition that may wait for their first read: a snapshot's and an increment's.</summary>
+    /// <summary>
+    /// The exports of one partition that may wait for their first read. An increment may add one more, so that snapshots
+    /// into slow pipes do not hold it up.
+    /// </summary>
     private const int MaxWaiting = 2;
 
     /// <summary>On a full disk, an export waits no longer, because it keeps replaced tables.</summary>
@@ -37,24 +40,27 @@ internal sealed class Exports(NodeContext context, ulong starts, ReplicaMap repl
 
     /// <summary>Pins the applied state of a partition. It does not read the disk. The caller owns the result.</summary>
     /// <param name="since">The entry after which the changes are wanted. If they are unknown, the export is full.</param>
-    public Export Pin(PartitionId partition, LogIndex since)
+    /// <param name="sinceLogTime">The time of that entry, or 0.</param>
+    public Export Pin(PartitionId partition, LogIndex since, ulong sinceLogTime = 0)
     {
         var from = replicaMap.Readable(partition);
         var state = replicaMap.StillHeld(from, from.Store.PinState());
-        if (!state.HasChangesSince(since)) since = LogIndex.Zero;
+        var hasDiverged = sinceLogTime != 0 && from.Store.HasDiverged(since, sinceLogTime);
+        if (hasDiverged || !state.HasChangesSince(since)) since = LogIndex.Zero;
         var timeMs = context.Clock.ExpiryNowMs(state.State.LogTime);
         return new Export(Interlocked.Increment(ref _last), from, state, since, timeMs) { PinnedNs = context.NowNs };
     }
 
     /// <summary>Whether another export of a partition may wait. If necessary, it ends one whose client has left.</summary>
-    public bool MakeRoom(PartitionId partition)
+    public bool MakeRoom(PartitionId partition, bool isForIncrement)
     {
+        var limit = isForIncrement ? MaxWaiting + 1 : MaxWaiting;
         List<Export> waiting;
         lock (_gate) waiting = [.. _idle.Values.Where(export => export.Reader is null && export.From.Id == partition)];
-        if (waiting.Count < MaxWaiting) return true;
+        if (waiting.Count < limit) return true;
         if (waiting.Where(export => !export.IsWanted()).MinBy(export => export.LastNs) is not { } abandoned) return false;
         Drop(abandoned.Id);
-        return waiting.Count == MaxWaiting;
+        return waiting.Count == limit;
     }
 
     /// <summary>Stores an export until its next part is requested.</summary>

@@ -18,7 +18,7 @@ internal sealed class RoutedCut(Coordinator coordinator, in RequestContext conte
     {
         var shard = Coordinator.ShardOf(Partition);
         var replica = shard.ReplicaOf(Partition);
-        var refusal = !Coordinator.Exports.MakeRoom(Partition) ? "two other snapshots are being saved"
+        var refusal = !Coordinator.Exports.MakeRoom(Partition, isForIncrement: cut.Since > 0) ? "too many other snapshots are being saved"
             : cut.Action == CutAction.Pin ? null
             : replica.Latches.Pauses.RefusalAt(shard.NowNs);
 
@@ -46,10 +46,11 @@ internal sealed class RoutedCut(Coordinator coordinator, in RequestContext conte
     {
         try
         {
-            var export = Coordinator.Exports.Pin(Partition, new LogIndex(cut.Since));
+            var export = Coordinator.Exports.Pin(Partition, new LogIndex(cut.Since), cut.SinceLogTime);
             (export.Latch, export.IsWanted) = (latch, () => IsOpen);
             Coordinator.Exports.Add(export);
-            var reply = new CutReply(Coordinator.ThisNode.Self.Value, export.Id, export.IsIncremental, (ulong)export.TimeMs);
+            var reply = new CutReply(
+                Coordinator.ThisNode.Self.Value, export.Id, export.IsIncremental, (ulong)export.TimeMs, LogTime: export.Pinned.State.LogTime);
             Send(FrameType.CutReply, reply.Encode);
         }
         catch (Exception cause)

@@ -16,7 +16,7 @@ internal sealed class SnapshotSaveCommand : CtlCommand
 {
     private const string Unfinished = "a restore has not finished, so the cluster may have only a part of its data";
 
-    
+
     private readonly Argument<string> _path =
         Parameters.Operand("PATH", "the file to create, a directory in which to create a timestamped file, or - for standard output");
     private readonly Option<long?> _keep = Parameters.Number("--keep", "N", "after saving, delete all but the N newest snapshots in the directory", 1, 10_000);
@@ -66,7 +66,8 @@ internal sealed class SnapshotSaveCommand : CtlCommand
         using var file = new CompleteFile(path);
         await using var client = await ConnectAsync(context);
         var code = WarnOfRestore(client, context);
-        var saved = await new SnapshotSave(client, policy, context).RunAsync(path, file);
+        var save = await SnapshotSave.OfAsync(client, policy, context);
+        var saved = await save.RunAsync(path, file);
         file.Complete();
         context.Print(saved.Json(), saved.Text(withPause: true));
         return code;
@@ -77,10 +78,10 @@ internal sealed class SnapshotSaveCommand : CtlCommand
         await using var client = await ConnectAsync(context, awaitsMerges: !isIncremental);
         RequireFinishedRestore(client);
         ServiceUser.AssumeFor(directory);
-        var save = new DirectorySave(directory, new SnapshotSave(client, policy, context), context);
+        var save = new DirectorySave(directory, await SnapshotSave.OfAsync(client, policy, context), context);
         var saved = await (isIncremental ? save.IncrementAsync() : save.SnapshotAsync());
-        if (SnapshotDirectory.Chains(directory)[^1] is var last && last.BeganMs > (long)context.NowMs)
-            context.Say($"kvctl: {last.SnapshotPath} is dated later than this host's clock: correct the clock, or move that file");
+        if (SnapshotDirectory.Chains(directory)[^1] is var last && last.BeganMs > (long)saved.End.EndedAtMs)
+            context.Say($"kvctl: {last.SnapshotPath} is dated in the future: correct the clocks, or move that file");
         if (keep is { } most) SnapshotDirectory.Thin(saved.File, saved.Head.ClusterId, (int)most, context.Say);
         context.Print(saved.Json(), saved.Text(withPause: true));
         return ExitCode.Done;
@@ -113,7 +114,8 @@ internal sealed class SnapshotSaveCommand : CtlCommand
         try
         {
             var code = WarnOfRestore(client, context);
-            var saved = await new SnapshotSave(client, policy, context).RunAsync(context.Streams.Out);
+            var save = await SnapshotSave.OfAsync(client, policy, context);
+            var saved = await save.RunAsync(context.Streams.Out);
             await context.Streams.Out.FlushAsync(context.Interrupted);
             await context.Streams.Error.WriteAsync(saved.Text(withPause: true));
             return code;

@@ -79,6 +79,16 @@ internal sealed class SnapshotCommandTests
     }
 
     [Test]
+    public async Task A_host_whose_clock_is_wrong_dates_the_snapshot_by_that_of_the_cluster()
+    {
+        var hello = new HelloAck { Node = 1, ClusterId = Samples.ClusterId, TopologyVersion = 12, Features = Features.KnowsIds, TimeMs = 1_577_851_200_000 };
+        await using var node = Empty().On(FrameType.Hello, _ => ScriptedReply.Of(FrameType.HelloAck, hello.Encode));
+        var run = await CtlRun.AtAsync(node, "snapshot", "save", _directory);
+        run.Error.ShouldContain("ahead of the cluster's");
+        run.Out.ShouldMatch("(?s)kvd-20200101T04.*Consistent as of 2020-01-01T04");
+    }
+
+    [Test]
     public async Task An_interrupted_snapshot_leaves_nothing()
     {
         using var interrupt = new CancellationTokenSource();

@@ -1,0 +1,39 @@
+using KvStore.Daemon.Ctl.Queries;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Health;
+
+namespace KvStore.Daemon.Ctl.Snapshots;
+
+/// <summary>
+/// Dates a restore point by this host's clock, or by the cluster's if they differ. With a wrong date, --at would choose
+/// the wrong data, and --keep would delete the wrong chain. A jump during the save has no effect.
+/// </summary>
+internal sealed class BackupClock(TimeProvider time, long skewMs)
+{
+    private const long MaxSkewMs = 3_000;
+
+    private readonly DateTimeOffset _began = time.GetUtcNow();
+    private readonly long _start = time.GetTimestamp();
+
+    /// <summary>This host's time since the Unix epoch.</summary>
+    public long HostMs => (_began + time.GetElapsedTime(_start)).ToUnixTimeMilliseconds();
+
+    public long NowMs => HostMs - skewMs;
+
+    public static async Task<BackupClock> OfAsync(KvClient client, CtlContext context)
+    {
+        var time = context.Streams.Time;
+        var skewMs = client.ClusterTimeMs == 0 ? 0 : time.GetUtcNow().ToUnixTimeMilliseconds() - (long)client.ClusterTimeMs;
+        if (skewMs < -MaxSkewMs)
+        {
+            // After the nodes' clocks were ahead, the cluster time stays there until they have caught up.
+            var cluster = await context.Retry.RunAsync(_ => ClusterSurvey.AskAsync(client, context), context.Interrupted);
+            if (cluster.Members.Any(member => member.Status is { ExpiryDelayMs: > 0 })) skewMs = 0;
+        }
+
+        if (Math.Abs(skewMs) <= MaxSkewMs) return new(time, 0);
+        context.Say($"kvctl: this host's clock is {SpokenDuration.Of(TimeSpan.FromMilliseconds(Math.Abs(skewMs)))} "
+            + $"{(skewMs > 0 ? "ahead of" : "behind")} the cluster's, so restore points get the cluster's time. Check the time service");
+        return new(time, skewMs);
+    }
+}
