@@ -32,13 +32,13 @@ internal sealed class BackupRunbookTests
             UndoDeletion(host);
             host.Run("kvctl export shop/").ShouldBe(shop);
 
-            // Only the timer saves from here on.
-            var undoneAt = host.Run("date -u +%FT%T.%3NZ");
-            Await("the copy has a newer restore point", () =>
-                host.Try($"kvctl snapshot list {Copy} --json | jq -se '[.[].restore_points[]] | max > \"{undoneAt}\"'").ExitCode == 0);
+            AwaitCopy(host);
             host.Run("systemctl is-active writer; systemctl is-active kvd-snapshot.timer");
             cluster.Hosts[1].Try("kvctl cluster status").Out.ShouldMatch("The newest restore point is .* old, on host1.");
             archive = host.Run($"tar -cz -C {Copy} . | base64");
+
+            // This is the worst case: the hosts die just before the next copy arrives.
+            AwaitCopy(host);
             destroyedAt = DateTimeOffset.UtcNow.ToUnixTimeSeconds();
         }
 
@@ -52,6 +52,13 @@ internal sealed class BackupRunbookTests
         var missingSeconds = destroyedAt - long.Parse(first.Run($"kvctl get n/{numbers[^1]}"), CultureInfo.InvariantCulture);
         TestContext.Out.WriteLine($"{numbers.Length} writes are restored, and the last {missingSeconds} s are missing");
         missingSeconds.ShouldBeLessThanOrEqualTo(70);
+    }
+
+    private static void AwaitCopy(SystemdHost host)
+    {
+        var now = host.Run("date -u +%FT%T.%3NZ");
+        Await("the copy has a newer restore point", () =>
+            host.Try($"kvctl snapshot list {Copy} --json | jq -se '[.[].restore_points[]] | max > \"{now}\"'").ExitCode == 0);
     }
 
     private static SystemdHost Deploy(SystemdCluster cluster, string secret)
