@@ -7,6 +7,8 @@ namespace KvStore.Protocol.Hosting;
 /// <summary>Keeps settings equal to a watch's copy of a prefix. It has a client of its own, because configuration is loaded before services exist.</summary>
 internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, KvClientOptions options) : ConfigurationProvider, IDisposable
 {
+    private const int MaxNamedKeys = 10;
+
     private static readonly TimeSpan s_retryPause = TimeSpan.FromSeconds(1);
 
     private readonly KvClient _client = new(options);
@@ -90,7 +92,7 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
     {
         try
         {
-            Data = SettingsOf(records);
+            Data = Validated(SettingsOf(records));
 
             // This runs the application's callbacks, such as the validation of options. Their exceptions must not end the watch.
             OnReload();
@@ -99,6 +101,24 @@ internal sealed class KvdConfigurationProvider(KvdConfigurationSource source, Kv
         catch (Exception failure) when (failure is FormatException or AggregateException)
         {
             return failure;
+        }
+    }
+
+    private Dictionary<string, string?> Validated(Dictionary<string, string?> settings)
+    {
+        try
+        {
+            source.Validate(new ConfigurationBuilder().AddInMemoryCollection(settings).Build());
+            return settings;
+        }
+        catch (Exception refusal)
+        {
+            // The setting that the refusal names comes first.
+            var changed = settings.Except(Data).Concat(Data.Except(settings)).Select(setting => setting.Key).Distinct()
+                .OrderByDescending(name => refusal.Message.Contains(name, StringComparison.OrdinalIgnoreCase))
+                .Select(name => $"'{(KvBytes)(source.Prefix + name.Replace(':', '/'))}'").ToList();
+            var keys = string.Join(", ", changed.Take(MaxNamedKeys)) + (changed.Count > MaxNamedKeys ? " and others" : "");
+            throw new FormatException($"validation has failed{(keys is "" ? "" : $" after a change of {keys}")}: {refusal.Message}", refusal);
         }
     }
 

@@ -3,7 +3,8 @@ using Microsoft.Extensions.Configuration;
 namespace KvStore.Protocol.Hosting;
 
 /// <summary>The arguments of <c>configuration.AddKvd</c>.</summary>
-internal sealed record KvdConfigurationSource(string? Connection, string Prefix, bool IsOptional, Action<string> OnProblem) : IConfigurationSource
+internal sealed record KvdConfigurationSource(
+    string? Connection, string Prefix, bool IsOptional, Action<string> OnProblem, Action<IConfiguration> Validate) : IConfigurationSource
 {
     public const string ConnectionKey = "ConnectionStrings:kvd";
 

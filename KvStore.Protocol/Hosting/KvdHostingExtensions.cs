@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using KvStore.Protocol.Client;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Configuration;
@@ -50,11 +51,23 @@ public static class KvdHostingExtensions
     /// <param name="optional">Whether the program starts without these settings if they cannot be loaded. They then arrive with a reload.</param>
     /// <param name="onProblem">Is told why the settings are not current. By default, that is written to standard error. It must not throw.</param>
     public static IConfigurationBuilder AddKvd(
-        this IConfigurationBuilder configuration, string prefix, string? connection = null, bool optional = false, Action<string>? onProblem = null)
+        this IConfigurationBuilder configuration, string prefix, string? connection = null, bool optional = false, Action<string>? onProblem = null) =>
+        configuration.AddKvd(prefix, validate: _ => { }, connection, optional, onProblem);
+
+    /// <summary>
+    /// Adds the records with a prefix as settings, and validates each new version before it takes effect. If that fails, the last good settings
+    /// stay, and the health check names the keys that have changed since. At the start, a failure is thrown unless the settings are optional.
+    /// </summary>
+    /// <param name="validate">Gets only the new settings of this prefix, and throws to refuse them. Binding them to a class checks their types.</param>
+    [OverloadResolutionPriority(-1)]
+    public static IConfigurationBuilder AddKvd(
+        this IConfigurationBuilder configuration, string prefix, Action<IConfiguration> validate, string? connection = null, bool optional = false,
+        Action<string>? onProblem = null)
     {
+        ArgumentNullException.ThrowIfNull(validate);
         if (!prefix.EndsWith('/')) throw new ArgumentException("the prefix of settings must end with a slash, as in \"app/\"", nameof(prefix));
         connection ??= (configuration as IConfiguration)?[KvdConfigurationSource.ConnectionKey];
-        return configuration.Add(new KvdConfigurationSource(connection, prefix, optional, onProblem ?? Console.Error.WriteLine));
+        return configuration.Add(new KvdConfigurationSource(connection, prefix, optional, onProblem ?? Console.Error.WriteLine, validate));
     }
 
     private static IServiceCollection WithClient(IServiceCollection services)

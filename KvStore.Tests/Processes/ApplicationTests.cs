@@ -204,6 +204,28 @@ internal sealed class ApplicationTests
     }
 
     [Test]
+    public async Task A_mistyped_setting_does_not_take_effect()
+    {
+        await Kv.PutAsync("typed/Page/Size", "10");
+        using var settings = new ConfigurationManager();
+        settings["ConnectionStrings:kvd"] = _cluster.Endpoints;
+        settings.AddKvd("typed/", Validate, onProblem: _ => { });
+        await using var services = HealthOf(settings);
+
+        await Kv.PutAsync("typed/Page/Size", "ten");
+        await Becomes(services, HealthStatus.Degraded, "'typed/Page/Size'");
+        settings["Page:Size"].ShouldBe("10");
+        Should.Throw<FormatException>(() => new ConfigurationBuilder().AddKvd("typed/", Validate, _cluster.Endpoints).Build());
+
+        await Kv.PutAsync("typed/Page/Size", "11");
+        await Becomes(services, HealthStatus.Healthy, "");
+        settings.AddKvd("typed/", null);
+        settings["Page:Size"].ShouldBe("11");
+
+        static void Validate(IConfiguration next) => next.GetValue<int>("Page:Size");
+    }
+
+    [Test]
     public void A_prefix_without_settings_is_reported()
     {
         var problems = new ConcurrentQueue<string>();
