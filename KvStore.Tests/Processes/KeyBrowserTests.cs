@@ -213,6 +213,22 @@ public sealed class KeyBrowserTests
     }
 
     [Test]
+    public async Task It_asks_before_it_saves_broken_json()
+    {
+        await PutAsync("book", """{"price": 9}""");
+        await using var tab = await SignInAsync("#keys?key=book");
+        await tab.EvaluateAsync<int>("(window.confirm = () => ++window.questions > 1, window.questions = 0)");
+        await tab.ClickAsync("#edit");
+        await tab.FillAsync("#editor-value", """{"price": 9,""");
+        await tab.ClickAsync("#save");
+        await tab.WaitForAsync("questions === 1 && editor.open && !save.disabled");
+        (await GetAsync("book")).ValueText.ShouldBe("""{"price": 9}""");
+        await tab.ClickAsync("#save");
+        await tab.ShowsAsync("#editor");
+        (await GetAsync("book")).ValueText.ShouldBe("""{"price": 9,""");
+    }
+
+    [Test]
     public async Task The_json_view_and_the_editor_keep_numbers_and_repeated_names()
     {
         await PutAsync("json", """{"a":12345678901234567890,"a":[1.0,{ },"\"]"]}""");

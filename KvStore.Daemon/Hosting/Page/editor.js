@@ -3,7 +3,7 @@ import { describeFailedWrite, get, put } from './api.js';
 import { fromArray, fromEscaped, fromText, runsOf, toEscaped, toText } from './bytes.js';
 import { $, show } from './dom.js';
 import { moment, size } from './format.js';
-import { render } from './viewer.js';
+import { isJson, render } from './viewer.js';
 
 // A text area with more than this lags at each keystroke.
 const editLimit = 256 * 1024;
@@ -90,8 +90,12 @@ const showConflict = async key => {
   }
 };
 
+/** A number or a quoted word is rarely meant as JSON, so only objects and arrays are protected. */
+const breaksJson = before => /^\s*[{[]/.test(before ?? '') && isJson(before, valueLimit) && !isJson(valueOf($('escapes').checked), valueLimit);
+
 const save = async base => {
   if ($('save').disabled) return;
+  if (breaksJson(base.value) && !confirm('The value was valid JSON, and your text is not. Save it anyway?')) return;
   $('save').disabled = true;
   try {
     await put(base, valueOf($('escapes').checked), lifetimeOf(base));

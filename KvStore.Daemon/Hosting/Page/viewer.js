@@ -19,9 +19,9 @@ export const visible = (bytes, kept) => {
 /** The beginning of a value, without a partial UTF-8 sequence at its end. */
 const headOf = (bytes, limit) => bytes.length <= limit ? bytes : bytes.slice(0, limit).replace(/[\xc2-\xf4][\x80-\xbf]{0,3}$/, '');
 
-const isJson = bytes => {
+export const isJson = (bytes, limit = textLimit) => {
   try {
-    const text = bytes.length <= textLimit && toText(bytes);
+    const text = bytes.length <= limit && toText(bytes);
     return Boolean(text) && JSON.parse(text) !== undefined;
   } catch {
     return false;
