@@ -37,7 +37,7 @@ internal sealed class CommandTree
         Global.AddTo(Root);
         Add(
             "Data", new PutCommand(), new GetCommand(), new DeleteCommand(), new AddCommand(), new ScanCommand(), new BatchCommand(), new OutcomeCommand(),
-            new ExportCommand(), new ImportCommand(), Conflicts());
+            new ExportCommand(), new ImportCommand(), new SyncCommand(), new EditCommand(), Conflicts());
         Add("Services", new ExecCommand(), new WatchCommand(), new LockCommand(), new RegisterCommand(), new RunOnceCommand());
         Add(
             "Cluster", Cluster(), Operations(), Node(), new RepairCommand(), Gc(), Snapshot(), Tokens(), new ExplainCommand(), new TopCommand(),

@@ -45,6 +45,7 @@ internal static class Schemas
         (SecretDocument.Schema, SecretDocument.JsonSchema),
         (SnapshotDocument.Schema, SnapshotDocument.JsonSchema),
         (ChainDocument.Schema, ChainDocument.JsonSchema),
+        (PlanDocument.Schema, PlanDocument.JsonSchema),
         (StatusDocument.Schema, StatusDocument.JsonSchema),
         (StopDocument.Schema, StopDocument.JsonSchema),
         (TopDocument.Schema, TopDocument.JsonSchema),

@@ -1,12 +1,10 @@
-using System.IO.Hashing;
-using System.Text;
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Ctl.Plans;
 using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Messages;
-using KvStore.Protocol.Wire;
 
 namespace KvStore.Daemon.Ctl.Snapshots;
 
@@ -25,68 +23,40 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
     /// <inheritdoc cref="BulkWriter.HasWritten"/>
     public bool HasWritten => _writer is { HasWritten: true };
 
-    /// <param name="isPlan">Only lists the changes.</param>
-    public async Task<PrefixRestoreDocument> RunAsync(bool isPlan)
+    /// <param name="shown">For a dry run, how much it lists. Null writes the changes.</param>
+    public async Task<PrefixRestoreDocument> RunAsync(PlanDetail? shown)
     {
-        var present = await ScanAsync();
-        if (!IsOneKey) WarnOfOpenName(present.Keys);
-        var partitions = client.KnownTopology!.PartitionCount;
-        await using var writer = _writer = isPlan ? null
-            : new BulkWriter(client, partitions, WriteMode.Strong, !overwrites, context.Retry, context.Interrupted);
+        var plan = new KeyPlan(shown ?? PlanDetail.Counts);
+        await (IsOneKey ? plan.ReadAsync(client, [prefix], context) : plan.ScanAsync(client, prefix, context));
+        if (!IsOneKey) WarnOfOpenName(plan.OtherKeys);
+        await using var writer = _writer = shown is not null ? null
+            : new BulkWriter(client, client.KnownTopology!.PartitionCount, WriteMode.Strong, !overwrites, context.Retry, context.Interrupted);
         using var progress = Progress.Logged(context, "restoring", () => snapshot.Done);
-        var (nowMs, result) = (BulkWriter.NowMs(client), new PrefixRestoreDocument(prefix, isPlan) { Source = snapshot.End });
-        foreach (var put in snapshot.Records(prefix).Where(put => Covers(put.Key)))
+        var (nowMs, saved) = (BulkWriter.NowMs(client), 0L);
+        foreach (var put in snapshot.Records(prefix).Where(put => !IsOneKey || put.Key.Length == prefix.Length))
         {
-            result.Saved++;
-            if (put.ExpiresAtMs != 0 && put.ExpiresAtMs <= nowMs) continue;
-            var exists = present.Remove(NameOf(put.Key), out var record);
-            if (!exists) result.Added++;
-            else if (overwrites && !record.IsLeased && record != new Present(put.Value, put.ExpiresAtMs, isLeased: false)) result.Replaced++;
-            else
-            {
-                result.Kept++;
-                continue;
-            }
-
-            if (writer is not null) await writer.AddAsync(put, position: 0);
-            else result.Changes.Add((exists ? "replace" : "add", put.Key.ToArray()));
+            saved++;
+            if ((put.ExpiresAtMs == 0 || put.ExpiresAtMs > nowMs) && plan.Want(put, overwrites) is { } write) await WriteAsync(write);
         }
 
-        if (result.Saved == 0) throw NotInSnapshot();
-        foreach (var (name, record) in present)
-        {
-            if (!overwrites || record.IsLeased)
-            {
-                result.Kept++;
-                continue;
-            }
-
-            result.Deleted++;
-            if (writer is not null) await writer.AddAsync(new WriteOperation(WriteKind.Delete, Encoding.Latin1.GetBytes(name)), position: 0);
-            else result.Changes.Add(("delete", Encoding.Latin1.GetBytes(name)));
-        }
-
+        if (saved == 0) throw NotInSnapshot();
+        foreach (var deletion in plan.End(prunes: overwrites)) await WriteAsync(deletion);
         if (writer is not null) await writer.CompleteAsync();
-        result.Changes.Sort((a, b) => a.Key.AsSpan().SequenceCompareTo(b.Key));
-        return result;
+        return new PrefixRestoreDocument(prefix, saved, PlanDocument.Of(plan, isPlan: shown is not null), snapshot.End);
     }
 
-    private static bool IsInName(char letter) => char.IsAsciiLetterOrDigit(letter) || !char.IsAscii(letter);
-
-    private bool Covers(ReadOnlyMemory<byte> key) => !IsOneKey || key.Length == prefix.Length;
+    /// <summary>A restore overwrites without a condition, because it must end even if a client keeps writing.</summary>
+    private ValueTask WriteAsync(in WriteOperation write) => _writer?.AddAsync(write with { Condition = default }, position: 0) ?? default;
 
     /// <summary>The prefix user/4 also covers user/42.</summary>
-    private void WarnOfOpenName(IEnumerable<string> present)
+    private void WarnOfOpenName(IEnumerable<byte[]> present)
     {
-        if (!IsInName((char)prefix[^1])) return;
-        var longer = present.FirstOrDefault(name => name.Length > prefix.Length && IsInName(name[prefix.Length]));
-        var example = longer is null ? "" : $", such as '{KeyText.Display(Encoding.Latin1.GetBytes(longer))}'";
+        if (!KeyPlan.IsInName(prefix[^1])) return;
+        var longer = present.FirstOrDefault(name => name.Length > prefix.Length && KeyPlan.IsInName(name[prefix.Length]));
+        var example = longer is null ? "" : $", such as '{KeyText.Display(longer)}'";
         context.Say($"kvctl: the prefix '{KeyText.Display(prefix)}' ends within a name, so it also covers longer names{example}. "
             + "For one key, use --key");
     }
-
-    /// <summary>Latin-1 gives each byte a character of its own.</summary>
-    private static string NameOf(ReadOnlyMemory<byte> key) => Encoding.Latin1.GetString(key.Span);
 
     /// <summary>The prefix may be mistyped, or the snapshot may be the wrong one. An overwrite would then only delete.</summary>
     private KvException NotInSnapshot() =>
@@ -95,30 +65,4 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
         {
             Advice = "'kvctl snapshot export' lists its records. Choose another time, or remove new keys with 'kvctl delete'",
         };
-
-    private async Task<Dictionary<string, Present>> ScanAsync()
-    {
-        var present = new Dictionary<string, Present>();
-        var request = new ScanRequest { Consistency = ReadConsistency.Quorum, Prefix = prefix, LimitRecords = Limits.ScanRecords };
-        await foreach (var page in context.ScanAsync(client, IsOneKey ? request with { LimitRecords = 1 } : request))
-        {
-            foreach (var record in page.Records)
-            {
-                // A key comes before all that begin with it.
-                if (!Covers(record.Key)) return present;
-                present[NameOf(record.Key)] = new Present(record.Value, record.ExpiresAtMs ?? 0, record.Lease != 0);
-            }
-        }
-
-        return present;
-    }
-
-    /// <summary>A record of the cluster. The hash of its value is enough to compare it, so the memory depends only on the keys.</summary>
-    private readonly record struct Present(UInt128 ValueHash, ulong ExpiresAtMs, bool IsLeased)
-    {
-        public Present(ReadOnlyMemory<byte> value, ulong expiresAtMs, bool isLeased)
-            : this(XxHash128.HashToUInt128(value.Span), expiresAtMs, isLeased)
-        {
-        }
-    }
 }

@@ -1,5 +1,6 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
+using KvStore.Daemon.Config;
 
 namespace KvStore.Daemon.Membership.Lifecycle;
 

@@ -1,6 +1,7 @@
 using KvStore.Core.Io;
 using KvStore.Core.Node.DataDirectory;
 using KvStore.Core.Primitives;
+using KvStore.Daemon.Config;
 using KvStore.Daemon.Membership.Lifecycle;
 using KvStore.Tests.Processes;
 using NUnit.Framework;

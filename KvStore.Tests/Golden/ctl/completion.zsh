@@ -12,7 +12,7 @@ _kvctl() {
     local -a offers
     for word in "${(@)words[2,CURRENT-1]}"; do
         case "${place:+$place }$word" in
-            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'edit'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
                 place="${place:+$place }$word" ;;
             'exec --'|'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ ${words[CURRENT-1]} == -- ]]; then _command_names -e; else _files; fi; return ;;
@@ -82,6 +82,8 @@ _kvctl() {
             'outcome:check if a write was applied; abort it if not'
             'export:export records as JSON lines or an env file'
             'import:import records from kvd, etcd, Consul or an env file'
+            'sync:make a prefix equal to a directory or an env file'
+            'edit:edit a value in your editor'
             'conflicts:inspect and restore fast writes discarded in conflicts'
             'exec:run a command with keys as environment variables'
             'watch:print changes of keys, or run a command after them'
@@ -262,6 +264,34 @@ _kvctl() {
             '--allow-empty:let an export of etcd without any values replace existing values'
             '--offset:resume an interrupted import at this byte offset'
             '--quiet:print only errors'
+            '--plan:only list the keys that would be written and deleted'
+            '--diff:show the changed lines of the values even without a terminal'
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'sync') offers=(
+            '--prune:also delete the keys under PREFIX that SOURCE lacks'
+            '--plan:only list the keys that would be written and deleted'
+            '--check:as --plan, but exit with 10 if anything differs'
+            '--diff:show the changed lines of the values even without a terminal'
+            '--format:for a file\: env (default) or dotenv, as for import'
+            '--yes:do not ask on a terminal before keys are deleted'
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'edit') asks=keys offers=(
+            '--force:save broken JSON over valid JSON without a question'
+            '--diff:show the changed lines of the values even without a terminal'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -799,7 +829,8 @@ _kvctl() {
             '--key:restore only this key; needs --merge or --overwrite'
             '--prefix:restore only keys with this prefix; needs --merge or --overwrite'
             '--overwrite:with --key or --prefix\: also replace changed records, and delete those that the snapshot lacks'
-            '--plan:with --key or --prefix\: only list the keys that would be written and deleted'
+            '--plan:only list the keys that would be written and deleted'
+            '--diff:show the changed lines of the values even without a terminal'
             '--key-base64:KEY or PREFIX is base64-encoded'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
@@ -995,6 +1026,7 @@ _kvctl() {
             'conflicts'
             'delete'
             'doctor'
+            'edit'
             'exec'
             'explain'
             'export'
@@ -1014,6 +1046,7 @@ _kvctl() {
             'scan'
             'schema'
             'snapshot'
+            'sync'
             'token'
             'top'
             'version'
@@ -1053,6 +1086,7 @@ _kvctl() {
             'kvd.gc/1'
             'kvd.import/1'
             'kvd.init/1'
+            'kvd.key-plan/1'
             'kvd.key/1'
             'kvd.lease/1'
             'kvd.members/1'

@@ -5,6 +5,7 @@ using KvStore.Daemon.Ctl.Commands.Exec;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Input;
 using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Ctl.Plans;
 using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
@@ -19,6 +20,7 @@ internal sealed class ImportCommand : CtlCommand
     private readonly Argument<string> _source = Parameters.Operand(
         "FILE|-", "records as JSON lines or a JSON array, or an environment file, optionally gzipped; - reads standard input");
     private readonly WriteModeOptions _mode = new();
+    private readonly PlanOptions _plan = new();
     private readonly Option<bool> _ifAbsent = Parameters.Flag("--if-absent", "skip keys that already exist; implies --strong");
     private readonly Option<bool> _allowEmpty =
         Parameters.Flag("--allow-empty", "let an export of etcd without any values replace existing values");
@@ -42,9 +44,10 @@ internal sealed class ImportCommand : CtlCommand
         Arguments.Add(_source);
         _format.CompletionSources.Clear();
         _format.CompletionSources.Add([.. Enum.GetValues<ImportFormat>().Select(ImportRecords.NameOf)]);
-        foreach (Option option in (Option[])[_format, _prefix, _mode.Strong, _mode.Fast, _ifAbsent, _allowEmpty, _offset, _mode.Quiet])
+        foreach (Option option in (Option[])[_format, _prefix, _mode.Strong, _mode.Fast, _ifAbsent, _allowEmpty, _offset, _mode.Quiet, _plan.Plan, _plan.Diff])
             Options.Add(option);
         Exclusive(_mode.Strong, _mode.Fast);
+        Exclusive(_plan.Plan, _offset);
     }
 
     public override bool NeedsThroughput => true;
@@ -58,8 +61,12 @@ internal sealed class ImportCommand : CtlCommand
         var isEnv = format is ImportFormat.Env or ImportFormat.Dotenv;
         if (isEnv && parse.GetValue(_offset) is not null)
             throw new UsageException("--offset does not work with --format env or dotenv: import the whole file again");
+        _plan.RequirePlanForDiff(parse);
+        if (path != "-" && Directory.Exists(path)) throw new UsageException($"cannot read '{path}': it is a directory. 'kvctl sync' stores its files");
         context = _mode.OutputOf(parse, context);
         await using var input = path == "-" ? context.Streams.OpenInput() : SnapshotPath.Open(path);
+        if (parse.GetValue(_plan.Plan))
+            return await new ImportPlan(format, prefix, ifAbsent, parse.GetValue(_allowEmpty), context).RunAsync(input, _plan.DetailOf(parse, context));
         await ConfirmAsync(hasEmptyPrefix: parse.GetValue(_prefix) is "", replaces: !ifAbsent, context);
         BulkWriter? writer = null;
         try

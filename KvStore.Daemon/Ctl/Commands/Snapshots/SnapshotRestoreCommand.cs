@@ -1,6 +1,7 @@
 using System.CommandLine;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Input;
+using KvStore.Daemon.Ctl.Plans;
 using KvStore.Daemon.Ctl.Snapshots;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Reporting;
@@ -18,13 +19,13 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
     private readonly Option<string?> _key = Parameters.Text("--key", "KEY", "restore only this key; needs --merge or --overwrite");
     private readonly Option<bool> _overwrite =
         Parameters.Flag("--overwrite", "with --key or --prefix: also replace changed records, and delete those that the snapshot lacks");
-    private readonly Option<bool> _plan = Parameters.Flag("--plan", "with --key or --prefix: only list the keys that would be written and deleted");
+    private readonly PlanOptions _plan = new();
     private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY or PREFIX is base64-encoded");
 
     public SnapshotRestoreCommand() : base("restore", "load a snapshot into a running cluster", "kvctl snapshot restore before-upgrade.snapshot")
     {
         _source = new SnapshotSource(this) { NeedsTime = true };
-        foreach (var option in (Option[])[_merge, _tokens, _key, _prefix, _overwrite, _plan, _keyBase64]) Options.Add(option);
+        foreach (var option in (Option[])[_merge, _tokens, _key, _prefix, _overwrite, _plan.Plan, _plan.Diff, _keyBase64]) Options.Add(option);
         Exclusive(_merge, _overwrite);
         Exclusive(_prefix, _tokens);
         Exclusive(_key, _tokens);
@@ -34,23 +35,24 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
     public override string Details =>
         "The cluster may have any size. It must be empty except for leased records, unless --merge or --overwrite is given. "
         + "An empty cluster with the same secret also gets the tokens. Nothing is written before the restore point is verified. "
-        + "A directory with increments needs --at.";
+        + "A directory with increments needs --at. --plan needs --key or --prefix.";
 
     public override bool NeedsThroughput => true;
 
     public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
     {
+        _plan.RequirePlanForDiff(parse);
         var isOneKey = parse.GetValue(_key) is not null;
         var prefix = PrefixOf(parse, isOneKey ? _key : _prefix);
         var (merges, tokens) = (parse.GetValue(_merge), parse.GetValue(_tokens));
         if (tokens && !merges) throw new UsageException("--tokens needs --merge: without it, the tokens are restored anyway");
-        if (parse.GetValue(_overwrite) && !parse.GetValue(_plan))
+        if (parse.GetValue(_overwrite) && !parse.GetValue(_plan.Plan))
             await Confirmation.AskAfterFallbackAsync(context, $"Overwrite {(isOneKey ? "the key" : "all keys under")} '{KeyText.Display(prefix)}'");
         using var snapshot = await _source.OpenAsync(parse, context, needsOneCluster: prefix is null);
         await using var client = await context.ConnectToAllAsync();
         if (prefix is null) return await RestoreAsync(new ClusterRestore(client, snapshot, context), merges, tokens || !merges, context);
         var restore = new PrefixRestore(client, snapshot, prefix, parse.GetValue(_overwrite), context) { IsOneKey = isOneKey };
-        return await RestoreAsync(restore, parse.GetValue(_plan), context);
+        return await RestoreAsync(restore, parse.GetValue(_plan.Plan) ? _plan.DetailOf(parse, context) : null, context);
     }
 
     private static async Task<int> RestoreAsync(ClusterRestore restore, bool merges, bool withTokens, CtlContext context)
@@ -80,11 +82,11 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
         }
     }
 
-    private static async Task<int> RestoreAsync(PrefixRestore restore, bool isPlan, CtlContext context)
+    private static async Task<int> RestoreAsync(PrefixRestore restore, PlanDetail? shown, CtlContext context)
     {
         try
         {
-            var result = await restore.RunAsync(isPlan);
+            var result = await restore.RunAsync(shown);
             context.Print(result.Json(), result.Text());
             return ExitCode.Done;
         }
@@ -100,7 +102,7 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
     private byte[]? PrefixOf(ParseResult parse, Option<string?> option)
     {
         if (parse.GetValue(option) is not { } word)
-            return Array.Find([_overwrite, _plan, _keyBase64], parse.GetValue) is { } alone
+            return Array.Find([_overwrite, _plan.Plan, _keyBase64], parse.GetValue) is { } alone
                 ? throw new UsageException($"{alone.Name} needs --prefix or --key")
                 : null;
         if (!parse.GetValue(_merge) && !parse.GetValue(_overwrite))

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace KvStore.Daemon.Membership.Lifecycle;
+namespace KvStore.Daemon.Config;
 
 /// <summary>The kernel's struct statx, which has the same layout on all architectures. Times are nanoseconds since the Unix epoch.</summary>
 [StructLayout(LayoutKind.Explicit, Size = 256)]
@@ -13,6 +13,12 @@ internal readonly partial struct FileStatus
 
     [FieldOffset(0)]
     private readonly uint _fields;
+
+    [FieldOffset(20)]
+    public readonly int Owner;
+
+    [FieldOffset(28)]
+    private readonly ushort _mode;
 
     [FieldOffset(32)]
     public readonly ulong Inode;
@@ -38,6 +44,8 @@ internal readonly partial struct FileStatus
     public long ChangedNs => _changed.Ns;
 
     public long ModifiedNs => _modified.Ns;
+
+    public bool IsRegularFile => (_mode & 0xF000) == 0x8000; // S_IFMT, S_IFREG
 
     /// <summary>Returns the status of a path, without following a symbolic link. Returns null if statx fails.</summary>
     public static FileStatus? Of(string path) => Statx(CurrentDirectory, path, NoFollow, BasicFields | BirthField, out var status) == 0 ? status : null;

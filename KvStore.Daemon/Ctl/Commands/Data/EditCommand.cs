@@ -1,0 +1,119 @@
+using System.CommandLine;
+using System.Diagnostics;
+using System.Text.Json;
+using KvStore.Daemon.Config;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Input;
+using KvStore.Daemon.Ctl.Plans;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Ctl.Commands.Data;
+
+/// <summary>`edit KEY`: opens a value in the user's editor, and saves it unless the key has changed meanwhile.</summary>
+internal sealed class EditCommand : CtlCommand
+{
+    private readonly Argument<string> _key = Parameters.Name("KEY", "key to edit or create");
+    private readonly Option<bool> _force = Parameters.Flag("--force", "save broken JSON over valid JSON without a question");
+    private readonly PlanOptions _plan = new();
+
+    public EditCommand() : base("edit", "edit a value in your editor", "kvctl edit '{shop}/config/limits.json'")
+    {
+        Arguments.Add(_key);
+        Options.Add(_force);
+        Options.Add(_plan.Diff);
+    }
+
+    public override string Details =>
+        "It runs VISUAL, EDITOR or vi. The record keeps its expiry, and the presence or absence of a final line feed. "
+        + "If the key changes meanwhile, or the write fails, your text stays in a private file.";
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var key = RawArguments.ToBytes(parse.GetRequiredValue(_key));
+        await using var client = await context.ConnectAsync();
+        var stored = await client.GetAsync(key.AsMemory(), ReadOptions.Quorum, context.Interrupted);
+        if (stored.Lease != 0) throw new UsageException("the record has a lease, so it belongs to a running program. 'kvctl put' would replace it");
+        if (stored.Value.Span.Contains((byte)0)) throw new UsageException("the value is binary: change it with 'kvctl put KEY @FILE'");
+        var plan = new KeyPlan(_plan.DetailOf(parse, context));
+        plan.Add(key, stored);
+
+        // Editors choose their syntax by the extension.
+        var directory = Directory.CreateTempSubdirectory("kvctl-edit-");
+        var extension = Path.GetExtension(KeyText.Display(key)) is { Length: <= 12 } end && end.Skip(1).All(char.IsAsciiLetterOrDigit) ? end : "";
+        var (path, isSaved) = (Path.Combine(directory.FullName, $"value{extension}"), false);
+        try
+        {
+            await File.WriteAllBytesAsync(path, stored.Value, context.Interrupted);
+            File.SetUnixFileMode(path, UnixFileMode.UserRead | UnixFileMode.UserWrite);
+            var edited = await EditAsync(path, context);
+            var value = WithEndOf(stored.Value.Span, edited);
+            if (!parse.GetValue(_force)) await CheckJsonAsync(stored.Value, value, context);
+            var put = new WriteOperation(WriteKind.Put, key, value) { ExpiresAtMs = stored.ExpiresAtMs ?? 0 };
+            if ((stored.Found || value.Length > 0) && plan.Want(put) is { } write)
+                await new PlanWriter([write], Limits.MinPartitions).RunAsync(client, context.Interrupted);
+            isSaved = true;
+        }
+        finally
+        {
+            if (!isSaved && Differs(path, stored.Value.Span)) context.Say($"kvctl: your text is in {path}");
+            else directory.Delete(recursive: true);
+        }
+
+        var result = PlanDocument.Of(plan, isPlan: false);
+        context.Print(result.Json(), result.Changes.Count == 0 ? "Nothing was changed.\n" : result.ChangesText);
+        return ExitCode.Done;
+    }
+
+    private static bool Differs(string path, ReadOnlySpan<byte> value) =>
+        File.Exists(path) && (new FileInfo(path).Length != value.Length || !value.SequenceEqual(InputFile.ReadBytes(path)));
+
+    /// <summary>The shell reads the variable, which may have options. It gets the path as an argument, never as code.</summary>
+    private static async Task<byte[]> EditAsync(string path, CtlContext context)
+    {
+        var editor = ((string[])["VISUAL", "EDITOR"]).Select(context.Streams.Environment).FirstOrDefault(name => !string.IsNullOrWhiteSpace(name)) ?? "vi";
+        using var process = Process.Start("/bin/sh", ["-c", $"{editor} \"$1\"", "sh", path]);
+        await process.WaitForExitAsync(CancellationToken.None);
+        if (process.ExitCode != 0 || !File.Exists(path))
+            throw new IOException($"the editor '{editor}' has failed with status {process.ExitCode}, so nothing was changed. EDITOR names another one");
+        if (new FileInfo(path).Length > Limits.ValueBytes) throw new UsageException($"a value has at most {Limits.ValueBytes >> 20} MiB");
+        return InputFile.ReadBytes(path);
+    }
+
+    /// <summary>Most editors add a final line feed, and some remove it.</summary>
+    private static byte[] WithEndOf(ReadOnlySpan<byte> before, byte[] after) => (EndOf(before), EndOf(after)) switch
+    {
+        (0, var added) => after[..^added],
+        (var removed, 0) when after.Length > 0 => [.. after, .. before[^removed..]],
+        _ => after,
+    };
+
+    private static int EndOf(ReadOnlySpan<byte> text) => text.EndsWith("\r\n"u8) ? 2 : text.EndsWith("\n"u8) ? 1 : 0;
+
+    /// <summary>A number or a quoted word is rarely meant as JSON, so only objects and arrays are protected.</summary>
+    private static async Task CheckJsonAsync(ReadOnlyMemory<byte> before, byte[] after, CtlContext context)
+    {
+        if (before.Span.TrimEnd(" \t\r\n"u8) is not [.., (byte)'}' or (byte)']'] || BrokenLineOf(before) is not null) return;
+        if (BrokenLineOf(after) is not { } line) return;
+        if (context.Streams is not { InIsTerminal: true, ErrorIsTerminal: true })
+            throw new UsageException($"the value was valid JSON, and now has an error in line {line}: correct it, or give --force");
+        await Confirmation.AskAsync(context, $"The value was valid JSON, and now has an error in line {line}. Save it anyway?");
+    }
+
+    private static long? BrokenLineOf(ReadOnlyMemory<byte> text)
+    {
+        try
+        {
+            JsonDocument.Parse(text.Span is [0xEF, 0xBB, 0xBF, ..] ? text[3..] : text).Dispose();
+            return null;
+        }
+        catch (JsonException e)
+        {
+            return (e.LineNumber ?? 0) + 1;
+        }
+    }
+}

@@ -1,0 +1,105 @@
+using System.CommandLine;
+using KvStore.Daemon.Config;
+using KvStore.Daemon.Ctl.Arguments;
+using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Input;
+using KvStore.Daemon.Ctl.Plans;
+using KvStore.Daemon.Ctl.Snapshots;
+using KvStore.Daemon.Input;
+using KvStore.Daemon.Reporting;
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Daemon.Ctl.Commands.Data;
+
+/// <summary>`sync SOURCE PREFIX`: makes the keys under a prefix equal to a directory or an environment file.</summary>
+internal sealed class SyncCommand : CtlCommand
+{
+    private readonly Argument<string> _source = Parameters.Name("SOURCE", "directory, or file of NAME=VALUE lines");
+    private readonly Argument<string> _prefix = Parameters.Name("PREFIX", "start of each key, which ends with a separator such as /");
+    private readonly Option<bool> _prune = Parameters.Flag("--prune", "also delete the keys under PREFIX that SOURCE lacks");
+    private readonly Option<bool> _check = Parameters.Flag("--check", "as --plan, but exit with 10 if anything differs");
+    private readonly Option<bool> _yes = Parameters.Flag("--yes", "do not ask on a terminal before keys are deleted");
+    private readonly PlanOptions _plan = new();
+
+    private readonly Option<string?> _format = Parameters.Word<string?>(
+        "--format", "FORMAT", "for a file: env (default) or dotenv, as for import", "env or dotenv",
+        (string word, out string? format) => (format = word) is "env" or "dotenv", otherwise: null);
+
+    public SyncCommand() : base("sync", "make a prefix equal to a directory or an env file", "kvctl sync ./config '{shop}/config/' --prune")
+    {
+        Arguments.Add(_source);
+        Arguments.Add(_prefix);
+        _format.CompletionSources.Add("env", "dotenv");
+        foreach (var option in (Option[])[_prune, _plan.Plan, _check, _plan.Diff, _format, _yes]) Options.Add(option);
+    }
+
+    public override string Details =>
+        "It writes only what differs, and overwrites no key that changes meanwhile. Under one hash tag, up to 1,000 changes are atomic. "
+        + "It skips .git, and leaves records with a lease alone.";
+
+    public override async Task<int> RunAsync(ParseResult parse, CtlContext context)
+    {
+        var (prefix, prunes) = (RawArguments.ToBytes(parse.GetRequiredValue(_prefix)), parse.GetValue(_prune));
+        if (KeyPlan.IsInName(prefix[^1]))
+            throw new UsageException($"the prefix '{KeyText.Display(prefix)}' ends within a name: add a separator such as /");
+        var wanted = await LoadAsync(parse.GetRequiredValue(_source), parse.GetValue(_format), prefix, context);
+        if (wanted.Count == 0 && prunes)
+            throw new UsageException("the source is empty, so --prune would delete all keys: check its path, or use 'kvctl delete --prefix'");
+
+        await using var client = await context.ConnectAsync();
+        var topology = await client.Admin.TopologyAsync(cancellation: context.Interrupted);
+        var plan = new KeyPlan(_plan.DetailOf(parse, context));
+        await plan.ScanAsync(client, prefix, context);
+        List<WriteOperation> writes = [.. wanted.Select(put => plan.Want(put)).OfType<WriteOperation>()];
+        writes.AddRange(plan.End(prunes));
+        var writer = new PlanWriter(writes, topology.PartitionCount);
+        if (plan.LeasedKey is { } leased) context.Say($"kvctl: records with a lease are left alone, such as '{KeyText.Display(leased)}'");
+        if (!writer.IsAtomic) context.Say("kvctl: the changes are not atomic: that needs one hash tag, and at most 1,000 changes of 16 MiB together");
+        var result = PlanDocument.Of(plan, isPlan: parse.GetValue(_plan.Plan) || parse.GetValue(_check));
+
+        // A reader that leaves, such as head, must not end the command with a false success.
+        context = context.ToTheEnd();
+        if (!result.IsPlan) return await ApplyAsync(client, writer, result, asks: !parse.GetValue(_yes), context);
+        context.Print(result.Json(), result.Text());
+        return parse.GetValue(_check) && writes.Count > 0 ? ExitCode.Partial : ExitCode.Done;
+    }
+
+    private static async Task<int> ApplyAsync(KvClient client, PlanWriter writer, PlanDocument result, bool asks, CtlContext context)
+    {
+        if (!context.Settings.Json) context.Print(result.ChangesText);
+        context.Flush();
+        if (asks && result.Counts.Deleted > 0) await Confirmation.AskAsync(context, $"Keys to delete: {result.Counts.Deleted}. Continue?");
+        if (result.Changes.Count > 0) await Confirmation.AskAfterFallbackAsync(context, "Make these changes");
+        try
+        {
+            await writer.RunAsync(client, context.Interrupted);
+        }
+        catch (KvException failure) when (writer.HasWritten)
+        {
+            context.Say("kvctl: only a part of the changes was made; --plan lists the rest");
+            return context.Fail(CtlError.Of(failure, isHalfDone: true));
+        }
+
+        context.Print(result.Json(), result.CountsText);
+        return ExitCode.Done;
+    }
+
+    private static async Task<IReadOnlyCollection<WriteOperation>> LoadAsync(string source, string? format, byte[] prefix, CtlContext context)
+    {
+        var isFolder = Directory.Exists(source);
+        if (isFolder && format is not null) throw new UsageException($"--format is for a file, but '{source}' is a directory");
+        try
+        {
+            if (isFolder) return new FolderRecords(source, prefix, context.Interrupted).Load().Puts;
+            await using var input = SnapshotPath.Open(source);
+            var dialect = format == "dotenv" ? EnvironmentDialect.Dotenv : EnvironmentDialect.Env;
+            var puts = await EnvironmentRecords.LoadAsync(input, prefix, dialect, doubt => context.Say($"kvctl: {doubt}"), context.Interrupted);
+            return [.. puts.Values];
+        }
+        catch (FormatException e)
+        {
+            throw new KvException(KvError.BadFile, isFolder ? e.Message : $"{source}: {e.Message}") { Advice = "nothing was written" };
+        }
+    }
+}

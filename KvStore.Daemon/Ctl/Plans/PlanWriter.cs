@@ -1,0 +1,60 @@
+using KvStore.Protocol.Client;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Daemon.Ctl.Plans;
+
+/// <summary>Sends the conditional writes of a plan in as few batches as possible, and stops at the first that fails.</summary>
+internal sealed class PlanWriter
+{
+    /// <summary>More than an operation takes beside its key and its value.</summary>
+    private const int OperationBytes = 64;
+
+    private readonly List<List<WriteOperation>> _batches = [];
+
+    public PlanWriter(IEnumerable<WriteOperation> writes, int partitions)
+    {
+        foreach (var partition in writes.GroupBy(write => KeyPartition.Of(write.Key.Span, partitions)))
+        {
+            var room = 0;
+            foreach (var write in partition)
+            {
+                var bytes = OperationBytes + write.Key.Length + write.Value.Length;
+                if (bytes > room || _batches[^1].Count == Limits.BatchOperations)
+                {
+                    _batches.Add([]);
+                    room = Limits.BatchBytes;
+                }
+
+                _batches[^1].Add(write);
+                room -= bytes;
+            }
+        }
+    }
+
+    /// <summary>Whether all writes take effect together, so that watchers see one update.</summary>
+    public bool IsAtomic => _batches.Count <= 1;
+
+    public bool HasWritten { get; private set; }
+
+    /// <exception cref="KvException">A key has changed since it was read, or a batch has failed.</exception>
+    public async Task RunAsync(KvClient client, CancellationToken cancellation)
+    {
+        foreach (var batch in _batches)
+        {
+            try
+            {
+                await client.BatchAsync(batch.ToArray().AsMemory(), WriteOptions.Strong, cancellation: cancellation);
+                HasWritten = true;
+            }
+            catch (KvException conflict) when (conflict.Code == KvError.ConditionFailed)
+            {
+                var key = Reporting.KeyText.Display(batch[conflict.Operation ?? 0].Key.Span);
+                throw new KvException(conflict.Code, $"'{key}' has changed since it was read, and was not overwritten", conflict.Outcome)
+                {
+                    Advice = "look at its new value, and then repeat the command",
+                };
+            }
+        }
+    }
+}
