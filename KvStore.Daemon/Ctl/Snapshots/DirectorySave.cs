@@ -16,8 +16,9 @@ internal sealed class DirectorySave(string directory, SnapshotSave save, CtlCont
         SnapshotDirectory.DeleteLeftovers(directory, context.Say);
         var path = NextPath();
 
-        // Names have whole seconds.
-        if (Path.Exists(path) || Path.Exists($"{path}.part")) await Task.Delay(TimeSpan.FromSeconds(1), context.Interrupted);
+        // Names have whole seconds. The increments of a deleted snapshot must not count as those of the new one.
+        if (Path.Exists(path) || Path.Exists($"{path}.part") || Path.Exists(new SnapshotChain(path).IncrementsPath))
+            await Task.Delay(TimeSpan.FromSeconds(1), context.Interrupted);
         using var file = new CompleteFile(path = NextPath());
         var saved = await save.RunAsync(path, file, previous: null, spareBytes);
         file.Complete();
