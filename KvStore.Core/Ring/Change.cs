@@ -30,6 +30,8 @@ public static class Change
         ChangeRequest.FinalizeUpgrade => new ChangeResult(Upgrade.Finalize(topology, view), Operation: null),
         ChangeRequest.CountTrial => new ChangeResult(Upgrade.Count(topology, view), Operation: null),
         ChangeRequest.MarkRestore mark => new ChangeResult(topology.WithRestore(mark.IsRunning, view.NowMs), Operation: null),
+        ChangeRequest.EnableHistory enable => PolicyChange.Enable(topology, enable),
+        ChangeRequest.DisableHistory disable => PolicyChange.Disable(topology, disable),
         ChangeRequest.Finish => new ChangeResult(Finish(topology, view), Operation: null),
         _ => Pause(topology, request is ChangeRequest.Pause),
     };

@@ -35,6 +35,7 @@ public sealed class Topology
     public const ulong FirstVersion = 1;
 
     private RestoreState _restore;
+    private HistoryPolicies _histories = HistoryPolicies.None;
 
     /// <param name="clusterId">Drawn once, at `cluster init`; never 0.</param>
     /// <param name="version">From 1.</param>
@@ -99,6 +100,9 @@ public sealed class Topology
 
     internal RestoreState Restore { get => _restore; init => _restore = value; }
 
+    /// <summary>The prefixes whose keys should have a history. The primary of each partition logs them.</summary>
+    internal HistoryPolicies Histories { get => _histories; init => _histories = value; }
+
     /// <summary>Fields from a later release that this one need not understand. They are written back unchanged.</summary>
     internal ReadOnlyMemory<byte> LaterFields { get; init; }
 
@@ -148,6 +152,7 @@ public sealed class Topology
             IsOldKeyForClients = isOldKeyForClients ?? IsOldKeyForClients,
             Level = level ?? Level,
             Restore = Restore,
+            Histories = Histories,
             LaterFields = LaterFields,
         };
         next.CheckSuccession(this);
@@ -160,6 +165,15 @@ public sealed class Topology
         if (Restore.IsRunning == isRunning || Level.Number < FeatureLevel.Retention) return this;
         var next = Next(Members);
         next._restore = isRunning ? new RestoreState(nowMs, IsFinished: false) : Restore with { IsFinished = true };
+        return next;
+    }
+
+    /// <summary>Returns this topology if it has these policies already.</summary>
+    internal Topology WithHistories(HistoryPolicies policies)
+    {
+        if (policies.HasRulesOf(Histories)) return this;
+        var next = Next(Members);
+        next._histories = policies;
         return next;
     }
 

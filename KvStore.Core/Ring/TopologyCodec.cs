@@ -19,6 +19,7 @@ namespace KvStore.Core.Ring;
 /// 12 tokens, each: u32 length, <see cref="AccessToken"/>; only if the cluster is secured
 /// 14 former members, each: u32 length, <see cref="FormerMember"/>; only if there are any
 /// 15 <see cref="RestoreState"/>; only if there was a restore
+/// 16 <see cref="HistoryPolicies"/>; only if there are any
 /// </code>
 /// Tags rise. A reader refuses unknown ones below 128, and writes back the others.
 /// </summary>
@@ -36,6 +37,7 @@ internal static class TopologyCodec
     private const byte TokensTag = 12;
     private const byte FormerTag = 14;
     private const byte RestoreTag = 15;
+    private const byte HistoriesTag = 16;
     private const byte FirstOptionalTag = 128;
     private const int ChecksumBytes = 8;
 
@@ -83,6 +85,7 @@ internal static class TopologyCodec
             AddField(document, FormerTag,
                 (ref WireWriter field) => field.List(topology.Former, static (ref WireWriter element, FormerMember former) => former.Encode(ref element)));
         if (topology.Restore != default) AddField(document, RestoreTag, topology.Restore.Encode);
+        if (!topology.Histories.IsEmpty) AddField(document, HistoriesTag, topology.Histories.Encode);
         document.Write(topology.LaterFields.Span);
         var end = new WireWriter(document);
         end.UInt64(StableHash.Of(document.WrittenSpan));
@@ -121,6 +124,7 @@ internal static class TopologyCodec
         var tokens = fields.Read(TokensTag, static (ref WireReader field) => field.ReadList(AccessToken.Decode, AccessToken.Most));
         var former = fields.Read(FormerTag, static (ref WireReader field) => field.ReadList(FormerMember.Decode, ushort.MaxValue));
         var restore = fields.Read(RestoreTag, RestoreState.Decode);
+        var histories = fields.Read(HistoriesTag, HistoryPolicies.Decode);
         var later = fields.ReadLater();
         if (partitions > Topology.MaxPartitions) throw Corrupt($"it has {partitions} partitions");
         return new Topology(clusterId, version, (int)partitions, next, members, new Placement(wanted))
@@ -133,6 +137,7 @@ internal static class TopologyCodec
             Tokens = tokens is null ? null : [.. tokens],
             Level = level,
             Restore = restore,
+            Histories = histories ?? HistoryPolicies.None,
             LaterFields = later.ToArray(),
         };
     }

@@ -90,6 +90,12 @@ public sealed class PartitionStore
     /// <summary>A snapshot replaces this after the view. So a view that is pinned after reading this is never older than the bound's state.</summary>
     internal IdExpiryBound IdBound { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); } = new();
 
+    /// <summary>The state machine's copy of the system record that every write needs. Only the applying thread sets it, and a snapshot drops it.</summary>
+    internal object? Cached { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
+    /// <summary>The last entry that has changed the key histories since the start.</summary>
+    internal ulong KeyHistoryIndex { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     internal Generation Generation => Volatile.Read(ref _view).Generation;
 
     /// <summary>
@@ -345,6 +351,7 @@ public sealed class PartitionStore
             var active = NewMemTable(record.Applied);
             ReplaceView(new View(record.Generation, record.GcHorizon, _view.Overlays, active, [], tables));
             IdBound = new IdExpiryBound();
+            Cached = null;
             active.Release();
         }
     }

@@ -18,6 +18,9 @@ internal sealed class NodeCalls(ApiContext node, ApiConnection connection, Princ
     /// <exception cref="KvException">The node has no cluster.</exception>
     public Topology Topology => node.Host.Cluster?.Topology ?? throw new KvException(node.Host.WhyNot.Code, node.Host.WhyNot.Message);
 
+    public KeyHistoryReader Histories => new(Topology.Level, Topology.PartitionCount, request =>
+        Send(new OtherRequest(FrameType.KeyHistory, request.Encode), FrameType.KeyHistoryReply, KeyHistoryReply.Decode));
+
     bool IPollTransport.IsClosed => false;
 
     public NodeCalls WithDefaultTimeout() => new(node, connection, principal, DefaultTimeout);

@@ -4,6 +4,7 @@ using KvStore.Core.Node.Runtime;
 using KvStore.Core.Ring;
 using KvStore.Daemon.Commands.Legacy;
 using KvStore.Daemon.Config;
+using KvStore.Daemon.Ctl.Queries;
 using KvStore.Daemon.Hosting;
 using KvStore.Daemon.Input;
 using KvStore.Protocol.Client;
@@ -78,7 +79,7 @@ internal static class DevCommand
 
             var endpoints = configs.Select(config => $"{config.Advertise}").ToArray();
             Form([.. configs.Select(config => config.LocalSocket)]).GetAwaiter().GetResult();
-            AwaitPrimaries(endpoints).GetAwaiter().GetResult();
+            AwaitPrimaries(endpoints, isNew: known.Count == 0).GetAwaiter().GetResult();
 
             // A fixture may send SIGTERM as soon as it has read the line, so the handler comes first.
             host.Start();
@@ -158,7 +159,8 @@ internal static class DevCommand
     }
 
     /// <summary>Waits until every partition has a primary. Leaves no record behind.</summary>
-    private static async Task AwaitPrimaries(string[] endpoints)
+    /// <param name="isNew">A new cluster gets a history for the prefix of the manual's examples.</param>
+    private static async Task AwaitPrimaries(string[] endpoints, bool isNew)
     {
         await using var client = await KvClient.ConnectAsync(new KvClientOptions { Endpoints = endpoints, Name = "kvd dev", Timeout = ReadyWithin });
         var key = "hello"u8.ToArray();
@@ -169,7 +171,7 @@ internal static class DevCommand
             {
                 await client.GetAsync(key, ReadOptions.Quorum);
                 var topology = await client.Admin.TopologyAsync();
-                if (topology.Leaders.All(l => l != 0)) return;
+                if (topology.Leaders.All(l => l != 0)) break;
             }
             catch (KvException e) when ((e.Retryable || e.Code == KvError.DeadlineExceeded) && DateTime.UtcNow < deadline)
             {
@@ -178,6 +180,9 @@ internal static class DevCommand
 
             if (DateTime.UtcNow >= deadline) throw new TimeoutException($"some partitions still have no primary after {ReadyWithin.TotalSeconds} s");
         }
+
+        var example = "{shop}/"u8.ToArray();
+        if (isNew) await PolicySurvey.ChangeAsync(client, new ChangeRequest.EnableHistory(example), example, ReadyWithin, default);
     }
 
     /// <summary>Directories of runs that were killed, whose process is gone.</summary>

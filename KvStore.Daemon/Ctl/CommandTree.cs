@@ -6,6 +6,7 @@ using KvStore.Daemon.Ctl.Commands.Cluster;
 using KvStore.Daemon.Ctl.Commands.Data;
 using KvStore.Daemon.Ctl.Commands.Diagnose;
 using KvStore.Daemon.Ctl.Commands.Exec;
+using KvStore.Daemon.Ctl.Commands.History;
 using KvStore.Daemon.Ctl.Commands.Operations;
 using KvStore.Daemon.Ctl.Commands.Services;
 using KvStore.Daemon.Ctl.Commands.Snapshots;
@@ -37,7 +38,7 @@ internal sealed class CommandTree
         Global.AddTo(Root);
         Add(
             "Data", new PutCommand(), new GetCommand(), new DeleteCommand(), new AddCommand(), new ScanCommand(), new BatchCommand(), new OutcomeCommand(),
-            new ExportCommand(), new ImportCommand(), new SyncCommand(), new EditCommand(), Conflicts());
+            new ExportCommand(), new ImportCommand(), new SyncCommand(), new EditCommand(), History(), new RollbackCommand(), Conflicts());
         Add("Services", new ExecCommand(), new WatchCommand(), new LockCommand(), new RegisterCommand(), new RunOnceCommand());
         Add(
             "Cluster", Cluster(), Operations(), Node(), new RepairCommand(), Gc(), Snapshot(), Tokens(), new ExplainCommand(), new TopCommand(),
@@ -48,7 +49,7 @@ internal sealed class CommandTree
     /// <summary>The commands that kvctl lists without arguments.</summary>
     public static string[] Everyday =>
     [
-        "put", "get", "delete", "scan", "export", "import", "exec", "watch", "lock", "cluster init", "cluster join",
+        "put", "get", "delete", "scan", "export", "import", "history show", "rollback", "exec", "watch", "lock", "cluster init", "cluster join",
         "cluster status", "snapshot save", "snapshot restore", "token create", "top", "doctor",
     ];
 
@@ -68,6 +69,11 @@ internal sealed class CommandTree
             Root.Subcommands.Add(command);
         }
     }
+
+    private static ToolCommand History() => new("history", "record and show who changed keys", "kvctl history show '{shop}/env/PORT'")
+    {
+        new HistoryShowCommand(), new HistoryListCommand(), new HistoryEnableCommand(), new HistoryDisableCommand(), new HistoryPurgeCommand(),
+    };
 
     private static ToolCommand Conflicts() => new("conflicts", "inspect and restore fast writes discarded in conflicts", "kvctl conflicts list")
     {

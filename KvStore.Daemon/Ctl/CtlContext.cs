@@ -1,4 +1,5 @@
 using System.Text;
+using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Snapshots;
@@ -84,8 +85,9 @@ internal sealed class CtlContext(CtlStreams streams, GlobalOptions.Settings sett
         {
             var socket = options.Credentials is not null || _learned is null ? null
                 : options.Endpoints.Concat(settings.Endpoints).Append(OwnNode.Endpoint()).FirstOrDefault(NodeAddress.IsPath);
+            var user = socket is not null || options.Endpoints.Any(NodeAddress.IsPath) ? LoginUser.Own : "";
             var client = await KvClient.ConnectAsync(
-                options with { Credentials = options.Credentials ?? _learned, CredentialsSocket = socket }, interrupted);
+                options with { Credentials = options.Credentials ?? _learned, CredentialsSocket = socket, User = user }, interrupted);
             _learned = client.Credentials ?? _learned;
             return client;
         }

@@ -113,10 +113,11 @@ internal static class MetricTable
         Counter("kvd_watch_gaps_total", "Times that a watcher had to list a partition again, after a failover or because it was too slow.",
             s => s.Totals.Sum(c => c.WatchGaps)),
         Gauge("kvd_leases", "Leases, including those of locks, in the partitions that this node leads.", s => s.Counters.Leases),
-        Gauge("kvd_system_bytes", "Bytes of the etcd history, the conflict journal and long-lived idempotency ids in the partitions that this node leads.",
+        Gauge("kvd_system_bytes", "Bytes of the histories, the conflict journal and long-lived idempotency ids in the partitions that this node leads.",
             ["kind"], s =>
             [
                 new Series(s.Report.Usage.HistoryBytes, "history"),
+                new Series(s.Report.Usage.KeyHistoryBytes, "key_history"),
                 new Series(s.Report.Usage.JournalBytes, "conflicts"),
                 new Series(s.Report.Usage.IdBytes, "ids"),
             ]),

@@ -209,7 +209,7 @@ internal sealed class EtcdBackend : IDisposable
             Id = 1,
             DeadlineNs = deadlineNs,
             Principal = s_listener,
-            TokenName = exchange?.Login?.Token?.Name ?? "",
+            Author = exchange?.Login?.Principal?.Author,
             Client = exchange?.Connection.Address ?? default,
         };
         pending.Submit(Host, new RequestFrame { Type = type, Body = body, Context = context });

@@ -234,7 +234,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
             return;
         }
 
-        if (request.Type == FrameType.ChangeTopology) LogTokenChange(principal!.Origin, request.Body);
+        AuditLog.Write(_log, request);
         if (RequestTypes.Find(request.Type)?.Server == RequestServer.Host) Serve(request);
         else if (request.Type == FrameType.Topology && request.Body.IsEmpty && Lifecycle.QuarantineReason.Length > 0) ReplyTopology(request);
         else if (MembershipHandler.Takes(request.Type)) _membershipHandler.Handle(request);
@@ -330,22 +330,6 @@ internal sealed class NodeHost : IListenerHost, IDisposable
     private static KvdStartException Exposed(Setting setting, HostPort address) => new(
         $"this cluster is open: at {address}, any client that reaches this host may read and write. "
         + $"To admit only this host, set {setting.Key} = 127.0.0.1:{address.Port}. Otherwise accept the risk with network.insecure = true");
-
-    /// <summary>Logs which host asks for a token change. The nodes log the change itself when they apply it, but do not know its origin.</summary>
-    private void LogTokenChange(string remote, ReadOnlySpan<byte> body)
-    {
-        try
-        {
-            // These are not warnings, because the log shows equal warnings only once a minute.
-            var change = ChangeRequest.Decode(body);
-            if (change is ChangeRequest.Admit admit) _log.LogInformation("{Remote} asks to create or change the token {Token}", remote, admit.Token.Name);
-            else if (change is ChangeRequest.Revoke revoke) _log.LogInformation("{Remote} asks to revoke the token {Token}", remote, revoke.Token);
-        }
-        catch (WireException)
-        {
-            // The coordinator refuses the request.
-        }
-    }
 
     private void Serve(in RequestFrame request)
     {

@@ -16,6 +16,8 @@ internal interface IListenerHost
     /// <summary>Null until the node is a member of a cluster.</summary>
     ClusterFile? Cluster { get; }
 
+    string Name { get; }
+
     /// <summary>None until the node is a member.</summary>
     NodeId Self { get; }
 

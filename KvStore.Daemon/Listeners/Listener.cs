@@ -89,6 +89,7 @@ internal sealed class Listener : IDisposable
     {
         FrameConnection connection;
         ILink? link = null;
+        uint? localUser;
         try
         {
             if (socket.RemoteEndPoint is IPEndPoint remote && !_handshakes.MayConnect(FrameConnection.PlainAddressOf(remote)))
@@ -97,6 +98,7 @@ internal sealed class Listener : IDisposable
                 return;
             }
 
+            localUser = socket.AddressFamily == AddressFamily.Unix ? LocalPeer.UserOf(socket) : null;
             connection = new FrameConnection(socket, _ => link = _loops.Serve(socket))
             {
                 MostPendingBytes = MaxClientPendingBytes,
@@ -109,10 +111,10 @@ internal sealed class Listener : IDisposable
         }
 
         _handshakes.Begin(connection, connection.Remote);
-        _ = ServeAsync(connection, link!);
+        _ = ServeAsync(connection, link!, localUser);
     }
 
-    private async Task ServeAsync(FrameConnection connection, ILink link)
+    private async Task ServeAsync(FrameConnection connection, ILink link, uint? localUser = null)
     {
         FrameChannel channel = new NativeChannel(connection);
         try
@@ -122,7 +124,7 @@ internal sealed class Listener : IDisposable
             if (link is TlsLink { IsTls12: true }) channel = new Tls12Channel(channel, _host);
             await (protocol == PortProtocol.Tls
                 ? connection.ReceiveAsync(() => ServeTlsAsync(connection, link))
-                : _hellos.ServeAsync(channel));
+                : _hellos.ServeAsync(channel, localUser is { } user ? await LocalPeer.OfAsync(user) : null));
         }
         catch (WireException malformed)
         {

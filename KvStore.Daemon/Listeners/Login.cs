@@ -90,6 +90,9 @@ internal sealed class Login
         return new Login(host, principal, secret, key).UnlessLeaked(key is not null || isPrivate, log, ref failure);
     }
 
+    /// <summary>Names the operator more exactly than the identity does.</summary>
+    public void SetAuthor(Author author) => _principal = _principal with { Author = author };
+
     /// <summary>Looks the secret up again. False if it admits the caller no longer.</summary>
     public bool Revalidate()
     {
@@ -100,7 +103,8 @@ internal sealed class Login
 
         // A key may have been retired because it was stolen. The thief could read every connection that was made with it.
         if (principal.Token is not null && _key is { } pin && !cluster.Keys.Any(key => key.Pin == pin)) return false;
-        (_principal, _validated) = (principal, cluster.Topology);
+        _principal = principal.Identity == Identity.Member && current.Identity == Identity.Member ? current : principal;
+        _validated = cluster.Topology;
         return true;
     }
 

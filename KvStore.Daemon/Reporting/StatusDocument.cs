@@ -141,9 +141,10 @@ internal static class StatusDocument
         var history = Sum(usage => usage.HistoryBytes);
         var journal = Sum(usage => usage.JournalBytes);
         var ids = Sum(usage => usage.IdBytes);
-        return history + journal + ids < 1 << 20 ? null
-            : $"Beside the keys, the etcd history takes {HumanText.Bytes(history)}, the conflict journal {HumanText.Bytes(journal)}, "
-            + $"and idempotency ids {HumanText.Bytes(ids)}. See docs/runbooks/disk-full.md.";
+        var keys = Sum(usage => usage.KeyHistoryBytes);
+        return history + keys + journal + ids < 1 << 20 ? null
+            : $"Beside the keys, the etcd history takes {HumanText.Bytes(history)}, key histories {HumanText.Bytes(keys)}, "
+            + $"the conflict journal {HumanText.Bytes(journal)}, and idempotency ids {HumanText.Bytes(ids)}. See docs/runbooks/disk-full.md.";
 
         ulong Sum(Func<UsageReport, ulong> bytes) =>
             cluster.Members.Aggregate(0UL, (sum, member) => sum + bytes(member.Status?.Usage ?? UsageReport.None));

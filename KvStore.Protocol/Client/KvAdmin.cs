@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.ComponentModel;
 using System.Text;
 using KvStore.Protocol.Messages;
@@ -88,6 +89,12 @@ public sealed class KvAdmin
         _client.AskAsync(
             new Target(id.Partition, ToPrimary: true), new OtherRequest(FrameType.EndConflict, id.Encode), static body => body is [1, ..],
             timeout, cancellation);
+
+    /// <summary>Drops the recorded changes of a key.</summary>
+    internal ValueTask<bool> PurgeHistoryAsync(byte[] key, CancellationToken cancellation) =>
+        _client.AskAsync(
+            _client.PrimaryOf(key), new OtherRequest(FrameType.PurgeHistory, body => body.Write(key)), static body => body.IsEmpty,
+            default, cancellation);
 
     /// <summary>Changes the topology, or plans a change. The same request again returns the operation that it began.</summary>
     public ValueTask<ChangeReply> ChangeAsync(ChangeRequest change, TimeSpan timeout = default, CancellationToken cancellation = default) =>

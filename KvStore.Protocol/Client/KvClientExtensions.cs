@@ -11,7 +11,7 @@ namespace KvStore.Protocol.Client;
 /// <see cref="OperationCanceledException"/> if they are cancelled. For a write, that is a <see cref="KvCancelledException"/>.
 /// </summary>
 /// <remarks>As extension methods, they cannot change which method a call in an existing program binds to.</remarks>
-public static class KvClientExtensions
+public static partial class KvClientExtensions
 {
     /// <summary>Stores a value.</summary>
     public static ValueTask<WriteResult> PutAsync(

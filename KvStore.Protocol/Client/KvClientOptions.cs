@@ -67,6 +67,9 @@ public sealed record KvClientOptions
     /// <summary>The local socket from which <see cref="Credentials"/> came, and which has the next ones.</summary>
     internal string? CredentialsSocket { get; init; }
 
+    /// <summary>The login user of an operator, for the author of changes.</summary>
+    internal string User { get; init; } = "";
+
     /// <summary>See <see cref="KvClient.OnOwnThreads"/>.</summary>
     internal bool HasOwnThreads { get; init; }
 

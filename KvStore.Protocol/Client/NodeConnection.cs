@@ -69,7 +69,7 @@ internal sealed class NodeConnection : IDisposable
     public static async Task<NodeConnection> OpenAsync(
         string address, KvClientOptions options, Credentials? credentials, TickTimer timer, CancellationToken cancellation)
     {
-        var hello = new Hello { Name = options.Name, ClusterId = options.ClusterId };
+        var hello = new Hello { Name = options.Name, ClusterId = options.ClusterId, User = options.User };
         var startMs = Deadline.NowMs;
         var call = new Dialler.Call(hello, options.ConnectTimeout, (to, limit) => Dialler.ConnectAsync(to, options.HasOwnThreads, limit), credentials)
         {

@@ -12,6 +12,7 @@ namespace KvStore.Protocol.Messages;
 /// 5 cancel: u64 operation    6 pause    7 resume    8 finish    9 retire: string name    10 relocate: string name, string address
 /// 11 forget: u16 node    12 admit: token, bytes before    13 revoke: string token    14 change secrets: u8 1 = the older one is for clients, list of bytes16
 /// 15 finalize upgrade    16 count trial    17 mark restore: u8 1 = it begins, 0 = it has ended
+/// 18 enable history: bytes16 prefix, u16 keep, u64 for    19 disable history: bytes16 prefix
 /// node: string name, string address, string zone, u32 weight, u64 incarnation
 /// </code>
 /// </remarks>
@@ -78,6 +79,12 @@ public abstract record ChangeRequest
     /// <summary>A restore into the empty cluster begins or ends (<see cref="RestoreState"/>).</summary>
     internal sealed record MarkRestore(bool IsRunning) : ChangeRequest;
 
+    /// <summary>A <see cref="HistoryPolicy"/> is added or changed. A limit of 0 stays as it is, or gets its default.</summary>
+    internal sealed record EnableHistory(ReadOnlyMemory<byte> Prefix, ushort Keep = 0, ulong ForMs = 0) : ChangeRequest;
+
+    /// <summary>A <see cref="HistoryPolicy"/> is removed, if there is one.</summary>
+    internal sealed record DisableHistory(ReadOnlyMemory<byte> Prefix) : ChangeRequest;
+
     [EditorBrowsable(EditorBrowsableState.Never)]
     public void Encode(IBufferWriter<byte> output)
     {
@@ -100,6 +107,8 @@ public abstract record ChangeRequest
             ChangeSecrets => ChangeSecretsKind,
             FinalizeUpgrade => 15,
             MarkRestore => 17,
+            EnableHistory => 18,
+            DisableHistory => 19,
             _ => 16,
         });
         writer.Bool(IsPlan);
@@ -146,6 +155,14 @@ public abstract record ChangeRequest
             case MarkRestore mark:
                 writer.Bool(mark.IsRunning);
                 break;
+            case EnableHistory enable:
+                writer.Bytes16(enable.Prefix.Span);
+                writer.UInt16(enable.Keep);
+                writer.UInt64(enable.ForMs);
+                break;
+            case DisableHistory disable:
+                writer.Bytes16(disable.Prefix.Span);
+                break;
             case Cancel cancel:
                 writer.UInt64(cancel.Operation);
                 break;
@@ -186,6 +203,8 @@ public abstract record ChangeRequest
             15 => new FinalizeUpgrade(),
             16 => new CountTrial(),
             17 => new MarkRestore(reader.ReadBool()),
+            18 => new EnableHistory(reader.ReadBytes16().ToArray(), reader.ReadUInt16(), reader.ReadUInt64()),
+            19 => new DisableHistory(reader.ReadBytes16().ToArray()),
             _ => throw new WireException(WireError.Malformed, $"this release does not know change {kind} of a cluster"),
         };
         reader.End();

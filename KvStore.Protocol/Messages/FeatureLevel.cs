@@ -18,7 +18,7 @@ public sealed record FeatureLevel(byte Number, string Release)
     /// <summary>The level that brings leases, the operation add, the condition "if present" and previous values.</summary>
     public const byte Coordination = 2;
 
-    /// <summary>The level that brings the trimming of history, the owners of leases, the state of a restore, and backup tokens.</summary>
+    /// <summary>The level that brings key histories, the trimming of etcd's, the owners of leases, the state of a restore, and backup tokens.</summary>
     internal const byte Retention = 3;
 
     /// <summary>

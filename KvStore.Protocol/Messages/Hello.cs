@@ -16,7 +16,8 @@ public enum ConnectionRole : byte
 /// The first frame of a connection, request id 0.
 /// <code>
 /// "KVD1", u8 min version, u8 max version, u8 role, u8 lane, u16 node (0 = none), u128 cluster id (0 = any),
-/// u64 incarnation, u64 boot id, u64 features, string name, u16 n + n bytes auth nonce, u16 n + n bytes auth proof, u64 recovered LSN, u8 feature level
+/// u64 incarnation, u64 boot id, u64 features, string name, u16 n + n bytes auth nonce, u16 n + n bytes auth proof, u64 recovered LSN, u8 feature level,
+/// string user
 /// </code>
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -62,6 +63,9 @@ public sealed record Hello
     /// <summary>The highest <see cref="Messages.FeatureLevel"/> that the sender's program has. 0 for clients.</summary>
     public byte FeatureLevel { get; init; }
 
+    /// <summary>An operator's login user. A node believes it only from root at its local socket, or with the cluster's secret.</summary>
+    internal string User { get; init; } = "";
+
     public void Encode(IBufferWriter<byte> output)
     {
         var writer = new WireWriter(output);
@@ -80,6 +84,7 @@ public sealed record Hello
         writer.Bytes16(AuthProof.Span);
         writer.UInt64(RecoveredLsn);
         writer.UInt8(FeatureLevel);
+        writer.String(User);
         writer.Complete();
     }
 
@@ -112,6 +117,7 @@ public sealed record Hello
             AuthProof = reader.ReadBytes16().ToArray(),
             RecoveredLsn = reader.ReadUInt64(),
             FeatureLevel = reader.ReadUInt8(),
+            User = reader.ReadString(),
         };
     }
 }

@@ -9,9 +9,9 @@ internal sealed record UsageWarning(string What, string Advice);
 
 /// <summary>
 /// What the partitions that a node leads store on kvd's own account.
-/// <code>u64 history bytes, u64 journal bytes, u64 id bytes, list of warnings, each: string what, string advice</code>
+/// <code>u64 history bytes, u64 journal bytes, u64 id bytes, list of warnings, each: string what, string advice; u64 key history bytes</code>
 /// </summary>
-internal sealed record UsageReport(ulong HistoryBytes, ulong JournalBytes, ulong IdBytes, IReadOnlyList<UsageWarning> Warnings)
+internal sealed record UsageReport(ulong HistoryBytes, ulong JournalBytes, ulong IdBytes, IReadOnlyList<UsageWarning> Warnings, ulong KeyHistoryBytes = 0)
 {
     public const int MaxWarnings = 8;
 
@@ -27,9 +27,11 @@ internal sealed record UsageReport(ulong HistoryBytes, ulong JournalBytes, ulong
             element.String(warning.What);
             element.String(warning.Advice);
         });
+        writer.UInt64(KeyHistoryBytes);
     }
 
     public static UsageReport Decode(ref WireReader reader) => new(
         reader.ReadUInt64(), reader.ReadUInt64(), reader.ReadUInt64(),
-        reader.ReadList(static (ref WireReader element) => new UsageWarning(element.ReadString(), element.ReadString()), ushort.MaxValue));
+        reader.ReadList(static (ref WireReader element) => new UsageWarning(element.ReadString(), element.ReadString()), ushort.MaxValue),
+        reader.ReadUInt64());
 }

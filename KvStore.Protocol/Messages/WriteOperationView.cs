@@ -205,6 +205,20 @@ public ref struct WriteOperations(int count, ReadOnlySpan<byte> bytes)
         }
     }
 
+    /// <summary>The bytes behind the last operation.</summary>
+    internal readonly ReadOnlySpan<byte> Trailer
+    {
+        get
+        {
+            var all = this;
+            while (all.MoveNext())
+            {
+            }
+
+            return all._rest;
+        }
+    }
+
     public readonly WriteOperations GetEnumerator() => this;
 
     /// <exception cref="WireException">The bytes end within an operation.</exception>

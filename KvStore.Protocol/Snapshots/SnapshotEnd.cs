@@ -29,7 +29,7 @@ public readonly record struct SnapshotPartition(ushort Attempt, uint Parts, ulon
 
 /// <summary>
 /// The last block of a snapshot file. Without it, the file is incomplete. It has u64 ended at, and for each partition, from 0 on, an element with the fields of
-/// <see cref="SnapshotPartition"/>. Then follow u64 as of and u32 pause.
+/// <see cref="SnapshotPartition"/>. Then follow u64 as of, u32 pause, and the history policies if there are any.
 /// </summary>
 /// <param name="EndedAtMs">Milliseconds since the Unix epoch.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -43,6 +43,8 @@ public sealed record SnapshotEnd(ulong EndedAtMs, IReadOnlyList<SnapshotPartitio
 
     /// <summary>The longest time for which an attempt at the cut paused writes.</summary>
     internal uint PauseUs { get; init; }
+
+    internal HistoryPolicies Policies { get; init; } = HistoryPolicies.None;
 
     internal bool IsConsistent => AsOfMs != 0;
 
@@ -68,6 +70,7 @@ public sealed record SnapshotEnd(ulong EndedAtMs, IReadOnlyList<SnapshotPartitio
         });
         writer.UInt64(AsOfMs);
         writer.UInt32(PauseUs);
+        if (!Policies.IsEmpty) Policies.Encode(ref writer);
     }
 
     internal static SnapshotEnd Decode(ReadOnlySpan<byte> body)
@@ -86,6 +89,7 @@ public sealed record SnapshotEnd(ulong EndedAtMs, IReadOnlyList<SnapshotPartitio
         {
             AsOfMs = reader.ReadUInt64(),
             PauseUs = reader.ReadUInt32(),
+            Policies = reader.Remaining > 0 ? HistoryPolicies.Decode(ref reader) : HistoryPolicies.None,
         };
     }
 }

@@ -121,6 +121,14 @@ public enum FrameType : byte
     /// <summary>A step of pinning all partitions at the same moment, for a snapshot.</summary>
     Cut = 0x82,
     CutReply = 0x83,
+
+    /// <summary>Reads the recorded changes of keys.</summary>
+    KeyHistory = 0x84,
+    KeyHistoryReply = 0x85,
+
+    /// <summary>Drops the recorded changes of one key. The body is the key.</summary>
+    PurgeHistory = 0x86,
+    PurgeHistoryReply = 0x87,
 }
 
 [EditorBrowsable(EditorBrowsableState.Never)]

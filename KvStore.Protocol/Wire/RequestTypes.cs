@@ -40,6 +40,8 @@ internal static class RequestTypes
         new(FrameType.Changes, None, Coordinator, AccessRole.Read, HasLargeReply: true),
         new(FrameType.History, None, Coordinator, AccessRole.Read, HasLargeReply: true),
         new(FrameType.Leases, None, Coordinator, AccessRole.Read, HasLargeReply: true),
+        new(FrameType.KeyHistory, None, Coordinator, AccessRole.Read, HasLargeReply: true),
+        new(FrameType.PurgeHistory, Administration, Coordinator),
         new(FrameType.Write, Write, Coordinator, AccessRole.Write),
         new(FrameType.EtcdRead, None, Coordinator, HasLargeReply: true),
         new(FrameType.EtcdWrite, Write, Coordinator, HasLargeReply: true),

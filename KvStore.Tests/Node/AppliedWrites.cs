@@ -11,7 +11,8 @@ namespace KvStore.Tests.Node;
 /// <summary>Applies writes to a store as a replica does, without a cluster.</summary>
 internal static class AppliedWrites
 {
-    public static PartitionStateMachine.Outcome ApplyWrite(this PartitionStore store, ulong ticks, IdempotencyId id, WriteOperation[] operations)
+    public static PartitionStateMachine.Outcome ApplyWrite(
+        this PartitionStore store, ulong ticks, IdempotencyId id, WriteOperation[] operations, byte[]? note = null)
     {
         var request = new ByteBuffer();
         WriteRequest.Encode(request, WriteMode.Strong, operations);
@@ -23,11 +24,16 @@ internal static class AppliedWrites
         BinaryPrimitives.WriteUInt16LittleEndian(payload.AsSpan(start - sizeof(ushort)), (ushort)operations.Length);
         encoded.CopyTo(payload.AsSpan(start));
         WriteOperationView.MakeExpiriesAbsolute(payload.AsSpan(start), (long)(ticks >> 16));
+        return store.ApplyEntry([.. payload, .. note ?? []]);
+    }
+
+    public static PartitionStateMachine.Outcome ApplyEntry(this PartitionStore store, byte[] payload)
+    {
         EntryCheck.IsWellFormed(payload).ShouldBeTrue();
         EntryCheck.UnknownOf(payload).ShouldBeNull();
         var index = store.Applied.Index.Next;
         if (PartitionStateMachine.TryApply(store, new Term(1), index, payload, false, null, null, out var outcome)) return outcome;
-        var records = EntryKinds.Of(payload).RecordsFor(index, payload, isAwaited: false);
+        var records = EntryKinds.Of(payload).RecordsFor(store, index, payload, isAwaited: false);
         records.Read(store);
         records.IsRead = true;
         PartitionStateMachine.TryApply(store, new Term(1), index, payload, false, records, null, out outcome).ShouldBeTrue();

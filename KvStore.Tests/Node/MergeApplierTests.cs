@@ -157,7 +157,7 @@ public sealed class MergeApplierTests
         Merge(2, time: 11, seen: 0, at: 20, ("k", "earlier")).ShouldBe(MergeResult.Merged);
         _sim.Engine.FlushAll();
         var payload = MergePayload(3, Ticks(12), 0, at: 21, ("k", "later"));
-        var records = EntryKinds.Of(payload).RecordsFor(new LogIndex(2), payload, isAwaited: false);
+        var records = EntryKinds.Of(payload).RecordsFor(_store, new LogIndex(2), payload, isAwaited: false);
         records.Read(_store);
         records.IsRead = true;
         PartitionStateMachine.TryApply(_store, new Term(1), new LogIndex(++_index), payload, false, records, null, out var outcome).ShouldBeTrue();

@@ -267,6 +267,48 @@ public sealed class KeyBrowserTests
         (await GetAsync("locks/report")).Lease.ShouldBe(lease);
     }
 
+    [Test]
+    public async Task The_history_shows_authors_and_diffs_and_restores_a_value_unless_it_has_changed()
+    {
+        _cluster.Done("history", "enable", "undo/");
+        await PutAsync("undo/k", "a\nb\nc\n");
+        await PutAsync("undo/k", "a\n<img src=x>\nc\n");
+        await using var tab = await SignInAsync("#keys?key=undo/k");
+        await tab.ShowsAsync("#recorded .what", "Changed by writer from 127.0.0.1", "Changed by writer from 127.0.0.1");
+        await tab.ShowsAsync("#recorded .removed, #recorded .added", "- b\n", "+ <img src=x>\n");
+        await tab.FitsPhonesAsync();
+
+        await tab.ClickAsync("#recorded button");
+        await tab.ShowsAsync("#restoration .added", "+ b\n");
+        await PutAsync("undo/k", "concurrent");
+        await tab.ClickAsync("#confirm-restoration");
+        await tab.MentionsAsync("#restoration-problem", "changed meanwhile");
+        await tab.ClickAsync("#cancel-restoration");
+        await tab.ShowsAsync("#recorded button", "Restore", "Restore");
+        await tab.ClickAsync("#recorded details:last-child button");
+        await tab.ClickAsync("#confirm-restoration");
+        await tab.ShowsAsync("#value", "a\nb\nc\n");
+    }
+
+    [Test]
+    public async Task A_search_finds_names_in_folders_and_a_deleted_key_returns()
+    {
+        _cluster.Done("history", "enable", "find/");
+        foreach (var key in (string[])["find/config/Page/Title", "find/config/Page/Size", "find/gone"]) await PutAsync(key, "v");
+        await _client.DeleteAsync("find/gone");
+        await using var tab = await SignInAsync("#keys?prefix=find/");
+        await tab.FillAsync("#search", "title");
+        await tab.ShowsAsync(Names, "config/Page/Title");
+        await tab.FillAsync("#search", "o");
+        await tab.ClickAsync("#deleted");
+        await tab.ShowsAsync(Names, "gone");
+
+        await tab.ClickAsync(Names, "gone");
+        await tab.ClickAsync("#recorded button");
+        await tab.ClickAsync("#confirm-restoration");
+        await tab.ShowsAsync("#value", "v");
+    }
+
     private string CreateToken(string name, params string[] options) =>
         KvdCluster.Retry(() => _cluster.Nodes[0].LocalSocket, ["token", "create", name, .. options]).Out.Trim();
 

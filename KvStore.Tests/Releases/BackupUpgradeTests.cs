@@ -32,7 +32,9 @@ internal sealed class BackupUpgradeTests
         Old("snapshot", "restore", increment.GetProperty("file").GetString()!, "--merge").Error.ShouldContain("kind 4");
 
         cluster.Operate("token", "create", "vault", "--role", "backup").Error.ShouldContain("finalize-upgrade");
+        cluster.Operate("history", "enable", "b").Error.ShouldContain("finalize-upgrade");
         KvdCluster.Retry(() => cluster.Nodes[0].LocalSocket, "cluster", "finalize-upgrade");
+        KvdCluster.Retry(() => cluster.Nodes[0].LocalSocket, "history", "enable", "b");
         cluster.Done("token", "create", "vault", "--role", "backup");
         Old("token", "rotate", "vault").ExitCode.ShouldBe(0);
         cluster.OutputOf("token", "list").ShouldContain("vault: backup");
@@ -40,6 +42,11 @@ internal sealed class BackupUpgradeTests
         cluster.Done("delete", "b");
         Old("snapshot", "restore", cluster.PathOf("new.snapshot"), "--merge").ExitCode.ShouldBe(0);
         cluster.OutputOf("get", "b", "--quorum").ShouldBe("2");
+
+        // The release's kvctl is an author, too, through each node.
+        foreach (var node in cluster.Nodes) old.Kvctl(node.LocalSocket, "put", "b", "local").ExitCode.ShouldBe(0);
+        old.Kvctl(cluster.OutputOf("token", "create", "old"), "put", "b", "token").ExitCode.ShouldBe(0);
+        cluster.OutputOf("history", "show", "b").ShouldMatch(@"old from 127.0.0.1 +token\n.* on n3 +local\n.* on n2 +local\n.* on n1 +local\n");
 
         ProcessResult Old(params string[] words) => old.Kvctl(cluster.Nodes[0].LocalSocket, words);
     }

@@ -1,4 +1,3 @@
-using KvStore.Core.Node.Cluster.FailureDetection;
 using KvStore.Core.Node.Replicas;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine.History;
@@ -8,14 +7,8 @@ using KvStore.Protocol.Messages;
 namespace KvStore.Core.Node.Gc;
 
 /// <summary>Keeps the etcd history within its limit, and drops the rows before a Compact call.</summary>
-internal sealed class HistoryRetention(NodeContext context, Heartbeats heartbeats, LocalReplica led) : IRetention
+internal sealed class HistoryRetention(NodeContext context, HistoryLimit limits, LocalReplica led) : IRetention
 {
-    /// <summary>Watches that are up to date must survive on a full disk, too.</summary>
-    private const long MinBytes = 4 << 20;
-
-    /// <summary>The history takes at most this fraction of the spare space. Compaction needs several times as much.</summary>
-    private const int SpaceDivisor = 8;
-
     /// <summary>A Compact call must not cancel a watch that has only missed a failover.</summary>
     private const long CompactionDelayMs = 10_000;
 
@@ -39,7 +32,7 @@ internal sealed class HistoryRetention(NodeContext context, Heartbeats heartbeat
         if (history.Revision == 0) return;
 
         Measure(history);
-        var limit = LimitBytes();
+        var limit = limits.Of(led);
         led.Status.Usage.HistoryBytes = _bytes;
         led.Status.Usage.ReducedHistoryBytes = limit < context.Options.HistoryBytes && _bytes > limit / 2 ? limit : 0;
         if (context.Topology.Level.Number < FeatureLevel.Retention) return;
@@ -60,19 +53,6 @@ internal sealed class HistoryRetention(NodeContext context, Heartbeats heartbeat
             _rows.Enqueue(row);
             _bytes += row.Bytes;
         }
-    }
-
-    /// <summary>The replica with the least space decides, because all must keep the same rows.</summary>
-    private long LimitBytes()
-    {
-        var spare = context.Storage().SpareBytes;
-        foreach (var member in led.Status.Configuration.Members)
-        {
-            if (heartbeats.Find(member.Node)?.Report is { ReserveBytes: > 0 } report)
-                spare = Math.Min(spare, (long)report.FreeBytes - (long)report.ReserveBytes);
-        }
-
-        return Math.Min(context.Options.HistoryBytes, Math.Max(MinBytes, spare / SpaceDivisor));
     }
 
     private int CountExcess(long limit, long compacted)

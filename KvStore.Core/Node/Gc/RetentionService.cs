@@ -29,10 +29,15 @@ internal sealed class RetentionService(NodeContext context, ReplicaMap replicaMa
     private readonly WorkerPool _worker = new(context.Scheduler, "retention", threads: 1);
     private readonly Led?[] _led = new Led?[context.Topology.PartitionCount];
     private readonly PartitionId _etcd = context.Topology.PartitionOf(EtcdKeys.Prefix);
+    private readonly HistoryLimit _limits = new(context, heartbeats);
 
     public void Register(NodeServices services)
     {
-        services.EveryHeartbeat(() => Visit(_etcd));
+        services.EveryHeartbeat(() =>
+        {
+            for (ushort partition = 0; partition < _led.Length; partition++)
+                if (partition == _etcd.Value || _led[partition]?.Retentions[0].IsDue == true) Visit(new PartitionId(partition));
+        });
         services.Every(NodeServices.SecondNs, () =>
         {
             foreach (var partition in context.Topology.Partitions) Visit(partition);
@@ -58,9 +63,13 @@ internal sealed class RetentionService(NodeContext context, ReplicaMap replicaMa
         if (!_worker.TryPost(partition, 0, () => Run(led))) led.NotBeforeNs = 0;
     }
 
-    private IRetention[] RetentionsOf(LocalReplica held) => held.Id == _etcd
-        ? [new HistoryRetention(context, heartbeats, held), new RecordRetention(context, held)]
-        : [new RecordRetention(context, held)];
+    /// <summary>The first one is asked at each heartbeat, because writers can fill a small disk in seconds.</summary>
+    private IRetention[] RetentionsOf(LocalReplica held) =>
+    [
+        new KeyHistoryRetention(context, _limits, replicaMap, held),
+        .. held.Id == _etcd ? [new HistoryRetention(context, _limits, held)] : Array.Empty<IRetention>(),
+        new RecordRetention(context, held),
+    ];
 
     private void Run(Led led)
     {

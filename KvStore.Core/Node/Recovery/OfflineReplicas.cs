@@ -159,7 +159,7 @@ public sealed class OfflineReplicas : IStorageListener, IDisposable
             if (EntryCheck.UnknownOf(payload) is { } unknown)
                 throw new NewerReleaseException($"this release does not know {unknown}: install the newer release that the other nodes ran");
             if (PartitionStateMachine.TryApply(store, log.TermAt(index), index, payload, isAwaited: false, records: null, around: null, out _)) continue;
-            var records = EntryKinds.Of(payload).RecordsFor(index, payload, isAwaited: false);
+            var records = EntryKinds.Of(payload).RecordsFor(store, index, payload, isAwaited: false);
             records.Read(store);
             if (records.Corruption is { } corruption) throw corruption;
             records.IsRead = true;

@@ -76,7 +76,7 @@ internal sealed class ApplyQueue(
     public void Prefetch(LogIndex index, ReadOnlySpan<byte> payload, bool isAwaited)
     {
         if (!IsHalted && EntryCheck.UnknownOf(payload) is null && EntryKinds.Of(payload).NeedsDisk(store, payload, isAwaited))
-            ReadAhead(EntryKinds.Of(payload).RecordsFor(index, payload, isAwaited), payload.Length);
+            ReadAhead(EntryKinds.Of(payload).RecordsFor(store, index, payload, isAwaited), payload.Length);
     }
 
     /// <summary>Applies entries up to the given one, or up to the first that must wait.</summary>
@@ -178,7 +178,7 @@ internal sealed class ApplyQueue(
             var isAwaited = writes.IsAwaited(index, term);
             if (!PartitionStateMachine.TryApply(store, term, index, payload, isAwaited, records, log.LargeArrayOf(index), out var outcome, feeds.Listener))
             {
-                Park(EntryKinds.Of(payload).RecordsFor(index, payload, isAwaited));
+                Park(EntryKinds.Of(payload).RecordsFor(store, index, payload, isAwaited));
                 return;
             }
 

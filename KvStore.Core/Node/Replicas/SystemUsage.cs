@@ -13,6 +13,11 @@ internal sealed class SystemUsage
     /// <summary>The limit of the history, if a lack of disk space shortens the history. Otherwise 0.</summary>
     public long ReducedHistoryBytes { get; set; }
 
+    public long KeyHistoryBytes { get; set; }
+
+    /// <summary>Whether a lack of disk space shortens the key histories.</summary>
+    public bool IsKeyHistoryReduced { get; set; }
+
     public long JournalBytes { get; set; }
 
     public long IdBytes { get; set; }
@@ -37,6 +42,13 @@ internal sealed class SystemUsage
             yield return new(
                 $"{leads}, whose etcd history is limited to {historyLimit >> 20} MiB for lack of disk space",
                 "Watches that fall behind are cancelled as compacted. Give the partition's nodes more disk space.");
+        }
+
+        if (IsKeyHistoryReduced)
+        {
+            yield return new(
+                $"{leads}, whose key histories are shortened for lack of disk space",
+                "A rollback reaches less far back: see 'sudo kvctl history list'. Give the partition's nodes more disk space.");
         }
 
         if (JournalBytes > options.JournalBytes / 2)

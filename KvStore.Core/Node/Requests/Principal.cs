@@ -36,4 +36,13 @@ public enum Identity : byte
 public sealed record Principal(Identity Identity, string Origin, AccessToken? Token = null)
 {
     public static Principal Peer { get; } = new(Identity.Node, "a peer");
+
+    /// <summary>The author of the caller's changes. Null for a caller that makes none of its own.</summary>
+    internal Author? Author { get; init; } = Identity switch
+    {
+        Identity.Anonymous => new Author(AuthorKind.Anonymous, "", Origin),
+        Identity.Token => new Author(AuthorKind.Token, Token?.Name ?? "", Origin),
+        Identity.Member => new Author(AuthorKind.RemoteOperator, "", Origin),
+        _ => null,
+    };
 }

@@ -22,8 +22,8 @@ public readonly struct RequestContext
 
     public Identity By => Principal?.Identity ?? Identity.Anonymous;
 
-    /// <summary>The name of the caller's token, or empty. Another node passes it on only where the request needs it.</summary>
-    internal string TokenName { get => field ?? Principal?.Token?.Name ?? ""; init; }
+    /// <summary>The author of the request. Another node passes it on only where the request needs it.</summary>
+    internal Author? Author { get => field ?? Principal?.Author; init; }
 
     /// <summary>The client that waits for the answer, also if another node passes its request on.</summary>
     public ClientAddress Client { get; init; }

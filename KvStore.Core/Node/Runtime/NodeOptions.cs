@@ -79,7 +79,10 @@ public sealed record NodeOptions
     /// <summary>The memory for the changes that all feeds keep. A watcher that is further behind lists its records again.</summary>
     public long FeedBytes { get; init; } = 64L << 20;
 
-    /// <summary>The most that the etcd history takes. It takes less when a disk is short of space.</summary>
+    /// <summary>
+    /// The most that the etcd history takes, and again the key histories of the partitions that a node leads. They take
+    /// less when a disk is short of space.
+    /// </summary>
     public long HistoryBytes { get; init; } = 256L << 20;
 
     /// <summary>The most that the conflict journal of a partition takes. Beyond that, the oldest conflicts are dropped.</summary>

@@ -28,7 +28,7 @@ internal abstract class EntryHandler
     public virtual bool NeedsDisk(PartitionStore store, ReadOnlySpan<byte> payload, bool isAwaited) => false;
 
     /// <summary>Lists the records that the entry depends on, for another thread to read. A kind that can need the disk overrides this.</summary>
-    public virtual EntryRecords RecordsFor(LogIndex index, ReadOnlySpan<byte> payload, bool isAwaited) =>
+    public virtual EntryRecords RecordsFor(PartitionStore store, LogIndex index, ReadOnlySpan<byte> payload, bool isAwaited) =>
         throw new InvalidOperationException($"log entry kind {payload[0]} depends on no records");
 
     /// <summary>

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
@@ -55,7 +56,10 @@ public readonly record struct EntryHeader(EntryKind Kind, bool Fast, NodeId Orig
     }
 }
 
-/// <summary>The last part of a Write or Merge entry: a u16 count, then the operations as the client sent them, except that expiries are absolute.</summary>
+/// <summary>
+/// The last part of a Write or Merge entry: a u16 count, then the operations as the client sent them, except that expiries are absolute. A
+/// <see cref="HistoryNote"/> may follow.
+/// </summary>
 public static class EntryOperations
 {
     /// <summary>Where the operations of a Write without an id begin in the payload.</summary>
@@ -81,7 +85,7 @@ public static class EntryOperations
         return BinaryPrimitives.ReadUInt16LittleEndian(payload[(start - sizeof(ushort))..]);
     }
 
-    /// <summary>Whether the payload ends with exactly as many valid operations as its count says.</summary>
+    /// <summary>Whether the payload ends with exactly as many valid operations as its count says, and at most a note.</summary>
     internal static bool AreWellFormed(ReadOnlySpan<byte> payload, int start, bool isDetached)
     {
         if (payload.Length < start) return false;
@@ -94,7 +98,7 @@ public static class EntryOperations
         }
 
         // An etcd transaction may attach its keys to several leases.
-        return rest.IsEmpty && !(changesLease && In(payload, start).MixLeases);
+        return HistoryNote.IsWellFormed(rest) && !(changesLease && In(payload, start).MixLeases);
     }
 
     /// <summary>Names what only a newer release knows of the operations, or returns null.</summary>

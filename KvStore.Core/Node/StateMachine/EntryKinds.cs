@@ -1,4 +1,5 @@
 using KvStore.Core.Node.StateMachine.History;
+using KvStore.Core.Node.StateMachine.KeyHistories;
 
 namespace KvStore.Core.Node.StateMachine;
 
@@ -12,6 +13,8 @@ public enum EntryKind : byte
     GcHorizon = 4,
     Hash = 5,
     HistoryTrim = 6,
+    HistoryPolicy = 7,
+    KeyHistoryTrim = 8,
 }
 
 /// <summary>The table of entry kinds. A new kind needs a number above, a row here, and an <see cref="EntryHandler"/>.</summary>
@@ -28,7 +31,9 @@ internal static class EntryKinds
         (EntryKind.Merge, new MergeEntry()),
         (EntryKind.GcHorizon, new GcHorizonEntry()),
         (EntryKind.Hash, new HashEntry()),
-        (EntryKind.HistoryTrim, new HistoryTrimEntry()));
+        (EntryKind.HistoryTrim, new HistoryTrimEntry()),
+        (EntryKind.HistoryPolicy, new HistoryPolicyEntry()),
+        (EntryKind.KeyHistoryTrim, new KeyHistoryTrimEntry()));
 
     /// <summary>Returns the handler of an entry, or null if this release does not know its kind.</summary>
     public static EntryHandler? Find(ReadOnlySpan<byte> payload) => s_handlers[payload[0]];

@@ -1,6 +1,8 @@
 using KvStore.Core.Io;
+using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
+using KvStore.Protocol.Messages;
 
 namespace KvStore.Core.Node.StateMachine;
 
@@ -26,6 +28,9 @@ internal abstract class EntryRecords(LogIndex index)
     /// <summary>Whether the read failed for a transient reason (<see cref="DiskException.IsShortage"/>).</summary>
     public bool MustReadAgain { get; private set; }
 
+    /// <summary>The history policies, if the entry depends on them.</summary>
+    public HistoryPolicies? Policies { get; private set; }
+
     /// <summary>Reads the records as of the applied state. Blocks on the disk.</summary>
     public void Read(PartitionStore store)
     {
@@ -42,4 +47,6 @@ internal abstract class EntryRecords(LogIndex index)
     }
 
     protected abstract void ReadTables(PartitionStore store);
+
+    protected HistoryPolicies ReadPolicies(PartitionStore store) => Policies = HistoryState.PoliciesOf(store, mayWait: true)!;
 }

@@ -13,7 +13,8 @@ internal sealed class MergeEntry : EntryHandler
     public override bool NeedsDisk(PartitionStore store, ReadOnlySpan<byte> payload, bool isAwaited) =>
         MergeRecords.FromMemory(store, default, payload) is null;
 
-    public override EntryRecords RecordsFor(LogIndex index, ReadOnlySpan<byte> payload, bool isAwaited) => new MergeRecords(index, payload);
+    public override EntryRecords RecordsFor(PartitionStore store, LogIndex index, ReadOnlySpan<byte> payload, bool isAwaited) =>
+        new MergeRecords(index, payload);
 
     public override bool TryApply(PartitionStore store, in CommittedEntry entry, EntryRecords? records, ref PartitionStateMachine.Outcome outcome)
     {

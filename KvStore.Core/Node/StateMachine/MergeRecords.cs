@@ -1,6 +1,8 @@
 using KvStore.Core.Node.StateMachine.History;
+using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
+using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.StateMachine;
@@ -34,19 +36,19 @@ internal sealed class MergeRecords : EntryRecords
     public bool ReplacesTooMuch { get; private set; }
 
     /// <summary>It is set when the records have been read.</summary>
-    public PlannedHistory History { get; private set; } = null!;
+    public PlannedRecords Planned { get; private set; } = null!;
 
     /// <summary>Returns null if the records are not all in memory.</summary>
     public static MergeRecords? FromMemory(PartitionStore store, LogIndex index, ReadOnlySpan<byte> payload)
     {
         var records = new MergeRecords(index, payload);
-        return records.TryRead(store, mayWait: false) ? records : null;
+        return HistoryState.PoliciesOf(store, mayWait: false) is { } policies && records.TryRead(store, policies, mayWait: false) ? records : null;
     }
 
-    protected override void ReadTables(PartitionStore store) => TryRead(store, mayWait: true);
+    protected override void ReadTables(PartitionStore store) => TryRead(store, ReadPolicies(store), mayWait: true);
 
     /// <summary>Returns false if a record needs the disk and the caller may not block.</summary>
-    private bool TryRead(PartitionStore store, bool mayWait)
+    private bool TryRead(PartitionStore store, HistoryPolicies policies, bool mayWait)
     {
         using (var marks = store.PinSystem())
         {
@@ -71,10 +73,9 @@ internal sealed class MergeRecords : EntryRecords
             _values[i] = ReplacesTooMuch ? null : value.ToArray();
         }
 
-        var planned = new PlannedRecords(store, nowMs, mayWait);
-        History = planned.History;
-        _keys.ForEach(History.Read);
-        return !planned.NeedsDisk;
+        Planned = new PlannedRecords(store, policies, nowMs, mayWait);
+        _keys.ForEach(Planned.Prepare);
+        return !Planned.NeedsDisk;
     }
 
     /// <summary>Returns the record with the key of an operation, which may be a tombstone, or null.</summary>

@@ -1,18 +1,32 @@
 using KvStore.Core.Node.StateMachine.History;
+using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
+using KvStore.Protocol.Messages;
 using KvStore.Protocol.Wire;
 
 namespace KvStore.Core.Node.StateMachine;
 
 /// <summary>A live record, as a <see cref="WritePlan"/> sees it.</summary>
 /// <param name="Value">Null if it is larger than the reader has asked for.</param>
-internal sealed record PlannedRecord(byte[]? Value, long ExpiresAtMs = 0, ulong Lease = 0, Revision Revision = default, KeyRevisions Revisions = default);
+internal sealed record PlannedRecord(byte[]? Value, long ExpiresAtMs = 0, ulong Lease = 0, Revision Revision = default, KeyRevisions Revisions = default)
+{
+    /// <summary>The size of a value that was not read.</summary>
+    public int UnreadBytes { get; init; }
+
+    /// <summary>Returns the record that a view has just found, or null if it is dead at a time.</summary>
+    public static PlannedRecord? Of(in ReadView view, Lookup lookup, in RecordInfo info, ReadOnlySpan<byte> value, long nowMs) =>
+        lookup is Lookup.Absent or Lookup.NeedsDisk || info.IsDead(nowMs) ? null
+        : new PlannedRecord(lookup == Lookup.Found ? value.ToArray() : null, info.ExpiresAtMs, info.Lease, info.Revision, info.Revisions)
+        {
+            UnreadBytes = lookup == Lookup.Found ? 0 : view.UnreadBytes,
+        };
+}
 
 /// <summary>The records of a partition after the operations that a <see cref="WritePlan"/> has run so far. The store does not change until the end.</summary>
 /// <param name="nowMs">Log time.</param>
 /// <param name="mayWait">Whether the thread may read from the disk.</param>
-internal sealed class PlannedRecords(PartitionStore store, long nowMs, bool mayWait)
+internal sealed class PlannedRecords(PartitionStore store, HistoryPolicies policies, long nowMs, bool mayWait)
 {
     private readonly List<(byte[] Key, PlannedRecord? Record, bool ByLease)> _writes = [];
     private readonly Dictionary<ReadOnlyMemory<byte>, PlannedRecord?> _written = new(KeyComparer.Instance);
@@ -21,6 +35,9 @@ internal sealed class PlannedRecords(PartitionStore store, long nowMs, bool mayW
     public bool NeedsDisk { get; private set; }
 
     public PlannedHistory History => field ??= new PlannedHistory(this);
+
+    /// <summary>Null if the partition has no history policy.</summary>
+    public PlannedKeyHistory? KeyHistory => policies.IsEmpty ? null : field ??= new PlannedKeyHistory(this, policies);
 
     /// <summary>Returns the live record of a user's key, or null.</summary>
     /// <param name="maxValueBytes">0 if the value does not matter.</param>
@@ -51,7 +68,29 @@ internal sealed class PlannedRecords(PartitionStore store, long nowMs, bool mayW
         // A record that is put with an expiry in the past is absent for the next operation, as it is for the next entry.
         _written[key] = record is { ExpiresAtMs: > 0 } && record.ExpiresAtMs <= nowMs ? null : record;
         _writes.Add((key, record, byLease));
+        Prepare(key);
+    }
+
+    /// <summary>Reads what the histories need if the entry changes a key.</summary>
+    public void Prepare(byte[] key)
+    {
         History.Read(key);
+        KeyHistory?.Read(key);
+    }
+
+    /// <summary>Stores the record or tombstone of a prepared key.</summary>
+    /// <param name="value">It must not change afterwards.</param>
+    public void Put(in CommittedEntry entry, byte[] key, byte[]? value, in RecordInfo info, bool byLease = false)
+    {
+        History.Put(store, entry, key, value, info, byLease);
+        KeyHistory?.Put(key, value, info);
+    }
+
+    /// <summary>Writes the histories after the last record, and returns what <see cref="PlannedHistory.Apply"/> does.</summary>
+    public long Finish(in CommittedEntry entry, WriteOperations operations)
+    {
+        KeyHistory?.Apply(store, entry, HistoryNote.Of(operations));
+        return History.Apply(store, entry);
     }
 
     /// <inheritdoc cref="PlannedHistory.Apply"/>
@@ -60,10 +99,10 @@ internal sealed class PlannedRecords(PartitionStore store, long nowMs, bool mayW
         foreach (var (key, record, byLease) in _writes)
         {
             var info = new RecordInfo(entry.Revision, record?.ExpiresAtMs ?? 0, IsTombstone: record is null) { Lease = record?.Lease ?? 0 };
-            History.Put(store, entry, key, record?.Value, info with { IsFast = entry.Header.Fast }, byLease);
+            Put(entry, key, record?.Value, info with { IsFast = entry.Header.Fast }, byLease);
         }
 
-        return History.Apply(store, entry);
+        return Finish(entry, EntryOperations.Of(entry.Payload));
     }
 
     /// <summary>The result must not depend on what is in memory. So a value above the size is left out, even if it could be had.</summary>
@@ -73,7 +112,6 @@ internal sealed class PlannedRecords(PartitionStore store, long nowMs, bool mayW
             ? view.Find(key, includeOverlay: false, maxValueBytes, out var info, out var value)
             : view.FindInMemory(key, includeOverlay: false, maxValueBytes, out info, out value);
         NeedsDisk |= lookup == Lookup.NeedsDisk;
-        if (lookup is Lookup.Absent or Lookup.NeedsDisk || info.IsDead(nowMs)) return null;
-        return new PlannedRecord(lookup == Lookup.Found ? value.ToArray() : null, info.ExpiresAtMs, info.Lease, info.Revision, info.Revisions);
+        return PlannedRecord.Of(view, lookup, info, value, nowMs);
     }
 }

@@ -1,3 +1,4 @@
+using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
@@ -33,7 +34,11 @@ internal sealed class WriteEntry : EntryHandler
         return false;
     }
 
-    public override EntryRecords RecordsFor(LogIndex index, ReadOnlySpan<byte> payload, bool isAwaited) => new WriteRecords(index, payload, isAwaited);
+    public override EntryRecords RecordsFor(PartitionStore store, LogIndex index, ReadOnlySpan<byte> payload, bool isAwaited) =>
+        new WriteRecords(index, payload, isAwaited)
+        {
+            Planned = store.Policies is { } known && !WritePlan.IsNeededBy(payload, known) ? null : payload.ToArray(),
+        };
 
     public override bool TryApply(PartitionStore store, in CommittedEntry entry, EntryRecords? records, ref PartitionStateMachine.Outcome outcome)
     {
@@ -43,12 +48,13 @@ internal sealed class WriteEntry : EntryHandler
         var nowMs = (long)(entry.LogTime >> 16);
         var isAwaited = entry.IsAwaited || header.HasId;
         var isDecided = false;
+        if (HistoryState.PoliciesFor(store, records) is not { } policies) return false;
         if (header.HasId && !IdempotencyTable.TryJudge(store, payload, nowMs, read, out isDecided, ref outcome)) return false;
         if (!isDecided && DependsOnRecords(payload, isAwaited) && !TryEvaluate(store, payload, nowMs, isAwaited, read, out outcome)) return false;
 
         if (!outcome.Applied || isDecided) store.Skip(payload.Length);
-        else if (!WritePlan.IsNeededBy(payload)) outcome = outcome with { Current = Write(store, entry) };
-        else if ((read?.Plan ?? WritePlan.Make(store, payload, mayWait: false)) is { } plan) outcome = plan.Apply(store, entry, outcome.Existed);
+        else if (!WritePlan.IsNeededBy(payload, policies)) outcome = outcome with { Current = Write(store, entry) };
+        else if ((read?.Plan ?? WritePlan.Make(store, policies, payload, mayWait: false)) is { } plan) outcome = plan.Apply(store, entry, outcome.Existed);
         else return false;
 
         if (header.HasId && !isDecided) IdempotencyTable.Add(store, entry.Revision, payload, outcome);

@@ -1,6 +1,7 @@
 using System.Buffers.Text;
 using System.Globalization;
 using System.Text;
+using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage;
 using KvStore.Protocol.Messages;
@@ -33,8 +34,9 @@ internal sealed class WritePlan
     private WritePlan(PlannedRecords records, bool isFast) => (_records, _isFast) = (records, isFast);
 
     /// <summary>The key of a system record never begins with a hash tag.</summary>
-    public static bool IsNeededBy(ReadOnlySpan<byte> payload)
+    public static bool IsNeededBy(ReadOnlySpan<byte> payload, HistoryPolicies policies)
     {
+        if (!policies.IsEmpty && !EntryHeader.Read(payload).IsSystem && policies.Cover(EntryOperations.Of(payload))) return true;
         foreach (var operation in EntryOperations.Of(payload))
             if (operation.ReadsState || EtcdKeys.Contains(operation.Key)) return true;
         return false;
@@ -49,11 +51,14 @@ internal sealed class WritePlan
     }
 
     /// <summary>Plans the entry after the applied one. Returns null if that needs the disk, and the caller may not wait.</summary>
-    public static WritePlan? Make(PartitionStore store, ReadOnlySpan<byte> payload, bool mayWait)
+    public static WritePlan? Make(PartitionStore store, HistoryPolicies policies, ReadOnlySpan<byte> payload, bool mayWait)
     {
         var header = EntryHeader.Read(payload);
         var nowMs = (long)(Math.Max(store.Applied.LogTime, header.Ticks) >> 16);
-        var plan = new WritePlan(new PlannedRecords(store, nowMs, mayWait), header.Fast);
+        var plan = new WritePlan(new PlannedRecords(store, policies, nowMs, mayWait), header.Fast);
+        var operations = EntryOperations.Of(payload);
+        if (operations.MoveNext() && operations.Current.Kind == WriteKind.Check && HistoryNote.Of(operations).IsPurge)
+            plan._records.KeyHistory?.Read(operations.Current.Key.ToArray(), isPurge: true);
         var position = 0;
         foreach (var operation in EntryOperations.Of(payload))
         {

@@ -11,7 +11,6 @@ internal sealed class WriteRecords : EntryRecords
     private readonly bool _includeOverlay;
     private readonly bool _isSystem;
     private readonly byte[]? _id;
-    private readonly byte[]? _planned;
 
     /// <param name="isAwaited">See <see cref="WriteEntry.DependsOnRecord"/>.</param>
     /// <param name="includeOverlay">Whether acknowledged fast writes count before they are applied.</param>
@@ -22,7 +21,6 @@ internal sealed class WriteRecords : EntryRecords
         var header = EntryHeader.Read(payload);
         _isSystem = header.IsSystem;
         if (header.HasId) _id = IdempotencyTable.KeyOf(EntryId.Read(payload).Id, stackalloc byte[IdempotencyTable.MaxKeyBytes]).ToArray();
-        if (WritePlan.IsNeededBy(payload)) _planned = payload.ToArray();
         var keys = new List<byte[]?>();
         foreach (var operation in EntryOperations.Of(payload))
             keys.Add(WriteEntry.DependsOnRecord(operation, isAwaited || header.HasId) ? operation.Key.ToArray() : null);
@@ -32,6 +30,9 @@ internal sealed class WriteRecords : EntryRecords
 
     /// <summary>The outcome of the first request with the entry's idempotency id. It is null if this request is the first.</summary>
     public FirstVerdict? First { get; private set; }
+
+    /// <summary>A copy of the entry, if it may need a plan.</summary>
+    public byte[]? Planned { get; init; }
 
     /// <summary>The plan of the write, if it needs one.</summary>
     public WritePlan? Plan { get; private set; }
@@ -49,7 +50,8 @@ internal sealed class WriteRecords : EntryRecords
     {
         if (_id is not null) IdempotencyTable.LoadBound(store);
         if (_id is not null && IdempotencyTable.TryFind(store, _id, mayWait: true, out var first)) First = first;
-        if (_planned is not null) Plan = WritePlan.Make(store, _planned, mayWait: true);
+        if (Planned is not null && ReadPolicies(store) is var policies && WritePlan.IsNeededBy(Planned, policies))
+            Plan = WritePlan.Make(store, policies, Planned, mayWait: true);
         using var view = _isSystem ? store.PinSystem() : store.Pin();
         for (var i = 0; i < _keys.Length; i++)
             if (_keys[i] is { } key) _found[i] = view.TryGet(key, _includeOverlay, out var info) ? info : null;

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.IO.Hashing;
+using System.Text;
 using KvStore.Core.Node.Requests.Data;
 using KvStore.Protocol.Messages;
 
@@ -11,7 +12,8 @@ namespace KvStore.Daemon.Api.Routes;
 /// </summary>
 /// <param name="first">The first scan. Its limit of records is that of the lines.</param>
 /// <param name="delimiter">Empty = none.</param>
-internal sealed class KeyListing(ScanRequest first, byte[] delimiter)
+/// <param name="part">If it is given, only keys that contain it after the prefix are listed. Case does not matter.</param>
+internal sealed class KeyListing(ScanRequest first, byte[] delimiter, string? part = null)
 {
     private const int MaxScans = 256;
     private const long MaxReadBytes = 4 << 20;
@@ -19,6 +21,8 @@ internal sealed class KeyListing(ScanRequest first, byte[] delimiter)
     // Most of what a scan with a delimiter reads may be skipped, so it reads little.
     private const int FoldingRecords = 250;
     private const int FoldingBytes = 128 << 10;
+
+    private const int SearchRecords = 2_000;
 
     private int _scans;
     private long _readBytes;
@@ -31,6 +35,7 @@ internal sealed class KeyListing(ScanRequest first, byte[] delimiter)
     /// <summary>The scan whose page <see cref="Add"/> needs next. Null if the listing is complete.</summary>
     public ScanRequest? NextScan =>
         Next is null || Lines.Count == first.LimitRecords || _scans == MaxScans || _readBytes >= MaxReadBytes ? null
+        : part is not null ? first with { Start = Next, LimitRecords = SearchRecords }
         : delimiter.Length == 0 ? first with { Start = Next, LimitRecords = first.LimitRecords - (uint)Lines.Count }
         : first with { Start = Next, LimitRecords = FoldingRecords, LimitBytes = FoldingBytes };
 
@@ -42,6 +47,8 @@ internal sealed class KeyListing(ScanRequest first, byte[] delimiter)
             _readBytes += record.Key.Length + record.Value.Length;
             if (record.Key.Span.SequenceCompareTo(Next) < 0) continue;
             if (Lines.Count == first.LimitRecords) return;
+            if (part is not null && !Encoding.UTF8.GetString(record.Key.Span[first.Prefix.Length..]).Contains(part, StringComparison.OrdinalIgnoreCase))
+                continue;
             var found = delimiter.Length == 0 ? -1 : record.Key.Span[first.Prefix.Length..].IndexOf(delimiter);
             var line = new Line(record, page, found < 0 ? default : record.Key[..(first.Prefix.Length + found + delimiter.Length)]);
             Lines.Add(line);

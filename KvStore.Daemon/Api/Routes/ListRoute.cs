@@ -20,6 +20,7 @@ internal static class ListRoute
     private static readonly Parameter s_start = new("start", "the first key that may appear");
     private static readonly Parameter s_cursor = new("cursor", "Kvd-Cursor of the page before");
     private static readonly Parameter s_delimiter = new("delimiter", "keys that have it after the prefix appear as one line, with their common prefix");
+    private static readonly Parameter s_contains = new("contains", "only keys that have this text after the prefix, in any case");
     private static readonly Parameter<bool> s_keysOnly = Parameters.Flag("keys_only", "leave the values out");
 
     private static readonly Parameter<uint> s_limit = new(
@@ -33,8 +34,8 @@ internal static class ListRoute
     {
         Parameters =
         [
-            Parameters.Prefix, s_start, s_delimiter, s_limit, s_cursor, s_keysOnly, Parameters.Read, Parameters.Wait, Parameters.IfNoneMatch,
-            Parameters.IfMatch, Parameters.Timeout,
+            Parameters.Prefix, s_start, s_delimiter, s_contains, s_limit, s_cursor, s_keysOnly, Parameters.Read, Parameters.Wait,
+            Parameters.IfNoneMatch, Parameters.IfMatch, Parameters.Timeout,
         ],
         Successes =
         [
@@ -62,7 +63,7 @@ internal static class ListRoute
 
     private static async ValueTask<Reading> ReadAsync(ApiRequest request, ScanRequest first)
     {
-        var listing = new KeyListing(first, request.Bytes(s_delimiter) ?? []);
+        var listing = new KeyListing(first, request.Bytes(s_delimiter) ?? [], request.Text(s_contains));
         while (listing.NextScan is { } scan) listing.Add(scan, await request.Calls.ScanAsync(scan));
         var tag = listing.Hash();
         return new Reading(tag, listing.Lines.Min(line => line.Record.ExpiresAtMs), async () =>

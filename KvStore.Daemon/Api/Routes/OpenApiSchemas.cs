@@ -25,6 +25,7 @@ internal sealed class OpenApiSchemas
     {
         [CallerDocument.Schema] = CallerDocument.JsonSchema,
         [ErrorDocument.Schema] = ErrorDocument.JsonSchema,
+        [KeyChangeDocument.Schema] = KeyChangeDocument.JsonSchema,
         [LeaseDocument.Schema] = LeaseDocument.JsonSchema,
         [PrefixDocument.Schema] = PrefixDocument.JsonSchema,
         [ReadDocument.Schema] = ReadDocument.JsonSchema,
@@ -33,7 +34,7 @@ internal sealed class OpenApiSchemas
     };
 
     /// <summary>Only options of kvctl add these fields to a document.</summary>
-    private static readonly string[] s_kvctlFields = [RecordFields.EtcdRevisionName, TraceDocument.Field.Name];
+    private static readonly string[] s_kvctlFields = [RecordFields.EtcdRevisionName, TraceDocument.Field.Name, "diff"];
 
     /// <summary>The schemas to which this has returned references.</summary>
     public JsonObject Components { get; } = [];

@@ -18,14 +18,14 @@ internal sealed record PastRevision(long Number, bool IsLogIndex, string Text)
 
     /// <summary>The refusal of a key or a prefix without a history.</summary>
     public static UsageException OutsideHistory(string option, byte[] key) => new(
-        $"only keys under {{etcd}} have a history, and '{EscapedText.Shortened(KeyText.Display(key))}' is outside it: "
+        $"only keys under {{etcd}} have etcd revisions, and '{EscapedText.Shortened(KeyText.Display(key))}' is outside it: "
         + $"name etcd's key K as '{{etcd}}K', or leave out {option}");
 
     public HistoryRequest RequestFor(KeyRange keys) => new(keys, Number) { IsLogIndex = IsLogIndex };
 
     public override string ToString() => Text;
 
-    private static bool IsRevision(string word, out PastRevision? value)
+    public static bool IsRevision(string word, out PastRevision? value)
     {
         value = long.TryParse(word, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? new PastRevision(number, IsLogIndex: false, word)
             : WireRevision.TryParse(word, out var revision) ? new PastRevision((long)revision.Index, IsLogIndex: true, word)

@@ -22,8 +22,8 @@ internal sealed record PlanDocument(bool IsPlan, PlanCounts Counts, IReadOnlyLis
             "the changes in key order; a restore lists them only in a dry run"),
     ];
 
-    public string ChangesText => string.Concat(Changes.Select(change => $"{change.Action,-8}{KeyText.Display(change.Key.Span)}\n"
-        + string.Concat((change.Diff ?? "").Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => $"  {line}\n"))));
+    public string ChangesText => string.Concat(Changes.Select(change =>
+        $"{change.Action,-8}{KeyText.Display(change.Key.Span)}\n{ValueDiff.Indented(change.Diff)}"));
 
     public string CountsText =>
         $"{(IsPlan ? "Nothing was changed. Records that would be added" : "Records added")}: {HumanText.Count(Counts.Added)}, "
@@ -43,5 +43,5 @@ internal sealed record PlanDocument(bool IsPlan, PlanCounts Counts, IReadOnlyLis
         .Wide("kept", (ulong)Counts.Kept)
         .List("changes", Changes, (item, change) => item.Text("action", change.Action).Bytes("key", change.Key.Span).Text("diff", change.Diff));
 
-    public static string JsonSchema() => Shape.Document(Schema, ok: true, "The changes of a sync or an edit, or the dry run of an import.", Fields);
+    public static string JsonSchema() => Shape.Document(Schema, ok: true, "The changes of a sync, an edit or a rollback, or the dry run of an import.", Fields);
 }

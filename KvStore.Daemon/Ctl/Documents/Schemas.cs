@@ -46,6 +46,8 @@ internal static class Schemas
         (SnapshotDocument.Schema, SnapshotDocument.JsonSchema),
         (ChainDocument.Schema, ChainDocument.JsonSchema),
         (PlanDocument.Schema, PlanDocument.JsonSchema),
+        (PolicyDocument.Schema, PolicyDocument.JsonSchema),
+        (KeyChangeDocument.Schema, KeyChangeDocument.JsonSchema),
         (StatusDocument.Schema, StatusDocument.JsonSchema),
         (StopDocument.Schema, StopDocument.JsonSchema),
         (TopDocument.Schema, TopDocument.JsonSchema),

@@ -64,6 +64,10 @@ internal sealed class KeyPlan(PlanDetail detail)
         if (read.Found) Add(new ScanRecord(key, read.Value, read.Revision, read.ExpiresAtMs) { Lease = read.Lease });
     }
 
+    /// <summary>Returns the revision of a key that was read. It is none if the key is absent, and null if it has a lease.</summary>
+    public WireRevision? RevisionOf(ReadOnlySpan<byte> key) =>
+        _stored.GetValueOrDefault(Encoding.Latin1.GetString(key)) is { IsLeased: false } stored ? stored.Revision : null;
+
     /// <summary>Returns the write that a wanted record needs, or null. Call it once for each key.</summary>
     /// <param name="replaces">Whether a stored record that differs is replaced.</param>
     public WriteOperation? Want(in WriteOperation put, bool replaces = true)

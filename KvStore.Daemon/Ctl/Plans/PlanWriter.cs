@@ -37,6 +37,12 @@ internal sealed class PlanWriter
 
     public bool HasWritten { get; private set; }
 
+    public static KvException Conflict(ReadOnlySpan<byte> key) =>
+        new(KvError.ConditionFailed, $"'{Reporting.KeyText.Display(key)}' has changed since it was read, and was not overwritten", Outcome.NotApplied)
+        {
+            Advice = "look at its new value, and then repeat the command",
+        };
+
     /// <exception cref="KvException">A key has changed since it was read, or a batch has failed.</exception>
     public async Task RunAsync(KvClient client, CancellationToken cancellation)
     {
@@ -49,11 +55,7 @@ internal sealed class PlanWriter
             }
             catch (KvException conflict) when (conflict.Code == KvError.ConditionFailed)
             {
-                var key = Reporting.KeyText.Display(batch[conflict.Operation ?? 0].Key.Span);
-                throw new KvException(conflict.Code, $"'{key}' has changed since it was read, and was not overwritten", conflict.Outcome)
-                {
-                    Advice = "look at its new value, and then repeat the command",
-                };
+                throw Conflict(batch[conflict.Operation ?? 0].Key.Span);
             }
         }
     }

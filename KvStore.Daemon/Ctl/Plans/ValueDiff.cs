@@ -28,13 +28,16 @@ internal sealed class ValueDiff : IChunker
 
         if (before is [.., var was] && after is [.., var last] && was == '\n' != (last == '\n'))
             text.Append(last == '\n' ? "a final line feed is added\n" : "the final line feed is removed\n");
-        return text.Length == 0 && before.Length > 0 ? "only the expiry differs\n" : text.ToString();
+        return text.Length == 0 && before.Length > 0 ? "the value is the same\n" : text.ToString();
 
         void Append(char sign, IEnumerable<string> lines)
         {
             foreach (var line in lines) text.Append(sign).Append(' ').Append(KeyText.Display(Encoding.UTF8.GetBytes(line))).Append('\n');
         }
     }
+
+    public static string Indented(string? diff) =>
+        string.Concat((diff ?? "").Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => $"  {line}\n"));
 
     /// <summary>Only a line feed ends a line, so that a new carriage return shows.</summary>
     public IReadOnlyList<string> Chunk(string text) => (text.EndsWith('\n') ? text[..^1] : text).Split('\n');

@@ -2,6 +2,7 @@ using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Queries;
+using KvStore.Daemon.Reporting;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Messages;
@@ -85,6 +86,23 @@ internal sealed class ClusterRestore(KvClient client, RestorePoint snapshot, Ctl
         using var comparing = Progress.Logged(context, "comparing", () => export.Done);
         var cluster = new SnapshotEnd(0, await export.RunAsync(context.Retry, pin: null, context.Interrupted));
         return new RestoreDocument(writer.Written, writer.Kept, expired, snapshot.Tally(), cluster.Tally) { Source = snapshot.End };
+    }
+
+    /// <summary>Enables the histories that the snapshot's cluster had. They begin after the records, and before the clients return.</summary>
+    public async Task RestorePoliciesAsync()
+    {
+        foreach (var (prefix, keep, forMs) in snapshot.End.Policies.All)
+        {
+            try
+            {
+                var change = new ChangeRequest.EnableHistory(prefix, keep, forMs);
+                await PolicySurvey.ChangeAsync(client, change, prefix.ToArray(), context.Settings.Timeout, context.Interrupted);
+            }
+            catch (KvException refusal) when (refusal.Code is KvError.Unauthorized or KvError.UnsupportedVersion)
+            {
+                context.Say($"kvctl: the history of '{KeyText.Display(prefix.Span)}' is not enabled again: {refusal.Message}");
+            }
+        }
     }
 
     /// <summary>

@@ -48,16 +48,7 @@ internal sealed class RestorePointChoice(string directory, string? at, CtlContex
 
     private static string Moment(long timeMs) => DocumentWriter.MomentText(timeMs);
 
-    private long ReadTime()
-    {
-        if (IsLatest) return _now.ToUnixTimeMilliseconds();
-        var zone = context.Streams.Time.LocalTimeZone;
-        var time = RestoreTime.Parse(at!, _now, zone);
-        var local = TimeZoneInfo.ConvertTime(time, zone);
-        var here = local.Offset == TimeSpan.Zero ? "" : $", which is {RestoreTime.Text(local)} in {zone.Id}";
-        context.Say($"kvctl: --at means {Moment(time.ToUnixTimeMilliseconds())}{here}");
-        return time.ToUnixTimeMilliseconds();
-    }
+    private long ReadTime() => IsLatest ? _now.ToUnixTimeMilliseconds() : RestoreTime.Read("--at", at!, _now, context);
 
     /// <summary>A time in the future usually has the wrong zone, and would choose the restore point with the mistake.</summary>
     private void CheckClock(ChainFile newest, long timeMs)

@@ -1,10 +1,11 @@
 using System.Globalization;
 using KvStore.Daemon.Input;
 using KvStore.Daemon.Notation;
+using KvStore.Daemon.Reporting;
 
 namespace KvStore.Daemon.Ctl.Snapshots;
 
-/// <summary>Reads the time of --at: ISO 8601, a local time as journalctl takes it, or an age.</summary>
+/// <summary>Reads the time of --at, --to or --since: ISO 8601, a local time as journalctl takes it, or an age.</summary>
 internal static class RestoreTime
 {
     public const string Latest = "latest";
@@ -20,9 +21,21 @@ internal static class RestoreTime
     private static readonly string[] s_zonedTimes =
         [.. from time in s_times from zone in (string[])["'Z'", "zzz", "zz", " zzz"] select time + zone];
 
+    /// <summary>Parses a time in the user's zone, and says how it was read.</summary>
+    /// <inheritdoc cref="Parse" path="/exception"/>
+    public static long Read(string option, string text, DateTimeOffset now, CtlContext context)
+    {
+        var zone = context.Streams.Time.LocalTimeZone;
+        var time = Parse(text, now, zone, option);
+        var local = TimeZoneInfo.ConvertTime(time, zone);
+        var here = local.Offset == TimeSpan.Zero ? "" : $", which is {Text(local)} in {zone.Id}";
+        context.Say($"kvctl: {option} means {DocumentWriter.MomentText(time.ToUnixTimeMilliseconds())}{here}");
+        return time.ToUnixTimeMilliseconds();
+    }
+
     /// <param name="zone">The zone of a time that names none.</param>
     /// <exception cref="UsageException">The text is no time, or is ambiguous.</exception>
-    public static DateTimeOffset Parse(string text, DateTimeOffset now, TimeZoneInfo zone)
+    public static DateTimeOffset Parse(string text, DateTimeOffset now, TimeZoneInfo zone, string option = "--at")
     {
         var word = text.Trim();
         if (word is Latest or "now") return now;
@@ -33,12 +46,12 @@ internal static class RestoreTime
             return zoned;
         if (word.EndsWith(" UTC", StringComparison.Ordinal)) (word, zone) = (word[..^4], TimeZoneInfo.Utc);
         if (Local(word, TimeZoneInfo.ConvertTime(now, zone).Date) is not { Year: >= 1970 and < 9999 } local)
-            throw new UsageException($"--at: '{text}' is not a time such as 2026-12-28T14:31Z, '2026-12-28 15:31', 15:31, 10m or {Latest}");
+            throw new UsageException($"{option}: '{text}' is not a time such as 2026-12-28T14:31Z, '2026-12-28 15:31', 15:31, 10m or {Latest}");
         if (zone.IsInvalidTime(local))
-            throw new UsageException($"--at: '{text}' does not exist in {zone.Id}, because the clocks skip it: give another time");
+            throw new UsageException($"{option}: '{text}' does not exist in {zone.Id}, because the clocks skip it: give another time");
         if (!zone.IsAmbiguousTime(local)) return new DateTimeOffset(local, zone.GetUtcOffset(local));
         var choices = zone.GetAmbiguousTimeOffsets(local).OrderDescending().Select(offset => Text(new DateTimeOffset(local, offset)));
-        throw new UsageException($"--at: '{text}' is ambiguous, because it occurs twice in {zone.Id}: give {string.Join(" or ", choices)}");
+        throw new UsageException($"{option}: '{text}' is ambiguous, because it occurs twice in {zone.Id}: give {string.Join(" or ", choices)}");
     }
 
     public static string Text(DateTimeOffset time) => time.ToString("yyyy-MM-dd'T'HH:mm:sszzz", CultureInfo.InvariantCulture);

@@ -4,6 +4,7 @@ using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Arguments;
 using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Output;
+using KvStore.Daemon.Ctl.Queries;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
@@ -66,7 +67,8 @@ internal sealed class SnapshotSave(KvClient client, CutPolicy policy, BackupCloc
         var end = await ExportAsync(export, previous?.End, discard: () => writer = file is null ? writer : Begin());
         var tokens = await TokensAsync();
         if (tokens is not null) writer.AppendTokens(tokens);
-        writer.Complete(end = end with { EndedAtMs = (ulong)clock.NowMs });
+        var policies = await context.Retry.RunAsync(_ => PolicySurvey.RulesAsync(client, context.Interrupted), context.Interrupted);
+        writer.Complete(end = end with { EndedAtMs = (ulong)clock.NowMs, Policies = policies });
         return new SnapshotDocument(name, writer.Position, head, end, tokens) { IsIncrement = previous is not null };
 
         SnapshotWriter Begin()

@@ -4,6 +4,7 @@ import { fromArray, fromField, toArray, toUrl } from './bytes.js';
 const waitSeconds = 25;
 const timeoutMs = 60_000;
 const pageSize = 100;
+const searchMs = 3000;
 
 let secret = null;
 
@@ -95,6 +96,31 @@ export const get = async (key, options = {}) => {
   if (answer.status === 404) return { key, tag: '"absent"', value: null };
   const { headers, body } = answer;
   return { key, tag: tagOf(answer), value: fromArray(new Uint8Array(body)), expiresAt: headers.get('Kvd-Expires-At'), lease: headers.get('Kvd-Lease') };
+};
+
+/** Follows the cursors until it has something to show, but not for ever: a search may find nothing among millions of keys. */
+const collect = async (path, parameters, cursor, signal) => {
+  const entries = [];
+  const endsAt = performance.now() + searchMs;
+  do {
+    const answer = await request(path, { ...parameters, keys_only: 'true', cursor }, { signal });
+    entries.push(...documentsOf(answer).map(line => ({ ...line, key: fromField(line.key) })));
+    cursor = answer.headers.get('Kvd-Cursor');
+  } while (cursor && entries.length < pageSize && performance.now() < endsAt);
+  return { entries, next: cursor };
+};
+
+/** One page of the keys under a prefix whose names contain a text. */
+export const search = (prefix, contains, cursor, signal) =>
+  collect('v1/keys', { prefix, contains, read: 'quorum', limit: `${pageSize}` }, cursor, signal);
+
+/** One page of the deleted keys under a prefix. */
+export const deleted = (prefix, cursor, signal) => collect('v1/history', { prefix, deleted: 'true' }, cursor, signal);
+
+/** The changes of a key, newest first. Null if no history is kept for it. */
+export const history = async (key, signal) => {
+  const answer = await request('v1/history/', { key }, { expected: [404], signal });
+  return answer.status === 404 ? null : documentsOf(answer).map(line => ({ ...line, value: line.value && fromField(line.value) }));
 };
 
 export const leases = async (prefix, signal) => documentsOf(await request('v1/leases', { prefix }, { signal }));

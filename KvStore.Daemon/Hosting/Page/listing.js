@@ -1,5 +1,6 @@
-// The keys and folders under the open prefix, a page at a time.
-import { list } from './api.js';
+// The keys and folders under the open prefix, its deleted keys, or the results of a search in it, a page at a time.
+import { ApiError, deleted, list, search } from './api.js';
+import { fromEscaped } from './bytes.js';
 import { $, make, show } from './dom.js';
 import { follow } from './follow.js';
 import { count, moment, shortMoment } from './format.js';
@@ -19,12 +20,15 @@ let cursors = [];
 /** The page on the screen, or null until the open one has arrived. */
 let page = null;
 let following = null;
+let typing = null;
+
+const showsDeleted = () => $('deleted').ariaPressed === 'true';
 
 const links = () => [...$('entries').querySelectorAll('a')];
 
 export const focusEntry = index => links().at(index)?.focus();
 
-const rowOf = ({ key, isFolder, timestamp, lease, expires_at: expiresAt }) => {
+const rowOf = ({ key, isFolder, timestamp, lease, expires_at: expiresAt, change, by }) => {
   const kind = isFolder ? 'folder' : 'key';
   const name = key.slice(folderOf(prefix).length);
   return make('li', {}, make(
@@ -32,7 +36,8 @@ const rowOf = ({ key, isFolder, timestamp, lease, expires_at: expiresAt }) => {
     make('svg', { viewBox: '0 0 16 16', 'aria-hidden': true }, make('path', { d: icons[kind] })),
     make('span', { class: 'data' }, ...name ? visible(name) : [make('i', {}, '(the prefix itself)')]),
     lease || expiresAt ? make('small', { class: 'tag' }, lease ? 'lease' : 'expires') : '',
-    timestamp ? make('small', { title: `Modified ${moment(timestamp)}` }, shortMoment(timestamp)) : ''));
+    change ? make('small', { class: 'tag' }, 'deleted') : '',
+    timestamp ? make('small', { title: `${change ? `Deleted by ${by},` : 'Modified'} ${moment(timestamp)}` }, shortMoment(timestamp)) : ''));
 };
 
 /** The list is a single stop of the Tab key: the entry that has the focus, the selected one, or the first. */
@@ -83,9 +88,32 @@ const report = (state, problem) => {
   show($('listing-problem'), problem);
 };
 
+/** These results are not live, because each change would repeat the whole search. */
+const find = async signal => {
+  const text = $('search').value;
+  show($('live'), 'searching');
+  $('live').className = 'unknown';
+  try {
+    const found = await (showsDeleted() ? deleted(prefix, cursors.at(-1), signal) : search(prefix, fromEscaped(text), cursors.at(-1), signal));
+    const entries = !showsDeleted() ? found.entries
+      : found.entries.filter(({ key }) => key.slice(prefix.length).toLowerCase().includes(fromEscaped(text).toLowerCase()))
+        .sort((a, b) => b.time.localeCompare(a.time));
+    draw({ ...found, entries, note: found.next ? 'Nothing so far. Next continues the search.' : 'No such key was found.' });
+    report('', '');
+  } catch (error) {
+    if (signal.aborted) return;
+    if (!(error instanceof ApiError)) throw error;
+    report('', error.message);
+  }
+};
+
 const startFollowing = () => {
   following?.abort();
   following = new AbortController();
+  if (allows(prefix) && (showsDeleted() || $('search').value !== '')) {
+    find(following.signal);
+    return;
+  }
   if (allows(prefix)) {
     const [open, cursor] = [prefix, cursors.at(-1)];
     follow(options => list(open, cursor, options), draw, report, following.signal);
@@ -106,6 +134,7 @@ export const showListing = (open, key, isLive) => {
     following = null;
   }
   if (open !== prefix) [prefix, cursors, page] = [open, [null], null];
+  if (prefix === null) [$('search').value, $('deleted').ariaPressed] = ['', false];
   if (prefix === null) return show($('entries'));
   markSelection();
   if (isLive && !following) startFollowing();
@@ -116,6 +145,14 @@ const turnTo = next => {
   startFollowing();
 };
 
+$('search').addEventListener('input', () => {
+  clearTimeout(typing);
+  typing = setTimeout(() => prefix !== null && turnTo([null]), 300);
+});
+$('deleted').addEventListener('click', () => {
+  $('deleted').ariaPressed = !showsDeleted();
+  turnTo([null]);
+});
 $('next').addEventListener('click', () => page?.next && turnTo([...cursors, page.next]));
 $('previous').addEventListener('click', () => cursors.length > 1 && turnTo(cursors.slice(0, -1)));
 $('entries').addEventListener('focusin', markSelection);

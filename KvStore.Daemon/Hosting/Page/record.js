@@ -5,6 +5,7 @@ import { $, make, show } from './dom.js';
 import { editKey } from './editor.js';
 import { follow } from './follow.js';
 import { count, duration, moment, size } from './format.js';
+import { showHistory } from './history.js';
 import { folderOf } from './route.js';
 import { allows, mayWrite, session } from './session.js';
 import { narrowScreen, render, viewNames, viewsOf, visible } from './viewer.js';
@@ -69,6 +70,7 @@ const drawValue = () => {
 const draw = fresh => {
   // The holder and the fencing token of a lock change with its record.
   const needsLease = fresh.lease && (fresh.lease !== record?.lease || (lease && fromField(lease.key) === key));
+  if (fresh.tag !== record?.tag) showHistory(fresh);
   record = fresh;
   const exists = record.value !== null;
   $('absent').hidden = exists;
@@ -88,6 +90,7 @@ export const showRecord = (open, isLive) => {
   }
   if (open !== key) {
     [key, record, lease, chosenView] = [open, null, null, null];
+    showHistory(null);
     show($('record-key'), ...visible(key ?? ''));
     for (const id of ['record-problem', 'facts', 'value']) show($(id));
     for (const id of ['absent', 'present', 'actions']) $(id).hidden = true;

@@ -18,7 +18,8 @@ internal sealed class HelloHandler(IListenerHost host, ConnectionLimits limits, 
 
     /// <summary>Returns when the connection has ended or was refused. The caller closes it.</summary>
     /// <exception cref="WireException">The caller has violated the protocol.</exception>
-    public async Task ServeAsync(FrameChannel channel)
+    /// <param name="local">Null unless the caller is at the local socket.</param>
+    public async Task ServeAsync(FrameChannel channel, LocalPeer? local)
     {
         var connection = channel.Connection;
         if (await ReadHelloAsync(channel) is not { } hello)
@@ -35,7 +36,7 @@ internal sealed class HelloHandler(IListenerHost host, ConnectionLimits limits, 
                 $"this node speaks protocol versions {ProtocolVersion.Min} to {ProtocolVersion.Max}, the caller {hello.MinVersion} to {hello.MaxVersion}");
         }
         else if (hello.Role == ConnectionRole.Peer) await ServePeerAsync(channel, hello);
-        else await ServeClientAsync(channel, hello);
+        else await ServeClientAsync(channel, hello, local);
     }
 
     private static async Task<Hello?> ReadHelloAsync(FrameChannel channel)
@@ -88,7 +89,7 @@ internal sealed class HelloHandler(IListenerHost host, ConnectionLimits limits, 
         await links.RunAsync(connection, peer.Lane, peer.Start);
     }
 
-    private async Task ServeClientAsync(FrameChannel channel, Hello hello)
+    private async Task ServeClientAsync(FrameChannel channel, Hello hello, LocalPeer? local)
     {
         var connection = channel.Connection;
         var self = host.Introduce();
@@ -100,6 +101,9 @@ internal sealed class HelloHandler(IListenerHost host, ConnectionLimits limits, 
 
         var identity = FixedIdentityOf(connection, hello);
         if ((identity is { } known ? Login.Fixed(host, known, connection.RemoteName) : Authenticate(channel, hello)) is not { } login) return;
+        if (local is not null) login.SetAuthor(local.AuthorOn(host.Name, hello.User));
+        else if (login.Principal is { Identity: Identity.Member, Author: { } author }) login.SetAuthor(author with { Name = hello.User });
+
         var ack = AckFor(identity, self);
         var compress = (hello.Features & Features.AcceptsLz4) != 0;
         using var session = new ClientSession(channel, host, login, limits.Memory, clock, compress, ack.TopologyVersion);

@@ -54,6 +54,8 @@ internal sealed class StubHost : IListenerHost
 
     public void Handle(in RequestFrame request) => Requests.Enqueue((request.Type, request.Body.ToArray(), request.Context));
 
+    public string Name => "n1";
+
     public bool AwaitsTokens => false;
 
     public Core.Primitives.NodeId Self => new(1);

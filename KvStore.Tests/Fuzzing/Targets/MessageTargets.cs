@@ -22,6 +22,9 @@ internal static class MessageTargets
         ["ChangesReply"] = [$"{nameof(ChangesReply)}.{nameof(ChangesReply.Decode)}"],
         ["Cut"] = ["CutRequest.Decode"],
         ["CutReply"] = ["CutReply.Decode"],
+        ["KeyHistory"] = ["KeyHistoryRequest.Decode"],
+        ["KeyHistoryReply"] =
+            ["KeyHistoryReply.Decode", "KeyHistory.Decode", "RecordedChange.Decode", "Author.Decode", "HistoryPolicies.Decode", "HistoryPolicy.Decode"],
         ["Export"] = [$"{nameof(ExportRequest)}.{nameof(ExportRequest.Decode)}"],
         ["ExportReply"] = [$"{nameof(ExportReply)}.{nameof(ExportReply.Decode)}"],
         ["Conflicts"] = [$"{nameof(ConflictId)}.{nameof(ConflictId.Decode)}", "ConflictId.TryParse", "ConflictId.Read"],

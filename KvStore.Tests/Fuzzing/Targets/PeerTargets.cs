@@ -7,6 +7,7 @@ using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Scrub;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.StateMachine.History;
+using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Raft;
@@ -68,10 +69,10 @@ internal static class PeerTargets
         },
         new DecoderTarget
         {
-            Name = "peer-forward-token",
-            Covers = [$"{nameof(ForwardCodec)}.{nameof(ForwardCodec.TakeToken)}"],
-            Valid = random => BytesOf(buffer => ForwardCodec.WriteToken(buffer, new string('t', random.Next(1, 30)))),
-            Read = ReadToken,
+            Name = "peer-forward-author",
+            Covers = [$"{nameof(ForwardCodec)}.{nameof(ForwardCodec.TakeAuthor)}"],
+            Valid = random => BytesOf(buffer => ForwardCodec.WriteAuthor(buffer, new Author(AuthorKind.Token, new string('t', random.Next(1, 30)), "h"))),
+            Read = ReadAuthor,
         },
         new DecoderTarget
         {
@@ -160,6 +161,8 @@ internal static class PeerTargets
     public static byte[] RandomEntry(Random random)
     {
         if (random.Next(10) == 0) return HistoryTrimEntry.Of(random.Next(1, 10), random.Next(10, 100));
+        if (random.Next(10) == 0) return HistoryPolicyEntry.Of(RandomHistories.Policies(random));
+        if (random.Next(10) == 0) return KeyHistoryTrimEntry.Of([(RandomBytes(random, random.Next(1, 9)), new HistoryCutoff(random.NextInt64(), 7))]);
         var kind = (EntryKind)random.Next(6);
         return BytesOf(buffer =>
         {
@@ -174,6 +177,7 @@ internal static class PeerTargets
             var count = random.Next(1, 5);
             BitConverter.TryWriteBytes(buffer.Take(2), (ushort)count);
             for (; count > 0; count--) AddOperation(buffer, random, hasConditions: kind == EntryKind.Write);
+            if (random.Next(4) == 0) buffer.Append(new HistoryNote(RandomHistories.Author(random)).Encode());
         });
     }
 
@@ -211,7 +215,9 @@ internal static class PeerTargets
         else buffer.Append(input.Span.Slice(EntryHeader.Size, EntryId.SizeIn(input.Span)));
 
         BitConverter.TryWriteBytes(buffer.Take(sizeof(ushort)), count);
-        foreach (var operation in isMerge ? EntryOperations.OfMerge(input.Span) : EntryOperations.Of(input.Span)) buffer.Append(operation.Encoded);
+        var operations = isMerge ? EntryOperations.OfMerge(input.Span) : EntryOperations.Of(input.Span);
+        foreach (var operation in operations) buffer.Append(operation.Encoded);
+        if (HistoryNote.IsWellFormed(operations.Trailer) && HistoryNote.Of(operations).Author is not null) buffer.Append(operations.Trailer);
         return new Decoded($"{count}", buffer.Written.ToArray());
     }
 
@@ -318,13 +324,12 @@ internal static class PeerTargets
         return new Decoded($"{isWhole} {heartbeat.Changes.Count} {heartbeat.Exceptions.Count} {heartbeat.Halted.Count}", BytesOf(heartbeat.Encode));
     }
 
-    private static Decoded ReadToken(ReadOnlyMemory<byte> input)
+    private static Decoded ReadAuthor(ReadOnlyMemory<byte> input)
     {
         var rest = input.Span;
-        var name = ForwardCodec.TakeToken(ref rest);
-        if (rest.Length == input.Length) return Decoded.Refused;
-        if (rest.Length != input.Length - 2 - name.Length) throw new InvalidOperationException("only the name is taken");
-        return Decoded.Of(BytesOf(buffer => ForwardCodec.WriteToken(buffer, name)));
+        if (ForwardCodec.TakeAuthor(ref rest) is not { } author) return Decoded.Refused;
+        if (input.Length - rest.Length < 6 + author.Name.Length + author.Host.Length) throw new InvalidOperationException("the author is not taken");
+        return Decoded.Of(BytesOf(buffer => ForwardCodec.WriteAuthor(buffer, author)));
     }
 
     private static Decoded ReadForward(ReadOnlyMemory<byte> input)

@@ -20,7 +20,7 @@ _kvctl() {
     local cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]} path= words= asks= word
     for word in "${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
         case "${path:+$path }$word" in
-            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'edit'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
                 path="${path:+$path }$word" ;;
             'exec --'|'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ $prev == -- ]]; then COMPREPLY=($(compgen -c -- "$cur")); fi; return ;;
@@ -46,6 +46,10 @@ _kvctl() {
         --key) _kvctl_offer keys; return ;;
         --format) COMPREPLY=($(compgen -W 'env kvd' -- "$cur")); return ;;
         --offset) return ;;
+        --since) return ;;
+        --keep) return ;;
+        --for) return ;;
+        --to) return ;;
         --env) _kvctl_offer keys; return ;;
         --allow) return ;;
         --wait) return ;;
@@ -60,7 +64,6 @@ _kvctl() {
         --weight) return ;;
         --lost) _kvctl_offer nodes; return ;;
         --partition) return ;;
-        --keep) return ;;
         --role) COMPREPLY=($(compgen -W 'backup monitor read write' -- "$cur")); return ;;
         --expires) return ;;
         --secret-file) return ;;
@@ -80,7 +83,7 @@ _kvctl() {
         --zipf) return ;;
     esac
     case "$path" in
-        '') words='put get delete add scan batch outcome export import sync edit conflicts exec watch lock register run-once cluster op node repair gc snapshot token explain top leases doctor check bench help version schema completion --help --endpoints --token-file --json --timeout --consistency --no-color --trace' ;;
+        '') words='put get delete add scan batch outcome export import sync edit history rollback conflicts exec watch lock register run-once cluster op node repair gc snapshot token explain top leases doctor check bench help version schema completion --help --endpoints --token-file --json --timeout --consistency --no-color --trace' ;;
         'put') asks=keys words='--value --strong --fast --ttl --if-absent --if-present --if-version --if-held --print-old --request-id --quiet --key-base64 --value-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'get') asks=keys words='--quorum --local --nearest --at-least --at --default --raw --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'delete') asks=keys words='--prefix --strong --fast --if-present --if-version --if-held --print-old --request-id --quiet --key-base64 --trace --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -92,6 +95,13 @@ _kvctl() {
         'import') words='--format --prefix --strong --fast --if-absent --allow-empty --offset --quiet --plan --diff --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'sync') words='--prune --plan --check --diff --format --yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'edit') asks=keys words='--force --diff --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'history') words='show list enable disable purge --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'history show') asks=keys words='--prefix --since --diff --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'history list') asks=keys words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'history enable') asks=keys words='--keep --for --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'history disable') asks=keys words='--yes --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'history purge') asks=keys words='--key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'rollback') asks=keys words='--prefix --to --plan --diff --yes --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts') words='list show restore delete --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts list') words='--key --key-base64 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'conflicts show') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
@@ -155,9 +165,9 @@ _kvctl() {
         'doctor') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'check') words='--snapshot-age --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'bench') words='--clients --depth --connections --rate --ops --duration --mix --keys --value-size --strong --fast --quorum --local --nearest --zipf --no-fill --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'help') words='add batch bench check cluster completion conflicts delete doctor edit exec explain export gc get help import leases lock node op outcome put register repair run-once scan schema snapshot sync token top version watch --man --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'help') words='add batch bench check cluster completion conflicts delete doctor edit exec explain export gc get help history import leases lock node op outcome put register repair rollback run-once scan schema snapshot sync token top version watch --man --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'version') words='--help --endpoints --token-file --json --timeout --consistency --no-color' ;;
-        'schema') words='kvd.accept/1 kvd.bench/1 kvd.ca/1 kvd.change/1 kvd.conflict/1 kvd.connect/1 kvd.count/1 kvd.delete/1 kvd.doctor/1 kvd.drain/1 kvd.error/1 kvd.event/1 kvd.explain/1 kvd.gc/1 kvd.import/1 kvd.init/1 kvd.key-plan/1 kvd.key/1 kvd.lease/1 kvd.members/1 kvd.op/1 kvd.overview/1 kvd.prefix-restore/1 kvd.prefix/1 kvd.progress/1 kvd.read/1 kvd.record/1 kvd.recover/1 kvd.repair/1 kvd.restore/1 kvd.ring/1 kvd.scan/1 kvd.secret/1 kvd.snapshot-chain/1 kvd.snapshot/1 kvd.status/1 kvd.stop/1 kvd.token/1 kvd.top/1 kvd.version/1 kvd.whoami/1 kvd.write/1 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
+        'schema') words='kvd.accept/1 kvd.bench/1 kvd.ca/1 kvd.change/1 kvd.conflict/1 kvd.connect/1 kvd.count/1 kvd.delete/1 kvd.doctor/1 kvd.drain/1 kvd.error/1 kvd.event/1 kvd.explain/1 kvd.gc/1 kvd.history-policies/1 kvd.import/1 kvd.init/1 kvd.key-change/1 kvd.key-plan/1 kvd.key/1 kvd.lease/1 kvd.members/1 kvd.op/1 kvd.overview/1 kvd.prefix-restore/1 kvd.prefix/1 kvd.progress/1 kvd.read/1 kvd.record/1 kvd.recover/1 kvd.repair/1 kvd.restore/1 kvd.ring/1 kvd.scan/1 kvd.secret/1 kvd.snapshot-chain/1 kvd.snapshot/1 kvd.status/1 kvd.stop/1 kvd.token/1 kvd.top/1 kvd.version/1 kvd.whoami/1 kvd.write/1 --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
         'completion') words='bash fish zsh --help --endpoints --token-file --json --timeout --consistency --no-color' ;;
     esac
     COMPREPLY=($(compgen -W "$words" -- "$cur"))

@@ -12,7 +12,7 @@ _kvctl() {
     local -a offers
     for word in "${(@)words[2,CURRENT-1]}"; do
         case "${place:+$place }$word" in
-            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'edit'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
+            'put'|'get'|'delete'|'add'|'scan'|'batch'|'outcome'|'export'|'import'|'sync'|'edit'|'history'|'history show'|'history list'|'history enable'|'history disable'|'history purge'|'rollback'|'conflicts'|'conflicts list'|'conflicts show'|'conflicts restore'|'conflicts delete'|'exec'|'watch'|'lock'|'register'|'run-once'|'cluster'|'cluster init'|'cluster join'|'cluster invite'|'cluster replace'|'cluster leave'|'cluster rebalance'|'cluster recover'|'cluster acknowledge'|'cluster rotate-key'|'cluster finalize-upgrade'|'cluster status'|'cluster ring'|'cluster members'|'cluster ca'|'cluster new-secret'|'cluster secret'|'op'|'op list'|'op show'|'op wait'|'op cancel'|'op pause'|'op resume'|'node'|'node safe-to-stop'|'node safe-to-wipe'|'node drain'|'node admit'|'repair'|'gc'|'gc why'|'gc forget'|'snapshot'|'snapshot save'|'snapshot info'|'snapshot verify'|'snapshot restore'|'snapshot export'|'snapshot drill'|'snapshot list'|'token'|'token create'|'token derive'|'token list'|'token rotate'|'token revoke'|'explain'|'top'|'leases'|'doctor'|'check'|'bench'|'help'|'version'|'schema'|'completion')
                 place="${place:+$place }$word" ;;
             'exec --'|'watch --'|'lock --'|'register --'|'run-once --')
                 if [[ ${words[CURRENT-1]} == -- ]]; then _command_names -e; else _files; fi; return ;;
@@ -38,6 +38,10 @@ _kvctl() {
         --key) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
         --format) compadd -- env kvd; return ;;
         --offset) return ;;
+        --since) return ;;
+        --keep) return ;;
+        --for) return ;;
+        --to) return ;;
         --env) compadd -- ${(f)"$(_kvctl_ask keys "$PREFIX")"}; return ;;
         --allow) return ;;
         --wait) return ;;
@@ -52,7 +56,6 @@ _kvctl() {
         --weight) return ;;
         --lost) compadd -- ${(f)"$(_kvctl_ask nodes "$PREFIX")"}; return ;;
         --partition) return ;;
-        --keep) return ;;
         --role) compadd -- backup monitor read write; return ;;
         --expires) return ;;
         --secret-file) return ;;
@@ -84,6 +87,8 @@ _kvctl() {
             'import:import records from kvd, etcd, Consul or an env file'
             'sync:make a prefix equal to a directory or an env file'
             'edit:edit a value in your editor'
+            'history:record and show who changed keys'
+            'rollback:undo changes of keys that have a history'
             'conflicts:inspect and restore fast writes discarded in conflicts'
             'exec:run a command with keys as environment variables'
             'watch:print changes of keys, or run a command after them'
@@ -144,7 +149,7 @@ _kvctl() {
             '--local:read from the primary, on whichever host, or from another replica if it is unreachable; may be stale (default)'
             '--nearest:read from any replica\: cheapest, but may be stale'
             '--at-least:read your write\: return data no older than this revision'
-            '--at:read the value that the key had at this revision; implies --quorum. Only for keys under {etcd}. A plain number is an etcd revision'
+            '--at:read from the key'\''s history, at a time, an age or a revision; under {etcd} also at an etcd revision. Implies --quorum'
             '--default:print this for a key that does not exist, and succeed; a failed read still fails'
             '--raw:print the exact bytes of the values, with no escaping and no trailing newline, also on a terminal'
             '--key-base64:KEY is base64-encoded'
@@ -292,6 +297,88 @@ _kvctl() {
         'edit') asks=keys offers=(
             '--force:save broken JSON over valid JSON without a question'
             '--diff:show the changed lines of the values even without a terminal'
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'history') offers=(
+            'show:list who changed a key, when, and to what'
+            'list:list the prefixes that have a history'
+            'enable:record the changes of the keys with a prefix'
+            'disable:end the history of a prefix, and delete it'
+            'purge:delete the past values of a key'
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'history show') asks=keys offers=(
+            '--prefix:list the changes of all keys with this prefix'
+            '--since:only changes after this time or age, such as 14\:30 or 1h'
+            '--diff:show the changed lines of each value'
+            '--key-base64:KEY or PREFIX is base64-encoded'
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'history list') asks=keys offers=(
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'history enable') asks=keys offers=(
+            '--keep:the most changes of one key (default 20)'
+            '--for:how long a replaced or deleted value is kept (default 30d)'
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'history disable') asks=keys offers=(
+            '--yes:do not ask on a terminal'
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'history purge') asks=keys offers=(
+            '--key-base64:KEY is base64-encoded'
+            '--help:show help'
+            '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
+            '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
+            '--json:print JSON documents, one per line (see '\''kvctl schema'\'')'
+            '--timeout:deadline of each request, also enforced by the servers (default 5s)'
+            '--consistency:defaults for writes and reads. fast\: --fast and --local; strong\: --strong and --quorum; unset\: --strong and --local (env KVCTL_CONSISTENCY)'
+            '--no-color:disable coloured output (env NO_COLOR)'
+            ) ;;
+        'rollback') asks=keys offers=(
+            '--prefix:roll back all keys with this prefix; needs --to'
+            '--to:a time or an age, such as 14\:31 or 10m; for one key also a revision'
+            '--plan:only list the keys that would be written and deleted'
+            '--diff:show the changed lines of the values even without a terminal'
+            '--yes:do not ask on a terminal before keys are deleted'
+            '--key-base64:KEY or PREFIX is base64-encoded'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -1033,6 +1120,7 @@ _kvctl() {
             'gc'
             'get'
             'help'
+            'history'
             'import'
             'leases'
             'lock'
@@ -1042,6 +1130,7 @@ _kvctl() {
             'put'
             'register'
             'repair'
+            'rollback'
             'run-once'
             'scan'
             'schema'
@@ -1084,8 +1173,10 @@ _kvctl() {
             'kvd.event/1'
             'kvd.explain/1'
             'kvd.gc/1'
+            'kvd.history-policies/1'
             'kvd.import/1'
             'kvd.init/1'
+            'kvd.key-change/1'
             'kvd.key-plan/1'
             'kvd.key/1'
             'kvd.lease/1'

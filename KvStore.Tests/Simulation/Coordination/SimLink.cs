@@ -27,6 +27,8 @@ internal sealed class SimLink(SimCluster cluster, Prng random)
     /// <summary>Each reply is late by up to this time.</summary>
     public int LateMs { get; set; }
 
+    public Author? Author { get; init; }
+
     public SimCluster Cluster => cluster;
 
     public Prng Random => random;
@@ -65,7 +67,7 @@ internal sealed class SimLink(SimCluster cluster, Prng random)
         {
             Type = type,
             Body = body.WrittenSpan,
-            Context = new RequestContext { Sink = call, Id = 1, DeadlineNs = cluster.ClockOf(node).BootTimeNs + (timeoutMs * NsPerMs) },
+            Context = new RequestContext { Sink = call, Id = 1, DeadlineNs = cluster.ClockOf(node).BootTimeNs + (timeoutMs * NsPerMs), Author = Author },
         }.SubmitTo(call.Node.Coordinator));
         if (!_isPinging) Ping();
     }

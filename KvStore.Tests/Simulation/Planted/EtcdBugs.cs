@@ -45,7 +45,7 @@ internal static class EtcdBugs
         new("lease-end-without-row", "the end of a lease has a row",
             new PlantedEdit(History + "PlannedHistory.cs", "isLive || previous is not null", "isLive || (previous is not null && !byLease)")),
         new("merge-without-row", "a merge has a row",
-            new PlantedEdit("KvStore.Core/Node/StateMachine/MergeApplier.cs", "records.History.Apply(store, committed);", "")),
+            new PlantedEdit("KvStore.Core/Node/StateMachine/MergeApplier.cs", "records.Planned.Finish(committed, EntryOperations.OfMerge(payload));", "")),
         new("page-skips-revision", "a page that has waited in vain covers no revision",
             new PlantedEdit("KvStore.Core/Node/Requests/Etcd/ReadHistory.cs", "read.Send(empty);", "read.Send(empty with { Next = empty.Next + 1 });")),
     ];

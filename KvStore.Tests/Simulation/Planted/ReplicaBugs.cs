@@ -87,7 +87,7 @@ internal static class ReplicaBugs
             new PlantedEdit(WriteEntry, "(long)(entry.LogTime >> 16)", "Planted.WallMs")),
         new("lose-parked-entry", "an entry that waits for the disk is applied after all",
             new PlantedEdit(
-                ApplyQueue, "Park(EntryKinds.Of(payload).RecordsFor(index, payload, isAwaited));\n                return;",
+                ApplyQueue, "Park(EntryKinds.Of(payload).RecordsFor(store, index, payload, isAwaited));\n                return;",
                 "store.Publish(new AppliedState(index, term, Math.Max(store.Applied.LogTime, EntryHeader.Read(payload).Ticks))); "
                 + "raft.OnApplied(index); continue;")),
         new("acked-by-everybody", "acked_by names who has it on disk",

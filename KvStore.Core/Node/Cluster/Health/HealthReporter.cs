@@ -218,7 +218,8 @@ internal sealed class HealthReporter(
             (ulong)led.Sum(held => held.Status.Usage.HistoryBytes),
             (ulong)led.Sum(held => held.Status.Usage.JournalBytes),
             (ulong)led.Sum(held => held.Status.Usage.IdBytes),
-            [.. led.SelectMany(held => held.Status.Usage.Warnings(held.Id, context)).Take(UsageReport.MaxWarnings)]);
+            [.. led.SelectMany(held => held.Status.Usage.Warnings(held.Id, context)).Take(UsageReport.MaxWarnings)],
+            (ulong)led.Sum(held => held.Status.Usage.KeyHistoryBytes));
     }
 
     private ulong DetachedOldestMs()

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Core.Storage.Wal;
@@ -145,6 +146,9 @@ public sealed class PendingWrite
 
     public int EntryLength { get; }
 
+    /// <summary>The size of the <see cref="HistoryNote"/> at the end of the entry, or 0.</summary>
+    internal int NoteBytes { get; init; }
+
     /// <summary>When the leader gave it to the log (ns since boot).</summary>
     public long LoggedNs { get; internal set; }
 
@@ -174,15 +178,17 @@ public sealed class PendingWrite
 
     /// <summary>Creates a strong write that this node makes itself.</summary>
     /// <param name="owner">The owner of the leases that it grants.</param>
+    /// <param name="note">An encoded <see cref="HistoryNote"/>, or nothing.</param>
     internal static PendingWrite Of(
         ReadOnlySpan<WriteOperation> operations, PartitionId partition, bool isSystem, long deadlineNs, IWriteCompletion completion,
-        string owner = "")
+        string owner = "", ReadOnlySpan<byte> note = default)
     {
         var request = SpareBuffers.Rent();
         WriteRequest.Encode(request, WriteMode.Strong, operations);
         var encoded = LeaseRecords.WithOwner(WriteRequestView.Decode(request.Written), owner);
-        var write = new PendingWrite(EntryOperations.Start + encoded.Length)
+        var write = new PendingWrite(EntryOperations.Start + encoded.Length + note.Length)
         {
+            NoteBytes = note.Length,
             Partition = partition,
             Fast = false,
             IsSystem = isSystem,
@@ -192,6 +198,7 @@ public sealed class PendingWrite
         };
         BinaryPrimitives.WriteUInt16LittleEndian(write.Payload[EntryHeader.Size..], (ushort)operations.Length);
         encoded.CopyTo(write.Payload[EntryOperations.Start..]);
+        note.CopyTo(write.Payload[^note.Length..]);
         SpareBuffers.Return(request);
         return write;
     }

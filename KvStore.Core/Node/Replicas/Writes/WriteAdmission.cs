@@ -49,6 +49,9 @@ internal sealed class WriteAdmission(
         if (write.IsRenewal) return null;
         if (usage.IdBytes > Context.Options.IdBytes && IdempotencyTable.IsLongLived(write.Payload, (long)Context.TimeMs))
             return WriteVerdict.TooManyIds;
+
+        // Bulk writers could otherwise outrun the trimming.
+        if (write.NoteBytes > 0 && usage.KeyHistoryBytes > 2 * Context.Options.HistoryBytes) return WriteVerdict.Overloaded;
         if (pressure == WritePressure.Stall || Volatile.Read(ref Context.UncommittedBytes) > Context.Options.MaxNodeUncommittedBytes)
             return WriteVerdict.Overloaded;
         return null;

@@ -5,6 +5,7 @@ using KvStore.Core.Node.Requests.Admin;
 using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;
+using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
@@ -21,6 +22,8 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
     private readonly WriteMode _mode = view.Mode;
     private readonly int _operations = view.Count;
     private readonly bool _isRenewal = IsRenewal(view);
+    private readonly bool _hasHistory = HasHistory(coordinator, view);
+    private readonly bool _hasGrant = HasGrant(view);
     private bool _isDetached;
 
     public override RequestKind Kind { get; } = view.Count > 1 ? RequestKind.Batch : view.First.Kind == WriteKind.Delete ? RequestKind.Delete : RequestKind.Put;
@@ -32,7 +35,7 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
     /// <summary>The primary holds a renewal on purpose, so its latency would make a healthy cluster look slow in the log and the metrics.</summary>
     protected override bool IsObserved => !_isRenewal;
 
-    protected override bool NeedsTokenName { get; } = HasGrant(view);
+    protected override bool NeedsAuthor => _hasGrant || _hasHistory;
 
     /// <summary>
     /// The write waits a second if other nodes still reach a majority. They may name a leader soon, and a detached write would stay here until the network
@@ -92,10 +95,12 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
     protected override bool RunHere(Shard shard, ReadOnlySpan<byte> body)
     {
         var view = WriteRequestView.Decode(body);
-        var encoded = LeaseRecords.WithOwner(view, TokenName);
+        var encoded = LeaseRecords.WithOwner(view, _hasGrant ? Author?.TokenName ?? "" : "");
+        var note = _hasHistory ? new HistoryNote(Author ?? Author.Unknown).Encode() : [];
         var start = EntryOperations.Start + EntryId.SizeFor(view.RequestId);
-        var write = new PendingWrite(start + encoded.Length)
+        var write = new PendingWrite(start + encoded.Length + note.Length)
         {
+            NoteBytes = note.Length,
             Partition = Partition,
             Fast = _mode == WriteMode.Fast,
             IsDetached = _isDetached,
@@ -106,6 +111,7 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
         if (HasId) new EntryId(view.RequestId, StableHash.Of(view.Operations)).Write(write.Payload);
         BinaryPrimitives.WriteUInt16LittleEndian(write.Payload[(start - sizeof(ushort))..], (ushort)_operations);
         encoded.CopyTo(write.Payload[start..]);
+        note.CopyTo(write.Payload[^note.Length..]);
         if (shard.TryPostWrite(write)) return true;
         write.Release();
         return false;
@@ -150,6 +156,10 @@ internal sealed class RoutedWrite(Coordinator coordinator, in RequestContext con
 
         return null;
     });
+
+    /// <summary>This decides only whether the entry names its author. The partition's own policies decide whether it is recorded.</summary>
+    private static bool HasHistory(Coordinator coordinator, in WriteRequestView view) =>
+        coordinator.ThisNode.Topology.Histories.Cover(new WriteOperations(view.Count, view.Operations));
 
     private static bool HasGrant(in WriteRequestView view)
     {

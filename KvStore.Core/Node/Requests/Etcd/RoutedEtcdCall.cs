@@ -7,6 +7,7 @@ using KvStore.Core.Node.Requests.Routing;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.StateMachine;
 using KvStore.Core.Node.StateMachine.History;
+using KvStore.Core.Node.StateMachine.KeyHistories;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
 using KvStore.Protocol.Messages;
@@ -58,7 +59,7 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
     protected override bool IsObserved => call.RequestCase is not (EtcdCall.RequestOneofCase.LeaseKeepAlive or EtcdCall.RequestOneofCase.Status
         or EtcdCall.RequestOneofCase.Enable);
 
-    protected override bool NeedsTokenName => call.LeaseGrant is not null;
+    protected override bool NeedsAuthor => call.LeaseGrant is not null || (check.MayWrite && !Coordinator.ThisNode.Topology.Histories.IsEmpty);
 
     private Shard Shard => Coordinator.ShardOf(Partition);
 
@@ -191,7 +192,10 @@ internal sealed class RoutedEtcdCall(Coordinator coordinator, in RequestContext 
     private bool TryLog(CallResult result, Latch? latch)
     {
         _result = result;
-        var write = PendingWrite.Of(result.Writes, Partition, result.IsSystem, DeadlineNs, this, TokenName);
+        var (policies, owner) = (Coordinator.ThisNode.Topology.Histories, call.LeaseGrant is null ? null : Author?.TokenName);
+        var hasHistory = !policies.IsEmpty && Array.Exists(result.Writes, operation => policies.Find(operation.Key.Span) is not null);
+        var note = hasHistory ? new HistoryNote(Author ?? Author.Unknown).Encode() : [];
+        var write = PendingWrite.Of(result.Writes, Partition, result.IsSystem, DeadlineNs, this, owner ?? "", note);
         write.Latch = latch;
         if (Shard.TryPostWrite(write)) return true;
         write.Release();

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.Text;
 using KvStore.Core.Node.Runtime;
 using KvStore.Core.Node.Transport;
 using KvStore.Core.Primitives;
@@ -11,25 +10,38 @@ namespace KvStore.Core.Node.Requests.Routing;
 /// <summary>A client's request inside a peer frame, and its reply: the bodies are those of the client protocol, so they are passed on as they are.</summary>
 /// <remarks>
 /// Forward: u8 frame type, u16 node that is to answer, u64 nanoseconds left, u64 host and u16 port of the client, body. ForwardReply: u8 frame type, body. The
-/// request id is the forwarding node's own. From feature level 3 on, a Forward may begin with u8 0, u8 length and the name of
-/// the client's token.
+/// request id is the forwarding node's own. From feature level 3 on, a Forward may begin with u8 0 and the <see cref="Author"/>.
 /// </remarks>
 internal static class ForwardCodec
 {
     private const int HeadSize = 21;
 
-    /// <summary>Begins a Forward with the name of a token, unless that is empty.</summary>
-    public static void WriteToken(ByteBuffer buffer, string name)
+    /// <summary>Begins a Forward with its author, if there is one.</summary>
+    public static void WriteAuthor(ByteBuffer buffer, Author? author)
     {
-        if (name.Length > 0) buffer.Append([0, (byte)name.Length, .. Encoding.ASCII.GetBytes(name)]);
+        if (author is null) return;
+        var writer = new WireWriter(buffer);
+        writer.UInt8(0);
+        author.Encode(ref writer);
+        writer.Complete();
     }
 
-    /// <summary>Takes the name of a token off a Forward. It is empty if there is none.</summary>
-    public static string TakeToken(ref ReadOnlySpan<byte> frame)
+    /// <summary>Takes the author off a Forward. It is null if there is none. A malformed one takes the whole frame.</summary>
+    public static Author? TakeAuthor(ref ReadOnlySpan<byte> frame)
     {
-        if (frame is not [0, <= AccessToken.MostNameBytes and var length, .. var rest] || rest.Length < length) return "";
-        frame = rest[length..];
-        return Encoding.ASCII.GetString(rest[..length]);
+        if (frame is not [0, .. var rest]) return null;
+        var reader = new WireReader(rest);
+        frame = default;
+        try
+        {
+            var author = Author.Decode(ref reader);
+            frame = rest[reader.Position..];
+            return author;
+        }
+        catch (WireException)
+        {
+            return null;
+        }
     }
 
     public static void WriteRequest(ByteBuffer buffer, NodeId to, FrameType type, long remainingNs, in ClientAddress client, ReadOnlySpan<byte> body)

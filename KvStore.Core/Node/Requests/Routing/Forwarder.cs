@@ -32,7 +32,7 @@ internal sealed class Forwarder(Coordinator coordinator, NodeContext node, Heart
     /// <summary>Takes a request that a peer has forwarded, for this node or for one that the peer cannot reach. Any thread.</summary>
     public void OnForwarded(NodeId from, ulong requestId, ReadOnlySpan<byte> body)
     {
-        var token = ForwardCodec.TakeToken(ref body);
+        var author = ForwardCodec.TakeAuthor(ref body);
         if (!ForwardCodec.TryReadRequest(body, out var to, out var type, out var remainingNs, out var client, out var inner)) return;
         var context = new RequestContext
         {
@@ -40,7 +40,7 @@ internal sealed class Forwarder(Coordinator coordinator, NodeContext node, Heart
             Id = requestId,
             DeadlineNs = node.NowNs + remainingNs,
             Principal = Principal.Peer,
-            TokenName = token,
+            Author = author,
             Client = client,
         };
         if (to == node.Self || coordinator.IsLeaving) new RequestFrame { Type = type, Body = inner, Context = context }.SubmitTo(coordinator);
@@ -163,7 +163,7 @@ internal sealed class Forwarder(Coordinator coordinator, NodeContext node, Heart
     private ClientAddress ClientOf(PeerFrame type, ulong requestId, ReadOnlySpan<byte> body)
     {
         if (type == PeerFrame.ForwardReply) return _forwarded.TryGetValue(requestId, out var pending) ? pending.Request.Client : default;
-        ForwardCodec.TakeToken(ref body);
+        ForwardCodec.TakeAuthor(ref body);
         ForwardCodec.TryReadRequest(body, out _, out _, out _, out var client, out _);
         return client;
     }

@@ -26,7 +26,7 @@ internal sealed class RequestToNode(Coordinator coordinator, in RequestContext c
 
     protected override bool IsObserved => false;
 
-    protected override bool NeedsTokenName => Forwarded;
+    protected override bool NeedsAuthor => Forwarded;
 
     protected override PartitionId? Concerns => null;
 

@@ -24,7 +24,7 @@ internal abstract class RoutedRequest
 
     private readonly IReplySink _sink;
     private readonly ulong _requestId;
-    private readonly string _tokenName;
+    private readonly Author? _author;
     private readonly PooledBytes _body;
     private readonly Lock _gate = new();
     private bool _ended;
@@ -42,7 +42,7 @@ internal abstract class RoutedRequest
         Coordinator = coordinator;
         _sink = context.Sink;
         _requestId = context.Id;
-        _tokenName = context.TokenName;
+        _author = context.Author;
         Type = type;
         _known = Outcomes.AtFirst(type.HasEffect());
         DeadlineNs = context.DeadlineNs;
@@ -130,11 +130,11 @@ internal abstract class RoutedRequest
 
     protected Coordinator Coordinator { get; }
 
-    /// <summary>Whether the primary needs the name of the caller's token.</summary>
-    protected virtual bool NeedsTokenName => false;
+    /// <summary>Whether the primary needs the author: as the owner of a lease, or for a key history.</summary>
+    protected virtual bool NeedsAuthor => false;
 
-    /// <summary>That name, or empty if it is not needed, or if a member may not understand it.</summary>
-    protected string TokenName => NeedsTokenName && Coordinator.ThisNode.Topology.Level.Number >= FeatureLevel.Retention ? _tokenName : "";
+    /// <summary>The author, or null if it is not needed, or if a member may not understand it.</summary>
+    protected Author? Author => NeedsAuthor && Coordinator.ThisNode.Topology.Level.Number >= FeatureLevel.Retention ? _author : null;
 
     /// <inheritdoc cref="NodeTimes.Begun"/>
     protected long BegunNs { get; set; }
@@ -167,7 +167,7 @@ internal abstract class RoutedRequest
         {
             if (_ended) return true;
             var buffer = SpareBuffers.Rent();
-            ForwardCodec.WriteToken(buffer, TokenName);
+            ForwardCodec.WriteAuthor(buffer, Author);
             ForwardCodec.WriteRequest(buffer, to, Type, DeadlineNs - nowNs, Client, _body.Span);
             var sent = sender.Send(next, PeerFrame.Forward, id, buffer, Client) == KvError.None;
             SpareBuffers.Return(buffer);

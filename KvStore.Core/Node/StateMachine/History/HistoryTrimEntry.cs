@@ -37,7 +37,7 @@ internal sealed class HistoryTrimEntry : EntryHandler
         payload.Length == Size && RangeIn(payload) is ( > 0 and var first, < long.MaxValue / 2 and var kept)
         && first <= kept && kept - first <= MaxRows;
 
-    public override EntryRecords RecordsFor(LogIndex index, ReadOnlySpan<byte> payload, bool isAwaited) => new Newest(index);
+    public override EntryRecords RecordsFor(PartitionStore store, LogIndex index, ReadOnlySpan<byte> payload, bool isAwaited) => new Newest(index);
 
     public override bool TryApply(
         PartitionStore store, in CommittedEntry entry, EntryRecords? records, ref PartitionStateMachine.Outcome outcome)

@@ -35,7 +35,8 @@ internal sealed class GetCommand : CtlCommand
         },
         otherwise: null);
 
-    private readonly Option<PastRevision?> _at = PastRevision.Option("--at", "read the value that the key had at this revision; implies --quorum");
+    private readonly Option<string?> _at = Parameters.Text(
+        "--at", "WHEN", "read from the key's history, at a time, an age or a revision; under {etcd} also at an etcd revision. Implies --quorum");
 
     public GetCommand() : base("get", "get the values of keys", "kvctl get user/42 --quorum")
     {
@@ -55,13 +56,14 @@ internal sealed class GetCommand : CtlCommand
         var fallback = parse.GetValue(_default) is { } word ? RawArguments.ToBytes(word) : null;
         if (fallback is not null && context.Settings.Json) throw new UsageException("--default and --json cannot be used together: read the field \"found\"");
         var at = parse.GetValue(_at);
-        if (at is not null) CheckHistoryRead(keys, context);
+        var etcdRevision = at is null ? null : CheckHistoryRead(keys, at, context);
         var options = new ReadOptions(at is null ? _mode.Consistency(parse, context.Settings.Read) : ReadConsistency.Quorum, atLeast ?? WireRevision.None);
         try
         {
             await using var client = await (at is null ? context.ConnectAsync() : context.ConnectToAllAsync());
             var current = new KeyReads(client, keys, options, context);
             if (at is null) await current.PlanAsync();
+            var point = at is null || etcdRevision is not null ? null : HistoryPoint.Of(_at.Name, at, client, context);
 
             // Plain output names no node. An error that does asks for the names itself.
             using var names = context.Settings.Json || context.Settings.Trace ? new NamesRequest(client) : null;
@@ -69,7 +71,9 @@ internal sealed class GetCommand : CtlCommand
             int? code = null;
             foreach (var some in Enumerable.Range(0, keys.Length).Chunk(AtOnce))
             {
-                var reads = Array.ConvertAll(some, place => at is null ? current.ReadAsync(place) : ReadAsync(client, keys[place], at, context));
+                var reads = Array.ConvertAll(some, place => at is null ? current.ReadAsync(place)
+                    : point is not null ? ReadAsync(client, keys[place], point, context)
+                    : ReadAsync(client, keys[place], etcdRevision!, context));
                 foreach (var (place, read) in some.Zip(reads))
                     code = ExitCode.Combine(code, print.Print(keys[place], await read, names is null ? NodeNames.Numbers : await names.GetAsync()));
             }
@@ -108,10 +112,29 @@ internal sealed class GetCommand : CtlCommand
         }
     }
 
-    private void CheckHistoryRead(byte[][] keys, CtlContext context)
+    private static async Task<KeyAnswer> ReadAsync(KvClient client, byte[] key, HistoryPoint at, CtlContext context)
+    {
+        var start = Stopwatch.GetTimestamp();
+        try
+        {
+            var result = await at.ReadAsync(client, key, context.Interrupted);
+            return new KeyAnswer(result, null, (long)Stopwatch.GetElapsedTime(start).TotalMicroseconds, null);
+        }
+        catch (KvException e)
+        {
+            return KeyAnswer.Of(e);
+        }
+    }
+
+    /// <summary>Returns the place in the etcd history, or null if the keys are read from their own histories.</summary>
+    private PastRevision? CheckHistoryRead(byte[][] keys, string at, CtlContext context)
     {
         if (context.Settings.Trace) throw new UsageException($"{_at.Name} and --trace cannot be used together");
-        if (Array.Find(keys, key => !EtcdKeys.Contains(key)) is { } outside) throw PastRevision.OutsideHistory(_at.Name, outside);
+        var outside = Array.Find(keys, key => !EtcdKeys.Contains(key));
+        if (PastRevision.IsRevision(at, out var revision) && outside is null) return revision;
+        if (revision is { IsLogIndex: false } && outside is not null) throw PastRevision.OutsideHistory(_at.Name, outside);
+        HistoryPoint.Check(_at.Name, at, takesRevision: true, context);
+        return null;
     }
 
     /// <param name="fallback">The value of --default, or null.</param>

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using KvStore.Daemon.Config;
 using KvStore.Daemon.Ctl.Arguments;
-using KvStore.Daemon.Ctl.Documents;
 using KvStore.Daemon.Ctl.Input;
 using KvStore.Daemon.Ctl.Plans;
 using KvStore.Daemon.Ctl.Snapshots;
@@ -48,41 +47,12 @@ internal sealed class SyncCommand : CtlCommand
             throw new UsageException("the source is empty, so --prune would delete all keys: check its path, or use 'kvctl delete --prefix'");
 
         await using var client = await context.ConnectAsync();
-        var topology = await client.Admin.TopologyAsync(cancellation: context.Interrupted);
         var plan = new KeyPlan(_plan.DetailOf(parse, context));
         await plan.ScanAsync(client, prefix, context);
         List<WriteOperation> writes = [.. wanted.Select(put => plan.Want(put)).OfType<WriteOperation>()];
         writes.AddRange(plan.End(prunes));
-        var writer = new PlanWriter(writes, topology.PartitionCount);
-        if (plan.LeasedKey is { } leased) context.Say($"kvctl: records with a lease are left alone, such as '{KeyText.Display(leased)}'");
-        if (!writer.IsAtomic) context.Say("kvctl: the changes are not atomic: that needs one hash tag, and at most 1,000 changes of 16 MiB together");
-        var result = PlanDocument.Of(plan, isPlan: parse.GetValue(_plan.Plan) || parse.GetValue(_check));
-
-        // A reader that leaves, such as head, must not end the command with a false success.
-        context = context.ToTheEnd();
-        if (!result.IsPlan) return await ApplyAsync(client, writer, result, asks: !parse.GetValue(_yes), context);
-        context.Print(result.Json(), result.Text());
-        return parse.GetValue(_check) && writes.Count > 0 ? ExitCode.Partial : ExitCode.Done;
-    }
-
-    private static async Task<int> ApplyAsync(KvClient client, PlanWriter writer, PlanDocument result, bool asks, CtlContext context)
-    {
-        if (!context.Settings.Json) context.Print(result.ChangesText);
-        context.Flush();
-        if (asks && result.Counts.Deleted > 0) await Confirmation.AskAsync(context, $"Keys to delete: {result.Counts.Deleted}. Continue?");
-        if (result.Changes.Count > 0) await Confirmation.AskAfterFallbackAsync(context, "Make these changes");
-        try
-        {
-            await writer.RunAsync(client, context.Interrupted);
-        }
-        catch (KvException failure) when (writer.HasWritten)
-        {
-            context.Say("kvctl: only a part of the changes was made; --plan lists the rest");
-            return context.Fail(CtlError.Of(failure, isHalfDone: true));
-        }
-
-        context.Print(result.Json(), result.CountsText);
-        return ExitCode.Done;
+        var code = await PlanRun.RunAsync(client, plan, writes, parse.GetValue(_plan.Plan) || parse.GetValue(_check), !parse.GetValue(_yes), context);
+        return parse.GetValue(_check) && writes.Count > 0 ? ExitCode.Partial : code;
     }
 
     private static async Task<IReadOnlyCollection<WriteOperation>> LoadAsync(string source, string? format, byte[] prefix, CtlContext context)

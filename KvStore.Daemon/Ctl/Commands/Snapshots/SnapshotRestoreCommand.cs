@@ -65,7 +65,9 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
             // With --merge, the cluster is in use, unless it also gets the tokens of a lost one.
             var replacesAll = !merges || restore.Resumes || (withTokens && restore.IsForeign);
             if (replacesAll) await restore.MarkAsync(isRunning: true);
-            var result = await restore.RestoreRecordsAsync() with { Tokens = await restore.RestoreTokensAsync(withTokens) };
+            var result = await restore.RestoreRecordsAsync();
+            if (replacesAll) await restore.RestorePoliciesAsync();
+            result = result with { Tokens = await restore.RestoreTokensAsync(withTokens) };
             if (replacesAll) await restore.MarkAsync(isRunning: false);
             isFinished = true;
             context.Print(result.Json(), result.Text());

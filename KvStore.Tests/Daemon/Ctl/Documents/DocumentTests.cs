@@ -149,6 +149,14 @@ public sealed class DocumentTests
         ["progress-unknown"] = () => ProgressDocument.Json("exporting", 0, null, new Throughput()),
         ["snapshot"] = () => new SnapshotDocument("/b/all.snapshot", 12_345_678, Head, End) { IsVerified = true }.Json(),
         ["key-plan"] = () => new PlanDocument(true, new(0, 1, 0, 3), [new("replace", "k"u8.ToArray(), "- 1\n+ 2\n")]).Json(),
+        ["history-policies"] = () => PolicyDocument.Json(new([new("a/"u8.ToArray(), 20, 60_000) { CompleteMs = Samples.WallMs }], 900)),
+        ["key-change"] = () => KeyChangeDocument.Json(new("a/k"u8.ToArray(), Samples.WallMs, []), new RecordedChange
+        {
+            Kind = RecordedChangeKind.Delete,
+            TimeMs = Samples.WallMs,
+            Revision = new WireRevision(7, 318, (ulong)Samples.WallMs << 16, 2),
+            By = new Author(AuthorKind.Token, "deploy", "10.0.0.7"),
+        }),
         ["snapshot-chain"] = () => new ChainDocument("/b/all.snapshot", Head.ClusterId, 12_345, [Samples.WallMs, Samples.WallMs + 60_000], null).Json(),
         ["restore"] = (Restored with { Tokens = ["shop"] }).Json,
         ["prefix-restore"] = new PrefixRestoreDocument([.. "a/"u8], 9, new(true, new(1, 2, 3, 6), []), End).Json,

@@ -1,0 +1,40 @@
+using KvStore.Core.Node.Requests.Routing;
+using KvStore.Core.Node.Runtime;
+using KvStore.Core.Node.StateMachine.KeyHistories;
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.Requests.Data;
+
+/// <summary>Reads a page of the key histories of a partition. Answered by a <see cref="KeyHistoryReply"/>.</summary>
+internal readonly ref struct ReadKeyHistory(KeyHistoryRequest request) : IRequest<ReadKeyHistory>
+{
+    private readonly KeyHistoryRequest _request = request;
+
+    public static FrameType Type => FrameType.KeyHistory;
+
+    public static RequestKind? Kind => null;
+
+    public static ReadKeyHistory Of(ReadOnlySpan<byte> body) => new(KeyHistoryRequest.Decode(body));
+
+    void IRequest<ReadKeyHistory>.Run(Coordinator coordinator, in RequestContext context)
+    {
+        if (!coordinator.HasPartition<ReadKeyHistory>(_request.Partition, context)) return;
+        var body = SpareBuffers.Rent();
+        _request.Encode(body);
+        coordinator.Route(new RoutedRead(coordinator, context, body.Written, _request));
+        SpareBuffers.Return(body);
+    }
+
+    private sealed class RoutedRead(Coordinator coordinator, in RequestContext context, ReadOnlySpan<byte> body, KeyHistoryRequest request)
+        : ConfirmedRequest(coordinator, context, FrameType.KeyHistory, body, new PartitionId(request.Partition))
+    {
+        protected override void OnConfirmed() => ReadOnWorker(() =>
+        {
+            using var view = Coordinator.Reads.PinBoth(Partition);
+            Send(FrameType.KeyHistoryReply, new KeyHistoryPage(view, request).Read().Encode);
+        });
+    }
+}

@@ -1,0 +1,147 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+using KvStore.Core.Node.Transport;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.StateMachine.KeyHistories;
+
+/// <summary>Where one <see cref="RecordedChange"/> is stored.</summary>
+/// <param name="Bytes">Its size, as the limits count it.</param>
+internal readonly record struct HistoryItem(ushort Slot, long TimeMs, int Bytes);
+
+/// <summary>Says what a trim drops of one key's history. Both are log times.</summary>
+/// <param name="EndedMs">It drops the values that were replaced, deleted or expired by this time.</param>
+/// <param name="ChangedMs">It drops the whole history if the last change was by this time.</param>
+internal readonly record struct HistoryCutoff(long EndedMs, long ChangedMs);
+
+/// <summary>
+/// The system record that lists the changes of one key: 'k' and the key. Each change is a record of its own: 'v', the
+/// head's id and a slot. A new change takes the slot of the one that it pushes out, so overwrites leave no tombstones.
+/// <code>u64 and u32 id, u64 last index, u64 complete since, u64 live until, bytes8 end of a long key, then each item: u16 slot, u64 time, u32 bytes</code>
+/// </summary>
+internal sealed class HistoryHead(byte[] key, ulong firstIndex, uint number)
+{
+    /// <summary>The most that one key's changes take, so that they fit into one reply.</summary>
+    private const int MaxBytes = 8 << 20;
+
+    /// <summary>About what a record takes beside its key and its value.</summary>
+    public const int RecordBytes = 48;
+
+    private const int HashBytes = 16;
+
+    /// <summary>A longer key does not fit into a system key. A hash replaces its end, which moves into the value.</summary>
+    private const int MaxPlainBytes = Limits.KeyBytes - 1 - HashBytes;
+
+    private const int FieldBytes = 37;
+    private const int ItemBytes = 14;
+    private const byte HeadPrefix = (byte)'k';
+    private const byte ItemPrefix = (byte)'v';
+
+    public byte[] Key => key;
+
+    /// <summary>The entry of the last change.</summary>
+    public ulong LastIndex { get; set; }
+
+    /// <inheritdoc cref="KeyHistory.CompleteSinceMs"/>
+    public long CompleteMs { get; set; }
+
+    /// <summary>When the key's record expires. 0 if it has none, and the greatest number if it never expires.</summary>
+    public long LiveUntilMs { get; set; }
+
+    /// <summary>Oldest first.</summary>
+    public List<HistoryItem> Items { get; } = [];
+
+    /// <summary>The size of the head and its changes.</summary>
+    public long Bytes
+    {
+        get
+        {
+            long bytes = RecordBytes + FieldBytes + key.Length;
+            foreach (var item in Items) bytes += item.Bytes;
+            return Items.Count == 0 ? 0 : bytes;
+        }
+    }
+
+    /// <summary>Returns the size with which a stored change counts.</summary>
+    public static int BytesOf(ReadOnlySpan<byte> change) => RecordBytes + ItemBytes + change.Length;
+
+    public static byte[] KeyOf(ReadOnlySpan<byte> key) =>
+        key.Length <= MaxPlainBytes ? [HeadPrefix, .. key] : [.. StartOf(key), .. SHA256.HashData(key).AsSpan(..HashBytes)];
+
+    /// <summary>Returns the bytes with which the heads of all keys with a prefix begin.</summary>
+    public static byte[] StartOf(ReadOnlySpan<byte> prefix) => [HeadPrefix, .. prefix[..Math.Min(prefix.Length, MaxPlainBytes)]];
+
+    public static HistoryHead Decode(ReadOnlySpan<byte> systemKey, ReadOnlySpan<byte> value)
+    {
+        var reader = new WireReader(value);
+        var (firstIndex, number, lastIndex) = (reader.ReadUInt64(), reader.ReadUInt32(), reader.ReadUInt64());
+        var (completeMs, liveUntilMs) = ((long)reader.ReadUInt64(), (long)reader.ReadUInt64());
+        byte[] key = [.. systemKey[1..Math.Min(systemKey.Length, 1 + MaxPlainBytes)], .. reader.ReadBytes8()];
+        var head = new HistoryHead(key, firstIndex, number) { LastIndex = lastIndex, CompleteMs = completeMs, LiveUntilMs = liveUntilMs };
+        head.Items.Capacity = 1 + (reader.Remaining / ItemBytes);
+        while (reader.Remaining > 0) head.Items.Add(new HistoryItem(reader.ReadUInt16(), (long)reader.ReadUInt64(), reader.ReadInt32()));
+        return head;
+    }
+
+    public void Encode(ByteBuffer output)
+    {
+        var writer = new WireWriter(output);
+        writer.UInt64(firstIndex);
+        writer.UInt32(number);
+        writer.UInt64(LastIndex);
+        writer.UInt64((ulong)CompleteMs);
+        writer.UInt64((ulong)LiveUntilMs);
+        writer.Bytes8(key.AsSpan(Math.Min(key.Length, MaxPlainBytes)));
+        foreach (var item in Items)
+        {
+            writer.UInt16(item.Slot);
+            writer.UInt64((ulong)item.TimeMs);
+            writer.Int32(item.Bytes);
+        }
+
+        writer.Complete();
+    }
+
+    public byte[] KeyOf(ushort slot)
+    {
+        var itemKey = new byte[1 + sizeof(ulong) + sizeof(uint) + sizeof(ushort)];
+        itemKey[0] = ItemPrefix;
+        BinaryPrimitives.WriteUInt64BigEndian(itemKey.AsSpan(1), firstIndex);
+        BinaryPrimitives.WriteUInt32BigEndian(itemKey.AsSpan(9), number);
+        BinaryPrimitives.WriteUInt16BigEndian(itemKey.AsSpan(13), slot);
+        return itemKey;
+    }
+
+    /// <summary>Whether it is left from a history that was disabled, so that changes may be missing.</summary>
+    public bool IsOrphanOf(HistoryPolicy? policy) => policy is null || LastIndex < policy.SinceIndex;
+
+    /// <summary>Returns how many of the oldest items must go, so that a new one fits.</summary>
+    public int ExcessFor(HistoryPolicy policy, int bytes)
+    {
+        var (excess, left) = (0, Bytes + bytes);
+        while (excess < Items.Count && (Items.Count - excess >= policy.Keep || left > MaxBytes)) left -= Items[excess++].Bytes;
+        return excess;
+    }
+
+    /// <summary>Returns how many of the oldest items a trim drops.</summary>
+    public int ExcessAt(HistoryPolicy? policy, HistoryCutoff cutoff)
+    {
+        if (IsOrphanOf(policy) || Items[^1].TimeMs <= cutoff.ChangedMs || Math.Max(Items[^1].TimeMs, LiveUntilMs) <= cutoff.EndedMs)
+            return Items.Count;
+
+        // A value ages from its replacement on, however long it was current.
+        var excess = Math.Max(0, Items.Count - policy!.Keep);
+        while (excess < Items.Count - 1 && Items[excess + 1].TimeMs <= cutoff.EndedMs) excess++;
+        return excess;
+    }
+
+    /// <summary>Returns the lowest slot that no item has.</summary>
+    public ushort FreeSlot()
+    {
+        Span<bool> isTaken = stackalloc bool[Items.Count + 1];
+        foreach (var item in Items)
+            if (item.Slot < isTaken.Length) isTaken[item.Slot] = true;
+        return (ushort)isTaken.IndexOf(false);
+    }
+}

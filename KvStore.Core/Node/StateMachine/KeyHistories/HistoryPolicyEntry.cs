@@ -1,0 +1,59 @@
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Primitives;
+using KvStore.Core.Storage;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.StateMachine.KeyHistories;
+
+/// <summary>An entry that gives a partition the <see cref="HistoryPolicies"/> of a topology, unless it has those of a later one.</summary>
+internal sealed class HistoryPolicyEntry : EntryHandler
+{
+    /// <summary>Creates a payload. The leader fills in the rest of the header.</summary>
+    public static byte[] Of(HistoryPolicies wanted)
+    {
+        var payload = new ByteBuffer();
+        new EntryHeader(EntryKind.HistoryPolicy, false, default, 0).Write(payload.Take(EntryHeader.Size));
+        var writer = new WireWriter(payload);
+        wanted.Encode(ref writer);
+        writer.Complete();
+        return payload.Written.ToArray();
+    }
+
+    public override bool IsWellFormed(ReadOnlySpan<byte> payload) =>
+        PeerBody.TryRead(payload, WantedIn, out var wanted) && Array.TrueForAll(wanted.All, policy => policy.Keep is > 0 and <= HistoryPolicy.MaxKeep);
+
+    public override EntryRecords RecordsFor(PartitionStore store, LogIndex index, ReadOnlySpan<byte> payload, bool isAwaited) => new Current(index);
+
+    public override bool TryApply(PartitionStore store, in CommittedEntry entry, EntryRecords? records, ref PartitionStateMachine.Outcome outcome)
+    {
+        if (HistoryState.PoliciesFor(store, records) is not { } current) return false;
+        store.Skip(entry.Payload.Length);
+        var wanted = WantedIn(entry.Payload);
+        if (wanted.Version <= current.Version) return true;
+        var (index, nowMs) = (entry.Version.Index.Value, (long)(entry.LogTime >> 16));
+        HistoryState.Put(store, entry, wanted with { All = Array.ConvertAll(wanted.All, Continued) });
+        return true;
+
+        // Keys that had a history keep it under their new policy, which therefore reaches back no further than any of the old ones.
+        HistoryPolicy Continued(HistoryPolicy policy)
+        {
+            if (current.Find(policy.Prefix.Span) is not { } around) return policy with { SinceIndex = index, CompleteMs = nowMs };
+            var replaced = current.All.Where(old => ReferenceEquals(wanted.Find(old.Prefix.Span), policy)).Append(around);
+            return policy with { SinceIndex = around.SinceIndex, CompleteMs = replaced.Max(old => old.CompleteMs) };
+        }
+    }
+
+    private static HistoryPolicies WantedIn(ReadOnlySpan<byte> payload)
+    {
+        var reader = new WireReader(payload[EntryHeader.Size..]);
+        var wanted = HistoryPolicies.Decode(ref reader);
+        reader.End();
+        return wanted;
+    }
+
+    private sealed class Current(LogIndex index) : EntryRecords(index)
+    {
+        protected override void ReadTables(PartitionStore store) => ReadPolicies(store);
+    }
+}

@@ -1,0 +1,74 @@
+using System.Buffers.Binary;
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Storage;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.StateMachine.KeyHistories;
+
+/// <summary>
+/// The two system records about all key histories of a partition: 'p' has its <see cref="HistoryPolicies"/>, and 'b'
+/// their size (u64). The log decides which writes are recorded, so no primary can miss one for an outdated topology.
+/// </summary>
+internal static class HistoryState
+{
+    public static byte[] BytesKey { get; } = "b"u8.ToArray();
+
+    private static ReadOnlySpan<byte> PoliciesKey => "p"u8;
+
+    extension(PartitionStore store)
+    {
+        /// <summary>The applied policies. Null until an entry has needed them.</summary>
+        public HistoryPolicies? Policies { get => (HistoryPolicies?)store.Cached; set => store.Cached = value; }
+    }
+
+    /// <summary>Returns the policies for the entry that is being applied. Null if they must be read from the disk first.</summary>
+    public static HistoryPolicies? PoliciesFor(PartitionStore store, EntryRecords? records) =>
+        store.Policies ?? (store.Policies = records?.Policies ?? PoliciesOf(store, mayWait: false));
+
+    /// <summary>Returns the applied policies. Null if that needs the disk, and the thread may not wait.</summary>
+    public static HistoryPolicies? PoliciesOf(PartitionStore store, bool mayWait)
+    {
+        if (store.Policies is { } known) return known;
+        using var system = store.PinSystem();
+        return mayWait || system.FindInMemory(PoliciesKey, includeOverlay: false, out _, out _) != Lookup.NeedsDisk ? PoliciesIn(system) : null;
+    }
+
+    /// <summary>May block on the disk.</summary>
+    public static HistoryPolicies PoliciesIn(in ReadView system)
+    {
+        if (!system.TryGet(PoliciesKey, includeOverlay: false, out _, out var value)) return HistoryPolicies.None;
+        var reader = new WireReader(value);
+        return HistoryPolicies.Decode(ref reader);
+    }
+
+    /// <summary>May block on the disk.</summary>
+    public static long BytesIn(in ReadView system) => system.TryGet(BytesKey, includeOverlay: false, out _, out var value) ? BytesIn(value) : 0;
+
+    public static long BytesIn(ReadOnlySpan<byte> value) => value.IsEmpty ? 0 : BinaryPrimitives.ReadInt64LittleEndian(value);
+
+    public static void Put(PartitionStore store, in CommittedEntry entry, HistoryPolicies policies)
+    {
+        var value = new ByteBuffer();
+        var writer = new WireWriter(value);
+        policies.Encode(ref writer);
+        writer.Complete();
+        Put(store, entry, PoliciesKey, value.Written);
+        store.Policies = policies;
+    }
+
+    public static void Put(PartitionStore store, in CommittedEntry entry, long bytes)
+    {
+        Span<byte> value = stackalloc byte[sizeof(long)];
+        BinaryPrimitives.WriteInt64LittleEndian(value, bytes);
+        Put(store, entry, BytesKey, value);
+    }
+
+    /// <summary>No record of a key history expires, because an expiry that can shrink would uncover older records.</summary>
+    /// <param name="value">Empty deletes the record.</param>
+    public static void Put(PartitionStore store, in CommittedEntry entry, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    {
+        store.PutSystem(entry.Version.Index, key, value, new RecordInfo(entry.Revision, 0, IsTombstone: value.IsEmpty));
+        store.KeyHistoryIndex = entry.Version.Index.Value;
+    }
+}

@@ -1,0 +1,196 @@
+using KvStore.Core.Node.Transport;
+using KvStore.Core.Storage;
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Core.Node.StateMachine.KeyHistories;
+
+/// <summary>
+/// Makes the changes of the key histories for one entry. <see cref="Read"/> fetches what that needs before the store
+/// changes, because it may need the disk. A record with a lease counts as absent. Nothing here can fail a write.
+/// </summary>
+internal sealed class PlannedKeyHistory(PlannedRecords records, HistoryPolicies policies)
+{
+    /// <summary>An entry is applied in memory. So beyond this, it notes only the sizes of the values that it replaces first.</summary>
+    private const int MaxBaselineBytes = 32 << 20;
+
+    private readonly List<Planned> _planned = [];
+    private Dictionary<ReadOnlyMemory<byte>, Planned>? _byKey;
+    private long _bytes;
+    private int _baselineBytes;
+
+    /// <summary>Notes that the entry may change a key.</summary>
+    /// <param name="isPurge">Whether the entry drops its history.</param>
+    public void Read(byte[] key, bool isPurge = false)
+    {
+        if (policies.Find(key) is null || Find(key) is not null) return;
+        var planned = ReadHead(key);
+        planned.IsPurged = isPurge;
+        if (!isPurge && planned.Head?.IsOrphanOf(planned.Policy) == false) return;
+        var stored = records.FindStored(key, Math.Min(RecordedChange.MaxValueBytes, MaxBaselineBytes - _baselineBytes));
+        _baselineBytes += stored?.Value?.Length ?? 0;
+        planned.Baseline = stored is { Lease: 0 } ? BaselineOf(stored, planned.Policy!) : null;
+    }
+
+    /// <summary>Notes that the entry trims the history of a key.</summary>
+    public void ReadForTrim(byte[] key, HistoryCutoff cutoff) => (Find(key) ?? ReadHead(key)).Cutoff = cutoff;
+
+    /// <summary>Notes the record that a key gets. Of several in one entry, the last counts, because no reader sees the others.</summary>
+    /// <param name="value">It must not change afterwards.</param>
+    public void Put(byte[] key, byte[]? value, in RecordInfo info)
+    {
+        if (Find(key) is { } planned) planned.Written = (value, info);
+    }
+
+    /// <summary>Writes the histories. The caller publishes them.</summary>
+    public void Apply(PartitionStore store, in CommittedEntry entry, HistoryNote note)
+    {
+        var before = _bytes;
+        var next = policies;
+        for (var i = 0; i < _planned.Count; i++)
+        {
+            var planned = _planned[i];
+            if (planned.Cutoff is not { } cutoff) Record(store, entry, planned, note.Author, (uint)i);
+            else if (planned.Head is { } head) next = Trim(store, entry, head, cutoff, next);
+        }
+
+        if (_bytes != before) HistoryState.Put(store, entry, _bytes);
+        if (!ReferenceEquals(next, policies)) HistoryState.Put(store, entry, next);
+    }
+
+    /// <summary>Describes a record that has not changed since the history is complete.</summary>
+    public static RecordedChange BaselineOf(PlannedRecord stored, HistoryPolicy policy) => new()
+    {
+        Kind = RecordedChangeKind.Baseline,
+        TimeMs = Math.Min(stored.Revision.Timestamp.WallMs, policy.CompleteMs),
+        Revision = stored.Revision.ToWire(),
+        Found = true,
+        Value = ValueOf(stored.Value),
+        ValueBytes = stored.Value?.Length ?? stored.UnreadBytes,
+        ExpiresAtMs = stored.ExpiresAtMs == 0 ? null : (ulong)stored.ExpiresAtMs,
+    };
+
+    private static ReadOnlyMemory<byte>? ValueOf(byte[]? value) =>
+        value is { Length: <= RecordedChange.MaxValueBytes } ? value : default(ReadOnlyMemory<byte>?);
+
+    private Planned? Find(byte[] key) =>
+        _byKey?.GetValueOrDefault(key) ?? (_planned is [var only] && only.Key.AsSpan().SequenceEqual(key) ? only : null);
+
+    private Planned ReadHead(byte[] key)
+    {
+        if (_planned.Count == 0) _bytes = HistoryState.BytesIn(records.FindSystem(HistoryState.BytesKey)?.Value);
+        if (_planned is [var first]) _byKey = new(KeyComparer.Instance) { [first.Key] = first };
+        var headKey = HistoryHead.KeyOf(key);
+        var planned = new Planned(key, policies.Find(key));
+        if (records.FindSystem(headKey) is { Value: { } value }) planned.Head = HistoryHead.Decode(headKey, value);
+        _planned.Add(planned);
+        _byKey?.Add(key, planned);
+        return planned;
+    }
+
+    private void Record(PartitionStore store, in CommittedEntry entry, Planned planned, Author author, uint number)
+    {
+        var (nowMs, policy) = ((long)(entry.LogTime >> 16), planned.Policy!);
+        var head = planned.IsPurged || planned.Head?.IsOrphanOf(policy) != false ? null : planned.Head;
+        var wasLive = head is null ? planned.Baseline is not null : head.LiveUntilMs > nowMs;
+        if (ChangeOf(planned, wasLive, nowMs, author) is not { } change) return;
+
+        _bytes -= planned.Head?.Bytes ?? 0;
+        if (head is null)
+        {
+            if (planned.Head is { } old) Drop(store, entry, old, old.Items.Count);
+            head = new HistoryHead(planned.Key, entry.Version.Index.Value, number) { CompleteMs = planned.IsPurged ? nowMs : policy.CompleteMs };
+            if (!planned.IsPurged && planned.Baseline is { } baseline) Append(store, entry, head, policy, baseline);
+        }
+
+        Append(store, entry, head, policy, change);
+        head.LastIndex = entry.Version.Index.Value;
+        head.LiveUntilMs = change.Found ? (long?)change.ExpiresAtMs ?? long.MaxValue : 0;
+        Store(store, entry, head);
+    }
+
+    /// <summary>Returns null if the history sees no change.</summary>
+    private static RecordedChange? ChangeOf(Planned planned, bool wasLive, long nowMs, Author author)
+    {
+        if (planned.IsPurged)
+            return (planned.Baseline ?? new RecordedChange { Kind = default }) with { Kind = RecordedChangeKind.Purge, TimeMs = nowMs, By = author };
+        if (planned.Written is not var (value, info)) return null;
+        var isLive = !info.IsDead(nowMs) && info.Lease == 0;
+        return !isLive && !wasLive ? null : new RecordedChange
+        {
+            Kind = isLive ? RecordedChangeKind.Put : RecordedChangeKind.Delete,
+            TimeMs = nowMs,
+            Revision = info.Revision.ToWire(),
+            By = author,
+            Found = isLive,
+            Value = isLive ? ValueOf(value) : null,
+            ValueBytes = isLive ? value!.Length : 0,
+            ExpiresAtMs = isLive && info.ExpiresAtMs != 0 ? (ulong)info.ExpiresAtMs : null,
+        };
+    }
+
+    private static void Append(PartitionStore store, in CommittedEntry entry, HistoryHead head, HistoryPolicy policy, RecordedChange change)
+    {
+        var value = SpareBuffers.Rent();
+        var writer = new WireWriter(value);
+        RecordedChange.Encode(ref writer, change);
+        writer.Complete();
+
+        var bytes = HistoryHead.BytesOf(value.Written);
+        var excess = head.ExcessFor(policy, bytes);
+        var slot = excess > 0 ? head.Items[0].Slot : head.FreeSlot();
+        head.Items.Add(new HistoryItem(slot, change.TimeMs, bytes));
+        Drop(store, entry, head, excess, reusesFirst: true);
+        HistoryState.Put(store, entry, head.KeyOf(slot), value.Written);
+        SpareBuffers.Return(value);
+    }
+
+    /// <summary>Returns the policies afterwards. Without its head, nothing shows that a key has changed, so they must say it.</summary>
+    private HistoryPolicies Trim(PartitionStore store, in CommittedEntry entry, HistoryHead head, HistoryCutoff cutoff, HistoryPolicies current)
+    {
+        var policy = current.Find(head.Key);
+        var excess = head.ExcessAt(policy, cutoff);
+        if (excess == 0) return current;
+        var lastMs = Math.Max(head.Items[^1].TimeMs, head.LiveUntilMs <= (long)(entry.LogTime >> 16) ? head.LiveUntilMs : 0);
+        var isForgotten = excess == head.Items.Count && !head.IsOrphanOf(policy) && lastMs > policy!.CompleteMs;
+
+        _bytes -= head.Bytes;
+        Drop(store, entry, head, excess);
+        Store(store, entry, head);
+        return isForgotten ? current.With(policy! with { CompleteMs = lastMs }) : current;
+    }
+
+    private static void Drop(PartitionStore store, in CommittedEntry entry, HistoryHead head, int oldest, bool reusesFirst = false)
+    {
+        for (var i = reusesFirst ? 1 : 0; i < oldest; i++) HistoryState.Put(store, entry, head.KeyOf(head.Items[i].Slot), []);
+        head.Items.RemoveRange(0, oldest);
+        if (oldest > 0 && head.Items.Count > 0) head.CompleteMs = Math.Max(head.CompleteMs, head.Items[0].TimeMs);
+    }
+
+    private void Store(PartitionStore store, in CommittedEntry entry, HistoryHead head)
+    {
+        var value = SpareBuffers.Rent();
+        if (head.Items.Count > 0) head.Encode(value);
+        HistoryState.Put(store, entry, HistoryHead.KeyOf(head.Key), value.Written);
+        SpareBuffers.Return(value);
+        _bytes += head.Bytes;
+    }
+
+    private sealed class Planned(byte[] key, HistoryPolicy? policy)
+    {
+        public byte[] Key => key;
+
+        public HistoryPolicy? Policy => policy;
+
+        public HistoryHead? Head { get; set; }
+
+        /// <summary>The stored record, if a new head begins with it.</summary>
+        public RecordedChange? Baseline { get; set; }
+
+        public (byte[]? Value, RecordInfo Info)? Written { get; set; }
+
+        public bool IsPurged { get; set; }
+
+        public HistoryCutoff? Cutoff { get; set; }
+    }
+}

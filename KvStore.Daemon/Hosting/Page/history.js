@@ -1,0 +1,89 @@
+// The changes of the open key, each with its diff, and the dialog that restores one.
+import { ApiError, describeFailedWrite, history, put } from './api.js';
+import { renderDiff } from './diff.js';
+import { $, make, show } from './dom.js';
+import { moment, size } from './format.js';
+import { mayWrite } from './session.js';
+import { render, visible } from './viewer.js';
+
+const verbs = { put: 'Changed', delete: 'Deleted', purge: 'History purged', baseline: 'Written' };
+
+let loading = null;
+
+/** The record that the user saw when the dialog opened, and the change whose value it gets. */
+let toRestore = null;
+
+const isLiveAt = (change, time) => change.found && !(change.expires_at && Date.parse(change.expires_at) <= time);
+
+const detailsOf = (change, before) => {
+  if (change.found && change.value === null) return [make('p', { class: 'faint' }, `A value of ${size(change.value_bytes)} is too large for the history.`)];
+  const isFirst = !before && change.change !== 'baseline' && change.complete_since < change.time;
+  const old = isFirst || (before && !isLiveAt(before, Date.parse(change.time))) ? '' : before?.value;
+  return typeof old === 'string' ? renderDiff(old, change.value ?? '') : change.found ? render(change.value) : [];
+};
+
+const askToRestore = (record, change) => {
+  toRestore = { record, change };
+  show($('restoration-key'), ...visible(record.key));
+  show($('restoration-diff'), ...renderDiff(record.value ?? '', change.value));
+  show($('restoration-problem'));
+  $('confirm-restoration').disabled = false;
+  $('restoration').showModal();
+};
+
+const rowOf = (record, change, before, isOpen) => {
+  const isCurrent = record.tag === `"${change.revision}"`;
+  const restore = make('button', { type: 'button' }, 'Restore');
+  restore.addEventListener('click', event => {
+    event.preventDefault();
+    askToRestore(record, change);
+  });
+  const mayRestore = mayWrite() && !record.lease && change.value !== null && isLiveAt(change, Date.now());
+  const row = make('details', {}, make(
+    'summary', {},
+    make('span', { class: 'when' }, moment(change.time)),
+    make('span', { class: 'what' }, `${verbs[change.change]} ${change.change === 'baseline' ? '' : 'by '}${change.by}`),
+    isCurrent ? make('small', { class: 'tag' }, 'current') : mayRestore ? restore : ''));
+
+  // A thousand diffs would take seconds, so each is made when it is opened.
+  row.addEventListener('toggle', () => row.append(make('div', {}, ...detailsOf(change, before))), { once: true });
+  row.open = isOpen;
+  return row;
+};
+
+/** Call it whenever the record has changed. It is null while there is none to show. */
+export const showHistory = async record => {
+  loading?.abort();
+  if (!record) {
+    $('history').hidden = true;
+    return show($('recorded'));
+  }
+  const { signal } = loading = new AbortController();
+  try {
+    const changes = await history(record.key, signal);
+    $('history').hidden = !changes;
+    $('recorded').replaceChildren(...(changes ?? []).map((change, index) => rowOf(record, change, changes[index + 1], index === 0)));
+    show($('history-note'), changes?.length ? `Changes before ${moment(changes[0].complete_since)} may be missing.` : 'No change is recorded.');
+  } catch (error) {
+    if (signal.aborted) return;
+    if (!(error instanceof ApiError)) throw error;
+    $('history').hidden = false;
+    show($('recorded'));
+    show($('history-note'), `The history cannot be read. ${error.message}`);
+  }
+};
+
+$('cancel-restoration').addEventListener('click', () => $('restoration').close());
+
+$('confirm-restoration').addEventListener('click', async () => {
+  $('confirm-restoration').disabled = true;
+  try {
+    await put(toRestore.record, toRestore.change.value, { expires_at: toRestore.change.expires_at });
+    $('restoration').close();
+    $('record-key').focus();
+  } catch (error) {
+    const isConflict = error.status === 412;
+    show($('restoration-problem'), isConflict ? 'The key has changed meanwhile, so nothing was restored. Cancel to see it.' : describeFailedWrite(error));
+    $('confirm-restoration').disabled = isConflict;
+  }
+});

@@ -1,0 +1,47 @@
+using KvStore.Protocol.Messages;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Protocol.Client;
+
+/// <summary>Reads key histories from the partitions that may have them. The client and the HTTP API share it.</summary>
+/// <param name="ask">Fetches one page.</param>
+internal sealed class KeyHistoryReader(FeatureLevel level, int partitions, Func<KeyHistoryRequest, Task<KeyHistoryReply>> ask)
+{
+    public static KvException NotEnabled(ReadOnlySpan<byte> key) =>
+        new(KvError.NotFound, $"no history is kept for '{Utf8Text.Display(key)}'")
+        {
+            Advice = "an operator enables it for later changes with 'sudo kvctl history enable PREFIX'",
+        };
+
+    /// <summary>Whether the cluster can have key histories. If not, a member may not know the request.</summary>
+    public bool IsSupported => level.Number >= FeatureLevel.Retention;
+
+    /// <exception cref="KvException">No policy covers the key, or the request has failed.</exception>
+    public async Task<KeyHistory> ReadAsync(ReadOnlyMemory<byte> key, long sinceMs = 0, bool omitsValues = false)
+    {
+        Require.Key(key, Outcome.None);
+        var request = new KeyHistoryRequest(HistoryScope.Key, key) { SinceMs = sinceMs, OmitsValues = omitsValues };
+        await foreach (var (_, page) in PagesAsync(request).ConfigureAwait(false))
+            if (page.Keys is [var history]) return history;
+        throw NotEnabled(key.Span);
+    }
+
+    /// <summary>Reads page after page, from the request's partition and cursor on. Each comes with the request for the next, or null.</summary>
+    /// <exception cref="KvException">No policy covers any key with the prefix, or a request has failed.</exception>
+    public async IAsyncEnumerable<(KeyHistoryRequest? Next, KeyHistoryReply Page)> PagesAsync(KeyHistoryRequest first)
+    {
+        var needsPolicy = first.Scope != HistoryScope.Policies;
+        if (!IsSupported && needsPolicy) throw NotEnabled(first.Prefix.Span);
+        var isInOne = first.Scope == HistoryScope.Key || KeyPartition.TagOf(first.Prefix.Span).Length < first.Prefix.Length;
+        var next = !IsSupported ? null : isInOne ? first with { Partition = KeyPartition.Of(first.Prefix.Span, partitions) } : first;
+        while (next is { } request)
+        {
+            var page = await ask(request).ConfigureAwait(false);
+            if (page.Policies.IsEmpty && needsPolicy) throw NotEnabled(first.Prefix.Span);
+            next = !page.Next.IsEmpty ? request with { Cursor = page.Next }
+                : !isInOne && request.Partition + 1 < partitions ? first with { Partition = (ushort)(request.Partition + 1), Cursor = default }
+                : null;
+            yield return (next, page);
+        }
+    }
+}

@@ -1,0 +1,59 @@
+using System.Text;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Protocol.Messages;
+
+/// <summary>How the author of a change was authenticated.</summary>
+internal enum AuthorKind : byte
+{
+    /// <summary>The change is older than the history, or its node did not know the history's policy yet.</summary>
+    Unknown = 0,
+
+    /// <summary>A client of an open cluster.</summary>
+    Anonymous = 1,
+
+    /// <summary>A client with a token.</summary>
+    Token = 2,
+
+    /// <summary>An operator at the local socket of a node.</summary>
+    LocalOperator = 3,
+
+    /// <summary>An operator who has connected over the network with the cluster's secret.</summary>
+    RemoteOperator = 4,
+}
+
+/// <summary>Who has made a change, as the server has determined it.</summary>
+/// <param name="Kind">How the author was authenticated.</param>
+/// <param name="Name">The name of the token, or the login user of an operator. It may be empty.</param>
+/// <param name="Host">The client's IP address. For a local operator, the name of the node.</param>
+internal sealed record Author(AuthorKind Kind, string Name, string Host)
+{
+    /// <summary>Longer names are cut off.</summary>
+    private const int MaxChars = 64;
+
+    public static Author Unknown { get; } = new(AuthorKind.Unknown, "", "");
+
+    /// <summary>The name of the token, or empty.</summary>
+    public string TokenName => Kind == AuthorKind.Token ? Name : "";
+
+    /// <summary>Returns one line for people, such as "deploy from 10.0.0.7" or "operator (admin) on n2".</summary>
+    public override string ToString() => Utf8Text.Display(Encoding.UTF8.GetBytes(Kind switch
+    {
+        AuthorKind.Anonymous => $"anonymous from {Host}",
+        AuthorKind.Token => $"{Name} from {Host}",
+        AuthorKind.LocalOperator => $"operator ({Name}) on {Host}",
+        AuthorKind.RemoteOperator => $"operator {(Name.Length > 0 ? $"({Name}) " : "")}from {Host}",
+        _ => "unknown",
+    }));
+
+    /// <summary>u8 kind, string name, string host.</summary>
+    public void Encode(ref WireWriter writer)
+    {
+        writer.UInt8((byte)Kind);
+        writer.String(Name.Length > MaxChars ? Name[..MaxChars] : Name);
+        writer.String(Host.Length > MaxChars ? Host[..MaxChars] : Host);
+    }
+
+    public static Author Decode(ref WireReader reader) =>
+        new((AuthorKind)reader.ReadUInt8(), reader.ReadString(), reader.ReadString());
+}

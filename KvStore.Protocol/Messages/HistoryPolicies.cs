@@ -1,0 +1,107 @@
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Protocol.Messages;
+
+/// <summary>Says how much history the keys with a prefix have.</summary>
+/// <param name="Keep">The most changes of one key.</param>
+/// <param name="ForMs">How long a value is kept after it was replaced or deleted.</param>
+internal sealed record HistoryPolicy(ReadOnlyMemory<byte> Prefix, ushort Keep, ulong ForMs)
+{
+    public const ushort DefaultKeep = 20;
+    public const ushort MaxKeep = 1_000;
+    public const ulong DefaultForMs = 30 * 86_400_000UL;
+    public const ulong MinForMs = 1_000;
+    public const ulong MaxForMs = 36_500 * 86_400_000UL;
+
+    /// <summary>In a partition: the entry since which it records these keys without a break.</summary>
+    public ulong SinceIndex { get; init; }
+
+    /// <summary>In a partition: the log time since which each key that has changed has a history.</summary>
+    public long CompleteMs { get; init; }
+
+    public bool HasPrefix(ReadOnlySpan<byte> prefix) => Prefix.Span.SequenceEqual(prefix);
+
+    /// <summary>bytes16 prefix, u16 keep, u64 for, u64 since index, u64 complete.</summary>
+    public static void Encode(ref WireWriter writer, HistoryPolicy policy)
+    {
+        writer.Bytes16(policy.Prefix.Span);
+        writer.UInt16(policy.Keep);
+        writer.UInt64(policy.ForMs);
+        writer.UInt64(policy.SinceIndex);
+        writer.UInt64((ulong)policy.CompleteMs);
+    }
+
+    public static HistoryPolicy Decode(ref WireReader reader) =>
+        new(reader.ReadBytes16().ToArray(), reader.ReadUInt16(), reader.ReadUInt64())
+        {
+            SinceIndex = reader.ReadUInt64(),
+            CompleteMs = (long)reader.ReadUInt64(),
+        };
+}
+
+/// <summary>
+/// The history policies of a cluster, in the order of their prefixes. The topology has the wanted ones, and each
+/// partition has those that its log has applied.
+/// </summary>
+internal sealed record HistoryPolicies(HistoryPolicy[] All)
+{
+    public const int MaxCount = 32;
+
+    public static HistoryPolicies None { get; } = new([]);
+
+    /// <summary>In a partition: the version of the topology that they come from.</summary>
+    public ulong Version { get; init; }
+
+    public bool IsEmpty => All.Length == 0;
+
+    /// <summary>Returns the policy with the longest prefix of a key, or null. It allocates nothing.</summary>
+    public HistoryPolicy? Find(ReadOnlySpan<byte> key)
+    {
+        for (var i = All.Length - 1; i >= 0; i--)
+            if (key.StartsWith(All[i].Prefix.Span)) return All[i];
+        return null;
+    }
+
+    /// <summary>Whether an operation names a key with a history.</summary>
+    public bool Cover(WriteOperations operations)
+    {
+        if (IsEmpty) return false;
+        foreach (var operation in operations)
+            if (!operation.IsOnLease && Find(operation.Key) is not null) return true;
+        return false;
+    }
+
+    /// <summary>Returns the policies that apply to some key with a prefix.</summary>
+    public HistoryPolicies Within(ReadOnlyMemory<byte> prefix)
+    {
+        var around = Find(prefix.Span);
+        return this with
+        {
+            All = Array.FindAll(All, policy => ReferenceEquals(policy, around) || policy.Prefix.Span.StartsWith(prefix.Span)),
+        };
+    }
+
+    /// <summary>Whether both have the same prefixes and limits.</summary>
+    public bool HasRulesOf(HistoryPolicies other) => All.Length == other.All.Length && All.Zip(other.All).All(pair =>
+        pair.First.HasPrefix(pair.Second.Prefix.Span) && (pair.First.Keep, pair.First.ForMs) == (pair.Second.Keep, pair.Second.ForMs));
+
+    public HistoryPolicies Without(ReadOnlyMemory<byte> prefix) =>
+        this with { All = Array.FindAll(All, policy => !policy.HasPrefix(prefix.Span)) };
+
+    /// <summary>Adds a policy, or replaces the one with its prefix.</summary>
+    public HistoryPolicies With(HistoryPolicy policy) =>
+        this with { All = [.. Without(policy.Prefix).All.Append(policy).OrderBy(one => one.Prefix, KeyComparer.Instance)] };
+
+    /// <summary>u64 version, list of policies.</summary>
+    public void Encode(ref WireWriter writer)
+    {
+        writer.UInt64(Version);
+        writer.List(All, HistoryPolicy.Encode);
+    }
+
+    public static HistoryPolicies Decode(ref WireReader reader)
+    {
+        var version = reader.ReadUInt64();
+        return new HistoryPolicies(reader.ReadList(HistoryPolicy.Decode, MaxCount)) { Version = version };
+    }
+}

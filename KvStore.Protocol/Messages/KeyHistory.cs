@@ -1,0 +1,115 @@
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Protocol.Messages;
+
+/// <summary>What a change in the history of a key did.</summary>
+public enum RecordedChangeKind : byte
+{
+    /// <summary>The key had this record before its history began.</summary>
+    Baseline = 0,
+
+    /// <summary>The key got a value.</summary>
+    Put = 1,
+
+    /// <summary>The key was deleted, or was replaced by a record with a lease.</summary>
+    Delete = 2,
+
+    /// <summary>An operator dropped the older changes. The record stayed as it was.</summary>
+    Purge = 3,
+}
+
+/// <summary>One change of a key, and the record that it left.</summary>
+public sealed record RecordedChange
+{
+    /// <summary>The size above which the history does not keep a value.</summary>
+    internal const int MaxValueBytes = 256 << 10;
+
+    private const byte FoundFlag = 1;
+    private const byte ValueFlag = 2;
+
+    /// <summary>What the change did.</summary>
+    public required RecordedChangeKind Kind { get; init; }
+
+    /// <summary>When the change entered the log, in milliseconds since the Unix epoch.</summary>
+    public long TimeMs { get; init; }
+
+    /// <summary>The revision of the record, or of its deletion.</summary>
+    public WireRevision Revision { get; init; }
+
+    /// <summary>Who made the change, as the server has determined it: "deploy from 10.0.0.7", "operator (admin) on n2" or "unknown".</summary>
+    public string Author => $"{By}";
+
+    /// <summary>The name of the author's token. Null if it had none.</summary>
+    public string? Token => By.Kind == AuthorKind.Token ? By.Name : null;
+
+    /// <summary>Whether the key had a record afterwards.</summary>
+    public bool Found { get; init; }
+
+    /// <summary>The value of that record. Null if there was no record, or its value was too large to keep.</summary>
+    public ReadOnlyMemory<byte>? Value { get; init; }
+
+    /// <summary>The size of the value, also if it was not kept.</summary>
+    public int ValueBytes { get; init; }
+
+    /// <summary>When the record expires, in milliseconds since the Unix epoch. Null for never.</summary>
+    public ulong? ExpiresAtMs { get; init; }
+
+    internal Author By { get; init; } = Messages.Author.Unknown;
+
+    internal bool IsLiveAt(long timeMs) => Found && !(ExpiresAtMs <= (ulong)timeMs);
+
+    /// <summary>u8 kind, u8 flags (1 found, 2 has its value), u64 time, revision, u64 expiry, author, u32 size, value.</summary>
+    internal static void Encode(ref WireWriter writer, RecordedChange change)
+    {
+        writer.UInt8((byte)change.Kind);
+        writer.UInt8((byte)((change.Found ? FoundFlag : 0) | (change.Value is null ? 0 : ValueFlag)));
+        writer.UInt64((ulong)change.TimeMs);
+        change.Revision.Write(ref writer);
+        writer.UInt64(change.ExpiresAtMs ?? 0);
+        change.By.Encode(ref writer);
+        writer.Int32(change.ValueBytes);
+        writer.Bytes(change.Value.GetValueOrDefault().Span);
+    }
+
+    internal static RecordedChange Decode(ref WireReader reader) => Decode(ref reader, withValue: true);
+
+    internal static RecordedChange Decode(ref WireReader reader, bool withValue)
+    {
+        var kind = (RecordedChangeKind)reader.ReadUInt8();
+        var flags = reader.ReadFlags(FoundFlag | ValueFlag);
+        var change = new RecordedChange
+        {
+            Kind = kind,
+            Found = (flags & FoundFlag) != 0,
+            TimeMs = (long)reader.ReadUInt64(),
+            Revision = WireRevision.Read(ref reader),
+            ExpiresAtMs = reader.ReadUInt64() is not 0 and var expiry ? expiry : null,
+            By = Messages.Author.Decode(ref reader),
+            ValueBytes = reader.ReadInt32(),
+        };
+        return withValue && (flags & ValueFlag) != 0 ? change with { Value = reader.ReadBytes(change.ValueBytes).ToArray() } : change;
+    }
+}
+
+/// <summary>The recorded changes of one key.</summary>
+/// <param name="Key">The key.</param>
+/// <param name="CompleteSinceMs">The history has every change after this time, in milliseconds since the Unix epoch.</param>
+/// <param name="Changes">The changes in the order of the log, oldest first.</param>
+public sealed record KeyHistory(ReadOnlyMemory<byte> Key, long CompleteSinceMs, IReadOnlyList<RecordedChange> Changes)
+{
+    /// <summary>Returns the change whose record the key had at a time, or null if it had none.</summary>
+    /// <param name="timeMs">Not before <see cref="CompleteSinceMs"/>.</param>
+    internal RecordedChange? At(long timeMs) =>
+        Changes.LastOrDefault(change => change.TimeMs <= timeMs) is { } last && last.IsLiveAt(timeMs) ? last : null;
+
+    /// <summary>bytes16 key, u64 complete since, list of changes.</summary>
+    internal static void Encode(ref WireWriter writer, KeyHistory history)
+    {
+        writer.Bytes16(history.Key.Span);
+        writer.UInt64((ulong)history.CompleteSinceMs);
+        writer.List(history.Changes, RecordedChange.Encode);
+    }
+
+    internal static KeyHistory Decode(ref WireReader reader) =>
+        new(reader.ReadBytes16().ToArray(), (long)reader.ReadUInt64(), reader.ReadList(RecordedChange.Decode, HistoryPolicy.MaxKeep));
+}

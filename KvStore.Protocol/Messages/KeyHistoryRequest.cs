@@ -1,0 +1,96 @@
+using System.Buffers;
+using KvStore.Protocol.Wire;
+
+namespace KvStore.Protocol.Messages;
+
+/// <summary>Which keys a <see cref="KeyHistoryRequest"/> asks for.</summary>
+internal enum HistoryScope : byte
+{
+    /// <summary>The key itself, also if it has not changed.</summary>
+    Key = 0,
+
+    /// <summary>The keys with the prefix that have changed.</summary>
+    Prefix = 1,
+
+    /// <summary>Those of them whose last change is a deletion. Each has only that change.</summary>
+    Deleted = 2,
+
+    /// <summary>No keys, only the policies.</summary>
+    Policies = 3,
+}
+
+/// <summary>
+/// Asks the primary of a partition for a page of key histories.
+/// <code>u16 partition, u8 scope, u8 1 = without values, u64 since, bytes16 key or prefix, bytes16 cursor</code>
+/// </summary>
+internal sealed record KeyHistoryRequest(HistoryScope Scope, ReadOnlyMemory<byte> Prefix)
+{
+    public ushort Partition { get; init; }
+
+    public bool OmitsValues { get; init; }
+
+    /// <summary>Each history has the changes after this log time, and the last one before them.</summary>
+    public long SinceMs { get; init; }
+
+    /// <summary>Empty, or <see cref="KeyHistoryReply.Next"/> of the page before.</summary>
+    public ReadOnlyMemory<byte> Cursor { get; init; }
+
+    public void Encode(IBufferWriter<byte> output)
+    {
+        var writer = new WireWriter(output);
+        writer.UInt16(Partition);
+        writer.UInt8((byte)Scope);
+        writer.Bool(OmitsValues);
+        writer.UInt64((ulong)SinceMs);
+        writer.Bytes16(Prefix.Span);
+        writer.Bytes16(Cursor.Span);
+        writer.Complete();
+    }
+
+    /// <exception cref="WireException">Truncated or malformed.</exception>
+    public static KeyHistoryRequest Decode(ReadOnlySpan<byte> body)
+    {
+        var reader = new WireReader(body);
+        var partition = reader.ReadUInt16();
+        var scope = (HistoryScope)reader.ReadUInt8();
+        var omitsValues = reader.ReadBool();
+        var sinceMs = (long)reader.ReadUInt64();
+        var prefix = reader.ReadBytes16().ToArray();
+        var cursor = reader.ReadBytes16().ToArray();
+        reader.End();
+        if (scope > HistoryScope.Policies || Math.Max(prefix.Length, cursor.Length) > Limits.KeyBytes)
+            throw new WireException(WireError.Malformed, "the scope is unknown, or the key or the cursor is too long");
+        return new KeyHistoryRequest(scope, prefix) { Partition = partition, OmitsValues = omitsValues, SinceMs = sinceMs, Cursor = cursor };
+    }
+}
+
+/// <summary>
+/// A page of key histories.
+/// <code>policies, u64 bytes, bytes16 next, list of histories</code>
+/// </summary>
+/// <param name="Policies">Those of the partition that apply to the key or the prefix.</param>
+/// <param name="Bytes">The size of all key histories in the partition. 0 unless the prefix is empty.</param>
+/// <param name="Next">The cursor of the next page. Empty after the last one.</param>
+internal sealed record KeyHistoryReply(HistoryPolicies Policies, ulong Bytes, ReadOnlyMemory<byte> Next, IReadOnlyList<KeyHistory> Keys)
+{
+    public const int MaxKeys = 5_000;
+
+    public void Encode(IBufferWriter<byte> output)
+    {
+        var writer = new WireWriter(output);
+        Policies.Encode(ref writer);
+        writer.UInt64(Bytes);
+        writer.Bytes16(Next.Span);
+        writer.List(Keys, KeyHistory.Encode);
+        writer.Complete();
+    }
+
+    /// <exception cref="WireException">Truncated or malformed.</exception>
+    public static KeyHistoryReply Decode(ReadOnlySpan<byte> body)
+    {
+        var reader = WireReader.OpenAtEnd(body);
+        return new KeyHistoryReply(
+            HistoryPolicies.Decode(ref reader), reader.ReadUInt64(), reader.ReadBytes16().ToArray(),
+            reader.ReadList(KeyHistory.Decode, MaxKeys));
+    }
+}

@@ -1,0 +1,40 @@
+using KvStore.Protocol.Messages;
+
+namespace KvStore.Tests.Protocol.Messages;
+
+/// <summary>Random messages about key histories.</summary>
+internal static class RandomHistories
+{
+    public static Author Author(Random random) => new((AuthorKind)random.Next(5), new string('n', random.Next(9)), "10.0.0.7");
+
+    public static HistoryPolicies Policies(Random random) =>
+        new([.. Enumerable.Range(0, random.Next(3)).Select(_ => new HistoryPolicy(Bytes(random), 20, 9_000) { SinceIndex = 5, CompleteMs = random.Next() })])
+        {
+            Version = (ulong)random.Next(),
+        };
+
+    public static KeyHistoryRequest Request(Random random) => new((HistoryScope)random.Next(4), Bytes(random))
+    {
+        Partition = (ushort)random.Next(),
+        OmitsValues = random.Next(2) == 0,
+        SinceMs = random.NextInt64(),
+        Cursor = Bytes(random),
+    };
+
+    public static KeyHistoryReply Reply(Random random) => new(Policies(random), (ulong)random.Next(), Bytes(random),
+        [.. Enumerable.Range(0, random.Next(3)).Select(_ => new KeyHistory(Bytes(random), random.Next(), [Change(random), Change(random)]))]);
+
+    private static RecordedChange Change(Random random) => new()
+    {
+        Kind = (RecordedChangeKind)random.Next(4),
+        TimeMs = random.NextInt64(),
+        Revision = new WireRevision(1, (ulong)random.Next(), 3, 4),
+        By = Author(random),
+        Found = true,
+        Value = random.Next(2) == 0 ? "value"u8.ToArray() : default(ReadOnlyMemory<byte>?),
+        ValueBytes = 5,
+        ExpiresAtMs = random.Next(2) == 0 ? 9UL : null,
+    };
+
+    private static byte[] Bytes(Random random) => random.GetItems<byte>("abc/"u8, random.Next(1, 9));
+}
