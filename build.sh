@@ -305,8 +305,11 @@ run_tests() {
   can_lower_priority || wait "$in_memory" || status=$?
   run_group "$results" real-time "$tier&TestCategory!=InMemory${filter:+&($filter)}" "${arguments[@]}" || status=$?
   if can_lower_priority; then
-    # On a busy machine, idle priority would starve them.
-    for_background_processes chrt --all-tasks --other --pid 0
+    # On a busy machine, idle priority would starve them. .NET gives it to each new thread again, so this repeats.
+    while [[ -n $(jobs -rp) ]]; do
+      for_background_processes chrt --all-tasks --other --pid 0
+      sleep 2
+    done
     wait "$in_memory" || status=$?
   fi
 
