@@ -18,6 +18,7 @@ internal static class ClusterCommand
             new GrowthPart(common),
             new MemoryLimitPart(common),
             new HistoryPart(common),
+            new KeyHistoryPart(common),
         ];
         string[] names = [.. all.Select(static part => part.Name)];
         var parts = new Option<string[]>("--parts")

@@ -212,6 +212,24 @@ internal sealed class KeyHistoryTests(bool isCold)
     }
 
     [Test]
+    public void A_put_outside_the_prefixes_allocates_nothing()
+    {
+        Enable(Policy("a/"), Policy("b/"));
+        var payload = new byte[EntryOperations.Start + 12];
+        new EntryHeader(EntryKind.Write, false, new NodeId(1), 1).Write(payload);
+        ((byte[])[1, 0, 1, 0, 0, 0, 1, 0, 1, 0, 0, 0, (byte)'k', (byte)'v']).CopyTo(payload, EntryHeader.Size);
+        var bytes = new long[9];
+        for (var i = 0; i < bytes.Length; i++)
+        {
+            bytes[i] = -GC.GetAllocatedBytesForCurrentThread();
+            PartitionStateMachine.TryApply(_store, new Term(1), _store.Applied.Index.Next, payload, false, null, null, out _);
+            bytes[i] += GC.GetAllocatedBytesForCurrentThread();
+        }
+
+        (bytes.Min(), _store.Get("k")).ShouldBe((0, "v"));
+    }
+
+    [Test]
     public void Only_the_largest_parts_shrink_to_their_share()
     {
         HistoryLimit.ShareOf([10, 500, 20, 900], 100).ShouldBe(35);
