@@ -15,6 +15,7 @@ namespace KvStore.Tests.Node;
 /// <summary>Key histories in the state machine, on records in memory, and on records that only the disk has.</summary>
 [TestFixture(false)]
 [TestFixture(true)]
+[NonParallelizable]
 internal sealed class KeyHistoryTests(bool isCold)
 {
     private const long Year = 365 * 86_400_000L;

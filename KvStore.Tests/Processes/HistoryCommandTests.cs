@@ -127,7 +127,7 @@ internal sealed class HistoryCommandTests
     [TestCase("watch {etc --from 5", "only keys under {etcd}")]
     [TestCase("watch --key {etcd} --from 5", "only keys under {etcd}")]
     [TestCase("get {etcd}a --at 0", "is not an etcd revision")]
-    [TestCase("get {etcd}a --at 7.318", "is not an etcd revision")]
+    [TestCase("get {etcd}a --at 7.x", "is not a time")]
     [TestCase("watch {etcd} --from 0.0@1795360000123.2.n1", "is not an etcd revision")]
     [TestCase("get {etcd}a --at 5 --local", "cannot be used together")]
     [TestCase("get {etcd}a --at 5 --nearest", "cannot be used together")]

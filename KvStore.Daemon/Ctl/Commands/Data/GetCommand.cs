@@ -133,6 +133,7 @@ internal sealed class GetCommand : CtlCommand
         var outside = Array.Find(keys, key => !EtcdKeys.Contains(key));
         if (PastRevision.IsRevision(at, out var revision) && outside is null) return revision;
         if (revision is { IsLogIndex: false } && outside is not null) throw PastRevision.OutsideHistory(_at.Name, outside);
+        if (revision is { IsLogIndex: false }) throw new UsageException($"{_at.Name}: '{at}' is not an etcd revision, which is at least 1");
         HistoryPoint.Check(_at.Name, at, takesRevision: true, context);
         return null;
     }
