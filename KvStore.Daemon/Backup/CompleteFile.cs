@@ -51,14 +51,6 @@ internal sealed partial class CompleteFile : IDisposable
     /// <summary>How much of the disk stays free.</summary>
     public long SpaceForOthersBytes { get; private set; }
 
-    /// <summary>Whether a file of this name is not complete, and the name that it would get.</summary>
-    public static bool IsPart(string name, out string whole)
-    {
-        var isPart = name.EndsWith(Suffix, StringComparison.Ordinal);
-        whole = isPart ? name[..^Suffix.Length] : name;
-        return isPart;
-    }
-
     /// <summary>Deletes a file that was not completed, unless another process is writing it.</summary>
     /// <exception cref="UnauthorizedAccessException">This process may not.</exception>
     public static void DeleteAbandoned(string part)
@@ -105,6 +97,8 @@ internal sealed partial class CompleteFile : IDisposable
     public void Complete(string? path = null)
     {
         if (Sync(Stream.SafeFileHandle) != 0) throw SyncFailure(_part);
+        if (!File.Exists(_part))
+            throw new IOException($"another command has deleted '{_part}': give each host a directory of its own");
         File.Move(_part, path ?? _path);
         SyncDirectory(Path.GetDirectoryName(_path)!);
         Stream.Dispose();

@@ -1,11 +1,12 @@
 using System.Globalization;
+using System.Text.RegularExpressions;
 using KvStore.Daemon.Config;
 using KvStore.Protocol.Snapshots;
 
 namespace KvStore.Daemon.Backup;
 
 /// <summary>A directory of snapshots whose names tell when they were begun: `kvd-20261218T030000Z.snapshot`.</summary>
-internal static class SnapshotDirectory
+internal static partial class SnapshotDirectory
 {
     public const string Suffix = ".snapshot";
 
@@ -55,10 +56,8 @@ internal static class SnapshotDirectory
     /// <param name="warn">Gets what cannot be deleted, and why.</param>
     public static void DeleteLeftovers(string directory, Action<string> warn)
     {
-        foreach (var path in Directory.GetFiles(directory))
-        {
-            if (CompleteFile.IsPart(Path.GetFileName(path), out var whole) && TimeOf(whole) is not null) Delete(path, CompleteFile.DeleteAbandoned, warn);
-        }
+        foreach (var path in Directory.GetFiles(directory, "*.part"))
+            if (Leftover().IsMatch(Path.GetFileName(path))) Delete(path, CompleteFile.DeleteAbandoned, warn);
     }
 
     /// <summary>
@@ -118,6 +117,10 @@ internal static class SnapshotDirectory
             return null;
         }
     }
+
+    /// <summary>Releases before 0.3 add no random number.</summary>
+    [GeneratedRegex(@"^kvd-[0-9]{8}T[0-9]{6}Z\.(snapshot|[0-9a-f]{16})\.part$")]
+    private static partial Regex Leftover();
 
     /// <summary>Null for any other name.</summary>
     private static DateTime? TimeOf(string name) =>

@@ -10,21 +10,21 @@ internal sealed class DirectorySave(string directory, SnapshotSave save, CtlCont
     private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
     private const int WouldBlockError = 11;
 
+    private string NameNow => SnapshotDirectory.NameAt(DateTime.UnixEpoch.AddMilliseconds(save.Clock.NowMs));
+
     /// <summary>Begins a new chain.</summary>
     public async Task<SnapshotDocument> SnapshotAsync(long? spareBytes = null)
     {
         SnapshotDirectory.DeleteLeftovers(directory, context.Say);
-        var path = NextPath();
 
         // Names have whole seconds. The increments of a deleted snapshot must not count as those of the new one.
-        if (Path.Exists(path) || Path.Exists($"{path}.part") || Path.Exists(new SnapshotChain(path).IncrementsPath))
+        if (Directory.EnumerateFileSystemEntries(directory, Path.ChangeExtension(NameNow, "*")).Any())
             await Task.Delay(TimeSpan.FromSeconds(1), context.Interrupted);
-        using var file = new CompleteFile(path = NextPath());
+        var path = Path.Combine(directory, NameNow);
+        using var file = Create(path);
         var saved = await save.RunAsync(path, file, previous: null, spareBytes);
-        file.Complete();
+        file.Complete(path);
         return saved;
-
-        string NextPath() => Path.Combine(directory, SnapshotDirectory.NameAt(DateTime.UnixEpoch.AddMilliseconds(save.Clock.NowMs)));
     }
 
     /// <summary>Continues the cluster's newest chain. If that is not possible, it begins a new one.</summary>
@@ -46,12 +46,19 @@ internal sealed class DirectorySave(string directory, SnapshotSave save, CtlCont
 
         Directory.CreateDirectory(chain.IncrementsPath, OwnerOnly | UnixFileMode.UserExecute);
         if (last.Number == 0) CompleteFile.SyncDirectory(directory);
-        using var file = new CompleteFile(Path.Combine(chain.IncrementsPath, "next"));
+        SnapshotDirectory.DeleteLeftovers(chain.IncrementsPath, context.Say);
+        using var file = Create(Path.Combine(chain.IncrementsPath, NameNow));
         var saved = await save.RunAsync("", file, previous, spareBytes);
         var path = Path.Combine(chain.IncrementsPath, ChainFile.NameOf(last.Number + 1, saved.End.TimeMs));
         file.Complete(path);
         return saved with { File = path };
     }
+
+    /// <summary>
+    /// The file's name is random until it is complete. On a mount without shared locks, another host may delete it as a
+    /// leftover. If that host then used the same name, this one would complete the other's unfinished file.
+    /// </summary>
+    private static CompleteFile Create(string path) => new(Path.ChangeExtension(path, $"{Random.Shared.NextInt64():x16}"));
 
     /// <summary>With times out of order, --at would choose a restore point that has later writes.</summary>
     private static void RequireLater(long nowMs, ChainFile last)

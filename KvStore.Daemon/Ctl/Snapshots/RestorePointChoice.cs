@@ -34,8 +34,9 @@ internal sealed class RestorePointChoice(string directory, string? at, CtlContex
 
         // After a disaster, the timer of the new cluster may have saved an empty snapshot already.
         var other = SnapshotDirectory.NewestOfAnotherCluster(chain.SnapshotPath) is { } path ? new SnapshotChain(path).LastInOrder : null;
-        var choice = $"the {(IsLatest ? "newest " : "")}restore point is {Moment(point.TimeMs)}, "
-            + $"{SpokenDuration.Of(TimeSpan.FromMilliseconds(timeMs - point.TimeMs))} {(IsLatest ? "ago" : "earlier")}, in {point.Path}"
+        var age = timeMs == point.TimeMs ? ""
+            : $"{SpokenDuration.Of(TimeSpan.FromMilliseconds(timeMs - point.TimeMs))} {(IsLatest ? "ago" : "earlier")}, ";
+        var choice = $"the {(IsLatest ? "newest " : "")}restore point is {Moment(point.TimeMs)}, {age}in {point.Path}"
             + (other is null ? "" : $", but the directory also has restore points of another cluster, up to {Moment(other.TimeMs)} in {other.Path}");
         if (other is not null && needsOneCluster && IsLatest)
             throw new UsageException($"{choice}. Name the file to restore, or its time with --at; 'kvctl snapshot list' shows both");

@@ -145,6 +145,40 @@ internal sealed class SnapshotCommandTests
         Directory.GetFiles(_directory).ShouldBeEmpty();
     }
 
+    /// <summary>On some network mounts, a host does not see the locks of another, and takes its file for a leftover.</summary>
+    [Test]
+    public async Task A_save_does_not_complete_the_file_of_another_host([Values("--incremental", "--keep=1")] string option)
+    {
+        // With this clock, both hosts choose the same name for a snapshot.
+        var hello = new HelloAck { Node = 1, ClusterId = Samples.ClusterId, TopologyVersion = 12, Features = Features.KnowsIds };
+        ScriptedNode Node(ulong timeMs) => Empty()
+            .On(FrameType.Hello, _ => ScriptedReply.Of(FrameType.HelloAck, (hello with { TimeMs = timeMs }).Encode));
+        await using ScriptedNode earlier = Node(1_577_851_200_000), first = Node(1_577_937_600_000), second = Node(1_577_937_600_000);
+        (await CtlRun.AtAsync(earlier, "snapshot", "save", _directory)).Code.ShouldBe(ExitCode.Done);
+
+        using CountdownEvent firstWrites = new(1), secondWrites = new(1), firstHasEnded = new(1);
+        first.On(FrameType.Export, body => Meet(body, firstWrites, secondWrites));
+        second.On(FrameType.Export, body => Meet(body, secondWrites, firstHasEnded));
+        var saving = Task.Run(() => CtlRun.AtAsync(first, "snapshot", "save", _directory, option));
+        firstWrites.Wait(TimeSpan.FromMinutes(1)).ShouldBeTrue();
+        System.IO.File.Delete(Directory.GetFiles(_directory, "*.part", SearchOption.AllDirectories).Single());
+        System.IO.File.Delete(Path.Combine(_directory, SnapshotDirectory.LockName));
+        var other = Task.Run(() => CtlRun.AtAsync(second, "snapshot", "save", _directory, option));
+        var (saved, list) = (await saving, await CtlRun.OfAsync("snapshot", "list", _directory));
+        firstHasEnded.Signal();
+
+        saved.Error.ShouldContain("give each host a directory of its own");
+        list.Out.ShouldContain("restore points  1: 2020-01-01");
+        (await other).Code.ShouldBe(ExitCode.Done);
+        (await CtlRun.OfAsync("snapshot", "verify", _directory)).Out.ShouldContain("as of 2020-01-02");
+
+        static ScriptedReply Meet(byte[] body, CountdownEvent reached, CountdownEvent awaited)
+        {
+            if (ExportRequest.Decode(body).Partition == 0 && !reached.IsSet && reached.Signal()) awaited.Wait(TimeSpan.FromMinutes(1));
+            return NoRecords;
+        }
+    }
+
     /// <summary>Arrow up and Enter after a mistake: the snapshot from before it is the only one. And as root, one could replace /dev/null.</summary>
     [Test]
     public async Task What_exists_is_not_replaced([Values] bool isFile)
