@@ -18,22 +18,6 @@ internal static partial class SnapshotDirectory
 
     public static string NameAt(DateTime utc) => Prefix + utc.ToString(TimeFormat, CultureInfo.InvariantCulture) + Suffix;
 
-    /// <summary>
-    /// When the newest snapshot was begun. Null if there is none that this process may see. A name from the future comes from a wrong clock. It would
-    /// hide for years that no new snapshot is made.
-    /// </summary>
-    public static DateTime? Newest(string directory, DateTime nowUtc)
-    {
-        try
-        {
-            return Directory.EnumerateFiles(directory).Select(path => TimeOf(Path.GetFileName(path))).Where(time => time <= nowUtc).Max();
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            return null;
-        }
-    }
-
     /// <summary>Returns the chains of a directory, oldest first.</summary>
     public static SnapshotChain[] Chains(string directory) =>
         [.. Directory.EnumerateFileSystemEntries(directory)

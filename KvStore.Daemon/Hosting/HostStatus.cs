@@ -27,7 +27,7 @@ internal static class HostStatus
         };
         if (host.Node is { } node) report = report with { LagMs = FollowerLag.MsOf(node) };
         report = report with { Backup = host.Overview.ReadBackup(report.ClusterId) };
-        return SnapshotDirectory.Newest(config.SnapshotDirectory, DateTime.UtcNow) is { } begun
+        return host.Overview.NewestSnapshot(report.ClusterId) is { } begun
             ? report with { NewestSnapshotMs = (ulong)new DateTimeOffset(begun).ToUnixTimeMilliseconds() } : report;
     }
 }

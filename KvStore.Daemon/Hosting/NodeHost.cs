@@ -150,7 +150,7 @@ internal sealed class NodeHost : IListenerHost, IDisposable
         _metrics.ReadSamplesFrom(() =>
             MetricsSource.Of(this, _clock) with
             {
-                NewestSnapshot = SnapshotDirectory.Newest(_config.SnapshotDirectory, DateTime.UtcNow),
+                NewestSnapshot = Overview.NewestSnapshot(Lifecycle.ClusterId),
                 Backup = Overview.ReadBackup(Lifecycle.ClusterId),
             });
 

@@ -13,6 +13,7 @@ namespace KvStore.Daemon.Hosting;
 internal sealed class OverviewSource : IDisposable
 {
     private readonly KvdConfig _config;
+    private readonly Func<KvNode?> _node;
     private readonly LastHour _lastHour;
     private readonly RecentEvents _events = new();
     private readonly BackupMonitor _backups;
@@ -23,7 +24,7 @@ internal sealed class OverviewSource : IDisposable
     /// <param name="node">Returns null while the store is closed.</param>
     public OverviewSource(KvdConfig config, Func<KvNode?> node, NodeMetrics metrics, IClock clock)
     {
-        _config = config;
+        (_config, _node) = (config, node);
         _lastHour = new LastHour(clock);
         _graphTimer = new Timer(_ => _lastHour.Note(node()?.Health, metrics.Latency), null, LatencyWindow.SliceTime, LatencyWindow.SliceTime);
         _backups = new BackupMonitor(config.SnapshotDirectory);
@@ -38,11 +39,13 @@ internal sealed class OverviewSource : IDisposable
         {
             Latencies = latencies,
             Events = _events.Read(),
-            SnapshotMs = SnapshotDirectory.Newest(_config.SnapshotDirectory, DateTime.UtcNow) is { } begun
+            SnapshotMs = NewestSnapshot(_node()?.Topology.ClusterId ?? 0) is { } begun
                 ? new DateTimeOffset(begun).ToUnixTimeMilliseconds()
                 : null,
         };
     }
+
+    public DateTime? NewestSnapshot(UInt128 cluster) => _backups.NewestSnapshot(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), cluster);
 
     public BackupReport ReadBackup(UInt128 cluster) => _backups.Read(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), cluster);
 

@@ -3,6 +3,7 @@ using KvStore.Daemon.Backup;
 using KvStore.Protocol.Client;
 using KvStore.Protocol.Links;
 using KvStore.Protocol.Messages;
+using KvStore.Tests.Daemon.Ctl;
 using NUnit.Framework;
 using Shouldly;
 
@@ -49,6 +50,42 @@ internal sealed class IncrementalSnapshotTests
         _cluster.Done([.. restore, "--key", "user/4"]).Out.ShouldStartWith("Records added: 0, replaced: 1, deleted: 0, kept: 0.");
         ((string[])["4", "42", "43"]).Select(id => _cluster.OutputOf("get", $"user/{id}", "--quorum")).ShouldBe(["right", "new", "new"]);
         _cluster.Operate([.. restore, "--key", "user/43"]).Error.ShouldContain("has no key 'user/43'");
+    }
+
+    [Test]
+    public async Task On_a_terminal_a_restore_asks_before_it_changes_anything()
+    {
+        _cluster.With("asked/old", "right");
+        Save();
+        _cluster.With("asked/old", "wrong").With("asked/new", "v");
+        string[] restore =
+            ["--endpoints", _cluster.Nodes[0].LocalSocket, "snapshot", "restore", _directory, "--at", "latest", "--prefix", "asked/", "--overwrite"];
+        (await CtlRun.AnsweringAsync("n\n", restore, [])).Error.ShouldMatch(@"(?s)delete  asked/new\n.*Keys to delete: 1\. Continue");
+        _cluster.OutputOf("get", "asked/old", "--quorum").ShouldBe("wrong");
+        (await CtlRun.AnsweringAsync("y\n", restore, [])).Out.ShouldContain("replaced: 1, deleted: 1");
+    }
+
+    [Test]
+    public async Task An_age_counts_from_the_time_of_the_cluster()
+    {
+        _cluster.With("aged", "v");
+        Save();
+        string[] restore = ["--endpoints", _cluster.Nodes[0].LocalSocket, "snapshot", "restore", _directory, "--at", "30m", "--key", "aged", "--overwrite"];
+        var run = await CtlRun.OfAsync(restore, [], clockAhead: TimeSpan.FromHours(1));
+        run.Error.ShouldMatch("(?s)ahead of the cluster's.*has no restore point before");
+    }
+
+    [Test]
+    public void A_saved_record_that_has_expired_deletes_nothing([Values("--key", "--prefix")] string option)
+    {
+        var key = $"expired{option}/";
+        _cluster.Done("put", key, "old", "--ttl", "3s");
+        Save();
+        Eventually.Holds(() => _cluster.Operate("get", key, "--quorum").ExitCode == 2);
+        _cluster.With(key, "live");
+        var restored = _cluster.Operate("snapshot", "restore", _directory, "--at", "latest", option, key, "--overwrite");
+        restored.Error.ShouldMatch("has expired by now|has no key");
+        _cluster.OutputOf("get", key, "--quorum").ShouldBe("live");
     }
 
     [Test]

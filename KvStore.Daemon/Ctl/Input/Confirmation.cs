@@ -5,11 +5,13 @@ namespace KvStore.Daemon.Ctl.Input;
 /// <summary>The question before a change whose target an empty shell variable may have chosen.</summary>
 internal static class Confirmation
 {
+    public static bool CanAsk(CtlContext context) => context.Streams is { InIsTerminal: true, ErrorIsTerminal: true };
+
     /// <summary>Asks only on a terminal, so that scripts go on.</summary>
     /// <exception cref="UsageException">The answer is not yes.</exception>
     public static async Task AskAsync(CtlContext context, string question)
     {
-        if (context.Streams is not { InIsTerminal: true, ErrorIsTerminal: true }) return;
+        if (!CanAsk(context)) return;
         context.Say($"{question} [y/N]");
         using var input = new ShortInput(context, "an answer");
         if ((await input.NextLineAsync())?.Trim().ToLowerInvariant() is not ("y" or "yes"))

@@ -90,6 +90,14 @@ internal sealed class KeyPlan(PlanDetail detail)
         return Note("replace", stored, put with { Condition = WriteCondition.IfRevision(stored.Revision) });
     }
 
+    /// <summary>Leaves a key as it is. Returns whether it has a record.</summary>
+    public bool Keep(ReadOnlySpan<byte> key)
+    {
+        if (!_stored.Remove(Encoding.Latin1.GetString(key))) return false;
+        Counts = Counts with { Kept = Counts.Kept + 1 };
+        return true;
+    }
+
     /// <summary>Ends the plan, and returns the deletions of the stored keys that were not wanted.</summary>
     /// <param name="prunes">If not, those keys are kept.</param>
     public List<WriteOperation> End(bool prunes)

@@ -33,7 +33,7 @@ internal sealed class BackupClock(TimeProvider time, long skewMs)
 
         if (Math.Abs(skewMs) <= MaxSkewMs) return new(time, 0);
         context.Say($"kvctl: this host's clock is {SpokenDuration.Of(TimeSpan.FromMilliseconds(Math.Abs(skewMs)))} "
-            + $"{(skewMs > 0 ? "ahead of" : "behind")} the cluster's, so restore points get the cluster's time. Check the time service");
+            + $"{(skewMs > 0 ? "ahead of" : "behind")} the cluster's, so kvctl uses the cluster's time. Check the time service");
         return new(time, skewMs);
     }
 }

@@ -1,5 +1,6 @@
 using KvStore.Daemon.Backup;
 using KvStore.Daemon.Ctl.Documents;
+using KvStore.Daemon.Ctl.Input;
 using KvStore.Daemon.Ctl.Output;
 using KvStore.Daemon.Ctl.Plans;
 using KvStore.Daemon.Reporting;
@@ -15,7 +16,10 @@ namespace KvStore.Daemon.Ctl.Snapshots;
 /// <param name="overwrites">Whether it also replaces and deletes records. If not, it only adds missing keys.</param>
 internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte[] prefix, bool overwrites, CtlContext context)
 {
+    private const int NamedDeletions = 10;
+
     private BulkWriter? _writer;
+    private bool _hasWarned;
 
     /// <summary>Whether only the key that equals the prefix is restored.</summary>
     public bool IsOneKey { get; init; }
@@ -23,26 +27,46 @@ internal sealed class PrefixRestore(KvClient client, RestorePoint snapshot, byte
     /// <inheritdoc cref="BulkWriter.HasWritten"/>
     public bool HasWritten => _writer is { HasWritten: true };
 
-    /// <param name="shown">For a dry run, how much it lists. Null writes the changes.</param>
-    public async Task<PrefixRestoreDocument> RunAsync(PlanDetail? shown)
+    /// <summary>Plans the restore, and asks if it would delete keys.</summary>
+    /// <exception cref="UsageException">The answer is not yes.</exception>
+    public async Task ConfirmDeletionsAsync()
     {
-        var plan = new KeyPlan(shown ?? PlanDetail.Counts);
+        var plan = new KeyPlan(PlanDetail.Keys);
+        await RunAsync(plan, isPlan: true);
+        if (plan.Counts.Deleted == 0) return;
+        foreach (var change in plan.Changes.Where(change => change.Action == "delete").Take(NamedDeletions))
+            context.Say($"delete  {KeyText.Display(change.Key.Span)}");
+        var more = plan.Counts.Deleted > NamedDeletions ? "; --plan lists all" : "";
+        await Confirmation.AskAsync(context, $"Keys to delete: {plan.Counts.Deleted}{more}. Continue?");
+    }
+
+    /// <param name="shown">For a dry run, how much it lists. Null writes the changes.</param>
+    public Task<PrefixRestoreDocument> RunAsync(PlanDetail? shown) => RunAsync(new KeyPlan(shown ?? PlanDetail.Counts), isPlan: shown is not null);
+
+    private async Task<PrefixRestoreDocument> RunAsync(KeyPlan plan, bool isPlan)
+    {
         await (IsOneKey ? plan.ReadAsync(client, [prefix], context) : plan.ScanAsync(client, prefix, context));
-        if (!IsOneKey) WarnOfOpenName(plan.OtherKeys);
-        await using var writer = _writer = shown is not null ? null
+        if (!IsOneKey && !_hasWarned) WarnOfOpenName(plan.OtherKeys);
+        await using var writer = _writer = isPlan ? null
             : new BulkWriter(client, client.KnownTopology!.PartitionCount, WriteMode.Strong, !overwrites, context.Retry, context.Interrupted);
         using var progress = Progress.Logged(context, "restoring", () => snapshot.Done);
-        var (nowMs, saved) = (BulkWriter.NowMs(client), 0L);
+        var (nowMs, saved, expired) = (BulkWriter.NowMs(client), 0L, (string?)null);
         foreach (var put in snapshot.Records(prefix).Where(put => !IsOneKey || put.Key.Length == prefix.Length))
         {
             saved++;
-            if ((put.ExpiresAtMs == 0 || put.ExpiresAtMs > nowMs) && plan.Want(put, overwrites) is { } write) await WriteAsync(write);
+            if (put.ExpiresAtMs != 0 && put.ExpiresAtMs <= nowMs)
+            {
+                if (plan.Keep(put.Key.Span) || IsOneKey) expired ??= KeyText.Display(put.Key.Span);
+            }
+            else if (plan.Want(put, overwrites) is { } write) await WriteAsync(write);
         }
 
         if (saved == 0) throw NotInSnapshot();
+        if (expired is not null && !_hasWarned) context.Say($"kvctl: keys whose saved record has expired by now are left as they are, such as '{expired}'");
+        _hasWarned = true;
         foreach (var deletion in plan.End(prunes: overwrites)) await WriteAsync(deletion);
         if (writer is not null) await writer.CompleteAsync();
-        return new PrefixRestoreDocument(prefix, saved, PlanDocument.Of(plan, isPlan: shown is not null), snapshot.End);
+        return new PrefixRestoreDocument(prefix, saved, PlanDocument.Of(plan, isPlan), snapshot.End);
     }
 
     /// <summary>A restore overwrites without a condition, because it must end even if a client keeps writing.</summary>

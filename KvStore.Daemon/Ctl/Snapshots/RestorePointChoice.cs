@@ -7,9 +7,10 @@ namespace KvStore.Daemon.Ctl.Snapshots;
 
 /// <summary>Chooses a restore point in a directory. It never falls back to an older one than was asked for.</summary>
 /// <param name="at">The value of --at, or null.</param>
-internal sealed class RestorePointChoice(string directory, string? at, CtlContext context)
+/// <param name="clock">Null if no cluster is there to correct this host's clock.</param>
+internal sealed class RestorePointChoice(string directory, string? at, BackupClock? clock, CtlContext context)
 {
-    private readonly DateTimeOffset _now = context.Streams.Time.GetUtcNow();
+    private readonly DateTimeOffset _now = clock is null ? context.Streams.Time.GetUtcNow() : DateTimeOffset.FromUnixTimeMilliseconds(clock.NowMs);
 
     private bool IsLatest => at?.Trim() is null or RestoreTime.Latest;
 
@@ -54,7 +55,7 @@ internal sealed class RestorePointChoice(string directory, string? at, CtlContex
     /// <summary>A time in the future usually has the wrong zone, and would choose the restore point with the mistake.</summary>
     private void CheckClock(ChainFile newest, long timeMs)
     {
-        var nowMs = context.Streams.Time.GetUtcNow().ToUnixTimeMilliseconds();
+        var nowMs = clock?.NowMs ?? context.Streams.Time.GetUtcNow().ToUnixTimeMilliseconds();
         if (timeMs > Math.Max(nowMs, newest.TimeMs))
             throw new UsageException($"--at is in the future, because it is {Moment(nowMs)} now: check the date and the time zone");
         if (!IsLatest || newest.TimeMs <= nowMs) return;

@@ -66,7 +66,7 @@ internal static class RestoreTime
     };
 
     /// <summary>Reads `10m`, `-10min` and `10 minutes ago`.</summary>
-    private static long? AgeMs(string word)
+    public static long? AgeMs(string word)
     {
         word = word.EndsWith(" ago", StringComparison.Ordinal) ? word[..^4] : word is ['-', .. var rest] ? rest : word;
         var digits = word.TakeWhile(char.IsAsciiDigit).Count();

@@ -40,12 +40,13 @@ internal sealed class SnapshotSource
 
     /// <summary>Returns the snapshot and the increments of the restore point.</summary>
     /// <exception cref="UsageException">There is no such restore point.</exception>
-    public (string Snapshot, ChainFile[] Increments) Find(ParseResult parse, CtlContext context, bool needsOneCluster = false)
+    public (string Snapshot, ChainFile[] Increments) Find(
+        ParseResult parse, CtlContext context, bool needsOneCluster = false, BackupClock? clock = null)
     {
         var (path, at) = (SnapshotPath.Of(parse.GetRequiredValue(_file)), parse.GetValue(_at));
         if (path != "-" && Directory.Exists(path))
         {
-            var (chain, point) = new RestorePointChoice(path, at, context).Choose(NeedsTime, needsOneCluster);
+            var (chain, point) = new RestorePointChoice(path, at, clock, context).Choose(NeedsTime, needsOneCluster);
             return Files(chain, point);
         }
 
@@ -59,13 +60,16 @@ internal sealed class SnapshotSource
             : throw Broken(chain.Problem!, usableMs: null);
     }
 
+    /// <summary>Whether the choice depends on the current time.</summary>
+    public bool HasAge(ParseResult parse) => parse.GetValue(_at) is { } at && RestoreTime.AgeMs(at.Trim()) is not null;
+
     /// <summary>Finds and verifies the restore point.</summary>
     /// <exception cref="KvException">A file is missing, corrupt or incomplete.</exception>
-    public async Task<RestorePoint> OpenAsync(ParseResult parse, CtlContext context, bool needsOneCluster = false)
+    public async Task<RestorePoint> OpenAsync(ParseResult parse, CtlContext context, bool needsOneCluster = false, BackupClock? clock = null)
     {
         try
         {
-            var (name, increments) = Find(parse, context, needsOneCluster);
+            var (name, increments) = Find(parse, context, needsOneCluster, clock);
             return await VerifyAsync(name, Open(name, context), increments, context);
         }
         catch (KvException failure) when (NeedsRecords)

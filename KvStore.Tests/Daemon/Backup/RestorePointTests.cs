@@ -129,6 +129,12 @@ internal sealed class RestorePointTests
         var chain = (await CtlRun.OfAsync("snapshot", "list", _directory, "--json")).Document;
         chain.GetProperty("restore_points").GetArrayLength().ShouldBe(2);
         chain.GetProperty("problem").GetString()!.ShouldContain("increment 2 is missing");
+
+        foreach (var cut in (int[])[1, 0])
+        {
+            File.WriteAllBytes(FileOf(cut), File.ReadAllBytes(FileOf(cut))[..^9]);
+            monitor.Read(TimeOf(4), cluster: 9).TimeMs.ShouldBe(cut == 0 ? 0 : (ulong)TimeOf(0));
+        }
     }
 
     private static long TimeOf(int number) => s_startMs + (number * 60_000);

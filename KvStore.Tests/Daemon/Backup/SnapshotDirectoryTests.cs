@@ -1,4 +1,5 @@
 using KvStore.Daemon.Backup;
+using KvStore.Tests.Protocol.Snapshots;
 using NUnit.Framework;
 using Shouldly;
 
@@ -18,14 +19,19 @@ public sealed class SnapshotDirectoryTests
     [Test]
     public void The_newest_is_known_by_its_name()
     {
-        var now = new DateTime(2026, 12, 18, 12, 0, 0, DateTimeKind.Utc);
-        SnapshotDirectory.Newest(Path.Combine(_directory, "absent"), now).ShouldBeNull();
-        SnapshotDirectory.Newest(_directory, now).ShouldBeNull();
+        var nowMs = new DateTimeOffset(2026, 12, 18, 12, 0, 0, TimeSpan.Zero).ToUnixTimeMilliseconds();
+        var monitor = new BackupMonitor(_directory);
+        new BackupMonitor(Path.Combine(_directory, "absent")).NewestSnapshot(nowMs, cluster: 9).ShouldBeNull();
+        monitor.NewestSnapshot(nowMs, cluster: 9).ShouldBeNull();
         foreach (var name in (string[])[
             "kvd-20261218T030000Z.snapshot", "kvd-20261217T030000Z.snapshot", "kvd-20261218T040000Z.snapshot.part", "kvd-20990101T000000Z.snapshot",
             "kvd-20261399T030000Z.snapshot", "z"])
-            File.WriteAllText(Path.Combine(_directory, name), "");
-        SnapshotDirectory.Newest(_directory, now).ShouldBe(new DateTime(2026, 12, 18, 3, 0, 0, DateTimeKind.Utc));
+            File.WriteAllBytes(Path.Combine(_directory, name), SnapshotFiles.Link(100, 0, nowMs, ("k", "v")));
+        monitor.NewestSnapshot(nowMs, cluster: 9).ShouldBe(new DateTime(2026, 12, 18, 3, 0, 0, DateTimeKind.Utc));
+        monitor.NewestSnapshot(nowMs, cluster: 8).ShouldBeNull();
+
+        File.WriteAllBytes(Path.Combine(_directory, "kvd-20261218T030000Z.snapshot"), SnapshotFiles.Link(100, 0, nowMs, ("k", "v"))[..^9]);
+        monitor.NewestSnapshot(nowMs, cluster: 9).ShouldBe(new DateTime(2026, 12, 17, 3, 0, 0, DateTimeKind.Utc));
     }
 
     /// <summary>Root created the file, and the nightly job runs as another user. Without a warning, the disk would fill unnoticed.</summary>

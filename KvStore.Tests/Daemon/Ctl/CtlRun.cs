@@ -28,7 +28,7 @@ internal sealed record CtlRun(int Code, byte[] OutBytes, string Error)
 
     public static async Task<CtlRun> OfAsync(
         string[] words, Dictionary<string, string> environment, byte[]? input = null, bool isTerminal = false, bool outIsTerminal = false,
-        bool errorIsTerminal = false, CancellationToken interrupted = default)
+        bool errorIsTerminal = false, TimeSpan clockAhead = default, CancellationToken interrupted = default)
     {
         using var output = new MemoryStream();
         var error = new StringWriter { NewLine = "\n" };
@@ -41,15 +41,17 @@ internal sealed record CtlRun(int Code, byte[] OutBytes, string Error)
             OutIsTerminal = outIsTerminal,
             ErrorIsTerminal = errorIsTerminal,
             Environment = name => environment.GetValueOrDefault(name),
-            Time = new TimeWithoutPauses(),
+            Time = new TimeWithoutPauses(clockAhead),
         };
         var code = await CtlMain.RunAsync(words, streams, interrupted);
         return new CtlRun(code, output.ToArray(), error.ToString());
     }
 
     /// <summary>kvctl may wait for minutes before it tries again.</summary>
-    private sealed class TimeWithoutPauses : TimeProvider
+    private sealed class TimeWithoutPauses(TimeSpan ahead) : TimeProvider
     {
+        public override DateTimeOffset GetUtcNow() => base.GetUtcNow() + ahead;
+
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
             base.CreateTimer(callback, state, TimeSpan.Zero, period);
     }

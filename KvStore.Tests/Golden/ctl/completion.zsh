@@ -344,6 +344,7 @@ _kvctl() {
         'history enable') asks=keys offers=(
             '--keep:the most changes of one key (default 20)'
             '--for:how long a replaced or deleted value is kept (default 30d)'
+            '--yes:do not ask on a terminal before a limit is lowered'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'
             '--token-file:a file with a connection string (env KVCTL_TOKEN_FILE; in a systemd unit, the credential named kvd)'
@@ -377,6 +378,7 @@ _kvctl() {
             '--to:a time or an age, such as 14\:31 or 10m; for one key also a revision'
             '--plan:only list the keys that would be written and deleted'
             '--diff:show the changed lines of the values even without a terminal'
+            '--skip-incomplete:with --prefix\: leave the keys whose history does not reach back as they are, and exit with 10 then'
             '--yes:do not ask on a terminal before keys are deleted'
             '--key-base64:KEY or PREFIX is base64-encoded'
             '--help:show help'
@@ -918,6 +920,7 @@ _kvctl() {
             '--overwrite:with --key or --prefix\: also replace changed records, and delete those that the snapshot lacks'
             '--plan:only list the keys that would be written and deleted'
             '--diff:show the changed lines of the values even without a terminal'
+            '--yes:do not ask on a terminal before keys are deleted'
             '--key-base64:KEY or PREFIX is base64-encoded'
             '--help:show help'
             '--endpoints:addresses of any nodes, or the path of a Unix socket (default\: the local node). KVCTL_ENDPOINTS sets it too, and also accepts a kvd\:// connection string'

@@ -19,13 +19,14 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
     private readonly Option<string?> _key = Parameters.Text("--key", "KEY", "restore only this key; needs --merge or --overwrite");
     private readonly Option<bool> _overwrite =
         Parameters.Flag("--overwrite", "with --key or --prefix: also replace changed records, and delete those that the snapshot lacks");
+    private readonly Option<bool> _yes = Parameters.Flag("--yes", "do not ask on a terminal before keys are deleted");
     private readonly PlanOptions _plan = new();
     private readonly Option<bool> _keyBase64 = Parameters.Flag("--key-base64", "KEY or PREFIX is base64-encoded");
 
     public SnapshotRestoreCommand() : base("restore", "load a snapshot into a running cluster", "kvctl snapshot restore before-upgrade.snapshot")
     {
         _source = new SnapshotSource(this) { NeedsTime = true };
-        foreach (var option in (Option[])[_merge, _tokens, _key, _prefix, _overwrite, _plan.Plan, _plan.Diff, _keyBase64]) Options.Add(option);
+        foreach (var option in (Option[])[_merge, _tokens, _key, _prefix, _overwrite, _plan.Plan, _plan.Diff, _yes, _keyBase64]) Options.Add(option);
         Exclusive(_merge, _overwrite);
         Exclusive(_prefix, _tokens);
         Exclusive(_key, _tokens);
@@ -48,11 +49,21 @@ internal sealed class SnapshotRestoreCommand : CtlCommand
         if (tokens && !merges) throw new UsageException("--tokens needs --merge: without it, the tokens are restored anyway");
         if (parse.GetValue(_overwrite) && !parse.GetValue(_plan.Plan))
             await Confirmation.AskAfterFallbackAsync(context, $"Overwrite {(isOneKey ? "the key" : "all keys under")} '{KeyText.Display(prefix)}'");
-        using var snapshot = await _source.OpenAsync(parse, context, needsOneCluster: prefix is null);
+        using var snapshot = await _source.OpenAsync(parse, context, needsOneCluster: prefix is null, await ClockForAsync(parse, context));
         await using var client = await context.ConnectToAllAsync();
         if (prefix is null) return await RestoreAsync(new ClusterRestore(client, snapshot, context), merges, tokens || !merges, context);
         var restore = new PrefixRestore(client, snapshot, prefix, parse.GetValue(_overwrite), context) { IsOneKey = isOneKey };
-        return await RestoreAsync(restore, parse.GetValue(_plan.Plan) ? _plan.DetailOf(parse, context) : null, context);
+        if (parse.GetValue(_plan.Plan)) return await RestoreAsync(restore, _plan.DetailOf(parse, context), context);
+        if (parse.GetValue(_overwrite) && !isOneKey && !parse.GetValue(_yes) && Confirmation.CanAsk(context)) await restore.ConfirmDeletionsAsync();
+        return await RestoreAsync(restore, shown: null, context);
+    }
+
+    /// <summary>With a clock that is ahead, an age would choose a restore point that has the mistake.</summary>
+    private async Task<BackupClock?> ClockForAsync(ParseResult parse, CtlContext context)
+    {
+        if (!_source.HasAge(parse)) return null;
+        await using var client = await context.ConnectAsync();
+        return await BackupClock.OfAsync(client, context);
     }
 
     private static async Task<int> RestoreAsync(ClusterRestore restore, bool merges, bool withTokens, CtlContext context)
