@@ -151,7 +151,13 @@ internal sealed class RollbackTests
         Refusal("--prefix", "s", "--to", "1ms").ShouldContain("not all keys under 's' have a history");
         Refusal("short/k", "--to", "99.99").ShouldContain("has no revision 99.99");
         _cluster.Operate("rollback", "short/k", "--to", "2099-01-01").Error.ShouldContain("in the future");
+        Refusal("short/never").ShouldContain("has no record, and no change");
+        await _client.DeleteAsync("short/k");
+        var skipping = _cluster.Operate("rollback", "--prefix", "short/", "--to", time, "--skip-incomplete");
+        (skipping.ExitCode, skipping.Error.Split("skipped: ").Length).ShouldBe((10, 3), $"{skipping}");
+        (await _client.GetAsync("short/k", ReadOptions.Quorum)).ValueText.ShouldBe("0");
         (await _client.GetAsync("short/j", ReadOptions.Quorum)).ValueText.ShouldBe("2");
+        _cluster.Done("history", "enable", "short/", "--for", "1h").Error.ShouldContain("deletes past values for good");
 
         string Refusal(params string[] words)
         {

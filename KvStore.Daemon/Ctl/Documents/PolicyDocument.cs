@@ -24,7 +24,7 @@ internal static class PolicyDocument
     public static string Text(PolicySurvey survey)
     {
         if (survey.Policies.Count == 0) return "No prefix has a history. 'sudo kvctl history enable PREFIX' begins one.\n";
-        var table = new TextTable("PREFIX", "KEEP", "FOR", "COMPLETE SINCE").Right("KEEP");
+        var table = new TextTable("PREFIX", "KEEP", "FOR", "RECORDED SINCE").Right("KEEP");
         foreach (var policy in survey.Policies)
         {
             table.Add(
@@ -34,6 +34,7 @@ internal static class PolicyDocument
 
         var text = new StringBuilder();
         table.AppendTo(text);
+        text.Append("A key with more than KEEP changes, or a purged one, reaches less far back.\n");
         return survey.Bytes == 0 ? $"{text}" : $"{text}The histories take {HumanText.Bytes(survey.Bytes)}.\n";
     }
 

@@ -36,6 +36,11 @@ internal static class PlanRun
             context.Say("kvctl: only a part of the changes was made; --plan lists the rest");
             return context.Fail(CtlError.Of(failure, isHalfDone: true));
         }
+        catch (KvException failure) when (failure.Outcome != Outcome.Unknown)
+        {
+            context.Say("kvctl: none of these changes was made");
+            throw;
+        }
 
         context.Print(result.Json(), result.CountsText);
         return ExitCode.Done;

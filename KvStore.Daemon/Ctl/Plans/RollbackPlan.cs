@@ -16,6 +16,12 @@ internal sealed class RollbackPlan(long nowMs)
     /// <summary>The first key whose old record has expired by now.</summary>
     public ReadOnlyMemory<byte>? ExpiredKey { get; private set; }
 
+    /// <summary>Whether a prefix's rollback leaves a key as it is if its history lacks the record.</summary>
+    public bool SkipsIncomplete { get; init; }
+
+    /// <summary>Why each such key was skipped.</summary>
+    public List<string> Skipped { get; } = [];
+
     /// <exception cref="KvException">The history of some key may not reach back to the time.</exception>
     public async Task AddPrefixAsync(KeyHistoryReader reader, byte[] prefix, HistoryPoint point)
     {
@@ -29,7 +35,19 @@ internal sealed class RollbackPlan(long nowMs)
 
             if (page.Policies.All.MaxBy(policy => policy.CompleteMs) is { } latest && latest.CompleteMs > point.TimeMs)
                 throw HistoryPoint.TooShort(latest.Prefix.Span, latest.CompleteMs);
-            foreach (var history in page.Keys) Add(history, point);
+            foreach (var history in page.Keys)
+            {
+                try
+                {
+                    Add(history, point);
+                }
+                catch (KvException incomplete)
+                {
+                    if (!SkipsIncomplete)
+                        throw HistoryPoint.Refusal(incomplete.Message, $"--skip-incomplete rolls back the other keys; or {incomplete.Advice}");
+                    Skipped.Add(incomplete.Message);
+                }
+            }
         }
     }
 
@@ -69,6 +87,9 @@ internal sealed class RollbackPlan(long nowMs)
 
         // A history that has dropped nothing is complete since before its first change, which then has created the key.
         [{ Kind: RecordedChangeKind.Put } only] when history.CompleteSinceMs < only.TimeMs => null,
+        [] => throw HistoryPoint.Refusal(
+            $"'{KeyText.Display(history.Key.Span)}' has no record, and no change since {DocumentWriter.MomentText(history.CompleteSinceMs)}",
+            "check its spelling with 'kvctl history show --prefix PREFIX'. If it was deleted earlier, use a backup"),
         _ => throw HistoryPoint.Refusal(
             $"the history does not show what '{KeyText.Display(history.Key.Span)}' had before its last change",
             "use a backup: 'kvctl snapshot restore DIRECTORY --at TIME --key KEY --overwrite'"),

@@ -20,11 +20,14 @@ internal sealed class HistoryEnableCommand : OrderCommand
 
     private readonly Option<TimeSpan?> _for = Parameters.Duration("--for", "how long a replaced or deleted value is kept (default 30d)");
 
+    private readonly Option<bool> _yes = Parameters.Flag("--yes", "do not ask on a terminal before a limit is lowered");
+
     public HistoryEnableCommand() : base("enable", "record the changes of the keys with a prefix", "kvctl history enable '{shop}/'")
     {
         Arguments.Add(_prefix);
         Options.Add(_keep);
         Options.Add(_for);
+        Options.Add(_yes);
     }
 
     public override string Details => "It returns when every later change is recorded. Repeat it to change a limit; the other one stays.";
@@ -35,7 +38,17 @@ internal sealed class HistoryEnableCommand : OrderCommand
         var change = new ChangeRequest.EnableHistory(prefix, (ushort)(parse.GetValue(_keep) ?? 0), (ulong)(parse.GetValue(_for)?.TotalMilliseconds ?? 0));
         if (change.ForMs is > 0 and < HistoryPolicy.MinForMs) throw new UsageException("--for must be at least 1s");
         await using var client = await context.ConnectAsync();
-        var before = (await PolicySurvey.AskAsync(client, prefix, context.Interrupted)).Policies.FirstOrDefault(one => one.HasPrefix(prefix));
+        var present = new HistoryPolicies([.. (await PolicySurvey.AskAsync(client, prefix, context.Interrupted)).Policies]).Find(prefix);
+        var before = present?.HasPrefix(prefix) == true ? present : null;
+        var (keep, forMs) = (change.Keep > 0 ? change.Keep : before?.Keep ?? HistoryPolicy.DefaultKeep,
+            change.ForMs > 0 ? change.ForMs : before?.ForMs ?? HistoryPolicy.DefaultForMs);
+        if (keep < present?.Keep || forMs < present?.ForMs)
+        {
+            context.Say($"kvctl: these keys have kept {present.Keep} changes for {DurationText.Format((long)present.ForMs)}. "
+                + "The lower limit deletes past values for good");
+            if (!parse.GetValue(_yes)) await Confirmation.AskAsync(context, "Continue?");
+        }
+
         await PolicySurvey.ChangeAsync(client, change, prefix, context.Settings.Timeout, context.Interrupted);
         var survey = await PolicySurvey.AskAsync(client, prefix, context.Interrupted);
         var policy = survey.Policies.FirstOrDefault(one => one.HasPrefix(prefix)) ?? throw HistoryPoint.Refusal(
